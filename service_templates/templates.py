@@ -36,6 +36,7 @@ HERE = "/usr/share/osvc-ha/service_templates"
 SERVICE = "{namespace}/{kind}/{name}"
 VALUE = re.compile(r"([\w.]+) =(?: (.*))?\Z")
 REFERENCE = re.compile(r'"?\{env\.(\w+)\}"?\Z')
+WORD = re.compile(r'(?:[^ "]|"[^"]*")+')
 SYNC = "# Needs ssh and rsync between the nodes, and has nothing to carry.\n[sync#i0]\ndisable = true"
 DEPLOY = re.compile(r"^(#   om \S+) deploy (.+) --wait$", re.MULTILINE)
 AGENT = (
@@ -160,7 +161,7 @@ class _Systems:
 def _declared(paragraph: str) -> Tuple[str, Dict[str, str]]:
     """The system of a section, and keyword -> value, the fixed ones first. "" for a section that is none of ours."""
     system, words = (re.search(pattern, paragraph, re.MULTILINE) for pattern in (r"^type = @(\w+)$", r"^keywords = ?(.*)$"))
-    return (system.group(1), _values(system.group(1), words.group(1).split())) if system and words else ("", {})
+    return (system.group(1), _values(system.group(1), WORD.findall(words.group(1)))) if system and words else ("", {})
 
 
 def _values(system: str, words: list[str]) -> Dict[str, str]:
@@ -197,7 +198,8 @@ def _drivers(source: str) -> str:
     names = dict.fromkeys(f"ha{_declared(part)[0]}" for part in parts if _declared(part)[0])
     stubs: Dict[str, Tuple[str, ...]] = {}
     for name in names:
-        group = next(STUBS.glob(f"*/{name}.py")).parent.name
+        # A system without a driver file of its own is an app.
+        group = next((file.parent.name for file in STUBS.glob(f"*/{name}.py")), "app")
         stubs[group] = (*stubs.get(group, ()), name)
     files = "".join(f" -a -r {{env.agent}}/site_opensvc/drivers/resource/{group}/{one}.py" for group in stubs for one in stubs[group])
     imports = "; ".join(f"from site_opensvc.drivers.resource.{group} import {', '.join(stubs[group])}" for group in stubs)

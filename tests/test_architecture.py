@@ -152,8 +152,10 @@ def test_every_system_has_the_same_five_parts(folder: Path) -> None:
 @pytest.mark.parametrize("folder", SLICES, ids=lambda folder: folder.name)
 def test_a_system_knows_no_other(folder: Path) -> None:
     """Ordering and coupling between systems belong to the service template, never to code."""
-    others = tuple(f"osvc_ha.systems.{other.name}" for other in SLICES if other != folder)
-    assert [(file.name, module) for file in folder.glob("*.py") for module in sorted(imported(file)) if module.startswith(others)] == []
+    others = tuple(f"osvc_ha.systems.{other.name}." for other in SLICES if other != folder)
+    assert [
+        (file.name, module) for file in folder.glob("*.py") for module in sorted(imported(file)) if f"{module}.".startswith(others)
+    ] == []
 
 
 def test_files_stay_short() -> None:

@@ -93,7 +93,7 @@ def command(
     output, warnings on standard error. Exit codes are those of `osvc-ha apply`, but for status.
     """
     seconds = within or WITHIN[word]
-    late = f"{system_name} {word}: no end after {seconds + GRACE:g} s"
+    late = f"{system_name} {word}: timed out after {seconds + GRACE:g} s"
     try:
         with alarm(seconds + GRACE, late, v3.EXIT[Status.UNDEF]):
             resource, warnings = _resource(system_name, path, snapshot, node, pairs, seconds)
@@ -101,7 +101,7 @@ def command(
     except TooLate:
         if word == "status":
             _undef(late)
-        raise ApplyError(f"{late}; what was done so far is above, and the next run goes on from there") from None
+        raise ApplyError(f"{late}; completed steps are kept, and the next run continues") from None
     except HaError as error:
         # No other exit code would do: 1 is down, and 2, a mistake in what was written, is warn.
         if word == "status":

@@ -1,4 +1,4 @@
-"""Listeners on a port that their own service needs: ``clashes``. Pure.
+"""Listeners on a port that their own service needs, or Traefik: ``clashes``. Pure.
 
 HAProxy listens on every node, also where the service does not run yet. On the service's own port it would keep the service from
 starting, and where the service has stopped HAProxy would connect to itself. The addresses count, too: a listener on a VIP does not
@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import lru_cache
-from typing import Optional, Tuple
+from typing import Dict, Optional, Tuple
 
 from osvc_ha.cluster.addresses import address_of
 from osvc_ha.cluster.alphabets import shown
@@ -18,7 +18,7 @@ from osvc_ha.cluster.label_options import PREFIX
 from osvc_ha.cluster.label_sources import MAIN, listener_of
 from osvc_ha.cluster.listeners import Listener, Problem
 from osvc_ha.cluster.listening import binds_of
-from osvc_ha.cluster.our_resources import Binds, fronts_of
+from osvc_ha.cluster.our_resources import Binds, fronts_of, values_of
 from osvc_ha.cluster.references import filled
 from osvc_ha.cluster.types import Cluster, Object
 from osvc_ha.planner.errors import ConfigError
@@ -39,11 +39,12 @@ def clashes(cluster: Cluster, listeners: Iterable[Listener], bind: Optional[Bind
     """
     fronts = fronts_of(cluster, bind)
     running = {one.path: one.published for one in containers_in(cluster.containers)}
+    traefiks = _traefiks(cluster)
     found = []
     for listener in listeners:
         owner = cluster.objects.get(listener.path)
         published = published_by(owner) if owner else running.get(listener.path, ())
-        problem = _clash(cluster, listener, published, fronts)
+        problem = _clash(cluster, listener, published, fronts) or _beside_traefik(cluster, listener, traefiks, fronts)
         if problem:
             found.append(problem)
     return tuple(found)
@@ -68,6 +69,35 @@ def _clash(cluster: Cluster, listener: Listener, published: Tuple[Published, ...
         why += f", and set {options}target_port={listener.port}" if listener.target_port == listener.port or listener.port in ports else ""
     message = f"{who} {shown(name)}: {options}port={listener.port} {why}"
     return Problem(shown(listener.path), f"{options}port", message, listener.key, closes=False, nodes=nodes)
+
+
+def _traefiks(cluster: Cluster) -> Mapping[str, Mapping[str, str]]:
+    """Port -> node -> the address on which a Traefik of ours listens there."""
+    found: Dict[str, Dict[str, str]] = {}
+    for owner in cluster.objects.values():
+        for node in owner.scope if tuple(values_of(owner, "traefikd", "bind")) else ():
+            for at, https, http in zip(*(values_of(owner, "traefikd", name, node) for name in ("bind", "port", "http_port"))):
+                for port in (https or "443", http or "80"):
+                    found.setdefault(port, {})[node] = at
+    return found
+
+
+def _beside_traefik(
+    cluster: Cluster, listener: Listener, traefiks: Mapping[str, Mapping[str, str]], fronts: Mapping[str, Binds]
+) -> Optional[Problem]:
+    """After a reboot HAProxy might be the first at the port, and no HTTP service of the node would be reached."""
+    nodes = []
+    for node, at in traefiks.get(str(listener.port), {}).items():
+        binds = _binds(cluster, listener, node, fronts.get(node, ()))
+        if binds and (at in ANY or _meet(cluster, node, binds, at)):
+            nodes.append(node)
+    if not nodes:
+        return None
+    message = (
+        f"{shown(listener.key)}: {PREFIX}port={listener.port} is Traefik's on {' '.join(nodes)}, so HAProxy does not listen there; "
+        "choose another port, and lead clients to it by a router of Traefik (docs/systems/traefik.md)"
+    )
+    return Problem(shown(listener.path), f"{PREFIX}port", message, listener.key, closes=False, nodes=tuple(nodes))
 
 
 def _needs(listener: Listener, published: Iterable[Published]) -> Iterator[Published]:

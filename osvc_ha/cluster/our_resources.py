@@ -14,7 +14,9 @@ from osvc_ha.cluster.references import filled
 from osvc_ha.cluster.types import Cluster, Object
 
 # System -> the keywords that decide about listeners, so a snapshot has them.
-SHOWN: Mapping[str, Tuple[str, ...]] = MappingProxyType({"haproxy": ("bind",), "redis": ("port",)})
+SHOWN: Mapping[str, Tuple[str, ...]] = MappingProxyType(
+    {"haproxy": ("bind",), "redis": ("port",), "traefikd": ("bind", "port", "http_port")}
+)
 EVERYWHERE = ("*",)
 SET = r"\bOSVC_HA_{}=(?:\"([^\"]*)\"|(\S*))"
 

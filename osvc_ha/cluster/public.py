@@ -11,7 +11,7 @@ from osvc_ha.cluster.label_sources import FAMILY, is_ours
 SECRET_WORDS = ("pass", "pwd", "secret", "token", "key", "credential", "auth", "private")
 # Traefik's labels that decide about routes. Others may hold passwords (basicauth.users).
 ROUTING = re.compile(
-    r"traefik\.(enable|http\.(routers\.[^.]+\..+|services\.[^.]+\.loadbalancer\.(server|sticky)\..+"
+    r"traefik\.(enable|(http|tcp)\.(routers\.[^.]+\..+|services\.[^.]+\.loadbalancer\.(server|sticky)\..+"
     r"|middlewares\.[^.]+\.(chain|ipallowlist|ipwhitelist)\..+))\Z",
     re.IGNORECASE,
 )

@@ -13,7 +13,7 @@ import select
 import socket
 import sys
 import time
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from typing import List, Optional, Protocol, TextIO, Tuple, Union
 
 from .ledger import Op, Outcome
@@ -51,7 +51,7 @@ class Wire:
         try:
             self._socket = socket.create_connection((address, port), timeout)
         except OSError as error:
-            raise Failure(_outcome(error), False, f"{address}:{port}: {error}") from error
+            raise Failure(outcome_of(error), False, f"{address}:{port}: {error}") from error
         self._reader = self._socket.makefile("rb")
         if password:
             self._log_in(("AUTH", username, password) if username else ("AUTH", password))
@@ -74,7 +74,7 @@ class Wire:
             sent = True
             return [self._reply() for _ in commands]
         except (OSError, ValueError) as error:
-            raise Failure(_outcome(error), sent, str(error)) from error
+            raise Failure(outcome_of(error), sent, str(error)) from error
 
     def _reply(self) -> Reply:
         line = self._reader.readline()
@@ -110,7 +110,8 @@ def _encode(command: Command) -> bytes:
     return b"*%d\r\n" % len(parts) + b"".join(b"$%d\r\n%s\r\n" % (len(part), part) for part in parts)
 
 
-def _outcome(error: Exception) -> Outcome:
+def outcome_of(error: Exception) -> Outcome:
+    """What an error of a connection means for its operation."""
     # Python 3.9: socket.timeout is not yet a TimeoutError.
     if isinstance(error, (TimeoutError, socket.timeout)):
         return Outcome.TIMEOUT
@@ -163,10 +164,16 @@ class Operates(Protocol):
 
 def follow(worker: Operates, rate: float, records: TextIO, stop: int) -> None:
     """Operate at ``rate`` per second until the descriptor ``stop`` is readable (its writer closed it)."""
+    for number in ticks(rate, stop):
+        records.write(worker.operate(number).line())
+
+
+def ticks(rate: float, stop: int) -> Iterator[int]:
+    """Rising numbers from 1, each when it is due."""
     due, number = time.monotonic(), 0
     while not select.select([stop], [], [], max(0.0, due - time.monotonic()))[0]:
         number += 1
-        records.write(worker.operate(number).line())
+        yield number
         # After a stall continue at the normal rate. Catching up would be an additional burst of load.
         due = max(due + 1 / rate, time.monotonic())
 

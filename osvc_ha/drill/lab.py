@@ -103,9 +103,13 @@ class Lab:
             labels[f"{prefix}.group"] = GROUP
         return labels
 
+    def sections(self) -> Mapping[str, Mapping[str, str]]:
+        """The config of the service."""
+        return {"env": self.labels()}
+
     def publish(self) -> None:
         """Write the current state to the snapshot."""
-        service = {"scope": list(self.nodes), "topology": "flex", "orchestrate": "ha", "config": {"env": self.labels()}}
+        service = {"scope": list(self.nodes), "topology": "flex", "orchestrate": "ha", "config": self.sections()}
         document = {
             "format": "osvc-ha-snapshot",
             "version": 1,
@@ -121,8 +125,12 @@ class Lab:
         return {node: {"overall": told["avail"], "frozen": False, "provisioned": True, **told} for node, told in self.instances.items()}
 
     def program(self, node: str) -> list[str]:
-        """The command line of ``osvc-ha`` on a node. Labs with a network per node extend it."""
-        return [sys.executable, "-m", "osvc_ha.cli"]
+        """The command line of ``osvc-ha`` on a node."""
+        return [*self.inside(node), sys.executable, "-m", "osvc_ha.cli"]
+
+    def inside(self, node: str) -> list[str]:
+        """What stands before a command of a node, in labs with a network per node."""
+        return []
 
     def driver(self, node: str, system: str, verb: str) -> Process:
         """Call a driver as the agent would, without waiting."""

@@ -29,6 +29,7 @@ class Outcome(Enum):
     TIMEOUT = "timeout"
     READONLY = "readonly"
     NOREPLICAS = "noreplicas"
+    UNAVAILABLE = "unavailable"
     ERROR = "error"
 
 

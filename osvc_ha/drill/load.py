@@ -84,6 +84,14 @@ def start_client(
     return Client(name, writes, persistent, key, records, process)
 
 
+def start_module(run: Run, name: str, module: str, words: Sequence[str]) -> Client:
+    """Start a writer of another protocol. The module gets its file of records, then these words."""
+    records = run.directory / f"client-{name}.ops"
+    records.touch()
+    argv = [sys.executable, "-m", module, str(records), *words]
+    return Client(name, True, True, name, records, run.start(f"client {name}", argv, env={**os.environ, **importable()}, held=True))
+
+
 def wait_flowing(clients: Iterable[Client], since: float = 0.0, seconds: float = 10.0) -> None:
     """Wait until every client had a success that began at or after ``since``; ApplyError naming those that had none."""
     give_up = time.monotonic() + seconds

@@ -2,16 +2,13 @@
 
 from __future__ import annotations
 
-import os
-import sys
 from collections.abc import Mapping
 from typing import Any
 
 from osvc_ha.planner.errors import ApplyError
 
 from .lab import Lab
-from .load import Client, importable
-from .mongo_client import DATABASE
+from .load import Client, start_module
 from .mongo_program import find_mongod
 from .process import Process
 from .processes import wait_until
@@ -94,11 +91,7 @@ class MongoLab(Lab):
 
     def client(self, name: str, rate: float) -> Client:
         """A client that writes like an application: with the set's names, majority writes, and the driver's retries."""
-        records = self.run.directory / f"client-{name}.ops"
-        records.touch()
-        argv = [sys.executable, "-m", "osvc_ha.drill.mongo_client", str(records), self.uri, name, str(rate)]
-        process = self.run.start(f"client {name}", argv, env={**os.environ, **importable()}, held=True)
-        return Client(name, True, True, name, records, process)
+        return start_module(self.run, name, "osvc_ha.drill.mongo_client", (self.uri, name, str(rate)))
 
     @property
     def uri(self) -> str:
@@ -110,6 +103,8 @@ class MongoLab(Lab):
         """The writer's numbers that a majority of the set has. ApplyError when they cannot be read."""
         import pymongo
         from pymongo.errors import PyMongoError
+
+        from .mongo_client import DATABASE
 
         try:
             reader: Any = pymongo.MongoClient(self.uri, readConcernLevel="majority", serverSelectionTimeoutMS=10000)

@@ -2,19 +2,22 @@
 
 from __future__ import annotations
 
-import importlib.util
-import os
-import shutil
-import sys
+import importlib
+
+from osvc_ha.machine import extras
+
+from .programs import find_program, why_missing
 
 
 def find_mongod() -> str:
-    """The program's path: from PATH, or from the virtualenv that this Python runs in; "" if there is none."""
-    return shutil.which("mongod") or shutil.which("mongod", path=os.path.dirname(sys.executable)) or ""
+    """The program's path; "" if there is none."""
+    return find_program("mongod")
 
 
 def why_no_mongod() -> str:
     """Why no replica set can run here; "" if one can."""
-    if not find_mongod():
-        return f"mongod is neither on PATH nor in {os.path.dirname(sys.executable)}"
-    return "" if importlib.util.find_spec("pymongo") else "pymongo is not installed"
+    try:
+        importlib.import_module("pymongo")
+    except ModuleNotFoundError as error:
+        return extras.missing(error)
+    return why_missing("mongod")

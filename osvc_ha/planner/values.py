@@ -47,6 +47,14 @@ def host(text: str, wildcard: bool = False) -> str:
     return name
 
 
+def domain_of(written: str) -> str:
+    """A domain, as people write it."""
+    found = host(written)
+    if is_address(found):
+        raise Unfit("is an address; name the domain that the services' names end with")
+    return found
+
+
 def address(text: str) -> str:
     """An IP address in its shortest spelling, without brackets; an IPv4 address inside an IPv6 one is that IPv4 address."""
     word = text.strip()

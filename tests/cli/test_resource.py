@@ -122,7 +122,7 @@ def test_what_takes_too_long_ends(osvc_ha: Command, mute: None, monkeypatch: pyt
     """With a sentence and, for a status, as undef: what an agent cuts off itself counts as down."""
     monkeypatch.setattr(resource, "GRACE", 0.1)
     done = osvc_ha("resource", "haproxy", verb, *WEB, "--within", "0.2")
-    assert done.code == code and f"haproxy {verb}: no end after 0.3 s" in done.err
+    assert done.code == code and f"haproxy {verb}: timed out after 0.3 s" in done.err
 
 
 def test_help_lists_the_verbs_and_the_keywords_of_the_system(osvc_ha: Command) -> None:

@@ -162,3 +162,19 @@ def test_a_listener_with_an_address_of_its_own_leaves_the_port_to_the_service(ma
     for bind, nodes in (("10.0.0.9", ()), ("osvc_ha_address", ("n2", "n3")), ("10.0.0.9 10.0.0.2", ("n2",))):
         service = {"scope": ["n2", "n3"], "env": {**LABELS, "osvc.l4.bind": bind}}
         assert [one.nodes for one in found(make_cluster({"prod/svc/web": service}))] == ([nodes] if nodes else [])
+
+
+@pytest.mark.parametrize(
+    ("resource", "nodes"),
+    [
+        ({"type": "hatraefikd", "port": "8080"}, [("n1", "n2")]),
+        ({"start": "/x/osvc-ha resource traefikd start", "environment": "OSVC_HA_BIND= OSVC_HA_HTTP_PORT=8080"}, [("n1", "n2")]),
+        ({"type": "hatraefikd"}, []),
+        ({"type": "hatraefikd", "port": "8080", "bind": "192.0.2.1"}, []),
+    ],
+)
+def test_a_port_of_traefik_is_left_to_it(make_cluster: Callable[..., Cluster], resource: dict[str, str], nodes: list[Any]) -> None:
+    """Whoever starts first after a reboot. On another address both may have it."""
+    service = {"scope": ["n3"], "env": {**LABELS, "osvc.l4.target_port": "80"}}
+    cluster = make_cluster({"prod/svc/web": service, "prod/svc/http": {"scope": ["n1", "n2"], "config": {"app#1": resource}}})
+    assert [problem.nodes for problem in found(cluster, ("10.0.0.9",))] == nodes

@@ -66,10 +66,6 @@ class CableLab(Lab):
         held = Reserved(tuple(f"{NETWORK}.{number}" for number in range(1, 4)), PORTS, socket.socket())
         super().__init__(run, held, redis=redis, haproxy=haproxy)
 
-    def program(self, node: str) -> list[str]:
-        """In the node's own network."""
-        return [*self._inside(node), *super().program(node)]
-
     def cut(self, node: str) -> None:
         """Pull its cable."""
         self._ip("link", "set", node, "down")
@@ -89,14 +85,15 @@ class CableLab(Lab):
     def part(self, node: str, other: str) -> None:
         """What these two send each other is lost from now on. Everybody else reaches both."""
         for here, there in ((node, other), (other, node)):
-            self._must(*self._inside(here), "ip", "route", "add", "blackhole", f"{self.addresses[there]}/32")
+            self._must(*self.inside(here), "ip", "route", "add", "blackhole", f"{self.addresses[there]}/32")
 
     def join(self, node: str, other: str) -> None:
         """The end of ``part``."""
         for here, there in ((node, other), (other, node)):
-            self._must(*self._inside(here), "ip", "route", "del", "blackhole", f"{self.addresses[there]}/32")
+            self._must(*self.inside(here), "ip", "route", "del", "blackhole", f"{self.addresses[there]}/32")
 
-    def _inside(self, node: str) -> list[str]:
+    def inside(self, node: str) -> list[str]:
+        """In the node's own network."""
         return ["nsenter", "--net", f"--target={self._homes[node]}", "--"]
 
     def _home(self, run: Run, node: str, address: str) -> int:

@@ -19,7 +19,7 @@ STUBBORN = """
 import time
 from osvc_ha.machine import deadline
 deadline.AGAIN_SECONDS = 0.05
-with deadline.alarm(0.05, "redis start: no end after 0.05 s", 5):
+with deadline.alarm(0.05, "redis start: timed out after 0.05 s", 5):
     while True:
         try:
             time.sleep(60)
@@ -75,4 +75,4 @@ def test_the_alarm_ends_what_does_not_wait() -> None:
 def test_the_alarm_ends_even_what_swallows_it() -> None:
     """With its own words and exit code: the agent's SIGKILL would have none."""
     done = subprocess.run([sys.executable, "-c", STUBBORN], capture_output=True, text=True, timeout=30)
-    assert (done.returncode, done.stderr) == (5, "redis start: no end after 0.05 s\n")
+    assert (done.returncode, done.stderr) == (5, "redis start: timed out after 0.05 s\n")

@@ -50,7 +50,7 @@ class Template:
         """The system that a resource is; "" when it is none of ours."""
         section = self.sections[rid]
         words = f"{section.get('type', '')} {section.get('start', '')}"
-        return next((name for name in SYSTEMS if words.startswith(f"ha{name}") or f" resource {name} start" in words), "")
+        return next((name for name in SYSTEMS if words.startswith(f"ha{name} ") or f" resource {name} start" in words), "")
 
     def given(self, rid: str) -> dict[str, str]:
         """The keywords that reach the system of a resource, references as they are written."""

@@ -38,6 +38,7 @@ USUAL = {
 LABEL = "osvc.l4."
 # What the first configuration of a server in a container has to hold.
 FIRST = {
+    "http-traefik": " ".join({one.name for one in load_system("traefikd").keywords} - {"path", "traefik", "ready_timeout"}),
     "redis-sentinel": "group sentinel_port username password_file sentinel_username sentinel_password_file tls tls_ca tls_cert tls_key",
     "mongodb-replicaset": "replica_set domain allow_addresses bind keyfile username password_file tls tls_ca tls_cert_key oplog_mb",
 }
@@ -50,7 +51,7 @@ DOORS = {
     "postgres-drbd": (15432, 6380, "postgres", "cache", 26379),
 }
 # What nobody can guess: an operator gives it when the service is made.
-GIVEN = {"dns": {"domain": "ha.example.com"}, "volumes": {"device": "n1:/v0"}}
+GIVEN = {"traefik": {"domain": "ha.example.com"}, "dns": {"domain": "ha.example.com"}, "volumes": {"device": "n1:/v0"}}
 
 
 def is_system(name: str) -> bool:
@@ -152,6 +153,7 @@ def test_a_door_is_checked_as_its_servers_speak(template: Any, tls: bool) -> Non
 
 
 CONTAINERS = {
+    "http-traefik": {"container#1server": ""},
     "redis-sentinel": {"container#1sentinel": "/sentinel", "container#2server": "/server"},
     "mongodb-replicaset": {"container#1server": ""},
 }
@@ -175,7 +177,7 @@ def test_redis_in_a_container_starts_as_a_replica_of_nobody(template: Any) -> No
 
 def test_a_missing_or_broken_driver_is_said_on_agent_21(template: Any) -> None:
     """The guard looks for every driver that the template uses, and for what they import first; a start imports them."""
-    if template.version == "2.1":
+    if template.version == "2.1" and any(map(template.system_of, template.sections)):
         guard = template.sections["app#0drivers"]
         used = {section["type"] for section in template.sections.values() if section.get("type", "").startswith("ha")}
         assert set(re.findall(r"/(?:app|disk|fs)/(\w+)\.py", guard["check"])) == used
@@ -189,4 +191,4 @@ def test_what_dies_is_missed_within_a_minute(template: Any) -> None:
     """The agents restart what they look at, by themselves every ten minutes; and `monitor` would have agent 3 give up the instance."""
     restarted = [rid for rid, section in template.sections.items() if section.get("restart", "0") != "0"]
     assert template.sections["DEFAULT"].get("status_schedule") == ("@1m" if restarted else None)
-    assert not [rid for rid, section in template.sections.items() if "monitor" in section]
+    assert not [rid for rid, section in template.sections.items() if "monitor" in section and not rid.startswith("ip#")]

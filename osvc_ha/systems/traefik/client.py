@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
@@ -10,13 +9,13 @@ from typing import Any, Dict, List, Optional
 
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
-from osvc_ha.planner.errors import ApplyError, ConfigError, ObserveError
+from osvc_ha.machine.http_json import get_json
+from osvc_ha.planner.errors import ApplyError, ConfigError
 from osvc_ha.planner.types import Step
 from osvc_ha.systems.traefik.config import Config, Version, version_of
 from osvc_ha.systems.traefik.plan import candidate
 from osvc_ha.systems.traefik.state import SIGN, Actual, digest_of, is_ours
 
-API_SECONDS = 1.0
 # Traefik loads a changed file within 2 s by default (providersThrottleDuration).
 LOAD_SECONDS = 5.0
 # How long a START waits for a Traefik that has just been started.
@@ -28,11 +27,14 @@ MODE = 0o644
 
 def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
     """The file, and what Traefik says about it. ObserveError when the file cannot be read."""
+    if config.target.parent.is_file():
+        return Actual(in_directory=False)
     text = host.read(config.target)
     version = _version(config, host)
     if version is None or text is None:
         return Actual(text, _is_settled(config.target, host), version is not None, version)
-    refused = {_name(one): " ".join(one.get("error") or ()) for one in _listed(config, host, "routers?search=osvc-&status=disabled")}
+    disabled = (one for kind in ("http", "tcp") for one in _listed(config, host, f"{kind}/routers?search=osvc-&status=disabled"))
+    refused = {_name(one): " ".join(one.get("error") or ()) for one in disabled}
     return Actual(text, _is_settled(config.target, host), True, version, _loaded(config, host), refused, tuple(_silent(config, host)))
 
 
@@ -72,7 +74,7 @@ def _is_settled(path: Path, host: Host) -> bool:
 
 def _version(config: Config, host: Host) -> Optional[Version]:
     """None when Traefik's API does not answer, or answers something else."""
-    found = _asked(config, host, "version")
+    found = get_json(config.api, "/api/version", host) if config.api else None
     with suppress(ConfigError):
         return version_of(str(found.get("Version"))) if isinstance(found, dict) else None
     return None
@@ -80,12 +82,12 @@ def _version(config: Config, host: Host) -> Optional[Version]:
 
 def _loaded(config: Config, host: Host) -> str:
     """The digest of the file that is in force, "" for none."""
-    return next((digest_of(_name(one)) for one in _listed(config, host, f"middlewares?search={SIGN}")), "")
+    return next((digest_of(_name(one)) for one in _listed(config, host, f"http/middlewares?search={SIGN}")), "")
 
 
 def _silent(config: Config, host: Host) -> Iterator[str]:
     """The nodes whose check has failed."""
-    for service in _listed(config, host, "services?search=osvc-at-&per_page=1000"):
+    for service in _listed(config, host, "http/services?search=osvc-at-&per_page=1000"):
         status: Dict[str, str] = service.get("serverStatus") or {}
         if status and "UP" not in status.values():
             yield _name(service)[len("osvc-at-") :]
@@ -96,16 +98,5 @@ def _name(entry: Dict[str, Any]) -> str:
 
 
 def _listed(config: Config, host: Host, what: str) -> List[Dict[str, Any]]:
-    found = _asked(config, host, f"http/{what}")
+    found = get_json(config.api, f"/api/{what}", host)
     return [one for one in found if isinstance(one, dict)] if isinstance(found, list) else []
-
-
-def _asked(config: Config, host: Host, what: str) -> Any:
-    """An answer of Traefik's API; None when there is none. By HTTP 1.0, so that the answer ends with the connection."""
-    if not config.api:
-        return None
-    with suppress(ObserveError, ValueError, RecursionError):
-        answer = host.exchange(config.api, f"GET /api/{what} HTTP/1.0\r\nHost: {config.api}\r\n\r\n", API_SECONDS)
-        head, _, body = answer.partition("\r\n\r\n")
-        return json.loads(body) if " 200 " in head.partition("\r\n")[0] else None
-    return None

@@ -12,7 +12,7 @@ from osvc_ha.cluster.types import full_path
 from osvc_ha.planner import keyword
 from osvc_ha.planner.errors import ConfigError, Unfit
 from osvc_ha.planner.reader import read
-from osvc_ha.planner.values import endpoint, host, is_address, joined
+from osvc_ha.planner.values import domain_of, endpoint, host, joined
 
 # Traefik's file provider reads these two endings as YAML.
 FILE_NAME = re.compile(r"[A-Za-z0-9_][A-Za-z0-9._-]*\.ya?ml\Z")
@@ -49,13 +49,6 @@ def _api(written: str) -> str:
     return joined(*endpoint(written))
 
 
-def _domain(written: str) -> str:
-    found = host(written)
-    if is_address(found):
-        raise Unfit("is an address; name the domain that the services' names end with")
-    return found
-
-
 @dataclass(frozen=True)
 class Config:
     """Where the file for Traefik is, and how the nodes reach each other."""
@@ -64,7 +57,7 @@ class Config:
     domain: str = keyword.value(
         "The domain of the services' names. Each node's Traefik needs a certificate for `*.<domain>`, and passes requests on under the "
         "name `hop.<domain>`.",
-        _domain,
+        domain_of,
         required=True,
     )
     dynamic_dir: str = keyword.folder("The directory that Traefik's file provider watches, as this node sees it.", "/etc/traefik/dynamic")

@@ -37,6 +37,8 @@ FORMS = {
         ("--env domain=ha.lab --env token_file=/etc/osvc_ha/credentials/cloudflare", 3),
         (f"--env domain=ha.lab {RFC2136} --env ingress=prod/svc/ingress --env 'global=*=round-robin redis=vip' --env nodes='n1 n2'", 2),
     ),
+    "http-traefik": (("--env domain=ha.lab --env tls_cert=/etc/ha.pem --env tls_key=/etc/ha.key", 3),),
+    "ingress-vip": (("--env address=10.77.0.100", 3),),
     "l4-ingress": (("", 3), ("--env bind=10.77.0.1,127.0.0.1 --env log=global --env nodes='n1 n2'", 2)),
     "mongodb-replicaset": (
         ("--env domain=db.lab --env bind=*", 3),
@@ -63,7 +65,7 @@ FORMS = {
     "volume-drbd": ((DISK, 2),),
     "volume-glusterfs": (("--env device=n1:/v0 --env backup_servers='n2 n3'", 3),),
 }
-FAILOVER = {"dns", "postgres-drbd", "volume-drbd"}
+FAILOVER = {"dns", "ingress-vip", "postgres-drbd", "volume-drbd"}
 
 
 def create(lab: HaLab, path: str, name: str, values: str, width: int = 3) -> None:

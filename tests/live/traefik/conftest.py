@@ -13,7 +13,6 @@ import shutil
 import socket
 import ssl
 import subprocess
-import sys
 import tempfile
 from collections.abc import Iterator, Sequence
 from pathlib import Path
@@ -22,7 +21,9 @@ from typing import Any, NamedTuple, Optional
 import pytest
 
 from osvc_ha.cluster.types import Cluster, Instance, Node, Object
+from osvc_ha.drill.http_programs import DOMAIN, find_traefik, make_certificate
 from osvc_ha.drill.processes import Reserved, Run, reserve, wait_until
+from osvc_ha.drill.programs import find_program
 from osvc_ha.host import Host
 from osvc_ha.planner.reconcile import Health, Outcome, reconcile, status
 from osvc_ha.planner.types import Verb
@@ -30,7 +31,6 @@ from osvc_ha.systems.traefik import SYSTEM
 
 PATIENCE = 30.0
 CLIENT = "127.0.99.9"
-DOMAIN = "ha.example.com"
 NODES = ("n1", "n2", "n3")
 VERSIONS = ("2.11", "3.0", "3.6", "3.7")
 # Answers what it was asked, and where it runs.
@@ -45,17 +45,17 @@ echo "node=$NODE host=$HTTP_HOST hop=$HTTP_X_OSVC_HOP from=$HTTP_X_FORWARDED_FOR
 
 def program(version: str = "") -> str:
     """Traefik's path, "" when this machine has none. version: one of the older ones that the tests' virtualenv may have."""
-    home = os.path.dirname(sys.executable)
     if version and version != VERSIONS[-1]:
-        return shutil.which(f"traefik-{version}", path=home) or ""
-    return os.environ.get("TRAEFIK") or shutil.which("traefik", path=home) or shutil.which("traefik") or ""
+        return find_program(f"traefik-{version}")
+    return os.environ.get("TRAEFIK") or find_traefik()
 
 
 class Answer(NamedTuple):
-    """What came back: the status, and the words of the service."""
+    """What came back: the status, the words of the service, and its cookies as a browser sends them back."""
 
     status: int
     words: dict[str, str]
+    cookies: str
 
 
 class Door:
@@ -138,7 +138,8 @@ class Door:
             connection.request(method, path, body, {"Host": name, "Connection": "close", **named})
             answer = connection.getresponse()
             text = answer.read().decode(errors="replace")
-        return Answer(answer.status, dict(word.partition("=")[::2] for word in text.split() if "=" in word))
+        cookies = "; ".join(one.partition(";")[0] for one in answer.headers.get_all("Set-Cookie", ()))
+        return Answer(answer.status, dict(word.partition("=")[::2] for word in text.split() if "=" in word), cookies)
 
 
 class Lab:
@@ -172,12 +173,7 @@ def certificate(tmp_path_factory: pytest.TempPathFactory) -> tuple[Path, Path]:
     """A certificate for every name of the domain, which is its own CA, and its key."""
     if shutil.which("openssl") is None:
         pytest.skip("openssl is not installed")
-    home = tmp_path_factory.mktemp("certificate")
-    words = ["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=lab", "-days", "2"]
-    names = f"subjectAltName=DNS:*.{DOMAIN},DNS:*.n1.{DOMAIN},DNS:*.n2.{DOMAIN},DNS:*.n3.{DOMAIN}"
-    made = [*words, "-addext", names, "-keyout", str(home / "key.pem"), "-out", str(home / "cert.pem")]
-    subprocess.run(made, check=True, capture_output=True, timeout=PATIENCE)
-    return home / "cert.pem", home / "key.pem"
+    return make_certificate(tmp_path_factory.mktemp("certificate"))
 
 
 @pytest.fixture(scope="module")

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import sys
-import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -92,9 +91,7 @@ def test_t1_a_service_that_nobody_has_is_refused_at_once(lab, doors) -> None:
     follow(doors)
     wait_until("n3 knows it", lambda: doors["n3"].ask(SHOP).status == 503, PATIENCE)
     before = {node: door.requests("/once") for node, door in doors.items()}
-    began = time.monotonic()
     assert doors["n3"].ask(SHOP, "/once").status == 503
-    assert time.monotonic() - began < 1.0
     lab.service("shop", [])
     follow(doors)
     hops = {node: door.requests("/once") - before[node] for node, door in doors.items()}

@@ -7,6 +7,7 @@ import json
 import pytest
 
 from osvc_ha.drill.processes import wait_until
+from osvc_ha.planner.errors import UnsafePlan
 from osvc_ha.planner.types import Status, Verb
 from osvc_ha.systems.traefik.client import observe
 
@@ -30,6 +31,9 @@ def node(lab, door):
     staff = {"rule": "Host(`staff.ha.example.com`)", "middlewares": "office"}
     office = {"traefik.http.middlewares.office.ipallowlist.sourcerange": "127.0.0.0/8"}
     lab.service("staff", ["n2"], **{f"traefik.http.routers.x.{key}": value for key, value in staff.items()}, **office)
+    opened = {"enable": "true", "port": str(lab.ports[2]), "target_port": "1", "allow": "127.0.0.0/8", "accept_proxy": "127.0.0.1"}
+    tcp = {"traefik.tcp.routers.x.rule": "HostSNI(`cache.ha.example.com`)", "traefik.tcp.routers.x.tls.passthrough": "true"}
+    lab.service("cache", ["n1"], env={**tcp, **{f"osvc.l4.{key}": value for key, value in opened.items()}})
     return door
 
 
@@ -71,3 +75,12 @@ def test_a_node_that_does_not_answer_is_named(lab, pair) -> None:
     there.serve()
     there.do(Verb.START)
     wait_until("n1 is there", lambda: not complaints(), PATIENCE)
+
+
+def test_t4_one_file_in_place_of_the_directory_is_refused(pair) -> None:
+    """Many Compose files mount only that. It stays as it is."""
+    file = pair[1].dynamic / "own.yml"
+    before, pair[1].keywords["dynamic_dir"] = file.read_text(), str(file)
+    with pytest.raises(UnsafePlan, match="own.yml is a file; give Traefik a directory"):
+        pair[1].do(Verb.START)
+    assert (pair[1].do(Verb.STOP).steps, file.read_text()) == ((), before)

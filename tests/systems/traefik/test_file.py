@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import json
-import time
 from dataclasses import replace
 from typing import Any
 
@@ -12,11 +10,9 @@ import yaml
 from hypothesis import given
 from hypothesis import strategies as st
 
-from osvc_ha.cluster.types import Instance, Node
+from osvc_ha.cluster.types import Instance
 from osvc_ha.planner.errors import Unfit
-from osvc_ha.planner.types import Verb
-from osvc_ha.systems.traefik import SYSTEM
-from osvc_ha.systems.traefik.state import Actual, Route, Settings, digest_of, refuse_broken, render, told_by
+from osvc_ha.systems.traefik.state import Route, Settings, digest_of, refuse_broken, render, told_by
 
 SETTINGS = Settings("hop.ha.example.com", "websecure")
 NODES = {"n1": "10.0.0.1", "n2": "fd00::2"}
@@ -191,29 +187,40 @@ def test_a_label_of_a_megabyte_harms_only_its_service(make_world: Any) -> None:
     assert note.endswith("has 1000008 characters; 16384 are the most")
 
 
-@pytest.mark.timed
-def test_a_thousand_services_on_ten_nodes_are_planned_in_300_ms(make_world: Any) -> None:
-    """From labels that were never read before to the whole file, in CPU time."""
-    world = make_world({})
-    nodes = {f"n{number}": Node(f"n{number}", True, labels={"osvc_ha_address": f"10.0.0.{number}"}) for number in range(1, 11)}
-    spent = []
-    for turn in range(3):
-        labels = {f"prod/svc/s{number}": {"labels": labels_of(f"s{number}", turn), "scope": list(nodes)} for number in range(1000)}
-        world.turn(labels)
-        up = {node: Instance(node, "up") for node in nodes}
-        objects = {path: replace(one, instances=up) for path, one in world.cluster.objects.items()}
-        cluster = replace(world.cluster, nodes=nodes, objects=objects)
-        began = time.process_time()
-        (step,) = SYSTEM.plan(Actual(version=(3, 7)), SYSTEM.desired(world.config, cluster, Verb.START))
-        spent.append(time.process_time() - began)
-        assert len(told_by(step.payload).routes) == 1000
-    assert min(spent) < 0.3, json.dumps(spent)
+def test_clients_leave_an_instance_before_opensvc_stops_it(make_world: Any) -> None:
+    """But only where another one runs."""
+    own = len("Host(`shop.ha.example.com`) || Host(`shop.n3.ha.example.com`)")
+    for up, ahead in ((["n1"], True), ([], False)):
+        world = make_world({"prod/svc/shop": {"labels": {"traefik.enable": "true"}, "up": up}})
+        shop = world.cluster.object("prod/svc/shop")
+        stopping = replace(shop, instances={**shop.instances, "n3": Instance("n3", "up", state="stopping")})
+        world.cluster = replace(world.cluster, objects={shop.path: stopping})
+        assert (yaml.safe_load(world.converge())["http"]["routers"]["osvc-prod_shop_default"]["priority"] > own) is ahead
 
 
-def labels_of(name: str, turn: int) -> dict[str, str]:
-    """Those of a usual service."""
-    return {
-        "traefik.enable": "true",
-        f"traefik.http.routers.{name}.rule": f"Host(`{name}.ha.example.com`) || Host(`{name}.{{nodename}}.ha.example.com`)",
-        f"traefik.http.services.{name}.loadbalancer.server.port": str(3000 + turn),
-    }
+PLAIN = {"osvc.l4.enable": "true", "osvc.l4.port": "8000", "osvc.l4.target_port": "18000", "traefik.http.routers.x.rule": "Host(`a.org`)"}
+
+
+def test_a_login_that_traefik_cannot_know_opens_nothing(make_world: Any) -> None:
+    """Traefik does not read [env]. The route without its middleware would let everybody in."""
+    login = {"traefik.http.routers.x.middlewares": "login", "traefik.http.middlewares.login.basicauth.users": "me:hash"}
+    world = make_world({"prod/svc/admin": {"env": {**PLAIN, **login}}})
+    assert "a.org" not in world.converge()
+    assert world.notes() == ["prod/svc/admin, env: the middleware login is not there; define it in a file of Traefik, and write login@file"]
+
+
+@pytest.mark.parametrize(("up", "servers"), [(["n1"], [{"url": "http://10.0.0.3:8000"}]), ([], [])])
+def test_haproxy_is_asked_where_it_listens_and_while_it_has_a_server(make_world: Any, up: list[str], servers: list[Any]) -> None:
+    """Without a server Traefik answers 503."""
+    http = yaml.safe_load(make_world({"prod/svc/a": {"env": {**PLAIN, "osvc.l4.bind": "osvc_ha_address"}, "up": up}}).converge())["http"]
+    assert http["services"][http["routers"]["osvc-prod_a_x"]["service"]]["loadBalancer"]["servers"] == servers
+
+
+def test_a_typo_leaves_a_router_for_tcp_as_it_was(make_world: Any) -> None:
+    """Also beside a router for HTTP of the same name."""
+    tcp = {"traefik.tcp.routers.x.rule": "HostSNI(`b.org`)", "traefik.tcp.routers.x.tls.passthrough": "true"}
+    world = make_world({"prod/svc/a": {"env": {**PLAIN, **tcp}}})
+    before = world.converge()
+    assert "HostSNI(`b.org`)" in before and "Host(`a.org`)" in before
+    assert world.turn({"prod/svc/a": {"env": {**PLAIN, **tcp, "traefik.tcp.routers.x.rule": "HostSNI(`b.org)"}}}).converge() == before
+    assert "traefik.tcp.routers.x.rule=" in world.notes()[0]

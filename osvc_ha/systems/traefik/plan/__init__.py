@@ -3,12 +3,12 @@
 Theory.
 
 1. *Labels route what runs here.* The file has only the way to the other nodes, just below the priority of the container's own router. So
-   it takes over in the moment in which the container goes, and needs no change for that.
+   it takes over in the moment in which the container goes, and needs no change for that. Before a planned stop it goes above.
 2. *A request is passed on once.* It carries ``X-Osvc-Hop`` then, and the routers of the file refuse what does. Traefik itself finds no
    loops: without the mark one request for a service that ran nowhere became thousands.
 3. *"Not here" is an answer of its own.* A node without the service answers 418, which no program does, so even a POST may go to the next
    node. When nobody has it, the client gets 503 at once.
-4. *Nodes are checked, not services*: one check a second for each node, however many services there are.
+4. *Nodes are checked, not services*: two checks a second for each node, however many services there are.
 5. *One bad file freezes all files of Traefik.* So the file says only what the running version knows, and Traefik's API tells whether it is
    in force. A mistake in a label leaves the last good routes of that service, and changes no other.
 6. *The follower changes a file, and only START makes one*: a STOP removes it, and a look that began before must not bring it back.
@@ -159,8 +159,8 @@ def _frozen(actual: Actual, desired: Desired) -> str:
     if not actual.answers or not actual.settled or actual.text is None or actual.loaded == digest_of(actual.text):
         return ""
     return (
-        f"Traefik has not loaded {desired.target}: it watches another directory, or one broken file there freezes all others; "
-        "its log names that file"
+        f"Traefik has not loaded {desired.target}: it watches another directory, only the file is mounted, "
+        "or one broken file there freezes all others; its log names that file"
     )
 
 
@@ -169,6 +169,9 @@ def _strange(actual: Actual, desired: Desired) -> str:
 
     A start takes over the file of a service that is gone. A stop removes only its own, for it may know nothing of the cluster.
     """
+    if not actual.in_directory:
+        folder = desired.target.rpartition("/")[0]
+        return f"dynamic_dir={folder} is a file; give Traefik a directory (providers.file.directory), and in a container mount all of it"
     if not is_ours(actual.text):
         return f"{desired.target} was not written by osvc_ha, so it stays; move it, or set the keyword file to another name"
     owner = told_by(actual.text).service

@@ -31,7 +31,7 @@ Named = Mapping[str, Options]
 
 
 class Labels(NamedTuple):
-    """The labels for HTTP of one container. The names of routers, services and middlewares stay as written, all else is in lower case.
+    """One container's labels for one protocol. Names of routers, services and middlewares stay as written, all else is in lower case.
 
     enable: as written, "" when it is not there. other: are there labels for TCP or UDP?
     """
@@ -41,6 +41,7 @@ class Labels(NamedTuple):
     services: Named = {}
     middlewares: Named = {}
     other: bool = False
+    protocol: str = "http"
 
     @property
     def exposed(self) -> bool:
@@ -57,10 +58,13 @@ def enabled(text: str) -> bool:
 
 def labels_of(owner: Object, node: str) -> Iterator[Tuple[str, Labels]]:
     """(resource, labels) of each container with labels of Traefik, as the agent starts it on that node, and ("env", labels) of a service
-    that is no container. ValueError for an open quote."""
+    that is no container, for HTTP and for TCP. ValueError for an open quote."""
     env = {key: filled_on(node, value, owner) for key, value in owner.env.items() if key[: len(PREFIX)].lower() == PREFIX}
     if env:
         yield ENV, sort_labels(env)
+        tcp = sort_labels(env, "tcp")
+        if tcp.routers:
+            yield ENV, tcp
     for rid in sorted(owner.config):
         keys = owner.config[rid]
         args = keys.get(f"run_args@{node}", keys.get("run_args", "")) if rid.startswith(RESOURCE_PREFIX) else ""
@@ -94,7 +98,7 @@ def _words(args: str) -> List[str]:
     return arguments(args)
 
 
-def sort_labels(labels: Mapping[str, str]) -> Labels:
+def sort_labels(labels: Mapping[str, str], protocol: str = "http") -> Labels:
     """``traefik.http.routers.shop.rule`` -> routers["shop"]["rule"]."""
     found: Dict[str, Dict[str, Dict[str, str]]] = {ROUTERS: {}, SERVICES: {}, MIDDLEWARES: {}}
     enable, other = "", False
@@ -102,13 +106,13 @@ def sort_labels(labels: Mapping[str, str]) -> Labels:
         lowered = key.lower()
         if lowered == ENABLE:
             enable = value.strip()
-        elif lowered.startswith("traefik.http."):
+        elif lowered.startswith(f"traefik.{protocol}."):
             _, _, kind, name, *option = key.split(".", 4) if key.count(".") > 2 else ("", "", "", "")
             if kind.lower() in found:
                 found[kind.lower()].setdefault(name, {})["".join(option).lower()] = value
         elif lowered.startswith(("traefik.tcp.", "traefik.udp.")):
             other = True
-    return Labels(enable, found[ROUTERS], found[SERVICES], found[MIDDLEWARES], other)
+    return Labels(enable, found[ROUTERS], found[SERVICES], found[MIDDLEWARES], other, protocol)
 
 
 def refuse_references(text: str) -> None:

@@ -25,9 +25,20 @@ DOMAIN = re.compile(r"tls\.domains\[(\d{1,3})\]\.(main|sans)\Z")
 DEFAULT = "default"
 USUAL = "default"
 PORT = "loadbalancer.server.port"
+ALLOW_LISTS = ("ipallowlist.sourcerange", "ipwhitelist.sourcerange")
 SCHEMES = ("http", "https", "h2c")
-# The path of a service, http, https or h2c, and a port or 0 -> where this node's HAProxy leads to it.
-Door = Callable[[str, str, int], str]
+
+
+class Entrance(NamedTuple):
+    """A listener of this node's HAProxy. address: host:port. allow: its networks. proxy: does it want a PROXY header from Traefik?"""
+
+    address: str
+    allow: Tuple[str, ...]
+    proxy: bool
+
+
+# The path of a service, and a port or 0 -> where this node's HAProxy leads to it.
+Door = Callable[[str, int], Entrance]
 
 
 class Found(NamedTuple):
@@ -44,13 +55,13 @@ def routes_of(owner: Object, local: str, domain: str, door: Door) -> Found:
     problems: List[str] = []
     wrong = False
     try:
-        here = dict(labels_of(owner, local))
+        here = list(labels_of(owner, local))
         # Names that another node does not have are this node's own.
         other = next((node for node in owner.scope if node != local), "")
         there = dict(labels_of(owner, other)) if here and other else {}
     except ValueError as error:
         return Found((), (f"{shown(owner.path)}: run_args cannot be split into words ({error}); check the quotes",), True)
-    for rid, labels in here.items():
+    for rid, labels in here:
         who = f"{shown(owner.path)}, {shown(rid)}"
         try:
             names = _routers(labels)
@@ -61,7 +72,8 @@ def routes_of(owner: Object, local: str, domain: str, door: Door) -> Found:
         for name in names:
             try:
                 route = _route(owner, name, labels, labels if rid == ENV else there.get(rid, labels), local, domain)
-                routes.setdefault(route.name, _through(door, route, labels) if rid == ENV else route)
+                route = _through(door, route, labels) if rid == ENV else route
+                routes.setdefault(route.name, route)
             except ConfigError as error:
                 problems.append(f"{who}: {error}")
                 wrong = True
@@ -77,29 +89,32 @@ def _routers(labels: Labels) -> Tuple[str, ...]:
 def _route(owner: Object, name: str, labels: Labels, there: Labels, local: str, domain: str) -> Route:
     if not is_of(OBJECT_PATH, owner.path) or not is_of(NAME, name, LONGEST_NAME):
         raise ConfigError(f"the router {shown(name)} has characters that are not allowed in a config; use letters, digits, - and _")
-    options = labels.routers.get(name, {})
+    options, router = labels.routers.get(name, {}), f"traefik.{labels.protocol}.routers.{name}"
     rule, host, priority = options.get("rule", ""), "", 0
     if rule:
-        _said(name, "rule", rule, refuse_references)
-        _said(name, "rule", rule, refuse_broken)
-        host = _name_elsewhere(name, rule, there.routers.get(name, {}).get("rule", ""))
+        _said(router, "rule", rule, refuse_references)
+        _said(router, "rule", rule, refuse_broken)
+        host = _name_elsewhere(router, rule, there.routers.get(name, {}).get("rule", ""))
         priority = len(rule.encode())
+    elif labels.protocol == "tcp":
+        raise ConfigError(f"{router}.rule is missing; write HostSNI(`{owner.name}.{domain}`)")
     else:
         host = f"{owner.name}.{domain}"
         rule = f"Host(`{host}`) || Host(`{owner.name}.{local.partition('.')[0]}.{domain}`)"
         # Whatever Traefik's defaultRule is, a rule with this name is not shorter.
         priority = len(f"Host(`{host}`)")
-    asked = _said(name, "priority", options.get("priority", "0"), _priority)
-    service, tls = _service(options, labels.services), _tls(name, options)
+    asked = _said(router, "priority", options.get("priority", "0"), _priority)
+    service, tls = _service(options, labels.services), _tls(router, options)
     return Route(
         owner.path,
         name,
         rule,
         asked or priority,
-        entry_points=_said(name, "entrypoints", options.get("entrypoints", ""), _names),
+        entry_points=_said(router, "entrypoints", options.get("entrypoints", ""), _names),
         tls=tls,
         host=host,
-        allow=tuple(_allowed(labels.middlewares, _said(name, "middlewares", options.get("middlewares", ""), _names), ())),
+        ceiling=0 if asked or options.get("rule") else len(rule),
+        allow=tuple(_allowed(labels.middlewares, _said(router, "middlewares", options.get("middlewares", ""), _names), ())),
         sticky=any(key.startswith("loadbalancer.sticky") and service[key].lower() != "false" for key in service),
         grpc=service.get("loadbalancer.server.scheme", "").lower() == "h2c",
         # Traefik answers 421 to a request whose Host has other TLS options than its server name.
@@ -114,13 +129,23 @@ def _through(door: Door, route: Route, labels: Labels) -> Route:
     scheme, port = service.get("loadbalancer.server.scheme", "http").lower(), service.get(PORT, "0")
     if scheme not in SCHEMES or not (port.isascii() and port.isdigit()):
         raise ConfigError(f"{shown(scheme)}, port {shown(port)}: Traefik speaks {', '.join(SCHEMES)} to a port from 1 to 65535")
-    steps = tuple(name for name in _names(options.get("middlewares", "")) if name.partition("@")[0] not in labels.middlewares)
-    local = [name for name in steps if "@" not in name]
-    if local:
-        raise ConfigError(
-            f"the middleware {shown(local[0])} is not there; define it in a file of Traefik, and write {shown(local[0])}@file"
-        )
-    return replace(route, host="", steps=steps, url=door(route.path, scheme, int(port)))
+    steps = tuple(_steps(labels.middlewares, _names(options.get("middlewares", ""))))
+    entrance = door(route.path, int(port))
+    if labels.protocol == "http":
+        return replace(route, host="", steps=steps, url=f"{scheme}://{entrance.address}")
+    # Without a PROXY header HAProxy sees only Traefik, so Traefik has to refuse whom HAProxy would.
+    allow = (*route.allow, ",".join(entrance.allow)) if entrance.allow else route.allow
+    return replace(route, name=f"{route.name}:tcp", steps=steps, url=entrance.address, allow=allow, tcp=True, proxy=entrance.proxy)
+
+
+def _steps(middlewares: Named, names: Tuple[str, ...]) -> Iterator[str]:
+    """The middlewares that Traefik has in its files. It does not read [env]: a login that is defined there would protect nothing."""
+    for name in names:
+        own, _, provider = name.partition("@")
+        if provider not in ("", "docker") or (provider and own not in middlewares):
+            yield name
+        elif own not in middlewares or not set(middlewares[own]) <= set(ALLOW_LISTS):
+            raise ConfigError(f"the middleware {shown(own)} is not there; define it in a file of Traefik, and write {shown(own)}@file")
 
 
 def _said(router: str, option: str, value: str, read: Any) -> Any:
@@ -128,7 +153,7 @@ def _said(router: str, option: str, value: str, read: Any) -> Any:
     try:
         return read(value)
     except Unfit as error:
-        raise ConfigError(f"traefik.http.routers.{router}.{option}={shown(value)} {error}") from error
+        raise ConfigError(f"{router}.{option}={shown(value)} {error}") from error
 
 
 def _name_elsewhere(router: str, rule: str, elsewhere: str) -> str:
@@ -139,7 +164,7 @@ def _name_elsewhere(router: str, rule: str, elsewhere: str) -> str:
     shared = [name for name in dict.fromkeys(names) if name in others]
     if not shared:
         raise ConfigError(
-            f"traefik.http.routers.{router}.rule={shown(rule)} has only names of this node, so no other one can take over; add a name "
+            f"{router}.rule={shown(rule)} has only names of this node, so no other one can take over; add a name "
             "that is the same on all nodes"
         )
     return shared[0] if len(shared) == 1 else ""
@@ -170,6 +195,8 @@ def _tls(router: str, options: Options) -> Optional[Mapping[str, Any]]:
         domain = DOMAIN.match(key)
         if key in ("tls.certresolver", "tls.options"):
             found["certResolver" if key == "tls.certresolver" else "options"] = text
+        elif key == "tls.passthrough" and router.startswith("traefik.tcp."):
+            found["passthrough"] = _said(router, key, value, enabled)
         elif domain:
             domains.setdefault(domain.group(1), {})[domain.group(2)] = text if domain.group(2) == "main" else list(_names(value))
     return {**found, **({"domains": [domains[number] for number in sorted(domains, key=int)]} if domains else {})}
@@ -185,7 +212,7 @@ def _allowed(middlewares: Named, names: Tuple[str, ...], before: Tuple[str, ...]
     """The allow lists among these middlewares, each as Traefik writes it."""
     for name in (name.partition("@")[0] for name in names if name.partition("@")[2] in ("", "docker") and name not in before):
         for option, value in middlewares.get(name, {}).items():
-            if option in ("ipallowlist.sourcerange", "ipwhitelist.sourcerange"):
+            if option in ALLOW_LISTS:
                 try:
                     yield ",".join(str(ip_network(one.strip(), strict=False)) for one in value.split(","))
                 except ValueError as error:

@@ -9,13 +9,15 @@ from typing import Dict, List, NamedTuple, Optional, Tuple
 
 from osvc_ha.cluster.addresses import address_of
 from osvc_ha.cluster.labels import Placement, discover, placement_of
-from osvc_ha.cluster.types import Cluster, Object
+from osvc_ha.cluster.listeners import Listener
+from osvc_ha.cluster.listening import binds_of
+from osvc_ha.cluster.types import Cluster
 from osvc_ha.planner.errors import ConfigError
 from osvc_ha.planner.values import is_address, joined
 from osvc_ha.systems.traefik.config import Config
 from osvc_ha.systems.traefik.state import Route
 
-from .routes import routes_of
+from .routes import Entrance, routes_of
 
 
 class Ways(NamedTuple):
@@ -34,10 +36,14 @@ def ways(config: Config, cluster: Cluster) -> Ways:
     routes: List[Route] = []
     wrong: Dict[str, Tuple[str, ...]] = {}
     for path, owner in sorted(cluster.objects.items()):
-        found = routes_of(owner, cluster.local, config.domain, doors.url)
+        found = routes_of(owner, cluster.local, config.domain, doors.entrance)
         if found.routes or found.wrong:
-            nodes = _elsewhere(owner, cluster)
-            routes.extend(route if route.url else replace(route, nodes=nodes) for route in found.routes)
+            placed = {node: placement_of(owner, cluster.nodes[node]) for node in owner.scope if node in cluster.nodes}
+            nodes = _elsewhere(placed, cluster.local)
+            leaving = placed.get(cluster.local) is Placement.DRAIN and Placement.READY in placed.values()
+            # HAProxy would close the connection then, which Traefik calls 502 and not 503.
+            absent = set(placed.values()) <= {Placement.MAINT}
+            routes.extend(replace(one, absent=absent) if one.url else replace(one, nodes=nodes, leaving=leaving) for one in found.routes)
             wrong.update({path: nodes} if found.wrong else {})
             problems.extend(found.problems)
             problems.extend(f"{path}: {words}" for words in _closed_to_nodes(found.routes, addresses))
@@ -56,11 +62,10 @@ def _addresses(cluster: Cluster) -> Tuple[Dict[str, str], List[str]]:
     return known, problems
 
 
-def _elsewhere(owner: Object, cluster: Cluster) -> Tuple[str, ...]:
+def _elsewhere(placed: Mapping[str, Placement], local: str) -> Tuple[str, ...]:
     """The other nodes that run a service. One that is about to stop it counts as long as there is no other: the service still answers."""
-    placed = {node: placement_of(owner, cluster.nodes[node]) for node in owner.scope if node in cluster.nodes and node != cluster.local}
-    ready = tuple(node for node, placement in placed.items() if placement is Placement.READY)
-    return ready or tuple(node for node, placement in placed.items() if placement is Placement.DRAIN)
+    ready = tuple(node for node, placement in placed.items() if placement is Placement.READY and node != local)
+    return ready or tuple(node for node, placement in placed.items() if placement is Placement.DRAIN and node != local)
 
 
 def _closed_to_nodes(routes: Tuple[Route, ...], addresses: Mapping[str, str]) -> Iterator[str]:
@@ -81,19 +86,24 @@ class _Doors:
 
     def __init__(self, config: Config, cluster: Cluster) -> None:
         self._config, self._cluster = config, cluster
-        self._ports: Optional[Dict[str, List[int]]] = None
+        self._ports: Optional[Dict[str, Dict[int, Listener]]] = None
 
-    def url(self, path: str, scheme: str, port: int) -> str:
+    def entrance(self, path: str, port: int) -> Entrance:
         """Where this node's HAProxy leads to the service. ConfigError with the way out when it has no such port."""
         if self._ports is None:
             self._ports = {}
             for one in discover(self._cluster, self._cluster.containers).listeners:
-                self._ports.setdefault(one.path, []).append(one.port)
-        ports = self._ports.get(path, [])
+                self._ports.setdefault(one.path, {})[one.port] = one
+        ports = self._ports.get(path, {})
         if port not in ports and (port or len(ports) != 1):
             there = f"it has {', '.join(map(str, ports))}" if ports else "it has none"
             label = "traefik.http.services.<name>.loadbalancer.server.port"
             raise ConfigError(
                 f"in [env], labels of Traefik need a port at HAProxy (osvc.l4.port), and {there}; name one of them by {label}"
             )
-        return f"{scheme}://{joined(self._config.listener, port or ports[0])}"
+        listener = ports[port or next(iter(ports))]
+        binds = binds_of(listener, self._cluster.node(self._cluster.local), self._cluster.resolved)
+        at = binds[0] if binds and self._config.listener not in binds else self._config.listener
+        # A connection to an address of this node comes from that address.
+        proxy = is_address(at) and any(ip_address(at) in ip_network(one) for one in listener.accept_proxy)
+        return Entrance(joined(at, listener.port), listener.allow, proxy)

@@ -20,6 +20,8 @@ class Route:
     sticky: does a client stay with one node? grpc: does it need HTTP/2? sni: the server name for the way, where Traefik wants the service's
     own; "" for that of the nodes.
     url: where it is when it is no container; it then needs no other node. steps: its middlewares then, for a container has its own.
+    absent: it has a url, and runs on no node. tcp: a router for TCP, whose url is host:port. proxy: HAProxy wants a PROXY header there.
+    leaving: OpenSVC is about to stop it here, and it runs elsewhere. ceiling: the priority that it may have here, where no label says it.
     """
 
     path: str
@@ -36,6 +38,11 @@ class Route:
     nodes: Tuple[str, ...] = ()
     url: str = ""
     steps: Tuple[str, ...] = ()
+    absent: bool = False
+    tcp: bool = False
+    proxy: bool = False
+    leaving: bool = False
+    ceiling: int = 0
 
 
 @dataclass(frozen=True)
@@ -60,6 +67,7 @@ class Actual:
     text: the file; None when there is none. settled: was it written so long ago that Traefik has had time to load it?
     answers: does the API answer? version: what it says. loaded: the digest of the file that is in force, "" for none of ours.
     refused: router -> why Traefik does not build it. silent: the nodes whose Traefik does not answer this one.
+    in_directory: False when the keyword for the directory names a file.
     """
 
     text: Optional[str] = None
@@ -69,6 +77,7 @@ class Actual:
     loaded: str = ""
     refused: Mapping[str, str] = field(default_factory=dict)
     silent: Tuple[str, ...] = ()
+    in_directory: bool = True
 
 
 @dataclass(frozen=True)

@@ -33,6 +33,9 @@ HIGHEST = 1_000_000
 LOWEST = 2
 # A longer body is not kept for a second node.
 LARGEST_TWICE = 2 * 1024 * 1024
+# A silent node fails its check within 1.5 s. The third try of a request begins later, so it goes to another node.
+CHECK_EVERY, DIAL = "500ms", "800ms"
+PLACED = ("nodes", "absent", "leaving")
 
 # What Traefik can do from which version on.
 MATCHERS_OF_3 = (3, 0)
@@ -48,11 +51,12 @@ def render(
 ) -> str:
     """The whole file for this node. service: whose resource writes it, "" by hand."""
     file = _File(local, settings, addresses, version)
-    contested = _contested(routes)
-    for route in routes:
+    http = [route for route in routes if not route.tcp]
+    contested = _contested(http)
+    for route in http:
         file.add(route, (route.path, route.name) in contested)
     file.add_search()
-    body = "".join(file.lines())
+    body = "".join((*file.lines(), *_tcp_lines([route for route in routes if route.tcp])))
     sign = _line(f"{SIGN}{hashlib.sha256(body.encode()).hexdigest()[:16]}", {"headers": {"customRequestHeaders": {HEADER: local}}})
     return HEAD.format(*version, service or BY_HAND) + body.replace("  middlewares:\n", f"  middlewares:\n{sign}", 1)
 
@@ -80,20 +84,21 @@ class _File:
 
     def add(self, route: Route, contested: bool) -> None:
         """Everything that one route needs. contested: might another service here answer in its place?"""
-        name = f"osvc-{route.path.replace('/svc/', '_').replace('/', ':')}_{route.name}"
+        name, common = _name(route), _options(route)
         self._remarks[name] = _remark(route)
-        common: Dict[str, Any] = {"priority": route.priority}
-        common.update({"entryPoints": list(route.entry_points)} if route.entry_points else {})
-        common.update({"tls": route.tls} if route.tls is not None else {})
-        guards = [self._allow(addresses) for addresses in route.allow]
+        guards = dict(map(_allow_list, route.allow))
+        self.middlewares.update(guards)
         if route.url:
-            service = self._server(route)
+            service = NOBODY if route.absent else self._server(route)
             self.routers[name] = {"rule": route.rule, **common, "middlewares": [*guards, *route.steps], "service": service}
             return
         common["priority"] = below(route.priority)
-        steps = (*guards, *self._tries(), self._mark(name, route))
+        steps = (*guards, *self._tries(route), self._mark(name, route))
         way = self._way(route.nodes, route.sticky, route.grpc, route.sni)
         self.routers[name] = {"rule": f"({route.rule}) && !{self._marked}", **common, "middlewares": list(steps), "service": way}
+        if route.leaving:
+            # Traefik hears of a container's end only afterwards, and answers 502 until then. 0 would mean the length of the rule.
+            self.routers[name] = {**self.routers[name], "priority": (route.ceiling or route.priority) + 1 or 1}
         if contested:
             # Above that other service, for osvc-unknown is below it. Each router makes Traefik slower to load the file.
             self.routers[f"{name}:hop"] = {"rule": f"({route.rule}) && {self._marked}", **common, "service": self._refusal}
@@ -114,22 +119,17 @@ class _File:
         self.routers["osvc-find"] = {"rule": f"{rule} && !{self._marked}", "priority": LOWEST, "middlewares": steps, "service": way}
 
     def lines(self) -> Iterator[str]:
-        """The file without its head."""
-        yield "http:\n"
+        """The part of the file for HTTP."""
         parts = {
             "routers": self.routers,
             "middlewares": self.middlewares,
             "services": self.services,
             "serversTransports": self.transports,
         }
-        for title, entries in parts.items():
-            yield f"  {title}:\n"
-            for name, entry in entries.items():
-                yield self._remarks.get(name, "") if title == "routers" else ""
-                yield _line(name, entry)
+        return _section("http", parts, self._remarks)
 
     def _alive(self) -> Entry:
-        """What the other nodes ask for once a second."""
+        """What the other nodes ask for twice a second."""
         rule = f"Host(`{self._settings.hop}`)"
         entry: Dict[str, Any] = {"rule": rule, "priority": HIGHEST, "entryPoints": [self._settings.entry_point], "service": NOT_HERE}
         if self._settings.tls:
@@ -142,8 +142,7 @@ class _File:
         yield "osvc-hop", {"headers": {"customRequestHeaders": {HEADER: self._local}}}
         if self._version >= RETRIES_STATUS:
             yield "osvc-again", {"retry": {"attempts": 3, "status": [str(TEAPOT)], "retryNonIdempotentMethod": True}}
-        else:
-            yield "osvc-again", {"retry": {"attempts": 3}}
+        yield "osvc-redial", {"retry": {"attempts": 3}}
         if self._version >= REWRITES_STATUS:
             rewrites = {"status": [str(TEAPOT)], "statusRewrites": {str(TEAPOT): 503}, "service": NOBODY, "query": "/"}
             yield "osvc-status", {"errors": rewrites}
@@ -151,18 +150,15 @@ class _File:
             # Version 2 takes no 418 for health, but a redirection, if it does not follow it.
             yield ALIVE, {"redirectRegex": {"regex": ".*", "replacement": f"https://{self._settings.hop}/"}}
 
-    def _tries(self) -> Tuple[str, ...]:
-        return ("osvc-status", "osvc-again") if self._version >= REWRITES_STATUS else ("osvc-again",)
+    def _tries(self, route: Route) -> Tuple[str, ...]:
+        # To send a request twice Traefik first reads its whole body, and a stream of gRPC waits for answers before it ends.
+        again = "osvc-again" if self._version >= RETRIES_STATUS and not route.grpc else "osvc-redial"
+        return ("osvc-status", again) if self._version >= REWRITES_STATUS else (again,)
 
     def _mark(self, name: str, route: Route) -> str:
         if not route.host:
             return "osvc-hop"
         self.middlewares[name] = {"headers": {"customRequestHeaders": {"Host": route.host, HEADER: self._local}}}
-        return name
-
-    def _allow(self, addresses: str) -> str:
-        name = f"osvc-allow-{_short(addresses)}"
-        self.middlewares[name] = {"ipAllowList": {"sourceRange": addresses.split(",")}}
         return name
 
     def _server(self, route: Route) -> str:
@@ -193,9 +189,9 @@ class _File:
         transport = f"osvc{'-grpc' if grpc else ''}{f'-{_short(sni)}' if sni else ''}"
         if transport not in self.transports:
             # A connection of HTTP/2 whose other end has gone silent stays in use until a ping finds that out.
-            timeouts = {"dialTimeout": "1s", "readIdleTimeout": "1s", "pingTimeout": "1s"}
+            timeouts = {"dialTimeout": DIAL, "readIdleTimeout": "1s", "pingTimeout": "1s"}
             self.transports[transport] = self._transport({"forwardingTimeouts": timeouts} if grpc else {"disableHTTP2": True}, sni)
-        check: Dict[str, Any] = {"path": "/", "hostname": self._settings.hop, "interval": "1s", "timeout": "1s"}
+        check: Dict[str, Any] = {"path": "/", "hostname": self._settings.hop, "interval": CHECK_EVERY, "timeout": "1s"}
         check.update({"status": TEAPOT} if self._version >= MATCHERS_OF_3 else {"followRedirects": False})
         return {
             "loadBalancer": {
@@ -207,12 +203,54 @@ class _File:
         }
 
     def _transport(self, more: Entry, sni: str = "") -> Entry:
-        entry: Dict[str, Any] = {"forwardingTimeouts": {"dialTimeout": "1s"}, **more}
+        entry: Dict[str, Any] = {"forwardingTimeouts": {"dialTimeout": DIAL}, **more}
         if self._settings.tls:
             entry["serverName"] = sni or self._settings.hop
         if self._settings.ca:
             entry["rootCAs"] = [self._settings.ca]
         return entry
+
+
+def _tcp_lines(routes: Sequence[Route]) -> Iterator[str]:
+    """The part of the file for TCP. It leads only to this node's HAProxy: a connection could carry no mark against loops."""
+    routers: Entries = {}
+    middlewares: Entries = {}
+    services: Entries = {}
+    for route in routes:
+        name = _name(route)
+        guards = dict(map(_allow_list, route.allow))
+        middlewares.update(guards)
+        routers[name] = {"rule": route.rule, **_options(route), "middlewares": [*guards, *route.steps], "service": name}
+        header = {"proxyProtocol": {"version": 2}} if route.proxy else {}
+        services[name] = {"loadBalancer": {"servers": [{"address": route.url}], **header}}
+    parts = {"routers": routers, "middlewares": middlewares, "services": services}
+    return _section("tcp", parts, {_name(route): _remark(route) for route in routes})
+
+
+def _section(protocol: str, parts: Mapping[str, Entries], remarks: Mapping[str, str]) -> Iterator[str]:
+    """Traefik refuses a title with nothing below it."""
+    yield f"{protocol}:\n" if parts["routers"] else ""
+    for title, entries in parts.items():
+        yield f"  {title}:\n" if entries else ""
+        for name, entry in entries.items():
+            yield remarks.get(name, "") if title == "routers" else ""
+            yield _line(name, entry)
+
+
+def _name(route: Route) -> str:
+    return f"osvc-{route.path.replace('/svc/', '_').replace('/', ':')}_{route.name}"
+
+
+def _options(route: Route) -> Dict[str, Any]:
+    """What the router takes over from the labels."""
+    found: Dict[str, Any] = {"priority": route.priority}
+    found.update({"entryPoints": list(route.entry_points)} if route.entry_points else {})
+    found.update({"tls": route.tls} if route.tls is not None else {})
+    return found
+
+
+def _allow_list(addresses: str) -> Tuple[str, Entry]:
+    return f"osvc-allow-{_short(addresses)}", {"ipAllowList": {"sourceRange": addresses.split(",")}}
 
 
 def _contested(routes: Sequence[Route]) -> Set[Tuple[str, str]]:
@@ -238,8 +276,8 @@ def _line(name: str, entry: Entry) -> str:
 
 
 def _remark(route: Route) -> str:
-    """The route as a comment, for ``reading``; without what is as usual, and without the nodes, which change."""
-    told = {one.name: value for one in fields(Route) if (value := getattr(route, one.name)) != one.default and one.name != "nodes"}
+    """The route as a comment, for ``reading``; without what is as usual, and without the placement, which changes."""
+    told = {one.name: value for one in fields(Route) if (value := getattr(route, one.name)) != one.default and one.name not in PLACED}
     return f"    # {_json(told)}\n"
 
 

@@ -1,0 +1,120 @@
+"""Plans for Traefik itself.
+
+Theory.
+
+1. *A Traefik that serves is never restarted for its settings.* They change on all nodes at the same moment, and so all doors would close
+   together. They are written only while it does not run; until then a warning asks for a restart.
+2. *A certificate is checked, then copied.* Traefik takes the copy over while it runs. A wrong renewal leaves the last copy in force.
+3. *A failed order is repeated.* Traefik orders only when its dynamic configuration changes. The nodes share the name of the challenge for
+   ``*.<domain>``, and some DNS providers keep one value for it. So each node repeats after a pause of its own.
+4. *What ACME has issued stays*, also after unprovisioning: a CA limits how often it issues the same names.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Dict, Tuple
+
+from osvc_ha.cluster.addresses import is_address
+from osvc_ha.cluster.types import Cluster
+from osvc_ha.planner.guard import refuse_unresolved
+from osvc_ha.planner.types import Facts, Plan, Step, Verb
+
+from .config import Config
+from .state import CERTIFICATE, ENVIRONMENT, LOG, SETTINGS, Actual, Desired, is_ours, order_text, settings_text
+
+ORDER_PAUSE, ORDER_STAGGER = 240.0, 150.0
+
+
+def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
+    """The settings of this node. A stop needs none."""
+    if verb in (Verb.STOP, Verb.UNPROVISION):
+        return Desired(verb, config)
+    addresses = {node.address or cluster.resolved.get(name, "") for name, node in cluster.nodes.items()}
+    settings = settings_text(config, cluster.local, sorted(filter(is_address, addresses)))
+    return Desired(verb, config, settings, sum(name < cluster.local for name in cluster.nodes))
+
+
+def plan(actual: Actual, desired: Desired) -> Plan:
+    """The steps of each verb."""
+    if desired.verb in (Verb.STOP, Verb.UNPROVISION):
+        return tuple(_stop(actual, desired))
+    if desired.verb is Verb.FOLLOW:
+        return tuple(_follow(actual, desired)) if actual.pid else ()
+    return tuple(_start(actual, desired))
+
+
+def _start(actual: Actual, desired: Desired) -> Iterator[Step]:
+    """PROVISION writes the same files, for a container that starts before this resource."""
+    if not actual.pid:
+        for refusal in _refusals(actual, desired.config):
+            yield Step("resolve", "traefik", refusal)
+        for name, text in _wanted(actual, desired).items():
+            if actual.files.get(name) != text:
+                yield Step("write", name, f"{desired.config.file(name)} differs from the keywords", payload=text)
+    if desired.verb is Verb.START and not actual.answers:
+        if desired.config.launch and not actual.pid:
+            yield Step("launch", "traefik", "Traefik does not run")
+        else:
+            yield Step("await", "traefik", f"Traefik does not answer at {desired.config.api}")
+
+
+def _wanted(actual: Actual, desired: Desired) -> Dict[str, str]:
+    return {SETTINGS: desired.settings, **{name: given.text for name, given in actual.given.items() if not given.trouble}}
+
+
+def _refusals(actual: Actual, config: Config) -> Iterator[str]:
+    if not config.domain:
+        yield "domain is missing; name the domain of the services, such as ha.example.com"
+    if bool(config.tls_cert) == bool(config.acme_provider):
+        yield "Traefik needs its certificate in one way; set either tls_cert and tls_key, or acme_provider and acme_email"
+    for name, text in actual.files.items():
+        if not is_ours(text):
+            yield f"{config.file(name)} was not written by osvc_ha, so it stays; move it, or set the keyword directory"
+    yield from (given.trouble for name, given in actual.given.items() if given.trouble and not actual.files.get(name))
+
+
+def _follow(actual: Actual, desired: Desired) -> Iterator[Step]:
+    there, given = actual.files.get(CERTIFICATE, ""), actual.given[CERTIFICATE]
+    if not is_ours(there):
+        return
+    if desired.config.tls_cert:
+        if not given.trouble and given.text != there:
+            yield Step("write", CERTIFICATE, f"{desired.config.tls_cert} has a new certificate", payload=given.text)
+    elif actual.unissued is not None and actual.unissued > ORDER_PAUSE + desired.rank * ORDER_STAGGER:
+        why = f"ACME has issued no certificate within {actual.unissued:.0f} s, so Traefik orders it again"
+        yield Step("write", CERTIFICATE, why, payload=order_text(actual.now))
+
+
+def _stop(actual: Actual, desired: Desired) -> Iterator[Step]:
+    if actual.pid and desired.config.launch:
+        yield Step("end", "traefik", "OpenSVC stops Traefik on this node")
+    for name, text in actual.files.items() if desired.verb is Verb.UNPROVISION else ():
+        if is_ours(text):
+            yield Step("remove", name, "the service is unprovisioned")
+
+
+def guard(actual: Actual, desired: Desired, plan: Plan) -> None:
+    """UnsafePlan for a start without a certificate, or over files of somebody else."""
+    refuse_unresolved("traefikd", plan)
+
+
+def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
+    """What is wrong with a Traefik that runs."""
+    config = desired.config
+    if not actual.pid or not desired.settings:
+        return ()
+    found = [f"{given.trouble}; the last good copy stays in force" for given in actual.given.values() if given.trouble]
+    if any(actual.files.get(name) != text for name, text in _wanted(actual, desired).items() if name in (SETTINGS, ENVIRONMENT)):
+        found.append("keywords or nodes have changed since Traefik started; restart this service on one node after the other")
+    if not actual.engine:
+        found.append(f"engine={config.engine}: no such socket, so Traefik finds no containers; start Docker, or set engine=none")
+    if actual.unissued is not None:
+        log = config.file(LOG) if config.launch else "the container's log"
+        found.append(f"ACME has not issued a certificate for *.{config.domain} yet; errors are in {log}")
+    return tuple(found)
+
+
+def facts(actual: Actual, desired: Desired) -> Facts:
+    """Its process."""
+    return (("pid", str(actual.pid)),) if actual.pid else ()

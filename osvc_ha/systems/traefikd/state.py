@@ -1,0 +1,130 @@
+"""Traefik as it is and as it should be, and the texts of its files. Pure.
+
+The files are JSON below a comment, which is YAML, too.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any, Dict, NamedTuple, Optional, Tuple
+
+from osvc_ha.planner.types import Verb
+from osvc_ha.planner.values import joined
+
+from .config import Config
+
+MARK = "# osvc_ha writes this whole file, so changes are lost.\n"
+DYNAMIC = "dynamic"
+SETTINGS, ENVIRONMENT, CERTIFICATE = "traefik.yml", "environment", f"{DYNAMIC}/osvc_ha_tls.yml"
+WRITTEN = (SETTINGS, ENVIRONMENT, CERTIFICATE)
+LOG, STORE = "traefik.log", "acme.json"
+# The name of the OpenSVC service, else that of the Compose service, else the container's.
+NAME = '{{ or (index .Labels "com.opensvc.name") (index .Labels "com.docker.compose.service") (normalize .Name) }}'
+
+
+class Given(NamedTuple):
+    """What the operator's files hold, as the text of our copy; or why it cannot be used."""
+
+    text: str = MARK
+    trouble: str = ""
+
+
+@dataclass(frozen=True)
+class Actual:
+    """One look at Traefik and its files.
+
+    pid: 0 when it does not run. answers: does that process answer at its API? files: name -> text, of those in WRITTEN that are there.
+    given: name -> what it should be by the operator's files. engine: is the container engine's socket there?
+    unissued: seconds since a certificate was last ordered; None when ACME has issued one, or is not used. now: seconds since the epoch.
+    """
+
+    pid: int = 0
+    answers: bool = False
+    files: Mapping[str, str] = field(default_factory=dict, repr=False)
+    given: Mapping[str, Given] = field(default_factory=dict, repr=False)
+    engine: bool = True
+    unissued: Optional[float] = None
+    now: float = 0.0
+
+
+@dataclass(frozen=True)
+class Desired:
+    """settings: the text of the static configuration. rank: this node's place among all, by name."""
+
+    verb: Verb
+    config: Config
+    settings: str = ""
+    rank: int = 0
+
+
+def is_ours(text: str) -> bool:
+    """Did osvc_ha write it? An empty file counts, because a full disk leaves one."""
+    return not text.strip() or text.startswith(MARK)
+
+
+def settings_text(config: Config, local: str, addresses: Sequence[str]) -> str:
+    """Traefik's static configuration on one node. addresses: those of all nodes."""
+    names = (config.domain, f"{local.partition('.')[0]}.{config.domain}")
+    flat: Dict[str, Any] = {
+        "global.checkNewVersion": False,
+        "global.sendAnonymousUsage": False,
+        "api.insecure": True,
+        "entryPoints.traefik.address": config.api,
+        "entryPoints.websecure.address": joined(config.bind, config.port),
+        "entryPoints.websecure.http.tls": {},
+        "entryPoints.websecure.forwardedHeaders.trustedIPs": [*addresses, *config.trusted],
+        # The default of 2 s would delay each placement change by as much.
+        "providers.providersThrottleDuration": "100ms",
+        "providers.file.directory": str(config.file(DYNAMIC)),
+    }
+    if config.http_port:
+        flat["entryPoints.web.address"] = joined(config.bind, config.http_port)
+        flat["entryPoints.web.http.redirections.entryPoint.to"] = "websecure"
+    if config.engine:
+        flat["providers.docker"] = {
+            "endpoint": f"unix://{config.engine}",
+            "exposedByDefault": False,
+            "defaultRule": " || ".join(f"Host(`{NAME}.{name}`)" for name in names),
+            "network": config.engine_network,
+        }
+    if config.acme_provider:
+        # One order for all names. The node's own makes it differ from the other nodes' orders: a CA limits equal ones.
+        flat["entryPoints.websecure.http.tls"] = {"certResolver": "acme", "domains": [{"main": f"*.{names[0]}", "sans": [f"*.{names[1]}"]}]}
+        flat["certificatesResolvers.acme.acme"] = {
+            "email": config.acme_email,
+            "storage": str(config.file(STORE)),
+            "dnsChallenge": {"provider": config.acme_provider},
+            **({"caServer": config.acme_server} if config.acme_server else {}),
+        }
+    return _text(_nested((*flat.items(), *config.options)))
+
+
+def certificate_text(certificate: str, key: str) -> str:
+    """The dynamic configuration with a copy of both. Traefik would read named files at each reload, also in the middle of a renewal."""
+    pair = {"certFile": certificate, "keyFile": key}
+    return _text({"tls": {"certificates": [pair], "stores": {"default": {"defaultCertificate": pair}}}})
+
+
+def order_text(now: float) -> str:
+    """A dynamic configuration that differs from the last one, and changes nothing."""
+    return _text({"http": {"middlewares": {f"osvc-ordered-{now:.0f}": {"compress": {}}}}})
+
+
+def _nested(pairs: Sequence[Tuple[str, Any]]) -> Dict[str, Any]:
+    """``a.b=c`` -> {a: {b: c}}. Traefik reads names in any case, so a later one replaces an earlier one in any case."""
+    root: Dict[str, Any] = {}
+    for name, value in pairs:
+        parent, key = {"": root}, ""
+        for part in name.split("."):
+            if not isinstance(parent.get(key), dict):
+                parent[key] = {}
+            parent = parent[key]
+            key = next((known for known in parent if known.lower() == part.lower()), part)
+        parent[key] = value
+    return root
+
+
+def _text(document: Mapping[str, Any]) -> str:
+    return f"{MARK}{json.dumps(document, indent=2)}\n"

@@ -1,0 +1,168 @@
+"""The Traefik that osvc_ha runs itself: its settings, and its certificate from files and from a real ACME server."""
+
+from __future__ import annotations
+
+import contextlib
+import http.client
+import json
+import os
+import shutil
+import socket
+import ssl
+import subprocess
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from dns_servers import KEY, ZONE, make_server, why_not
+
+from osvc_ha.drill.http_programs import DOMAIN, find_traefik, make_certificate, why_no_traefik
+from osvc_ha.drill.processes import listening, wait_until
+from osvc_ha.host import Host
+from osvc_ha.planner.errors import ApplyError, UnsafePlan
+from osvc_ha.planner.reconcile import Health, Outcome, reconcile, status
+from osvc_ha.planner.types import Status, Verb
+from osvc_ha.systems.traefik import SYSTEM as ROUTES
+from osvc_ha.systems.traefikd import SYSTEM
+
+pytestmark = [pytest.mark.live, pytest.mark.skipif(bool(why_no_traefik()), reason=why_no_traefik())]
+PATIENCE = 40.0
+
+
+class Server:
+    """The resource on n1."""
+
+    def __init__(self, lab, home: Path) -> None:
+        self.lab, self.home, self.address = lab, home, lab.addresses["n1"]
+        self.directory = home / "traefik"
+        self.certificate, self.key = make_certificate(home)
+        places = {"bind": self.address, "port": str(lab.ports[0]), "http_port": str(lab.ports[2]), "api": f"{self.address}:{lab.ports[1]}"}
+        files = {"directory": str(self.directory), "tls_cert": str(self.certificate), "tls_key": str(self.key)}
+        self.keywords = {"domain": DOMAIN, "traefik": find_traefik(), "engine": "none", **places, **files}
+
+    def do(self, verb: Verb) -> Outcome:
+        """One reconcile."""
+        return reconcile(SYSTEM, SYSTEM.parse(self.keywords), self.lab.cluster("n1"), verb, Host())
+
+    def health(self) -> Health:
+        """What OpenSVC would be told."""
+        return status(SYSTEM, SYSTEM.parse(self.keywords), self.lab.cluster("n1"), Host())
+
+    def is_trusted(self, ca: str, name: str = f"shop.{DOMAIN}") -> bool:
+        """Does a client who has this CA take its certificate?"""
+        with contextlib.suppress(OSError), socket.create_connection((self.address, self.lab.ports[0]), 5) as raw:
+            ssl.create_default_context(cadata=ca).wrap_socket(raw, server_hostname=name).close()
+            return True
+        return False
+
+
+@pytest.fixture
+def server(lab, tmp_path: Path) -> Iterator[Server]:
+    """Not started yet."""
+    found = Server(lab, tmp_path)
+    yield found
+    found.do(Verb.STOP)
+
+
+def test_a_renewed_certificate_is_taken_over_and_a_wrong_one_is_not(server: Server) -> None:
+    """Without a restart. The last good one also outlives one."""
+    server.do(Verb.START)
+    make_certificate(server.home)
+    renewed = server.certificate.read_text()
+    assert not server.is_trusted(renewed)
+    server.do(Verb.FOLLOW)
+    wait_until("the new certificate", lambda: server.is_trusted(renewed), PATIENCE)
+    make_certificate(server.home, "other.example.org")
+    assert "get one that is valid for hop.ha.example.com; the last good copy stays" in server.do(Verb.FOLLOW).notes[0]
+    server.certificate.write_text(renewed)
+    assert "does not fit its key" in server.do(Verb.FOLLOW).notes[0]
+    server.do(Verb.STOP)
+    server.do(Verb.START)
+    wait_until("the last good certificate", lambda: server.is_trusted(renewed), PATIENCE)
+
+
+def test_new_settings_wait_for_a_restart(server: Server) -> None:
+    """All nodes get them at the same moment. An option wins over ours, in any case of letters."""
+
+    def redirection() -> int:
+        with contextlib.closing(http.client.HTTPConnection(server.address, server.lab.ports[2], timeout=5)) as plain:
+            plain.request("GET", "/")
+            return plain.getresponse().status
+
+    server.do(Verb.START)
+    server.keywords["options"] = "--entrypoints.web.http.redirections.entrypoint.permanent=false accessLog=true"
+    assert server.do(Verb.START).steps == server.do(Verb.FOLLOW).steps == ()
+    assert (server.health().status, redirection()) == (Status.UP, 301)
+    assert "restart this service on one node after the other" in server.health().lines[0]
+    server.do(Verb.STOP)
+    server.do(Verb.START)
+    assert (server.health().lines, redirection()) == ((), 302)
+
+
+def test_a_start_names_who_has_its_port(server: Server) -> None:
+    """A web server that a distribution has started, for example."""
+    with socket.create_server((server.address, server.lab.ports[0])), pytest.raises(ApplyError, match=f"in use.*process {os.getpid()}"):
+        server.do(Verb.START)
+
+
+def test_what_it_has_not_written_stays(server: Server) -> None:
+    """The settings of a Traefik that somebody has set up in the same directory, and its log."""
+    server.directory.mkdir()
+    for name in ("traefik.yml", "traefik.log"):
+        (server.directory / name).write_text("api: {}\n")
+    with pytest.raises(UnsafePlan, match="traefik.yml was not written by osvc_ha"):
+        server.do(Verb.START)
+    server.do(Verb.UNPROVISION)
+    assert [file.read_text() for file in server.directory.iterdir()] == ["api: {}\n"] * 2
+
+
+def test_a_bare_token_is_refused_and_not_shown(server: Server) -> None:
+    """The dns system takes such a file, so people will try it here."""
+    Host().replace(server.home / "token", "hunter2\n", 0o600)
+    server.keywords["environment_file"] = str(server.home / "token")
+    with pytest.raises(UnsafePlan, match="has no NAME=VALUE in line 1") as refusal:
+        server.do(Verb.START)
+    assert "hunter2" not in str(refusal.value)
+
+
+def start_pebble(lab, home: Path, resolver: str) -> None:
+    """Let's Encrypt's ACME server for tests, on n2's address."""
+    ports = {"listenAddress": f"{lab.addresses['n2']}:{lab.ports[0]}", "managementListenAddress": f"{lab.addresses['n2']}:{lab.ports[1]}"}
+    (home / "pebble.json").write_text(json.dumps({"pebble": {**ports, "certificate": f"{home}/ca.pem", "privateKey": f"{home}/ca.key"}}))
+    env = {**os.environ, "PEBBLE_VA_NOSLEEP": "1", "PEBBLE_WFE_NONCEREJECT": "0"}
+    pebble = lab.run.start("pebble", ["pebble", "-config", f"{home}/pebble.json", "-dnsserver", resolver], env=env)
+    pebble.await_ready(lambda: all(listening(lab.addresses["n2"], port) for port in lab.ports[:2]), PATIENCE)
+
+
+@pytest.mark.skipif(not shutil.which("pebble") or bool(why_not("knot")), reason="needs pebble and knot")
+def test_t9_a_node_orders_its_wildcards_by_dns_also_after_a_failure(lab, server: Server) -> None:
+    """One order for all names, into its own store, which outlives a purge."""
+    home, domain, ca, knot = server.home, f"ha.{ZONE}", lab.addresses["n2"], make_server("knot", lab.run)
+    knot.start()
+    made = f"openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=ca -addext subjectAltName=IP:{ca} -keyout ca.key -out ca.pem"
+    subprocess.run(made.split(), cwd=home, check=True, capture_output=True)
+    algorithm, secret = knot.keys[KEY]
+    told = {"NAMESERVER": knot.server, "TSIG_KEY": KEY, "TSIG_ALGORITHM": algorithm, "TSIG_SECRET": secret, "SEQUENCE_INTERVAL": "1"}
+    lines = [*(f'export RFC2136_{name}="{value}"' for name, value in told.items()), f"LEGO_CA_CERTIFICATES={home}/ca.pem"]
+    Host().replace(home / "dns", "\r\n".join(lines), 0o600)
+    challenge = "certificatesResolvers.acme.acme.dnsChallenge"
+    server.keywords.update(domain=domain, tls_cert="", tls_key="", environment_file=f"{home}/dns", acme_provider="rfc2136")
+    server.keywords.update(acme_email="ops@example.com", acme_server=f"https://{ca}:{lab.ports[0]}/dir")
+    server.keywords["options"] = f"{challenge}.resolvers={knot.server} {challenge}.propagation.disableChecks=true"
+    server.do(Verb.START)
+    routes = ROUTES.parse({"domain": domain, "dynamic_dir": f"{server.directory}/dynamic", "api": server.keywords["api"]})
+    reconcile(ROUTES, routes, lab.cluster("n1"), Verb.START, Host())
+    wait_until("a failed order", lambda: "Unable to obtain" in (server.directory / "traefik.log").read_text(), PATIENCE)
+    assert server.do(Verb.FOLLOW).steps == ()
+    assert server.health().lines[0].startswith(f"ACME has not issued a certificate for *.{domain} yet")
+
+    start_pebble(lab, home, knot.server)
+    os.utime(server.directory / "dynamic/osvc_ha_tls.yml", (0, 0))
+    server.do(Verb.FOLLOW)
+    asked = http.client.HTTPSConnection(ca, lab.ports[1], context=ssl.create_default_context(cafile=home / "ca.pem"))
+    asked.request("GET", "/roots/0")
+    root = asked.getresponse().read().decode()
+    wait_until("both names", lambda: all(server.is_trusted(root, f"{name}.{domain}") for name in ("hop", "shop.n1")), PATIENCE, every=0.3)
+    wait_until("no warning", lambda: server.health().lines == (), PATIENCE)
+    server.do(Verb.UNPROVISION)
+    assert len(json.loads((server.directory / "acme.json").read_text())["acme"]["Certificates"]) == 1
