@@ -7,16 +7,17 @@ import sys
 import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
-from typing import Any
+from functools import partial
+from typing import Any, NamedTuple
 
 import click
 
 from osvc_ha.cli import options
-from osvc_ha.machine import extras
 from osvc_ha.planner.errors import ApplyError, ConfigError
 
 # The programs of the Redis scenes, and their Debian packages.
 PROGRAMS = {"redis-server": "redis-server", "redis-sentinel": "redis-sentinel", "haproxy": "haproxy"}
+Chosen = Sequence[tuple[int, Any]]
 
 
 @click.command()
@@ -26,8 +27,8 @@ PROGRAMS = {"redis-server": "redis-server", "redis-sentinel": "redis-sentinel", 
 @click.option("--keep-going/--stop-at-failure", default=True, show_default=True, help="Continue after a failed scene.")
 def command(form: str, only: tuple[int, ...], drbd: bool, keep_going: bool) -> None:
     """Start three nodes on loopback addresses, each with redis-server, Sentinel and HAProxy. Inject the faults of
-    production under load, and print what the clients saw. Then do the same with a MongoDB replica set, if mongod is
-    installed. Nothing is left behind.
+    production under load, and print what the clients saw. Then do the same with a MongoDB replica set and with a web
+    service, if mongod and traefik are installed. Nothing is left behind.
 
     Exit code 0 when every scene kept its limits and no acknowledged write was lost.
     """
@@ -64,7 +65,7 @@ class Show:
         numbered = enumerate(scenes, first)
         return [] if self.over else [(number, scene) for number, scene in numbered if not self.only or number in self.only]
 
-    def run(self, scenes: Sequence[tuple[int, Any]], play: Callable[[Any, int], Any]) -> None:
+    def run(self, scenes: Chosen, play: Callable[[Any, int], Any]) -> None:
         """Run scenes, with a line for each."""
         for number, scene in scenes:
             self.say(f"[{number}/{self.of}] {scene.name}")
@@ -76,41 +77,50 @@ class Show:
         self.say("cleaning up")
 
 
-def _play_processes(show: Show) -> None:
+class Act(NamedTuple):
+    """The scenes of one system. missing: why they cannot run here. play: gets the show, and the chosen scenes with their numbers."""
+
+    name: str
+    scenes: Sequence[Any]
+    missing: str
+    play: Callable[[Show, Chosen], None]
+
+
+def _acts() -> tuple[Act, ...]:
+    from osvc_ha.drill.http_programs import why_no_traefik
+    from osvc_ha.drill.http_scenes import HTTP_SCENES
+    from osvc_ha.drill.mongo_program import why_no_mongod
+    from osvc_ha.drill.mongo_scenes import MONGO_SCENES
     from osvc_ha.drill.scenes import SCENES
 
     absent = [f"{name} (apt-get install {package})" for name, package in PROGRAMS.items() if shutil.which(name) is None]
-    more, missing = _mongo_scenes()
-    show.of = len(SCENES) + more
-    if absent and not more:
-        raise ApplyError(f"the demo cannot run: {' and '.join(absent)} missing; MongoDB's scenes cannot run either: {missing}")
-    _refuse_others(show, show.of if not missing else max(show.only, default=0))
-    if absent:
-        show.say(f"skipping the Redis scenes: {' and '.join(absent)} missing")
-    else:
-        _play_redis(show)
-    if not missing:
-        _play_mongo(show, len(SCENES))
-    elif not show.only or max(show.only) > len(SCENES):
-        show.say(f"skipping the MongoDB scenes: {missing}")
+    return (
+        Act("Redis", SCENES, f"{' and '.join(absent)} missing" if absent else "", _play_redis),
+        Act("MongoDB", MONGO_SCENES, why_no_mongod(), _play_mongo),
+        Act("HTTP", HTTP_SCENES, why_no_traefik(), _play_http),
+    )
 
 
-def _refuse_others(show: Show, last: int) -> None:
-    """last: the highest number that may be chosen. Without mongod that is any: one line says that its scenes are skipped."""
+def _play_processes(show: Show) -> None:
+    """A scene has the same number on every machine."""
+    acts = _acts()
+    if all(act.missing for act in acts):
+        raise ApplyError(f"the demo cannot run: {'; '.join(act.missing for act in acts)}")
+    show.of, first = sum(len(act.scenes) for act in acts), 1
+    _refuse_others(show)
+    for act in acts:
+        chosen = show.chosen(act.scenes, first)
+        first += len(act.scenes)
+        if chosen and act.missing:
+            show.say(f"skipping the {act.name} scenes: {act.missing}")
+        elif chosen:
+            act.play(show, chosen)
+
+
+def _refuse_others(show: Show) -> None:
     for number in show.only:
-        if not 1 <= number <= last:
+        if not 1 <= number <= show.of:
             raise ConfigError(f"--scene {number}: no such scene; choose 1 to {show.of}")
-
-
-def _mongo_scenes() -> tuple[int, str]:
-    """The number of scenes that can run here, and the reason if it is 0."""
-    try:
-        from osvc_ha.drill.mongo_program import why_no_mongod
-        from osvc_ha.drill.mongo_scenes import MONGO_SCENES
-    except ModuleNotFoundError as error:
-        return 0, extras.missing(error)
-    missing = why_no_mongod()
-    return (0 if missing else len(MONGO_SCENES)), missing
 
 
 def _play_drbd(show: Show) -> None:
@@ -118,7 +128,7 @@ def _play_drbd(show: Show) -> None:
     from osvc_ha.drill.uml.drbd import DrbdLab
 
     show.of = len(DRBD_SCENES)
-    _refuse_others(show, show.of)
+    _refuse_others(show)
     chosen = show.chosen(DRBD_SCENES, 1)
     if chosen:
         with DrbdLab() as lab:
@@ -129,15 +139,13 @@ def _play_drbd(show: Show) -> None:
             show.run(chosen, lambda scene, number: play(lab, scene, number))
 
 
-def _play_redis(show: Show) -> None:
+def _play_redis(show: Show, chosen: Chosen) -> None:
     from osvc_ha.drill.processes import Run, reserve
-    from osvc_ha.drill.scenes import SCENES, play
+    from osvc_ha.drill.scenes import play
 
-    chosen = show.chosen(SCENES, 1)
-    if chosen:
-        with Run() as run, reserve(prefer="127.0.1") as reserved:
-            lab = _bring_up(run, reserved, show.say)
-            show.run(chosen, lambda scene, number: play(lab, scene, number))
+    with Run() as run, reserve(prefer="127.0.1") as reserved:
+        lab = _bring_up(run, reserved, show.say)
+        show.run(chosen, partial(play, lab))
 
 
 def _bring_up(run: Any, reserved: Any, say: Any) -> Any:
@@ -151,21 +159,31 @@ def _bring_up(run: Any, reserved: Any, say: Any) -> Any:
     return lab
 
 
-def _play_mongo(show: Show, before: int) -> None:
+def _play_mongo(show: Show, chosen: Chosen) -> None:
     from osvc_ha.drill.mongo_lab import MongoLab
-    from osvc_ha.drill.mongo_scenes import MONGO_SCENES, play
+    from osvc_ha.drill.mongo_scenes import play
     from osvc_ha.drill.processes import Run, reserve
 
-    chosen = show.chosen(MONGO_SCENES, before + 1)
-    if chosen:
-        with Run() as run, reserve() as reserved:
-            lab = MongoLab(run, reserved)
-            show.say(f"three nodes on {', '.join(reserved.addresses)}: mongod; files in {run.directory}")
-            began = time.monotonic()
-            lab.start(*lab.nodes)
-            lab.await_complete()
-            show.say(f"replica set with three votes after {time.monotonic() - began:.1f} s; its writer uses {lab.uri}")
-            show.run(chosen, lambda scene, number: play(lab, scene, number))
+    with Run() as run, reserve() as reserved:
+        lab = MongoLab(run, reserved)
+        show.say(f"three nodes on {', '.join(reserved.addresses)}: mongod; files in {run.directory}")
+        began = time.monotonic()
+        lab.start(*lab.nodes)
+        lab.await_complete()
+        show.say(f"replica set with three votes after {time.monotonic() - began:.1f} s; its writer uses {lab.uri}")
+        show.run(chosen, partial(play, lab))
+
+
+def _play_http(show: Show, chosen: Chosen) -> None:
+    from osvc_ha.drill.http_lab import NAME, HttpLab
+    from osvc_ha.drill.http_scenes import play
+    from osvc_ha.drill.processes import Run, reserve
+
+    with Run() as run, reserve() as reserved:
+        lab = HttpLab(run, reserved)
+        lab.bring_up()
+        show.say(f"three nodes on {', '.join(reserved.addresses)}: Traefik, for https://{NAME}:{lab.write_port}; files in {run.directory}")
+        show.run(chosen, partial(play, lab))
 
 
 def _figures(result: Any) -> list[str]:

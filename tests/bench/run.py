@@ -16,6 +16,7 @@ from types import ModuleType
 from typing import Optional
 
 import agent_cost
+import agent_http
 import agent_placement
 import agent_power
 import agent_restarts
@@ -26,6 +27,7 @@ import dns_cloudflare
 import dns_knot
 import drbd_partitions
 import drbd_promotion
+import http_door
 import killed_master
 import mongo_killed
 import mongo_l4
@@ -43,6 +45,7 @@ import silent_node
 import stalls
 import start_up
 import thousand_listeners
+import thousand_routes
 import watching_cost
 
 from osvc_ha.drill.report import Case, write_bench
@@ -65,6 +68,9 @@ MODULES = (
     reloads,
     thousand_listeners,
     shared_port,
+    http_door,
+    agent_http,
+    thousand_routes,
     mongo_start,
     mongo_moved,
     mongo_l4,

@@ -14,6 +14,7 @@ from pathlib import Path
 
 import pytest
 
+from osvc_ha.drill.http_programs import why_no_traefik
 from osvc_ha.drill.mongo_program import why_no_mongod
 from osvc_ha.drill.process import residents
 from osvc_ha.drill.processes import wait_until
@@ -40,7 +41,7 @@ def test_every_scene_keeps_its_limits_and_no_write_is_lost(place: Path) -> None:
     done = subprocess.run([*DEMO, "--format", "json"], capture_output=True, text=True, env=in_place(place), timeout=260)
     report = json.loads(done.stdout)
     assert [(scene["name"], scene["why"]) for scene in report["scenes"] if not scene["passed"]] == []
-    assert done.returncode == 0 and len(report["scenes"]) == (8 if why_no_mongod() else 11)
+    assert done.returncode == 0 and len(report["scenes"]) == 8 + sum(3 for why in (why_no_mongod(), why_no_traefik()) if not why)
     assert ("skipping the MongoDB scenes" in done.stderr) == bool(why_no_mongod())
     assert sum(scene["seen"]["lost"] for scene in report["scenes"]) == 0
     assert list(place.iterdir()) == [] and residents(place) == []
@@ -77,6 +78,6 @@ def test_without_mongod_one_line_says_so_and_the_rest_is_played(place: Path) -> 
     # The virtualenv may have a mongod. The Python that it was made from does not look there.
     demo = [os.path.realpath(sys.executable), *DEMO[1:], "--scene", "1", "--scene", "9"]
     done = subprocess.run(demo, capture_output=True, text=True, env=env, timeout=60)
-    assert done.returncode == 0 and "[1/8]" in done.stderr, done.stderr
+    assert done.returncode == 0 and "[1/14]" in done.stderr, done.stderr
     said = [line for line in done.stderr.splitlines() if "MongoDB" in line]
     assert len(said) == 1 and "skipping the MongoDB scenes: mongod is neither on PATH nor in /" in said[0]
