@@ -105,7 +105,8 @@ class Pace:
         """A glance ended."""
         # The minimum of the last costs counts: on a busy machine a look takes longer than its CPU time.
         self._costs.append(cost)
-        self._last, self._least = now, max(CLOSEST, min(self._costs) / SHARE)
+        # One look alone says nothing. The first is slow while a node starts its services, and events would wait twenty times as long.
+        self._last, self._least = now, max(CLOSEST, min(self._costs) / SHARE if len(self._costs) > 1 else 0.0)
         close = now - cost < self._close_until
         self.at = now + (max(self._gap, self._least) if close else BACKSTOP)
         self._gap *= 2

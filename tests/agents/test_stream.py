@@ -14,6 +14,7 @@ import pytest
 
 from osvc_ha.agents import stream
 from osvc_ha.agents.follow import follow_agent
+from osvc_ha.agents.stream import Pace
 from osvc_ha.host import Host
 
 if TYPE_CHECKING:
@@ -215,3 +216,11 @@ def test_a_daemon_that_was_killed_is_caught_up_with(
             assert woken.more_than(0, 5)
     assert len(woken.times) == 1
     assert caplog.text.count("is not running") == 1
+
+
+def test_one_slow_first_look_does_not_delay_the_next_event() -> None:
+    """A follower begins while its node starts everything else."""
+    pace = Pace(100.0)
+    pace.looked(100.5, 0.5)
+    pace.heard(101.0)
+    assert pace.at == 101.0
