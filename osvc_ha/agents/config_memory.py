@@ -17,6 +17,7 @@ from typing import Any, Dict, Tuple
 from urllib.parse import quote
 
 from osvc_ha import __version__
+from osvc_ha.agents.peer_configs import is_of_peers
 from osvc_ha.cluster.types import Sections
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import HaError
@@ -53,7 +54,8 @@ class ConfigMemory:
         self._of, self._file = of, DIRECTORY / f"{agent}-{quote(cluster, safe='')}.json"
         found = self._read()
         self._kept = _marks(found)
-        return {path: known for path, known in found.items() if known[0] and marks.get(path) == known[0]}
+        # A peer may not answer, and then an older config is better than none.
+        return {path: known for path, known in found.items() if known[0] and (marks.get(path) == known[0] or is_of_peers(known[0]))}
 
     def keep(self, configs: Configs) -> None:
         """Store the cluster's current configs, if one of them is new. Configs of deleted objects are then removed."""

@@ -7,13 +7,14 @@ from __future__ import annotations
 
 import logging
 import shlex
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from functools import partial
 from pathlib import Path
 from typing import Any, Dict, Tuple
 
 from osvc_ha.agents import om_reading, raw, rest
 from osvc_ha.agents.config_memory import ConfigMemory
+from osvc_ha.agents.peer_configs import PeerConfigs, is_of_peers
 from osvc_ha.agents.sight import Sight
 from osvc_ha.agents.sockets import ONLY_ROOT, Door, find_door, local_name
 from osvc_ha.cluster.reading import some, strings
@@ -41,6 +42,7 @@ class Feed:
         self.sight = Sight(host)
         self._host = host
         self._memory = ConfigMemory(host)
+        self._peers = PeerConfigs(host)
         self._configs: Dict[str, Tuple[str, Sections]] = {}
         self._marks: Mapping[str, str] = {}
         self._sections: Dict[str, Sections] = {}
@@ -74,18 +76,15 @@ class Feed:
                 raise _both(error, second) from error
 
     def _through(self, door: Door) -> Cluster:
-        source = raw if door.agent == "2.1" else rest
         status = self.sight.take(door) or self.sight.status(door)
         marks = self.sight.marks(door, status)
         if marks is not self._marks:
             self._recall(door.agent, status, marks)
-            self._configs = {
-                path: self._config(path, mark, partial(source.config, self._host, door.socket, path)) for path, mark in marks.items()
-            }
+            self._configs = {path: self._config(door, path, mark) for path, mark in marks.items()}
             self._memory.keep(self._configs)
             self._sections = {path: sections for path, (_, sections) in self._configs.items()}
             # Configs that the agent could not return are requested again.
-            self._marks = marks if all(mark for mark, _ in self._configs.values()) else {}
+            self._marks = marks if all(mark and mark == marks[path] for path, (mark, _) in self._configs.items()) else {}
         return _parsed(door.agent, status, self._sections, self._objects)
 
     def _otherwise(self, error: HaError) -> Cluster:
@@ -94,6 +93,11 @@ class Feed:
             agent, status, ask = om_reading.reading(self._host)
             marks = (raw if agent == "2.1" else rest).marks(status, local_name())
             self._recall(agent, status, marks)
+            # om asks for all configs at once, and would fail as a whole for one silent peer.
+            known = {path: mark for path, (mark, _) in self._configs.items() if mark}
+            marks = {
+                path: known[path] if is_of_peers(mark) else mark for path, mark in marks.items() if path in known or not is_of_peers(mark)
+            }
             changed = [path for path, mark in marks.items() if not mark or self._configs.get(path, ("", {}))[0] != mark]
             asked = ask(changed) if changed else {}
             self._configs = {path: (mark, asked[path]) if path in asked else self._configs[path] for path, mark in marks.items()}
@@ -115,12 +119,15 @@ class Feed:
         about = about if agent == "2.1" else some(about, f"agent {agent} status: cluster", "config")
         self._configs.update(self._memory.recall(agent, str(about.get("id") or about.get("name") or ""), marks))
 
-    def _config(self, path: str, mark: str, ask: Callable[[], Sections]) -> Tuple[str, Sections]:
+    def _config(self, door: Door, path: str, mark: str) -> Tuple[str, Sections]:
+        source = raw if door.agent == "2.1" else rest
         before = self._configs.get(path)
+        if is_of_peers(mark):
+            return self._peers.config(path, mark, before or ("", {}), partial(source.peer_config, self._host, door.socket, path))
         if before is not None and mark and before[0] == mark:
             return before
         try:
-            return mark, ask()
+            return mark, source.config(self._host, door.socket, path)
         except ObserveError as error:
             if before is None:
                 raise

@@ -11,6 +11,7 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, Dict, Tuple
 
+from osvc_ha.agents import peer_configs
 from osvc_ha.cluster.reading import actor_path, parse_json, some
 from osvc_ha.cluster.types import Sections, full_path
 from osvc_ha.host import Host
@@ -60,27 +61,36 @@ def _heard(document: Mapping[str, Any]) -> list[Tuple[object, ...]]:
 
 
 def marks(document: Mapping[str, Any], local: str) -> Dict[str, str]:
-    """Path -> a mark that changes with the config, for services and volumes with a config on this node.
-
-    The agent cannot return other configs: it has only those of objects whose scope includes this node.
-    """
-    return marks_of(told_configs(document, local))
+    """Path -> a mark that changes with the config, for services and volumes."""
+    return marks_of(told_configs(document), local)
 
 
-def told_configs(document: Mapping[str, Any], local: str) -> Mapping[str, Any]:
-    """The part of the status about configs on this node. ObserveError when it has an unexpected form."""
-    where = "agent 2.1 status: monitor"
-    entry = some(some(some(document, "agent 2.1 status: ", "monitor"), where, "nodes"), f"{where}.nodes", local)
-    return some(some(entry, f"{where}.nodes.{local}", "services"), f"{where}.nodes.{local}.services", "config")
-
-
-def marks_of(told: Mapping[str, Any]) -> Dict[str, str]:
-    """The marks from ``told_configs``: checksum and file time. The time also changes when a config is edited and restored."""
+def told_configs(document: Mapping[str, Any]) -> Mapping[str, Mapping[str, Any]]:
+    """Node -> the part of the status about its configs. ObserveError when it has an unexpected form."""
+    where = "agent 2.1 status: monitor.nodes"
+    nodes = some(some(document, "agent 2.1 status: ", "monitor"), "agent 2.1 status: monitor", "nodes")
     return {
+        name: some(some(some(nodes, where, name), f"{where}.{name}", "services"), f"{where}.{name}.services", "config") for name in nodes
+    }
+
+
+def marks_of(told: Mapping[str, Mapping[str, Any]], local: str) -> Dict[str, str]:
+    """The marks from ``told_configs``: checksum and file time. The time also changes when a config is edited and restored."""
+    own = {
         path: f"{about['csum']} {about.get('updated')}" if about.get("csum") else ""
-        for path, about in sorted(told.items())
+        for path, about in sorted(told.get(local, {}).items())
         if actor_path(path) and isinstance(about, Mapping)
     }
+    return {**own, **peer_configs.peer_marks((pair for configs in told.values() for pair in configs.items() if pair[0] not in own), local)}
+
+
+def peer_config(host: Host, raw: Path, path: str) -> Sections:
+    """The config of an object from a node that has it, unevaluated. ObserveError when none answers."""
+    found = ask(host, raw, "object_config", {"path": short(path), "format": "json"}, nodes="ANY", seconds=peer_configs.SECONDS)
+    for answer in some(found, "agent 2.1 object_config: ", "nodes").values():
+        if isinstance(answer, Mapping) and "DEFAULT" in answer:
+            return sections(answer)
+    raise ObserveError(f"agent 2.1 object_config {path}: no node has answered with a config")
 
 
 def config(host: Host, raw: Path, path: str) -> Sections:

@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any, Dict
 from urllib.parse import quote, urlencode
 
+from osvc_ha.agents import peer_configs
 from osvc_ha.cluster.alphabets import shown
 from osvc_ha.cluster.reading import actor_path, parse_json, some
 from osvc_ha.cluster.types import Sections, full_path
@@ -31,6 +32,11 @@ def config(host: Host, socket: Path, path: str) -> Sections:
     return sections(_config(host, socket, path, ""))
 
 
+def peer_config(host: Host, socket: Path, path: str) -> Sections:
+    """The same for an object that this node does not have: the agent asks a peer by itself."""
+    return sections(_config(host, socket, path, "", peer_configs.SECONDS))
+
+
 def evaluated(host: Host, socket: Path, path: str, section: str, keywords: Iterable[str], local: str) -> Mapping[str, Any]:
     """Keywords of a section, with references and scopes resolved for this node; lists stay lists.
 
@@ -44,8 +50,9 @@ def evaluated(host: Host, socket: Path, path: str, section: str, keywords: Itera
     return sections(_config(host, socket, path, f"?{query}"), "evaluated").get(section, {})
 
 
-def _config(host: Host, socket: Path, path: str, query: str) -> Iterable[Mapping[str, Any]]:
-    return keywords_in(get(host, socket, f"/api/object/path/{full_path(path)}/config{query}"), f"agent 3 config of {path}")
+def _config(host: Host, socket: Path, path: str, query: str, seconds: float = 0.0) -> Iterable[Mapping[str, Any]]:
+    found = get(host, socket, f"/api/object/path/{full_path(path)}/config{query}", seconds=seconds)
+    return keywords_in(found, f"agent 3 config of {path}")
 
 
 def keywords_in(found: Mapping[str, Any], what: str) -> Iterable[Mapping[str, Any]]:
@@ -92,23 +99,28 @@ def sections(items: Iterable[Mapping[str, Any]], what: str = "value") -> Dict[st
 
 
 def marks(document: Mapping[str, Any], local: str) -> Dict[str, str]:
-    """Path -> a mark that changes with the config (as in raw.py), for services and volumes with a config on this node."""
+    """Path -> a mark that changes with the config (as in raw.py), for services and volumes."""
     where = "agent 3 status: cluster"
     nodes = some(some(document, "agent 3 status: ", "cluster"), where, "node")
     entry = some(nodes, f"{where}.node", local)
     told = some(entry, f"{where}.node.{local}", "instance")
-    return {
+    own = {
         path: f"{config['csum']} {config.get('updated_at')}" if config.get("csum") else ""
         for path, about in sorted(told.items())
         if actor_path(path) and isinstance(about, Mapping) and about.get("config") is not None
         for config in (some(about, f"{where}.node.{local}.instance.{path}", "config"),)
     }
+    reports = (some(some(nodes, f"{where}.node", name), f"{where}.node.{name}", "instance") for name in nodes)
+    others = (
+        (path, about.get("config")) for one in reports for path, about in one.items() if path not in own and isinstance(about, Mapping)
+    )
+    return {**own, **peer_configs.peer_marks(others, local)}
 
 
-def get(host: Host, socket: Path, route: str, method: str = "GET") -> Mapping[str, Any]:
+def get(host: Host, socket: Path, route: str, method: str = "GET", seconds: float = 0.0) -> Mapping[str, Any]:
     """Ask for a JSON object. ObserveError when the agent does not answer, or refuses."""
     what = f"agent 3 {method} {route}"
-    status, body = host.request(str(socket), method, route, SECONDS)
+    status, body = host.request(str(socket), method, route, seconds or SECONDS)
     if status != 200:
         raise ObserveError(f"{what}: HTTP {status}: {shown(body.strip())}")
     return parse_json(body, what)

@@ -41,10 +41,11 @@ class Sight:
         """Path -> a mark that changes with the config. For 2.1 it is the same object as long as no config changes."""
         if door.agent != "2.1":
             return rest.marks(status, local_name())
-        told = raw.told_configs(status, local_name())
+        told = raw.told_configs(status)
         with self._lock:
-            if told is not self._marked[0]:
-                self._marked = told, raw.marks_of(told)
+            # Quick, because unchanged parts are the same objects.
+            if told != self._marked[0]:
+                self._marked = told, raw.marks_of(told, local_name())
             return self._marked[1]
 
     def leave(self, door: Door, status: Document) -> None:

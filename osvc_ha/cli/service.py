@@ -25,14 +25,8 @@ DEEPEST = 5
 
 def resources_of(system: str, cluster: Cluster, service: str = "") -> Tuple[Tuple[str, str], ...]:
     """(service, resource) for each resource of the system on this node, or only in one service."""
-    here = ((path, one) for path, one in sorted(cluster.objects.items()) if path == service or not service)
-    return tuple(
-        (path, rid)
-        for path, one in here
-        if not one.scope or cluster.local in one.scope
-        for rid, name in resources_in(one.config).items()
-        if name == system
-    )
+    here = ((path, one) for path, one in sorted(cluster.objects_here().items()) if path == service or not service)
+    return tuple((path, rid) for path, one in here for rid, name in resources_in(one.config).items() if name == system)
 
 
 def keywords_in_service(system: System[Any, Any, Any], path: str, rid: str, evaluated: Evaluated, host: Optional[Host]) -> Keywords:

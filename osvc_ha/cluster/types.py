@@ -164,6 +164,10 @@ class Cluster:
         """Does OpenSVC run an instance of this object on this node (default: here)?"""
         return (node or self.local) in self.object(path).placed()
 
+    def objects_here(self) -> Mapping[str, Object]:
+        """The objects that may run on this node."""
+        return {path: one for path, one in self.objects.items() if not one.scope or self.local in one.scope}
+
     def runs(self, path: str, node: str) -> bool:
         """Is an instance up there, or being started, on a living node, and not about to stop?"""
         instance = self.object(path).instances.get(node)

@@ -49,16 +49,20 @@ def from_cluster(cluster: Cluster, config: Sections, found: Discovery, types: Co
         heartbeats=beats,
         arbitrators={name: seconds(keys.get("timeout", "")) or ARBITRATOR_SECONDS for name, keys in votes.items()},
         stonith=tuple(sorted(name.partition("#")[2] for name in config if name.startswith("stonith#"))),
-        fenced=tuple(path for path, one in sorted(cluster.objects.items()) if one.config.get("DEFAULT", {}).get("stonith") == "true"),
+        fenced=tuple(
+            path for path, one in sorted(cluster.objects_here().items()) if one.config.get("DEFAULT", {}).get("stonith") == "true"
+        ),
         hook=config.get(HOOK, {}),
         listeners={one.key: one.port for one in found.listeners},
         systems=tuple(sorted(set(_systems(cluster)))),
         secret_files=tuple(sorted(set(_secret_files(cluster)))),
-        native={path: ours for path, one in sorted(cluster.objects.items()) if (ours := _native(one.config, types))},
+        native={path: ours for path, one in sorted(cluster.objects_here().items()) if (ours := _native(one.config, types))},
         datagrams=frozenset(f"{name}{thread}" for name, keys in config.items() if _is_multicast(name, keys) for thread in ("", ".rx")),
         idle=_is_idle(cluster),
-        podman=tuple(path for path, one in sorted(cluster.objects.items()) if any(_is_podman(one, keys) for keys in one.config.values())),
-        services=any(one.config and not path.startswith("system/") for path, one in cluster.objects.items()),
+        podman=tuple(
+            path for path, one in sorted(cluster.objects_here().items()) if any(_is_podman(one, keys) for keys in one.config.values())
+        ),
+        services=any(one.config and not path.startswith("system/") for path, one in cluster.objects_here().items()),
     )
 
 
@@ -68,7 +72,7 @@ def _is_multicast(section: str, keys: Mapping[str, str]) -> bool:
 
 def _is_idle(cluster: Cluster) -> bool:
     """Is every service here that has a follower stopped? Then no follower has to run."""
-    having = [one for one in cluster.objects.values() if "follow" in _systems_in(one.config)]
+    having = [one for one in cluster.objects_here().values() if "follow" in _systems_in(one.config)]
     here = [one.instances.get(cluster.local) for one in having]
     return bool(here) and all(instance is not None and not instance.up and not instance.starting for instance in here)
 
@@ -93,7 +97,7 @@ def _native(config: Sections, types: Collection[str]) -> Dict[str, str]:
 
 def _secret_files(cluster: Cluster) -> Iterator[str]:
     """The password and key files that services name, in a driver's keywords or in [env]."""
-    for one in cluster.objects.values():
+    for one in cluster.objects_here().values():
         for keys in one.config.values():
             yield from (value for key, value in keys.items() if key.partition("@")[0].endswith(SECRET_KEYS) and value.startswith("/"))
 
@@ -106,7 +110,7 @@ def _beat(keys: Mapping[str, str], local: str) -> Heartbeat:
 
 def _systems(cluster: Cluster) -> Iterator[str]:
     """The osvc_ha systems in services with a config on this node."""
-    for one in cluster.objects.values():
+    for one in cluster.objects_here().values():
         yield from _systems_in(one.config)
 
 

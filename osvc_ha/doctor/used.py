@@ -54,7 +54,7 @@ def used_here(cluster: Cluster, evaluated: Callable[[str, str], Keywords], setti
     services: Dict[str, Dict[str, List[Keywords]]] = {}
     untold: Dict[str, str] = {}
     # Only services with this node in their scope have a config here.
-    for path, one in sorted(cluster.objects.items()):
+    for path, one in sorted(cluster.objects_here().items()):
         for rid, system in resources_in(one.config).items():
             if system not in systems:
                 continue

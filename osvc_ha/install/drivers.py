@@ -61,7 +61,9 @@ def types_of(drivers: Iterable[str]) -> Tuple[str, ...]:
 def users_of(cluster: Cluster, drivers: Iterable[str]) -> Tuple[str, ...]:
     """Objects with a config on this node that use one of these types. The daemon has loaded their drivers."""
     types = set(types_of(drivers))
-    return tuple(path for path, one in sorted(cluster.objects.items()) if any(keys.get("type") in types for keys in one.config.values()))
+    return tuple(
+        path for path, one in sorted(cluster.objects_here().items()) if any(keys.get("type") in types for keys in one.config.values())
+    )
 
 
 def known_before(users: Iterable[str], changed: float, edited: Mapping[str, float], var: Path, host: Host) -> Tuple[str, ...]:

@@ -38,9 +38,7 @@ def own_keywords(cluster: Cluster, evaluated: Evaluated) -> Dict[str, Config]:
     """
     found: Dict[str, Config] = {}
     system = load_system("redis")
-    for path, service in cluster.objects.items():
-        if service.scope and cluster.local not in service.scope:
-            continue
+    for path, service in cluster.objects_here().items():
         for rid in (rid for rid, name in resources_in(service.config).items() if name == system.name):
             try:
                 given, _ = keywords_of(system, evaluated(path, rid))

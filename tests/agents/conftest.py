@@ -103,7 +103,8 @@ class Agent:
             return {"nodes": {name: {"status": entry["services"]["status"].get(path)} for name, entry in nodes.items()}}
         if asked["options"].get("evaluate"):
             return self.evaluated[path]
-        return self.configs.get(path, {"status": "1", "error": repr(path), "traceback": "Traceback ..."})
+        config = self.configs.get(path, {"status": "1", "error": repr(path), "traceback": "Traceback ..."})
+        return {"nodes": {"n2": config}, "status": 0} if asked.get("node") else config
 
 
 def _without_objects(status: dict[str, Any]) -> dict[str, Any]:

@@ -47,14 +47,30 @@ def test_a_config_is_read_again_only_when_it_changed(agent: Agent, host: Host) -
     assert agent.asked == [("daemon_status", ""), ("daemon_status", ""), ("object_config", "fo")]
 
 
-def test_objects_of_other_nodes_are_not_asked_for(agent: Agent, host: Host) -> None:
-    """The agent has no config of a service that may not run here; secrets and users have no listeners and stay unread."""
-    config = agent.status["monitor"]["nodes"]["n1"]["services"]["config"]
-    agent.status["monitor"]["nodes"]["n2"]["services"]["config"]["elsewhere"] = {"scope": ["n2"], "csum": "x"}
-    config["root/sec/passwords"] = config["system/usr/me"] = {"scope": ["n1"], "csum": "x"}
-    cluster = Feed(host).read()
+def test_secrets_and_users_stay_unread(agent: Agent, host: Host) -> None:
+    """They have no listeners, here or on another node."""
+    for node in ("n1", "n2"):
+        config = agent.status["monitor"]["nodes"][node]["services"]["config"]
+        config[f"root/sec/{node}"] = config[f"system/usr/{node}"] = {"scope": [node], "csum": "x"}
+    Feed(host).read()
     assert {path for action, path in agent.asked if action == "object_config"} == {"fo", "probe"}
-    assert "root/svc/elsewhere" in cluster.objects
+
+
+def test_the_labels_of_a_service_on_other_nodes_count_here(agent: Agent, host: Host) -> None:
+    """While no peer returns a changed config, the old one stays, also for a new process, and not each reading waits for the peer."""
+    told = agent.status["monitor"]["nodes"]["n2"]["services"]["config"]["far"] = {"scope": ["n2"], "csum": "a"}
+    assert Feed(host).read().object("root/svc/far").config == {}
+    agent.configs["far"] = {"DEFAULT": {"nodes": "n2"}, "env": {"osvc.l4.port": "80"}}
+    assert Feed(host).read().object("root/svc/far").env == {"osvc.l4.port": "80"}
+    del agent.configs["far"]
+    told["csum"], reader = "b", Feed(host)
+    agent.asked.clear()
+    assert [reader.read().object("root/svc/far").env for _ in range(2)] == [{"osvc.l4.port": "80"}] * 2
+    assert agent.asked.count(("object_config", "far")) == 1
+    agent.configs["far"] = {"DEFAULT": {"nodes": "n2"}, "env": {"osvc.l4.port": "81"}}
+    cluster = Feed(host).read()
+    assert cluster.object("root/svc/far").env == {"osvc.l4.port": "81"}
+    assert "root/svc/far" not in cluster.objects_here()
 
 
 def test_a_config_that_cannot_be_shown_stays_as_it_was(agent: Agent, host: Host, caplog: pytest.LogCaptureFixture) -> None:

@@ -71,6 +71,7 @@ def with_ingress(config: Config, cluster: Cluster, problems: List[str]) -> Confi
     if config.ingress != AUTO:
         return config
     found = sorted(path for path, one in cluster.objects.items() if any(is_front(section) for section in one.config.values()))
+    found = [path for path in found if path in cluster.objects_here()] or found
     if len(found) > 1:
         problems.append(f"ingress=auto is ambiguous: {' and '.join(found)} run HAProxy; set ingress to the service that clients use")
     if not found and any(one.mode is not Mode.VIP for one in config.global_names):
