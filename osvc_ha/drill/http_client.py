@@ -52,7 +52,7 @@ class Visitor:
             connection.request(self._method, f"{self._path}?{number}")
             answer = connection.getresponse()
             answer.read()
-        except BaseException:
+        except (OSError, HTTPException):
             connection.close()
             raise
         # A closed one would connect to the name by itself, and not to the node.

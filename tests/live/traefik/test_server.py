@@ -143,7 +143,7 @@ def test_t9_a_node_orders_its_wildcards_by_dns_also_after_a_failure(lab, server:
     subprocess.run(made.split(), cwd=home, check=True, capture_output=True)
     algorithm, secret = knot.keys[KEY]
     told = {"NAMESERVER": knot.server, "TSIG_KEY": KEY, "TSIG_ALGORITHM": algorithm, "TSIG_SECRET": secret, "SEQUENCE_INTERVAL": "1"}
-    lines = [*(f'export RFC2136_{name}="{value}"' for name, value in told.items()), f"LEGO_CA_CERTIFICATES={home}/ca.pem"]
+    lines = [*(f'export RFC2136_{name}="{value}"' for name, value in told.items()), f"LEGO_CA_CERTIFICATES={home}/ca.pem  # Pebble"]
     Host().replace(home / "dns", "\r\n".join(lines), 0o600)
     challenge = "certificatesResolvers.acme.acme.dnsChallenge"
     server.keywords.update(domain=domain, tls_cert="", tls_key="", environment_file=f"{home}/dns", acme_provider="rfc2136")

@@ -15,7 +15,7 @@ from osvc_ha.planner.errors import HaError, Unfit
 from osvc_ha.systems.traefikd.config import Config
 from osvc_ha.systems.traefikd.state import CERTIFICATE, MARK, SETTINGS, STORE, Given, certificate_text
 
-VARIABLE = re.compile(r"""(?:export\s+)?([A-Za-z_]\w*)\s*=\s*(["']?)(.*)\2\Z""", re.ASCII)
+VARIABLE = re.compile(r"""(?:export\s+)?([A-Za-z_]\w*)\s*=\s*(["']?)(.*?)\2(?:\s+#.*)?\Z""", re.ASCII)
 
 
 def certificate(config: Config, host: Host) -> Given:
@@ -49,7 +49,7 @@ def environment(config: Config, host: Host) -> Given:
 
 
 def variables_in(text: str) -> Dict[str, str]:
-    """NAME=VALUE lines, with or without quotes and `export`. Unfit names the number of any other line."""
+    """NAME=VALUE lines, with or without quotes, `export` and comments. Unfit names the number of any other line."""
     found = {}
     for number, line in enumerate(map(str.strip, text.splitlines()), 1):
         if line and not line.startswith("#"):
