@@ -37,6 +37,7 @@ start = /bin/sleep 1000000
 [env]
 osvc.l4.enable = true
 osvc.l4.port = 18080
+osvc.l4.target_port = 8080
 """
 V2 = Case("agent 2.1: an instance's change to every HAProxy", "s", (), 0.45, 0.9)
 V3 = Case("agent 3: an instance's change to every HAProxy", "s", (), None, 0.4)

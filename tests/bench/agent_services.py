@@ -58,7 +58,7 @@ start = /bin/true
 check = /bin/true
 stop = /bin/true
 """
-LABELS = "\n[env]\nosvc.l4.enable = true\nosvc.l4.port = {port}\n"
+LABELS = "\n[env]\nosvc.l4.enable = true\nosvc.l4.port = {port}\nosvc.l4.target_port = 8080\n"
 FLAT = 1.3
 WORDS = (
     ("follower's CPU for an event", "ms"),

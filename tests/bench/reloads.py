@@ -89,7 +89,7 @@ def _alternating(lab: Lab) -> Iterator[Cluster]:
     """The cluster with one more service, and without it."""
     less: dict[str, Any] = json.loads(lab.snapshot.read_text())
     more = copy.deepcopy(less)
-    env = {"osvc.l4.enable": "true", "osvc.l4.port": str(lab.spare_ports[0]), "osvc.l4.check": "tcp"}
+    env = {"osvc.l4.enable": "true", "osvc.l4.port": str(lab.spare_ports[0]), "osvc.l4.target_port": str(lab.spare_ports[1])}
     instances = {node: {"avail": "up"} for node in lab.nodes}
     more["objects"][OTHER] = {"scope": list(lab.nodes), "topology": "flex", "config": {"env": env}, "instances": instances}
     while True:

@@ -47,6 +47,7 @@ disable = true
 [env]
 osvc.l4.enable = true
 osvc.l4.port = {{port}}
+osvc.l4.target_port = 8080
 """
 FIRST_PORT = 18080
 # Between two flips of the whole storm: each instance turns every COUNT * 3 / 10 = 3 seconds.

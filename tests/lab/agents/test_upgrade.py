@@ -37,6 +37,7 @@ check = /usr/bin/test -e /run/served
 [env]
 osvc.l4.enable = true
 osvc.l4.port = 8080
+osvc.l4.target_port = 18080
 """
 BLUEPRINT = Blueprint(nodes=("n1",), objects={"/etc/opensvc/namespaces/prod/svc/web.conf": CONF}, placed={WEB: ("n1",)}, labelled=True)
 OM3 = "/usr/bin/om3"
