@@ -84,8 +84,8 @@ def _power_cut(web: Web) -> tuple[float, float]:
             lab.order(name, "label", key="osvc_ha_public_address", value=lab.machines.addresses[name])
         values = f"domain={DOMAIN} zone={ZONE} provider=rfc2136 server={knot.server} tsig_key_file=/etc/ha/tsig allow_private=true"
         values += f" ingress={HTTP} global=*=round-robin settle=1"
-        web.deploy("prod/svc/dns", "dns", " ".join(f"--env {one}" for one in values.split()), up=1)
-        web.deploy(VIP, "ingress-vip", f"--env address={ADDRESS}", up=1)
+        lab.deploy("prod/svc/dns", "dns", " ".join(f"--env {one}" for one in values.split()), up=1)
+        lab.deploy(VIP, "ingress-vip", f"--env address={ADDRESS}", up=1)
         lab.wait("three addresses", lambda: len(knot.addresses("shop")) == 3)
         client = web.client(ADDRESS, 10.0)
         wait_flowing([client])

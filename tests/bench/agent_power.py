@@ -1,20 +1,26 @@
-"""The node of the Redis master loses its power.
+"""A node loses its power under a real agent.
 
 With the agents' default patience (23 s until a service is started elsewhere: heartbeat timeout 15 s, interval 5 s, ready period 5 s), and
 with a tuned one (4, 1 and 2 s). It must make no difference, for the followers, Sentinel and HAProxy carry the failover. Two writers run
 through each other node. In turn with a SIGKILL of redis-server, which takes no silence to notice; each at least ten seconds after the last
-failover, else it would be taken for a crash loop.
+failover, else it would be taken for a crash loop. At the end, once, the node of a MongoDB primary, with a writer at another node's port.
 """
 
 from __future__ import annotations
 
+import json
+import sys
 import time
 from dataclasses import replace
 
 from agent_stage import LSNR, Agent, HaLab, Writers, agents, agree, inside, serving
+from mongo_outsider import __file__ as outsider
+from mongods import Writer
 from stage import Say
+from writers import OutsideRun
 
 from osvc_ha.agents import rest
+from osvc_ha.drill.mongo_program import find_mongod
 from osvc_ha.drill.report import Case
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError
@@ -28,7 +34,8 @@ KEYS = [(version, how) for version in ("2.1", "3") for how in PATIENCE]
 CUT = {key: Case(f"agent {key[0]}, {key[1]}: power cut of the master's node, outage", "s", (), OUTAGE, WORST) for key in KEYS}
 KILLED = {key: Case(f"agent {key[0]}, {key[1]}: SIGKILL of the master, outage", "s", ()) for key in KEYS}
 LOST = {key: Case(f"agent {key[0]}, {key[1]}: power cut: replicated writes lost", "writes", (), 0, 0) for key in KEYS}
-FIGURES = (*CUT.values(), *KILLED.values(), *LOST.values())
+MONGO = {key: Case(f"agent {key[0]}, {key[1]}: power cut of the MongoDB primary's node, outage", "s", (), OUTAGE) for key in KEYS}
+FIGURES = (*CUT.values(), *KILLED.values(), *LOST.values(), *MONGO.values())
 
 
 def measure(runs: int, say: Say) -> list[Case]:
@@ -49,8 +56,24 @@ def _of(agent: Agent, how: str, runs: int, say: Say) -> list[Case]:
             outage, gone = _kill(lab)
             kills.append(outage)
             say(f"agent {agent.version}, {how}, run {number}/{runs}: cut {cuts[-1]:.2f} s, kill {kills[-1]:.2f} s, lost {lost[-1]:g}")
-    key = (agent.version, how)
-    return [replace(CUT[key], runs=tuple(cuts)), replace(KILLED[key], runs=tuple(kills)), replace(LOST[key], runs=tuple(lost))]
+        primary = _cut_primary(lab)
+        say(f"agent {agent.version}, {how}: cut of the MongoDB primary {primary:.2f} s")
+    measured = ((CUT, cuts), (KILLED, kills), (LOST, lost), (MONGO, [primary]))
+    return [replace(cases[agent.version, how], runs=tuple(values)) for cases, values in measured]
+
+
+def _cut_primary(lab: HaLab) -> float:
+    """The first node of the scope has the highest priority."""
+    values = f"--env allow_addresses=true --env mongod={find_mongod()} --env cache_mb=256 --env oplog_mb=990"
+    lab.deploy("prod/svc/mongo", "mongodb-replicaset", values)
+    states = lab.machines.outside([sys.executable, outsider, "states", "27017", f"n1={lab.machines.addresses['n1']}"])
+    lab.wait("n1 is the primary", lambda: json.loads(Host().run(states).out) == {"n1": 1})
+    time.sleep(CALM_SECONDS)
+    with OutsideRun(lab.machines) as run:
+        with Writer(run, {}, 0, "cut", through=(lab.machines.addresses["n3"], 17017), anew=True) as load:
+            lab.cut_power("n1")
+            load.progress()
+        return load.outage()
 
 
 def _be_patient(lab: HaLab, how: str) -> None:

@@ -76,6 +76,27 @@ class HaLab(Lab):
         for path in SERVICES:
             self.order("n1", "provision", seconds=120.0, path=path)
 
+    def deploy(self, path: str, template: str, values: str, up: int = 3) -> None:
+        """Another service from one of the templates, up on so many nodes."""
+        self.make(path, f"{TEMPLATES}/{self.agent.version}/{template}.conf", values)
+        self.wait(f"{path} up", lambda: len(self.placed(path)) == up)
+
+    def make(self, path: str, file: str, values: str = "", width: int = 3) -> None:
+        """Create and provision a service whose scope has so many nodes."""
+
+        def known(name: str) -> bool:
+            found = self.cluster(name).objects.get(path)
+            return found is not None and len(found.instances) == width
+
+        self.order("n1", "create", path=path, file=file, values=values)
+        self.wait(f"{path} on {width} nodes", lambda: all(map(known, self.names)))
+        self.order("n1", "provision", seconds=150.0, path=path)
+
+    def placed(self, path: str) -> tuple[str, ...]:
+        """Where a service is up, as n3 sees it; nowhere while something is under way."""
+        found = self.cluster("n3").object(path)
+        return found.placed() if all(one.state == "idle" for one in found.instances.values()) else ()
+
     def master(self) -> str:
         """The node of the Redis that takes writes, as Redis says."""
         roles = {name: self.machines.run(name, ["redis-cli", "-h", self.machines.addresses[name], "role"]).out for name in self.alive()}

@@ -7,7 +7,7 @@ import time
 from collections.abc import Iterator
 
 import containers
-from ha_lab import TEMPLATES, HaLab
+from ha_lab import HaLab
 from writers import OutsideRun
 
 from osvc_ha.drill.http_programs import DOMAIN, find_traefik, make_certificate, why_no_traefik
@@ -76,21 +76,14 @@ class Web:
         """A file of mode 0600 on a node."""
         self.sh(name, 'umask 077; mkdir -p "$(dirname "$1")"; printf %s "$2" >"$1"', path, text)
 
-    def deploy(self, path: str, template: str, values: str, up: int = 3) -> None:
-        """A service from one of our templates, up on so many nodes."""
-        self._create(path, f"{TEMPLATES}/{self.lab.agent.version}/{template}.conf", values, 3)
-        self.lab.order("n1", "provision", seconds=150.0, path=path)
-        self.lab.wait(f"{path} up", lambda: len(self.placed(path)) == up)
-
     def deploy_traefik(self, values: str = "") -> None:
         """As a process, unless the values say otherwise."""
-        self.deploy(HTTP, "http-traefik", f"{FILES} {values or f'--env traefik={find_traefik()}'}")
+        self.lab.deploy(HTTP, "http-traefik", f"{FILES} {values or f'--env traefik={find_traefik()}'}")
 
     def deploy_shop(self) -> None:
         """On n1 and n2."""
         self.write("n1", "/tmp/shop.conf", SHOP_CONF)
-        self._create(SHOP, "/tmp/shop.conf", "", 2)
-        self.lab.order("n1", "provision", seconds=150.0, path=SHOP)
+        self.lab.make(SHOP, "/tmp/shop.conf", width=2)
         self.start_shop("n1", "n2")
 
     def start_shop(self, *names: str) -> None:
@@ -98,19 +91,6 @@ class Web:
         for name in names:
             self.lab.order(name, "start", seconds=90.0, path=SHOP)
         self.lab.wait("n3 leads to both", lambda: {self.ask("n3") for _ in range(4)} == {"n1", "n2"})
-
-    def _create(self, path: str, file: str, values: str, width: int) -> None:
-        def known(name: str) -> bool:
-            found = self.lab.cluster(name).objects.get(path)
-            return found is not None and len(found.instances) == width
-
-        self.lab.order("n1", "create", path=path, file=file, values=values)
-        self.lab.wait(f"{path} on {width} nodes", lambda: all(map(known, self.lab.names)))
-
-    def placed(self, path: str) -> tuple[str, ...]:
-        """Where a service is up, as n3 sees it; nowhere while something is under way."""
-        found = self.lab.cluster("n3").object(path)
-        return found.placed() if all(one.state == "idle" for one in found.instances.values()) else ()
 
     def ask(self, door: str, name: str = "shop") -> str:
         """The node that answers a visitor of this node or address; else the status, which is 000 without an answer."""

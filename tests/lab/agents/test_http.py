@@ -34,8 +34,8 @@ def test_a_service_is_reached_through_every_node_and_one_address(web: Web) -> No
     web.sh("n3", "kill -9 $(pidof traefik)")
     lab.wait("Traefik is back", lambda: web.ask("n3") == "n2")
 
-    web.deploy(VIP, "ingress-vip", f"--env address={ADDRESS}", up=1)
-    assert (web.placed(VIP), web.ask(ADDRESS)) == (("n1",), "n2")
+    lab.deploy(VIP, "ingress-vip", f"--env address={ADDRESS}", up=1)
+    assert (lab.placed(VIP), web.ask(ADDRESS)) == (("n1",), "n2")
     lab.cut_power("n1")
     lab.wait("the address has moved", lambda: web.ask(ADDRESS) == "n2")
 
