@@ -19,7 +19,7 @@ HUNG = ("hung_status", "hung_stop", "hung_start")
 # tests/lab/drbd tries it, on a kernel that has DRBD.
 ELSEWHERE = {"drbd"}
 # Part of others, and servers that take their time need not do it twice here.
-PART_OF_OTHERS = {"mongo": ("start", "stop", "start_after_stop"), "postgres": ("start", "stop", "start_after_stop")}
+PART_OF_OTHERS = dict.fromkeys(("mongo", "postgres", "traefikd"), ("start", "stop", "start_after_stop"))
 # What an ext4 does that a folder does not: it is checked, and its device must be free again. The rest is one driver's.
 FEW = {"volumes-ext4": ("start_twice", "stop_twice", "provision", "program_dies", "start_killed_then_stop", "stop_killed_then_start")}
 

@@ -21,7 +21,7 @@ from osvc_ha.planner.guard import refuse_unresolved
 from osvc_ha.planner.types import Facts, Plan, Step, Verb
 
 from .config import Config
-from .state import CERTIFICATE, ENVIRONMENT, LOG, SETTINGS, Actual, Desired, is_ours, order_text, settings_text
+from .state import CERTIFICATE, ENVIRONMENT, LOG, MARK, SETTINGS, Actual, Desired, is_ours, order_text, settings_text
 
 ORDER_PAUSE, ORDER_STAGGER = 240.0, 150.0
 
@@ -71,7 +71,7 @@ def _refusals(actual: Actual, config: Config) -> Iterator[str]:
     for name, text in actual.files.items():
         if not is_ours(text):
             yield f"{config.file(name)} was not written by osvc_ha, so it stays; move it, or set the keyword directory"
-    yield from (given.trouble for name, given in actual.given.items() if given.trouble and not actual.files.get(name))
+    yield from (given.trouble for name, given in actual.given.items() if given.trouble and actual.files.get(name, "") in ("", MARK))
 
 
 def _follow(actual: Actual, desired: Desired) -> Iterator[Step]:
