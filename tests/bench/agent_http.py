@@ -3,6 +3,7 @@
 http-traefik.conf and Docker 20.10 on three nodes, a service with a container on two of them, and visitors outside, 100 requests a second
 through each node that is named. Then, once for each agent, the node that has the address of ingress-vip.conf and writes DNS loses its
 power; heartbeats time out after 6 s, and the ready period is 2 s. Resolvers keep a removed record for its TTL, 60 s by default.
+The container has `pre_stop = /bin/sleep 1`.
 """
 
 from __future__ import annotations
@@ -28,7 +29,7 @@ LEAST_RUNS = 5
 RATE = 100.0
 CASES = {
     version: (
-        Case(f"agent {version}: container killed, outage at its node", "s", ()),
+        Case(f"agent {version}: container killed, from the first lost request to the last at its node", "s", ()),
         Case(f"agent {version}: container killed, requests lost at a third node", "requests", ()),
         Case(f"agent {version}: one of two instances stopped, requests lost at its node and a third one", "requests", (), 0),
         Case(f"agent {version}: power cut, outage of the VIP", "s", ()),
@@ -58,7 +59,8 @@ def _of(agent: Agent, runs: int, say: Say) -> list[Case]:
         for number in range(1, runs + 1):
             near, far = _under(web, lambda: web.sh("n1", "kill -9 $(pidof httpd) || true"))
             stopped = _under(web, lambda: lab.order("n1", "stop", seconds=90.0, path=SHOP))
-            rows.append((near.outage, len(far.failed), sum(len(one.failed) for one in stopped)))
+            outage = near.failed[-1].at - near.failed[0].at if near.failed else 0.0
+            rows.append((outage, len(far.failed), sum(len(one.failed) for one in stopped)))
             say(f"agent {agent.version}, run {number}/{runs}: outage and lost after a kill, lost after a stop: {rows[-1]}")
         once = [(seconds,) for seconds in _power_cut(web)]
     return [replace(case, runs=values) for case, values in zip(CASES[agent.version], (*zip(*rows), *once))]

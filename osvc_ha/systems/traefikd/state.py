@@ -75,6 +75,8 @@ def settings_text(config: Config, local: str, addresses: Sequence[str]) -> str:
         "entryPoints.websecure.address": joined(config.bind, config.port),
         "entryPoints.websecure.http.tls": {},
         "entryPoints.websecure.forwardedHeaders.trustedIPs": [*addresses, *config.trusted],
+        # The address of a container that has just ended answers nothing, and the default lets a client wait for 30 s.
+        "serversTransport.forwardingTimeouts.dialTimeout": "2s",
         # The default of 2 s would delay each placement change by as much.
         "providers.providersThrottleDuration": "100ms",
         "providers.file.directory": str(config.file(DYNAMIC)),
