@@ -55,7 +55,7 @@ UNIFIED = "test -e /sys/fs/cgroup/cgroup.procs || mount -t cgroup2 cgroup2 /sys/
 # Docker 20.10 makes a picture of a folder as Podman does; "build" wants a plugin of newer clients.
 IMAGE_SCRIPT = """engine=$1 image=$2 command=$3 program=$(readlink -f "$4"); shift 4
 rm -rf /root/image && mkdir -p /root/image/bin /root/image/tmp && cd /root/image
-cp -L --parents "$program" /etc/nsswitch.conf $(ldd "$program" /bin/sh | grep -o '/[^ ]* ' | sort -u) .
+cp -L --parents "$program" /etc/nsswitch.conf $(ldd "$program" /bin/sh 2>/dev/null | grep -o '/[^ ]* ' | sort -u) .
 for name; do ln -s "$program" "bin/$name"; done
 echo "$image" >index.html
 tar -c . | $engine import --change 'ENV PATH=/bin' --change "CMD $command" - "$image"

@@ -17,21 +17,21 @@ from osvc_ha.planner.values import domain_of, endpoint, host, joined
 # Traefik's file provider reads these two endings as YAML.
 FILE_NAME = re.compile(r"[A-Za-z0-9_][A-Za-z0-9._-]*\.ya?ml\Z")
 ENTRY_POINT = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_-]*\Z")
-NUMBERS = re.compile(r"v?(\d{1,3})\.(\d{1,3})(?:\.\S*)?\Z")
+NUMBERS = re.compile(r"v?(\d{1,3})\.(\d{1,3})(?:\.(\d{1,3})\S*)?\Z")
 OLDEST = (2, 11)
 AUTO, NONE = "auto", "none"
 AUTO_VERSION = (0, 0)
 HOP = "hop"
 
-Version = Tuple[int, int]
+Version = Tuple[int, ...]
 
 
 def version_of(text: str) -> Version:
-    """``3.7`` of ``v3.7.15``. Unfit when it is no version, or one that osvc_ha does not write for."""
+    """The numbers of ``v3.7.15``. Unfit when it is no version, or one that osvc_ha does not write for."""
     found = NUMBERS.match(text.strip())
     if not found:
-        raise Unfit("is no version, such as 3.7")
-    version = int(found.group(1)), int(found.group(2))
+        raise Unfit("is no version, such as 3.7.6")
+    version = tuple(int(number) for number in found.groups() if number)
     if version < OLDEST:
         raise Unfit(f"is too old; use Traefik {OLDEST[0]}.{OLDEST[1]} or later")
     return version
@@ -81,14 +81,14 @@ class Config:
         _api,
         "127.0.0.1:8080",
     )
-    version: Tuple[int, int] = keyword.value(
-        "Traefik's version, such as 3.7, which decides what the file may say. auto: as the API says. Needed where api is none.",
+    version: Tuple[int, ...] = keyword.value(
+        "Traefik's version, such as 3.7.6, which decides what the file may say. auto: as the API says. Needed where api is none.",
         _version,
         AUTO,
     )
     search: bool = keyword.flag(
         "true: a request for `<name>.<domain>` that no service has is tried on the other nodes, one after the other, for containers that "
-        "OpenSVC does not know. Needs Traefik 3.7.",
+        "OpenSVC does not know. Needs Traefik 3.7.6.",
     )
     listener: str = keyword.value(
         "Where Traefik reaches this node's HAProxy, for services that are no containers. The node's address when Traefik runs in a "
@@ -118,7 +118,7 @@ class Config:
         """Keywords as strings -> Config. Raises ConfigError naming the keyword, its value and what would do."""
         config = read(cls, keywords, "traefik")
         if not config.api and config.version == AUTO_VERSION:
-            raise ConfigError("traefik: api=none, so version is needed: write the version of Traefik that runs here, such as 3.7")
+            raise ConfigError("traefik: api=none, so version is needed: write the version of Traefik that runs here, such as 3.7.6")
         return config
 
 

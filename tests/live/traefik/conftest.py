@@ -32,7 +32,7 @@ from osvc_ha.systems.traefik import SYSTEM
 PATIENCE = 30.0
 CLIENT = "127.0.99.9"
 NODES = ("n1", "n2", "n3")
-VERSIONS = ("2.11", "3.0", "3.6", "3.7")
+VERSIONS = ("2.11.2", "3.0.0", "3.6.12", "3.7.1", "3.7.15")
 # Answers what it was asked, and where it runs.
 SCRIPT = """#!/bin/sh
 [ "$REQUEST_METHOD" = GET ] || body=$(wc -c)

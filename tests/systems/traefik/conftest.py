@@ -22,7 +22,7 @@ class World:
     def __init__(self, objects: Mapping[str, Mapping[str, Any]], **keywords: str) -> None:
         self.config = SYSTEM.parse({"domain": "ha.example.com", "api": "127.0.0.1:1", **keywords})
         self.cluster = cluster_of(objects)
-        self.actual = Actual(answers=True, version=(3, 7))
+        self.actual = Actual(answers=True, version=(3, 7, 6))
 
     def turn(self, objects: Mapping[str, Mapping[str, Any]]) -> World:
         """The same Traefik, and other labels or placements."""

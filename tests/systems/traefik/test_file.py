@@ -18,7 +18,7 @@ SETTINGS = Settings("hop.ha.example.com", "websecure")
 NODES = {"n1": "10.0.0.1", "n2": "fd00::2"}
 
 
-def http_of(*routes: Route, version: tuple[int, int] = (3, 7), settings: Settings = SETTINGS) -> dict[str, Any]:
+def http_of(*routes: Route, version: tuple[int, ...] = (3, 7, 6), settings: Settings = SETTINGS) -> dict[str, Any]:
     """What Traefik reads."""
     text = render("n3", settings, NODES, routes, version)
     assert "{{" not in text
@@ -57,11 +57,12 @@ def test_any_rule_is_refused_or_stays_whole(text: str) -> None:
         ((2, 11), ["HeadersRegexp", "redirectRegex"], ["HeaderRegexp", "statusRewrites", '"status"']),
         ((3, 0), ["HeaderRegexp", '"status": 418'], ["statusRewrites", '"status": ["418"]']),
         ((3, 6), ["statusRewrites"], ["retryNonIdempotentMethod"]),
-        ((3, 7), ["statusRewrites", "retryNonIdempotentMethod"], []),
+        ((3, 7, 5), ["statusRewrites"], ["retryNonIdempotentMethod"]),
+        ((3, 7, 6), ["statusRewrites", "retryNonIdempotentMethod"], []),
     ],
     ids=str,
 )
-def test_a_version_gets_only_what_it_knows(version: tuple[int, int], known: list[str], unknown: list[str]) -> None:
+def test_a_version_gets_only_what_it_knows(version: tuple[int, ...], known: list[str], unknown: list[str]) -> None:
     """One unknown key freezes all files of Traefik."""
     text = render("n3", SETTINGS, NODES, [route()], version)
     assert [word for word in known if word not in text] == []
@@ -81,7 +82,7 @@ def test_t10_every_service_and_middleware_that_a_router_names_is_there() -> None
         route(name="listener", url="http://127.0.0.1:8080", nodes=()),
         route(name="unknown", nodes=("n9",)),
     ]
-    for version in ((2, 11), (3, 0), (3, 6), (3, 7)):
+    for version in ((2, 11), (3, 0), (3, 6), (3, 7, 6)):
         http = http_of(*kinds, version=version, settings=replace(SETTINGS, search="ha.example.com"))
         services = {*http["services"], "noop@internal"}
         for name, router in http["routers"].items():
@@ -169,7 +170,7 @@ def test_the_file_remembers_its_routes() -> None:
 
 def test_the_digest_names_the_file(make_world: Any) -> None:
     """Traefik's API shows it, so a file that is not in force is noticed."""
-    texts = [render("n3", SETTINGS, NODES, [route(nodes=nodes)], (3, 7)) for nodes in (("n1",), ("n2",))]
+    texts = [render("n3", SETTINGS, NODES, [route(nodes=nodes)], (3, 7, 6)) for nodes in (("n1",), ("n2",))]
     assert len({digest_of(text) for text in texts}) == 2
     assert f'"osvc-file-{digest_of(texts[0])}"' in texts[0]
 

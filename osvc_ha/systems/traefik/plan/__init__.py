@@ -24,7 +24,19 @@ from osvc_ha.cluster.types import Cluster
 from osvc_ha.planner.guard import refuse_unresolved
 from osvc_ha.planner.types import Facts, Plan, Step, Verb
 from osvc_ha.systems.traefik.config import AUTO_VERSION, Config, Version
-from osvc_ha.systems.traefik.state import RETRIES_STATUS, Actual, Desired, Route, Settings, digest_of, is_ours, render, routers_in, told_by
+from osvc_ha.systems.traefik.state import (
+    RETRIES_STATUS,
+    Actual,
+    Desired,
+    Route,
+    Settings,
+    digest_of,
+    dotted,
+    is_ours,
+    render,
+    routers_in,
+    told_by,
+)
 
 from .ways import ways
 
@@ -127,7 +139,7 @@ def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
 def _told_by_traefik(actual: Actual, desired: Desired) -> Iterator[str]:
     version = version_for(actual, desired)
     if desired.settings.search and version and version < RETRIES_STATUS:
-        yield f"search=true needs Traefik 3.7, and {version[0]}.{version[1]} runs here, so other nodes are not searched"
+        yield f"search=true needs Traefik {dotted(RETRIES_STATUS)}, and {dotted(version)} runs here, so other nodes are not searched"
     if actual.text is None or not desired.api:
         return
     if not actual.answers:
@@ -150,7 +162,7 @@ def facts(actual: Actual, desired: Desired) -> Facts:
     if actual.text is None or _strange(actual, desired):
         return ()
     version = version_for(actual, desired)
-    known = (("Traefik", ".".join(map(str, version))),) if version else ()
+    known = (("Traefik", dotted(version)),) if version else ()
     return (*known, ("routes", str(len(told_by(actual.text).routes))))
 
 

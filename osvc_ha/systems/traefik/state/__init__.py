@@ -2,7 +2,7 @@
 
 from .parts import Actual, Desired, Route, Settings
 from .reading import Told, is_ours, routers_in, told_by
-from .rendering import MARK, RETRIES_STATUS, SIGN, digest_of, render
+from .rendering import MARK, RETRIES_STATUS, SIGN, digest_of, dotted, render
 from .rules import hosts_in, refuse_broken
 
 __all__ = [
@@ -15,6 +15,7 @@ __all__ = [
     "Settings",
     "Told",
     "digest_of",
+    "dotted",
     "hosts_in",
     "is_ours",
     "refuse_broken",

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any, Optional, Tuple
 
-Version = Tuple[int, int]
+Version = Tuple[int, ...]
 
 
 @dataclass(frozen=True)

@@ -13,7 +13,7 @@ from typing import Any, Dict, NamedTuple, Optional, Tuple
 from .parts import Route, Version
 from .rendering import BY_HAND, MARK
 
-_HEAD = re.compile(r"^# for Traefik (\d+)\.(\d+), by (\S+)$", re.MULTILINE)
+_HEAD = re.compile(r"^# for Traefik (\d+(?:\.\d+)+), by (\S+)$", re.MULTILINE)
 _ROUTE = "    # {"
 _ROUTER = re.compile(r'^    "osvc-([^"]+)": (\{"rule": .*)$', re.MULTILINE)
 
@@ -41,7 +41,7 @@ def told_by(text: Optional[str]) -> Told:
     whole = tuple(one for one in routes if one is not None)
     if found is None:
         return Told(routes=whole)
-    return Told((int(found.group(1)), int(found.group(2))), "" if found.group(3) == BY_HAND else found.group(3), whole)
+    return Told(tuple(map(int, found.group(1).split("."))), "" if found.group(2) == BY_HAND else found.group(2), whole)
 
 
 def routers_in(text: str) -> Dict[str, str]:

@@ -20,7 +20,7 @@ from .parts import Route, Settings, Version
 from .rules import hosts_in
 
 MARK = "# osvc_ha: the way to the services on other nodes"
-HEAD = f"{MARK}. It writes the whole file, so changes are lost.\n# for Traefik {{}}.{{}}, by {{}}\n"
+HEAD = f"{MARK}. It writes the whole file, so changes are lost.\n# for Traefik {{}}, by {{}}\n"
 BY_HAND = "hand"
 HEADER = "X-Osvc-Hop"
 LOADED = re.compile(r"osvc-file-([0-9a-f]{16})")
@@ -40,7 +40,8 @@ PLACED = ("nodes", "absent", "leaving")
 # What Traefik can do from which version on.
 MATCHERS_OF_3 = (3, 0)
 REWRITES_STATUS = (3, 4)
-RETRIES_STATUS = (3, 7)
+# 3.7.0 has it, too, but until 3.7.5 it answers 413 to every body that is too long for a second try.
+RETRIES_STATUS = (3, 7, 6)
 
 Entry = Mapping[str, Any]
 Entries = Dict[str, Entry]
@@ -58,7 +59,12 @@ def render(
     file.add_search()
     body = "".join((*file.lines(), *_tcp_lines([route for route in routes if route.tcp])))
     sign = _line(f"{SIGN}{hashlib.sha256(body.encode()).hexdigest()[:16]}", {"headers": {"customRequestHeaders": {HEADER: local}}})
-    return HEAD.format(*version, service or BY_HAND) + body.replace("  middlewares:\n", f"  middlewares:\n{sign}", 1)
+    return HEAD.format(dotted(version), service or BY_HAND) + body.replace("  middlewares:\n", f"  middlewares:\n{sign}", 1)
+
+
+def dotted(version: Version) -> str:
+    """As people write it."""
+    return ".".join(map(str, version))
 
 
 def digest_of(text: str) -> str:
