@@ -196,9 +196,7 @@ def test_clients_leave_an_instance_before_opensvc_stops_it(make_world: Any) -> N
         shop = world.cluster.object("prod/svc/shop")
         stopping = replace(shop, instances={**shop.instances, "n3": Instance("n3", "up", state="stopping")})
         world.cluster = replace(world.cluster, objects={shop.path: stopping})
-        routers = yaml.safe_load(world.converge())["http"]["routers"]
-        above = {one["service"] for name, one in routers.items() if "shop" in name and one["priority"] > own}
-        assert above == ({"osvc-at-n1", "noop@internal"} if ahead else set())
+        assert (yaml.safe_load(world.converge())["http"]["routers"]["osvc-prod_shop_default"]["priority"] > own) is ahead
 
 
 PLAIN = {"osvc.l4.enable": "true", "osvc.l4.port": "8000", "osvc.l4.target_port": "18000", "traefik.http.routers.x.rule": "Host(`a.org`)"}

@@ -102,17 +102,12 @@ class _File:
         steps = (*guards, *self._tries(route), self._mark(name, route))
         way = self._way(route.nodes, route.sticky, route.grpc, route.sni)
         self.routers[name] = {"rule": f"({route.rule}) && !{self._marked}", **common, "middlewares": list(steps), "service": way}
-        refusal = {"rule": f"({route.rule}) && {self._marked}", **common, "service": self._refusal}
-        if contested:
-            # Above that other service, for osvc-unknown is below it. Each router makes Traefik slower to load the file.
-            self.routers[f"{name}:hop"] = refusal
         if route.leaving:
             # Traefik hears of a container's end only afterwards, and answers 502 until then. 0 would mean the length of the rule.
-            ahead = {"priority": (route.ceiling or route.priority) + 1 or 1}
-            self.routers[name] = {**self.routers[name], **ahead}
-            if "osvc-again" in steps and not route.sticky:
-                # The other nodes hear of the stop later, and try the next node meanwhile.
-                self.routers[f"{name}:hop"] = {**refusal, **ahead}
+            self.routers[name] = {**self.routers[name], "priority": (route.ceiling or route.priority) + 1 or 1}
+        if contested:
+            # Above that other service, for osvc-unknown is below it. Each router makes Traefik slower to load the file.
+            self.routers[f"{name}:hop"] = {"rule": f"({route.rule}) && {self._marked}", **common, "service": self._refusal}
 
     def add_search(self) -> None:
         """The way to containers that only their own node knows: one node is asked after the other, until one has it."""
