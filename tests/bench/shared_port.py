@@ -97,7 +97,7 @@ def _serves(address: str, port: int) -> bool:
 
 def _handshake(address: str, port: int, name: int) -> float:
     """Milliseconds until a client may speak to the service that it names."""
-    context = ssl.create_default_context()
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     began = time.perf_counter()
     raw = socket.create_connection((address, port), 5)
