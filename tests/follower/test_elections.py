@@ -34,7 +34,10 @@ class Member:
 
 @pytest.fixture
 def member():
-    return Member()
+    found = Member()
+    yield found
+    # For the thread that still waits.
+    found.says.put("")
 
 
 def followed(member):
@@ -51,7 +54,6 @@ def test_each_election_wakes_the_loop_once(member):
         for said in ("one", "one", "two", "two"):
             member.says.put(said)
         assert [member.heard.get(timeout=PATIENCE) for _ in range(5)] == ["", "one", "one", "two", "two"]
-    member.says.put("two")
     assert woken.qsize() == 1
 
 

@@ -11,6 +11,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+import psutil
 import pytest
 
 from osvc_ha.agents.resource import Resource
@@ -111,6 +112,12 @@ class Follower:
         """To the one that runs."""
         (pid,) = self.pids()
         os.kill(pid, number)
+
+    def hold(self) -> None:
+        """SIGSTOP. Returns when it writes no more."""
+        (pid,) = self.pids()
+        os.kill(pid, signal.SIGSTOP)
+        wait_until("it is stopped", lambda: psutil.Process(pid).status() == psutil.STATUS_STOPPED)
 
     def kill(self) -> None:
         """As a crash would."""

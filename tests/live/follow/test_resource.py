@@ -84,7 +84,7 @@ def test_a_hung_one_is_a_warning_and_is_replaced(follower: Follower) -> None:
     """Stopped in its tracks, it looks well until it has missed two resyncs; then start ends it, by force, and begins anew."""
     follower.do(Verb.START)
     before = follower.pids()
-    follower.signal(signal.SIGSTOP)
+    follower.hold()
     assert follower.status() == "up", "nobody can know yet"
     follower.age(AN_HOUR)
     health = follower.health()
@@ -96,7 +96,7 @@ def test_a_hung_one_is_a_warning_and_is_replaced(follower: Follower) -> None:
 def test_a_hung_one_is_stopped(follower: Follower) -> None:
     """By force, within the time that an agent waits."""
     follower.do(Verb.START)
-    follower.signal(signal.SIGSTOP)
+    follower.hold()
     began = time.monotonic()
     follower.do(Verb.STOP)
     assert time.monotonic() - began < 25
@@ -112,7 +112,8 @@ def test_one_that_hangs_before_its_first_look_makes_way(follower: Follower) -> N
     follower.keywords["start_timeout"] = "1"
     with pytest.raises(ApplyError, match="has not looked within 1 s"):
         follower.do(Verb.START)
-    assert mark.exists() and follower.status() == "warn"
+    wait_until("it is stuck", mark.exists)
+    assert follower.status() == "warn"
     with pytest.raises(ApplyError, match="it was ended, start it anew"):
         follower.do(Verb.START)
     follower.program.write_text(good)
@@ -136,9 +137,12 @@ def test_a_lost_file_takes_nobody_for_dead(follower: Follower) -> None:
     """watch.json removed while it runs: the status is a warning, start makes it look again, and stop ends the right one."""
     follower.do(Verb.START)
     before = follower.pids()
+    # It may look by itself at any moment, and write the file again. So it is held until the start has planned.
+    follower.hold()
     follower.file.unlink()
     assert follower.status() == "warn"
-    assert follower.do(Verb.START) == ["await"]
+    assert [step.do for step in follower.resource.steps(Verb.START)] == ["await"]
+    follower.resource.do(Verb.START, lambda step: follower.signal(signal.SIGCONT))
     assert (follower.status(), follower.pids()) == ("up", before)
     follower.file.unlink()
     assert follower.do(Verb.STOP) == ["end"]
