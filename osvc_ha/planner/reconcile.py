@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, Optional, Tuple
+from typing import TYPE_CHECKING, Any, Dict, List, Optional, Tuple
 
 from .errors import ApplyError, HaError, NotConverged, ObserveError
 from .guard import refuse_beyond
@@ -15,6 +15,7 @@ if TYPE_CHECKING:
     from osvc_ha.host import Host
 
 Report = Callable[[Step], None]
+AGAIN_SECONDS = 0.25
 
 
 @dataclass(frozen=True)
@@ -49,6 +50,8 @@ def reconcile(system: System[Any, Any, Any], config: Any, cluster: Cluster, verb
     A failed step raises ApplyError, after the steps marked ``always`` have run. When all steps succeeded, the state is read
     again, and steps that are still needed raise NotConverged. Steps for others (``theirs``) are reported and not done.
     """
+    if system.stepwise:
+        return _step_by_step(system, config, cluster, verb, host, report)
     left = look(system, config, cluster, verb, host)
     steps = _ours(left.steps)
     if steps:
@@ -63,6 +66,35 @@ def reconcile(system: System[Any, Any, Any], config: Any, cluster: Cluster, verb
     for step in left.steps:
         report(step)
     return Outcome(verb, steps, left.notes, left.actual)
+
+
+def _step_by_step(system: System[Any, Any, Any], config: Any, cluster: Cluster, verb: Verb, host: Host, report: Report) -> Outcome:
+    """Look, act, and look again until nothing is left. It ends, because a step may come again only within its ``patience``."""
+    begun: Dict[Tuple[str, str], float] = {}
+    done: List[Step] = []
+    failure: Optional[HaError] = None
+
+    def begin(step: Step) -> None:
+        begun.setdefault((step.do, step.on), host.monotonic())
+        if step not in done:
+            done.append(step)
+            report(step)
+
+    while steps := _ours((left := look(system, config, cluster, verb, host)).steps):
+        again = [step for step in steps if (step.do, step.on) in begun]
+        for step in again:
+            if not step.patience:
+                raise NotConverged(f"{system.name} {verb.value}: still to do: {step.why}")
+            if host.monotonic() - begun[step.do, step.on] > step.patience:
+                raise failure or ApplyError(f"{system.name} {verb.value}: timed out after {step.patience:g} s: {step.why}")
+        failure = one_by_one(system, config, steps, host, begin)
+        if failure is not None and not all(step.patience for step in steps):
+            raise failure
+        if again:
+            host.sleep(AGAIN_SECONDS)
+    for step in left.steps:
+        report(step)
+    return Outcome(verb, tuple(done), left.notes, left.actual)
 
 
 def _ours(plan: Plan) -> Plan:

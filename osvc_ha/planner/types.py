@@ -63,6 +63,7 @@ class Step:
     theirs: others have to do it (nodes that come back, a person). Nothing runs it, no verb fails for it, and the status is warn until it
     is done.
     context: what ``apply`` needs beyond ``args``, as the planner had it (a Desired); never printed.
+    patience: in a ``stepwise`` system, the seconds for which this step is repeated while it fails or the plan still has it.
     """
 
     do: str
@@ -74,6 +75,7 @@ class Step:
     needs: Follows = Follows.EVERYTHING
     theirs: bool = False
     context: Any = field(default=None, compare=False, repr=False)
+    patience: float = 0.0
 
     def arg(self, name: str) -> str:
         """The value of one named argument; KeyError when the planner did not set it."""
@@ -201,6 +203,7 @@ class System(Generic[ConfigT, ActualT, DesiredT]):
     after such a takeover in which the next death is left to the servers' own rules, because it is a crash loop.
     neighbours: for a system that takes over also when a node loses its power.
     programs, ports: which keywords name programs and ports of its own; `osvc-ha doctor` checks them.
+    stepwise: a plan has only the next steps, because the later ones depend on what other members do. It is made anew until it is empty.
     """
 
     name: str
@@ -224,3 +227,4 @@ class System(Generic[ConfigT, ActualT, DesiredT]):
     neighbours: Optional[Neighbours[ConfigT, ActualT]] = None
     programs: Tuple[ProgramKeyword, ...] = ()
     ports: Tuple[PortKeyword, ...] = ()
+    stepwise: bool = False
