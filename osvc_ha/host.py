@@ -142,6 +142,13 @@ class Host:
         with contextlib.suppress(OSError):
             path.rmdir()
 
+    def move(self, path: Path, to: Path) -> None:
+        """Rename a file or a directory. ApplyError when it cannot be; a directory with files in it is never replaced."""
+        try:
+            path.rename(to)
+        except OSError as error:
+            raise ApplyError(f"{path}: cannot be renamed to {to}: {error.strerror}") from error
+
     def remove(self, path: Path) -> None:
         """Remove a file if it is there. ApplyError when it cannot be."""
         try:

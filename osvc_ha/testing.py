@@ -100,6 +100,14 @@ class FakeHost(Host):
     def remove_directory(self, path: Path) -> None:
         """Nothing: an empty one is not there."""
 
+    def move(self, path: Path, to: Path) -> None:
+        """Rename it and what is below."""
+        for file in [file for file in self.files if Path(file).is_relative_to(path)]:
+            new = str(to / Path(file).relative_to(path))
+            self.files[new] = self.files.pop(file)
+            if file in self.modes:
+                self.modes[new] = self.modes.pop(file)
+
     def remove(self, path: Path) -> None:
         """Remove it if it is there."""
         self.files.pop(str(path), None)

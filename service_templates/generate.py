@@ -15,7 +15,7 @@ from functools import partial
 from pathlib import Path
 from typing import Dict, Tuple
 
-from derived import DERIVED, source
+from derived import ALOUD, DERIVED, LOGIN, source
 from templates import HEAD, TREES, rows, template
 
 from osvc_ha.cluster.checks import CHECKS
@@ -108,6 +108,7 @@ def cases(text: str) -> str:
 def _source(name: str) -> str:
     original = DERIVED[name].source if name in DERIVED else name
     text = (ROOT / f"service_templates/sources/{original}.conf").read_text(encoding="utf-8")
+    text = text.replace("@login\n\n", LOGIN if ALOUD in text else LOGIN.replace(f" --open {{env.{ALOUD}}}", ""))
     return source(name, text) if name in DERIVED else text
 
 

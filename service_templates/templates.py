@@ -12,6 +12,7 @@ keywords, is written with these words:
     @others redis                     in [env]: the keywords that have no line there
     #: The image.                     what the page says of the next value, in place of the comment; a keyword's own text stands before it
     @3                                first line of a paragraph that is for this agent alone
+    @login                            the resource that makes the service's password (derived.py)
     @drivers, @agent                  for 2.1: the resource that says when a driver is missing, and the value that it needs
     #   om … deploy … --wait          how it is used with agent 3; for 2.1 the two commands that do the same
 """

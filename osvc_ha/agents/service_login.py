@@ -16,7 +16,7 @@ from typing import Dict, Tuple
 
 from osvc_ha.agents.sec import Sec
 from osvc_ha.cluster.references import referred
-from osvc_ha.cluster.types import Cluster, full_path
+from osvc_ha.cluster.types import full_path
 from osvc_ha.host import Host
 from osvc_ha.machine.secret_files import is_open, one_line
 from osvc_ha.planner.errors import ApplyError, ConfigError, ObserveError
@@ -29,8 +29,6 @@ SENTINEL = "sentinel"
 FOLDER, FILE = 0o700, 0o600
 # After its creation, an object takes a moment to reach every node's agent.
 SETTLE_SECONDS = 30.0
-# The states of an instance that is being purged, on both agents.
-GOING = ("unprovision", "delet", "purg", "wait non-leader")
 OPEN = "password_file is empty, so everybody who reaches the server may read and write; name a file, or set allow_no_password=true"
 
 
@@ -126,13 +124,6 @@ def forget(service: str, host: Host) -> None:
         host.remove(Path(file))
     for folder in (*dict.fromkeys(Path(file).parent for file in files_of(service)), Path(SECRETS)):
         host.remove_directory(folder)
-
-
-def is_last(service: str, cluster: Cluster) -> bool:
-    """Is every other instance being purged or unprovisioned? A stopped instance still has data that needs the login."""
-    found = cluster.objects.get(full_path(service))
-    others = [one for node, one in found.instances.items() if node != cluster.local] if found else []
-    return all(one.provisioned is False or (one.state.startswith(GOING) and not one.state.endswith("failed")) for one in others)
 
 
 def release(service: str, host: Host) -> None:

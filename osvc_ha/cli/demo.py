@@ -27,8 +27,8 @@ Chosen = Sequence[tuple[int, Any]]
 @click.option("--keep-going/--stop-at-failure", default=True, show_default=True, help="Continue after a failed scene.")
 def command(form: str, only: tuple[int, ...], drbd: bool, keep_going: bool) -> None:
     """Start three nodes on loopback addresses, each with redis-server, Sentinel and HAProxy. Inject the faults of
-    production under load, and print what the clients saw. Then do the same with a MongoDB replica set and with a web
-    service, if mongod and traefik are installed. Nothing is left behind.
+    production under load, and print what the clients saw. Then do the same with a MongoDB replica set, a web service and
+    PostgreSQL, if mongod, traefik and patroni are installed. Nothing is left behind.
 
     Exit code 0 when every scene kept its limits and no acknowledged write was lost.
     """
@@ -91,6 +91,9 @@ def _acts() -> tuple[Act, ...]:
     from osvc_ha.drill.http_scenes import HTTP_SCENES
     from osvc_ha.drill.mongo_program import why_no_mongod
     from osvc_ha.drill.mongo_scenes import MONGO_SCENES
+    from osvc_ha.drill.patroni_scenes import PATRONI_SCENES
+    from osvc_ha.drill.postgres_programs import why_no_patroni
+    from osvc_ha.drill.programs import why_missing
     from osvc_ha.drill.scenes import SCENES
 
     absent = [f"{name} (apt-get install {package})" for name, package in PROGRAMS.items() if shutil.which(name) is None]
@@ -98,6 +101,7 @@ def _acts() -> tuple[Act, ...]:
         Act("Redis", SCENES, f"{' and '.join(absent)} missing" if absent else "", _play_redis),
         Act("MongoDB", MONGO_SCENES, why_no_mongod(), _play_mongo),
         Act("HTTP", HTTP_SCENES, why_no_traefik(), _play_http),
+        Act("PostgreSQL", PATRONI_SCENES, why_no_patroni({}) or why_missing("haproxy"), _play_patroni),
     )
 
 
@@ -183,6 +187,18 @@ def _play_http(show: Show, chosen: Chosen) -> None:
         lab = HttpLab(run, reserved)
         lab.bring_up()
         show.say(f"three nodes on {', '.join(reserved.addresses)}: Traefik, for https://{NAME}:{lab.write_port}; files in {run.directory}")
+        show.run(chosen, partial(play, lab))
+
+
+def _play_patroni(show: Show, chosen: Chosen) -> None:
+    from osvc_ha.drill.patroni_lab import PatroniLab
+    from osvc_ha.drill.patroni_scenes import play
+    from osvc_ha.drill.processes import Run, reserve
+
+    with Run() as run, reserve() as reserved, (lab := PatroniLab(run, reserved)).opened():
+        show.say(f"three nodes on {', '.join(reserved.addresses)}: etcd, Patroni, PostgreSQL, HAProxy; files in {run.directory}")
+        lab.bring_up()
+        show.say(f"a leader and two synchronous standbys; clients use port {lab.write_port} of every node")
         show.run(chosen, partial(play, lab))
 
 

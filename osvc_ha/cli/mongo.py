@@ -50,7 +50,7 @@ def command() -> None:
     default="",
     help="Take the keywords (port, login, TLS) from this service's resource.",
 )
-@click.option("--yes", is_flag=True, help="Make the change. Without it, the change is only shown.")
+@options.confirmed
 @options.keywords
 @options.output
 def force_reconfig(survivors: str, path: str, yes: bool, settings: Optional[Path], pairs: tuple[str, ...], form: str) -> None:
@@ -84,7 +84,7 @@ def force_reconfig(survivors: str, path: str, yes: bool, settings: Optional[Path
 @command.command("rename")
 @click.argument("names", nargs=-1, required=True, metavar="OLD=NEW…")
 @click.option("--service", "path", default="", help="Take the keywords (port, login, TLS) from this service's resource.")
-@click.option("--yes", is_flag=True, help="Make the change. Without it, the change is only shown.")
+@options.confirmed
 @options.keywords
 @options.output
 def rename_members(names: tuple[str, ...], path: str, yes: bool, settings: Optional[Path], pairs: tuple[str, ...], form: str) -> None:

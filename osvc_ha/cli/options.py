@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import json
 import re
 from collections.abc import Callable, Mapping, Sequence
@@ -34,6 +35,7 @@ __all__ = [
     "systems_of",
 ]
 
+UNCONFIRMED = "nothing was changed; add --yes to do this"
 FIRST_WORD = re.compile(r"[\w.-]*")
 F = TypeVar("F", bound=Callable[..., Any])
 
@@ -68,6 +70,11 @@ def sets(function: F) -> F:
 def output(function: F) -> F:
     """--format json: a stable format, documented in docs/cli.md."""
     return click.option("--format", "form", type=click.Choice(["text", "json"]), default="text", help="The output format.")(function)
+
+
+def confirmed(function: F) -> F:
+    """--yes: without it, a command is a dry run."""
+    return click.option("--yes", is_flag=True, help="Make the change. Without it, the change is only shown.")(function)
 
 
 def service(function: F) -> F:
@@ -107,27 +114,37 @@ class Asked:
 def one_system(function: Callable[[Asked], None]) -> click.Command:
     """Make a command for one SYSTEM, with all options of such a request. Its help is the function's docstring."""
 
-    def command(
-        system_name: str,
-        verb_said: Optional[str],
-        word: Optional[str],
-        path: str,
-        snapshot: Optional[Path],
-        node: str,
-        settings: Optional[Path],
-        pairs: tuple[str, ...],
-        form: str,
-    ) -> None:
-        host, asked = Host(), verb_of(verb_said, word)
-        wanted = Wanted((system_name,), settings, pairs, path, host, snapshot is not None)
-        reader = Source(snapshot, node, host)
-        cluster = reader.read()
-        [(system, config)] = wanted.of(cluster, reader)
-        function(Asked(system, config, cluster, asked, host, form))
+    def command(system_name: str, verb_said: Optional[str], word: Optional[str], **common: Any) -> None:
+        function(_asked(system_name, verb_of(verb_said, word), **common))
 
     command.__doc__ = function.__doc__
     named = click.argument("system_name", metavar="SYSTEM")(verb(service(source(keywords(output(command))))))
     return click.command("command")(named)
+
+
+def of_system(name: str) -> Callable[[Callable[..., None]], Callable[..., None]]:
+    """The same options for a command of this system. The function gets the request, then its own options."""
+
+    def decorate(function: Callable[..., None]) -> Callable[..., None]:
+        @functools.wraps(function)
+        def command(**said: Any) -> None:
+            common = {key: said.pop(key) for key in ("path", "snapshot", "node", "settings", "pairs", "form")}
+            function(_asked(name, Verb.START, **common), **said)
+
+        return service(source(keywords(output(command))))
+
+    return decorate
+
+
+def _asked(
+    name: str, asked: Verb, path: str, snapshot: Optional[Path], node: str, settings: Optional[Path], pairs: tuple[str, ...], form: str
+) -> Asked:
+    host = Host()
+    wanted = Wanted((name,), settings, pairs, path, host, snapshot is not None)
+    reader = Source(snapshot, node, host)
+    cluster = reader.read()
+    [(system, config)] = wanted.of(cluster, reader)
+    return Asked(system, config, cluster, asked, host, form)
 
 
 class Wanted:

@@ -37,7 +37,7 @@ def command(service: str, task: str, allowed: bool) -> None:
     elif task == "forget":
         # Start with the part that needs no agent.
         service_login.forget(path, host)
-        if service_login.is_last(path, options.Source(None, "", host).read()):
+        if options.Source(None, "", host).read().is_last(path):
             service_login.release(path, host)
     else:
         click.echo(service_login.show(path, host))

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import replace
 from ipaddress import ip_address
-from typing import Tuple
+from typing import Dict, Tuple
 
 from osvc_ha.cluster.alphabets import ADDRESS, is_of, shown
 from osvc_ha.cluster.types import Cluster, Node
@@ -31,6 +31,14 @@ def address_of(node: Node, resolved: Mapping[str, str]) -> str:
     raise ConfigError(
         f"node {node.name}: no address is known; run there: om node set --kw labels.{LABEL}=<address at which its peers reach it>"
     )
+
+
+def addresses_of(cluster: Cluster, nodes: Iterable[str]) -> Dict[str, str]:
+    """Node -> address, for members of a group. ConfigError when this node has none; another node without one is left out."""
+    known = (one for one in cluster.nodes.values() if one.name == cluster.local or one.address or cluster.resolved.get(one.name))
+    found = {one.name: address_of(one, cluster.resolved) for one in known}
+    refuse_loopback(found)
+    return {node: found[node] for node in nodes if node in found}
 
 
 def _spelled(text: str) -> str:

@@ -86,6 +86,8 @@ POSTGRES = """    option tcp-check
     tcp-check expect min-recv 9 rbinary ^(52000000|450000([0-9A-F][0-9A-F])*0043(3238|3533333030))
 """
 
+PATRONI = "    option httpchk GET /{}\n    http-check expect status 200\n"
+
 # A login as the user osvc_ha without a password, and a goodbye. A connection that ends before its login counts as broken, and after 100 in
 # a row the server refuses this node, clients and all (max_connect_errors). A login that is refused does not count.
 # The server may ask for another way to log in (FE) before it answers; an empty password does for that, too.
@@ -146,10 +148,19 @@ _ROWS = (
     Check(
         "patroni",
         "`GET /primary` on its REST port (`osvc.l4.check_port`, 8008) answers 200",
-        "    option httpchk GET /primary\n    http-check expect status 200\n",
+        PATRONI.format("primary"),
         elected_by="Patroni",
         single_writer=True,
         port=8008,
+    ),
+    Check(
+        "patroni-replica",
+        "it is a replica at most 16 MB behind, and OpenSVC runs its instance and is not stopping it; without any, the leader",
+        PATRONI.format("primary"),
+        elected_by="Patroni",
+        single_writer=True,
+        port=8008,
+        replicas=PATRONI.format("replica?lag=16MB"),
     ),
     Check(
         "mysql",

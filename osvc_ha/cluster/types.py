@@ -20,6 +20,8 @@ _NONE: Mapping[str, str] = MappingProxyType({})
 _NO_SECTIONS: Sections = MappingProxyType({})
 
 UP_WORDS = frozenset({"up", "warn"})
+# The states of an instance that is being purged, on both agents.
+GOING = ("unprovision", "delet", "purg", "wait non-leader")
 
 
 @dataclass(frozen=True)
@@ -193,6 +195,23 @@ class Cluster:
         found = self.object(path)
         return tuple(node for node in found.scope if node != self.local and node in self.alive() and node not in found.instances)
 
+    def waits(self, path: str, node: str) -> bool:
+        """Does that instance wait to be provisioned for the first time? Then it has no data: with data, agent 2.1 calls it "mixed"."""
+        instance = self.object(path).instances.get(node)
+        return instance is not None and self.node(node).alive and instance.provisioned is False and instance.state == "wait leader"
+
+    def restarts(self, path: str) -> bool:
+        """Would the agent start again what has died in this node's instance? It leaves a frozen one as it is."""
+        if full_path(path) not in self.objects or not self.runs(path, self.local):
+            return False
+        return not self.object(path).instances[self.local].frozen and not self.node(self.local).frozen
+
+    def is_last(self, path: str) -> bool:
+        """Is every other instance being purged or unprovisioned? A stopped instance still has data."""
+        found = self.objects.get(full_path(path))
+        others = [one for node, one in found.instances.items() if node != self.local] if found else []
+        return all(one.provisioned is False or (one.state.startswith(GOING) and not one.state.endswith("failed")) for one in others)
+
     def is_first_placed(self, path: str, node: str = "") -> bool:
         """Is this node the first in scope order among those that run it? That one bootstraps."""
         placed = self.object(path).placed()
@@ -210,3 +229,9 @@ def full_path(path: str) -> str:
     if len(parts) == 2:
         return f"root/{path}"
     return path
+
+
+def short_name(path: str) -> str:
+    """``prod/svc/pg`` -> ``prod.pg``, for names of files and of groups."""
+    namespace, *_, name = full_path(path).split("/")
+    return f"{namespace}.{name}"

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import contextlib
+import secrets
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import ContextManager, Optional, Tuple
 
 from osvc_ha.conformance.bodies import Body
+from osvc_ha.host import Host
 
 Keywords = Mapping[str, str]
 
@@ -30,6 +32,18 @@ class Place:
     def beside(self) -> Path:
         """For what is not part of the resource: a server that it talks to, a disk. Each case clears ``home``, and keeps this."""
         return self.home.with_name("beside")
+
+    @property
+    def password_file(self) -> Path:
+        """The file that ``with_password`` writes."""
+        return self.beside / "password"
+
+
+def with_password(place: Place, keywords: Keywords) -> None:
+    """For ``Subject.prepare``: a password, and a home that a server's account may enter."""
+    for folder in (place.home.parent, place.home):
+        folder.chmod(0o755)
+    Host().replace(place.password_file, secrets.token_hex(20), 0o600)
 
 
 def nothing(place: Place) -> None:

@@ -4,9 +4,12 @@ from __future__ import annotations
 
 import os
 import pwd
-from typing import Any, Dict
+from pathlib import Path
+from typing import Any, Dict, Tuple
 
 from osvc_ha.planner.errors import ApplyError
+
+PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
 
 def account(user: str) -> pwd.struct_passwd:
@@ -25,6 +28,19 @@ def as_user(user: str) -> Dict[str, Any]:
     return {"user": found.pw_uid, "group": found.pw_gid, "extra_groups": os.getgrouplist(user, found.pw_gid)}
 
 
+def run_as(user: str) -> Tuple[str, ...]:
+    """What goes in front of a command. Its directory is one that the account may enter, or PostgreSQL would not find itself."""
+    moved = ("/usr/bin/env", "-C", "/")
+    if os.geteuid() != 0 or not user:
+        return moved
+    return (*moved, "setpriv", f"--reuid={user}", f"--regid={account(user).pw_gid}", "--init-groups", "--")
+
+
+def plain_environment(user: str) -> Dict[str, str]:
+    """For a server that takes settings from variables: none of the agent's or of an operator's shell."""
+    return {"PATH": PATH, "LC_ALL": "C.UTF-8", "HOME": "/", "USER": user}
+
+
 def give(path: str, user: str) -> None:
     """Make the account the owner of a file or directory. ApplyError when it cannot be."""
     found = account(user)
@@ -32,3 +48,17 @@ def give(path: str, user: str) -> None:
         os.chown(path, found.pw_uid, found.pw_gid, follow_symlinks=False)
     except OSError as error:
         raise ApplyError(f"{path}: cannot be given to {user}: {error.strerror}") from error
+
+
+def own_folder(path: Path, user: str, mode: int = 0o700) -> None:
+    """Make a directory of this account; "" is ours. Everybody may pass the directories above that are made for it."""
+    try:
+        for folder in (*reversed(path.parents), path):
+            if not folder.is_dir():
+                folder.mkdir(exist_ok=True)
+                # Whatever the agent's umask is.
+                folder.chmod(mode if folder == path else 0o755)
+    except OSError as error:
+        raise ApplyError(f"{path}: cannot be made: {error.strerror}") from error
+    if user:
+        give(str(path), user)

@@ -8,8 +8,10 @@ from pathlib import Path
 from typing import Dict, List, Optional
 
 from osvc_ha.host import Host
+from osvc_ha.planner.errors import ApplyError
 
 MOST_LINES, MOST_LETTERS, MOST_BYTES = 4, 1500, 65536
+LONG = 16 * 1024 * 1024
 Matters = Callable[[str], Optional[str]]
 """A line of a log -> what to quote of it. "": quote the line only where no other matters. None: never."""
 
@@ -45,6 +47,25 @@ class Logs:
         return f"{words}; {holder}" if holder else words
 
 
+def last_of(log: Path, matters: Matters) -> str:
+    """What to quote of the last line that matters, near the end of a log; "" when there is none."""
+    return next(filter(None, map(matters, reversed(_written_since(log, 0).splitlines()))), "")[:MOST_LETTERS]
+
+
+def is_long(log: Path) -> bool:
+    """Is it time to ``shorten`` it?"""
+    return _size_of(log) > LONG
+
+
+def shorten(log: Path, host: Host) -> None:
+    """Move the text to <log>.1. It is copied, because the server keeps the file open."""
+    host.replace(log.with_name(f"{log.name}.1"), _written_since(log, 0, 2 * LONG))
+    try:
+        os.close(os.open(log, os.O_WRONLY | os.O_TRUNC | os.O_NOFOLLOW))
+    except OSError as error:
+        raise ApplyError(f"{log}: cannot be emptied: {error.strerror}") from error
+
+
 def _lines(logs: Mapping[Path, int]) -> List[str]:
     return [line for log, size in logs.items() for line in _written_since(log, size).splitlines()]
 
@@ -57,12 +78,12 @@ def _size_of(log: Path) -> int:
         return 0
 
 
-def _written_since(log: Path, size: int) -> str:
+def _written_since(log: Path, size: int, most: int = MOST_BYTES) -> str:
     """The end of what a log got since it had that size. One that is shorter now was begun anew."""
     try:
         with open(log, "rb") as source:
             now = source.seek(0, os.SEEK_END)
-            source.seek(max(size if size <= now else 0, now - MOST_BYTES))
+            source.seek(max(size if size <= now else 0, now - most))
             return source.read().decode("utf-8", "replace")
     except OSError:
         return ""

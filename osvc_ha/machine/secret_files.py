@@ -6,6 +6,7 @@ import stat
 from pathlib import Path
 
 from osvc_ha.host import Host
+from osvc_ha.machine.accounts import give
 from osvc_ha.planner.errors import ConfigError, ObserveError
 
 OTHERS = stat.S_IRWXG | stat.S_IRWXO
@@ -84,6 +85,15 @@ def read_secret(keyword: str, path: Path, host: Host, want: str) -> str:
     if is_open(mode):
         raise ConfigError(f"{keyword}={path}: {_open(mode)}")
     return text
+
+
+def write_secret(path: Path, text: str, user: str, host: Host) -> None:
+    """Write a file that only a server's account may read; "" is ours."""
+    new = path.with_name(f".{path.name}.new")
+    host.replace(new, text, 0o600)
+    if user:
+        give(str(new), user)
+    host.move(new, path)
 
 
 def _open(mode: int) -> str:

@@ -31,6 +31,8 @@ PROGRAM = re.compile(r"[A-Za-z0-9._/@+=,-]+\Z")
 USER = re.compile(r"[A-Za-z0-9._@-]+\Z")
 ACCOUNT = re.compile(r"[A-Za-z_][A-Za-z0-9_.-]{0,62}\Z")
 SERVICE = re.compile(r"[a-z0-9A-Z][A-Za-z0-9._/-]*\Z")
+LOCALE = re.compile(r"[A-Za-z0-9._@-]+\Z")
+CLIENT = re.compile(r"[A-Za-z0-9.:/_-]+\Z")
 A_FILE = "an absolute path without spaces or quotes"
 AUTO = "auto"
 

@@ -120,3 +120,8 @@ def endpoint(text: str, port: int = 0) -> Tuple[str, int]:
 def joined(name: str, port: int) -> str:
     """``host:port`` as servers and URIs want it: an IPv6 address in brackets."""
     return f"[{name}]:{port}" if ":" in name else f"{name}:{port}"
+
+
+def hba_range(who: str) -> str:
+    """As pg_hba.conf takes it: an address has to be a range, of one."""
+    return f"{address(who)}/{128 if ':' in address(who) else 32}" if is_address(who) else who

@@ -200,7 +200,7 @@ def test_a_stopped_instance_keeps_the_password(others: dict[str, str], last: boo
     instances = {node: Instance(node, "down", state=state) for node, state in {"n1": "unprovisioning", **others}.items()}
     nodes = {name: Node(name, True) for name in ("n1", "n2", "n3")}
     cluster = Cluster("", "", "n1", nodes, {SERVICE: Object(SERVICE, tuple(nodes), instances)})
-    assert service_login.is_last(SERVICE, cluster) is last
+    assert cluster.is_last(SERVICE) is last
 
 
 def test_no_password_has_to_be_said_aloud() -> None:

@@ -22,6 +22,8 @@ ELSEWHERE = {"drbd"}
 PART_OF_OTHERS = dict.fromkeys(("mongo", "postgres", "traefikd"), ("start", "stop", "start_after_stop"))
 # What an ext4 does that a folder does not: it is checked, and its device must be free again. The rest is one driver's.
 FEW = {"volumes-ext4": ("start_twice", "stop_twice", "provision", "program_dies", "start_killed_then_stop", "stop_killed_then_start")}
+# For the time of a run: each case of patroni makes a database. tests/live/patroni has their faults.
+FEW.update(dict.fromkeys(("etcd", "patroni", "pgbouncer"), ("status_before_anything", "missing_program", "wrong_keyword", "unprovision")))
 
 
 def lacking(name: str) -> str:

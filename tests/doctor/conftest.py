@@ -32,6 +32,7 @@ WELL = Facts(
     sockets=(Socket("*", 10000, "om"), Socket("*", 1215, "om"), Socket("*", 6379, "haproxy")),
     files=65536,
     programs={
+        "etcd": (Program("etcd", "etcd Version: 3.4.23", True),),
         "haproxy": (Program("haproxy", "HAProxy version 2.6.12-1", True),),
         "redis-server": (Program("redis-server", "Redis server v=7.0.15", True),),
         "redis-sentinel": (Program("redis-sentinel", "Redis server v=7.0.15", True),),

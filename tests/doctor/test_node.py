@@ -142,11 +142,11 @@ def test_a_port_of_ours_that_a_unit_holds_is_known(monkeypatch: pytest.MonkeyPat
 
     monkeypatch.setattr(node, "holder", lambda port, host: asked.append(port))
     node.taken(Used({}), Host())
-    assert asked == [27017, 5432, 6379, 26379]
+    assert asked == [2379, 27017, 5432, 8008, 6432, 5432, 6379, 26379]
     asked.clear()
     services = {"redis": {"a": ({"port": "7000", "sentinel_port": "7001", "launch": "true"}, {"port": "8000", "launch": "false"})}}
     node.taken(Used({}, services=services), Host())
-    assert asked == [27017, 5432, 7000, 7001]
+    assert asked == [2379, 27017, 5432, 8008, 6432, 5432, 7000, 7001]
 
 
 def test_what_is_stopped_on_purpose_is_known() -> None:

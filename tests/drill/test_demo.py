@@ -16,6 +16,7 @@ import pytest
 
 from osvc_ha.drill.http_programs import why_no_traefik
 from osvc_ha.drill.mongo_program import why_no_mongod
+from osvc_ha.drill.postgres_programs import why_no_patroni
 from osvc_ha.drill.process import residents
 from osvc_ha.drill.processes import wait_until
 
@@ -27,6 +28,8 @@ DEMO = [sys.executable, "-m", "osvc_ha.cli", "demo"]
 def place() -> Iterator[Path]:
     """A temporary directory of the test's own, with a name that is short enough for unix sockets."""
     with tempfile.TemporaryDirectory(prefix="d-", dir="/tmp") as name:
+        # For the account of PostgreSQL.
+        os.chmod(name, 0o755)
         yield Path(name)
 
 
@@ -35,13 +38,14 @@ def in_place(place: Path) -> dict[str, str]:
     return {**os.environ, "TMPDIR": str(place)}
 
 
-@pytest.mark.timeout(300)
+@pytest.mark.timeout(450)
 def test_every_scene_keeps_its_limits_and_no_write_is_lost(place: Path) -> None:
     """Placement changes, a planned move, a crash, a pause and a bad label: nobody loses an acknowledged write."""
-    done = subprocess.run([*DEMO, "--format", "json"], capture_output=True, text=True, env=in_place(place), timeout=260)
+    done = subprocess.run([*DEMO, "--format", "json"], capture_output=True, text=True, env=in_place(place), timeout=400)
     report = json.loads(done.stdout)
     assert [(scene["name"], scene["why"]) for scene in report["scenes"] if not scene["passed"]] == []
-    assert done.returncode == 0 and len(report["scenes"]) == 8 + sum(3 for why in (why_no_mongod(), why_no_traefik()) if not why)
+    optional = ((3, why_no_mongod()), (3, why_no_traefik()), (2, why_no_patroni({})))
+    assert done.returncode == 0 and len(report["scenes"]) == 8 + sum(count for count, why in optional if not why)
     assert ("skipping the MongoDB scenes" in done.stderr) == bool(why_no_mongod())
     assert sum(scene["seen"]["lost"] for scene in report["scenes"]) == 0
     assert list(place.iterdir()) == [] and residents(place) == []
@@ -78,6 +82,6 @@ def test_without_mongod_one_line_says_so_and_the_rest_is_played(place: Path) -> 
     # The virtualenv may have a mongod. The Python that it was made from does not look there.
     demo = [os.path.realpath(sys.executable), *DEMO[1:], "--scene", "1", "--scene", "9"]
     done = subprocess.run(demo, capture_output=True, text=True, env=env, timeout=60)
-    assert done.returncode == 0 and "[1/14]" in done.stderr, done.stderr
+    assert done.returncode == 0 and "[1/16]" in done.stderr, done.stderr
     said = [line for line in done.stderr.splitlines() if "MongoDB" in line]
     assert len(said) == 1 and "skipping the MongoDB scenes: mongod is neither on PATH nor in /" in said[0]

@@ -16,6 +16,8 @@ from osvc_ha.registry import SYSTEMS, load_system
 RELEASED = json.loads((Path(__file__).parent / "released_keywords.json").read_text(encoding="utf-8"))
 # What has no default.
 NEEDED = {
+    "patroni": {"password_file": "/etc/secret"},
+    "pgbouncer": {"password_file": "/etc/secret"},
     "dns": {"domain": "ha.example.com"},
     "traefik": {"domain": "ha.example.com"},
     "postgres": {"directory": "/srv/pg/data"},

@@ -48,6 +48,7 @@ DOORS = {
     "redis": (6379, 6380, "redis", "cache", 26380),
     "mongodb-replicaset": (17017, 6380, "mongo-primary", "cache", 26379),
     "mongodb": (17017, 6380, "mongo-primary", "cache", 26379),
+    "postgres-patroni": (15432, 6380, "patroni", "cache", 26379),
     "postgres-drbd": (15432, 6380, "postgres", "cache", 26379),
 }
 # What nobody can guess: an operator gives it when the service is made.

@@ -7,7 +7,7 @@ import re
 from osvc_ha.doctor.facts import Check, Facts, Finding, Program, Verdict, fail, ok, unknown
 from osvc_ha.planner.types import ProgramKeyword
 
-NUMBER = re.compile(r"(?:version |v=)v?(\d+)\.(\d+)")
+NUMBER = re.compile(r"(?:version |Version: |v=)v?(\d+)\.(\d+)")
 WORSE = (Verdict.OK, Verdict.UNKNOWN, Verdict.WARN, Verdict.FAIL)
 
 

@@ -9,13 +9,11 @@ from typing import Tuple
 
 from osvc_ha.planner import keyword
 from osvc_ha.planner.errors import ConfigError
-from osvc_ha.planner.keyword import ACCOUNT, shaped
+from osvc_ha.planner.keyword import ACCOUNT, CLIENT, LOCALE, shaped
 from osvc_ha.planner.reader import read
 from osvc_ha.planner.values import address, is_address
 
 LISTEN = re.compile(r"[][A-Za-z0-9.:*_-]+\Z")
-LOCALE = re.compile(r"[A-Za-z0-9._@-]+\Z")
-CLIENT = re.compile(r"[A-Za-z0-9.:/_-]+\Z")
 # sockaddr_un takes 107 characters.
 LONGEST_SOCKET_DIR = 107 - len("/.s.PGSQL.65535.lock")
 # A start on agent 3 has ten minutes (agents/v3.py, TIMEOUTS); when it is cut off, the agent ends the server, and with it the recovery.

@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import os
-import pwd
 import shutil
 import subprocess
 from collections.abc import Iterator
@@ -14,26 +12,14 @@ from osvc_ha.cluster.types import Cluster, Node
 from osvc_ha.conformance.bodies import Processes
 from osvc_ha.conformance.held import held
 from osvc_ha.conformance.subject import Keywords, Place, Subject
+from osvc_ha.drill.postgres_programs import find_programs, server_account, why_no_postgres
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.planner.reconcile import reconcile
 from osvc_ha.planner.types import Verb
 from osvc_ha.systems.postgres import SYSTEM
 
-# Debian installs each version below this directory.
-VERSIONS = Path("/usr/lib/postgresql")
 COPY_SECONDS = 60.0
-
-
-def _programs() -> Path:
-    """The directory of the newest version's programs."""
-    found = sorted(VERSIONS.glob("*/bin/postgres"), key=lambda file: float(file.parts[-3]) if file.parts[-3].isdecimal() else 0.0)
-    return found[-1].parent if found else VERSIONS / "15" / "bin"
-
-
-def _account() -> str:
-    """The account that runs the server: PostgreSQL refuses to run as root."""
-    return "postgres" if os.geteuid() == 0 else pwd.getpwuid(os.geteuid()).pw_name
 
 
 def _keywords(place: Place) -> Keywords:
@@ -42,24 +28,13 @@ def _keywords(place: Place) -> Keywords:
         "port": str(place.ports[0]),
         "listen": place.address,
         "socket_dir": str(place.home / "socket"),
-        "user": _account(),
-        "programs": str(_programs()),
+        "user": server_account(),
+        "programs": str(find_programs()),
         "log": str(place.home / "postgres.log"),
         "ready_timeout": "40",
         "stop_timeout": "3",
         "remove_data": "true",
     }
-
-
-def _lacking(given: Keywords) -> str:
-    programs, user = Path(given.get("programs", str(_programs()))), given.get("user", _account())
-    if not (programs / "postgres").exists():
-        return f"there is no {programs}/postgres; install PostgreSQL (Debian: apt-get install postgresql), or --set programs=<directory>"
-    try:
-        pwd.getpwnam(user)
-    except KeyError:
-        return f"there is no account {user}; create it, or --set user=<account>"
-    return ""
 
 
 def _prepare(place: Place, keywords: Keywords) -> None:
@@ -105,7 +80,7 @@ POSTGRES = Subject(
     body=Processes(passing=("postgres: *",)),
     restless=("*.log", "data/*"),
     stays=("*.log",),
-    lacking=_lacking,
+    lacking=why_no_postgres,
     prepare=_prepare,
     bare=_bare,
     unready=_unready,

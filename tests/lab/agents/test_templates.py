@@ -46,6 +46,9 @@ FORMS = {
         ("--env processes=false --kw container#1server.type=docker", 3),
     ),
     "mongodb": (("--env domain=db.lab", 3), ("--env processes=false --env nodes='n1 n2'", 2)),
+    "etcd": (("", 3),),
+    "postgres-patroni": (("", 3),),
+    "postgres-pooler": (("", 3),),
     "postgres-drbd": ((DISK, 2),),
     "redis": (
         ("", 3),

@@ -82,7 +82,7 @@ def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
         service=config.path,
         takes=verb in TAKES,
         here=services_here(cluster, config.path) if config.path and verb in TAKES else None,
-        revives=_is_wanted(cluster, config.path) if verb is Verb.TAKEOVER else None,
+        revives=cluster.restarts(config.path) if verb is Verb.TAKEOVER else None,
         groups=groups_of(found.listeners, addresses) if RUNNING.get(verb) else (),
         cluster=cluster.id,
         wrong=wrong,
@@ -139,13 +139,6 @@ def plan(actual: Actual, desired: Desired) -> Plan:
     else:
         steps.extend(_moves(actual, usable))
     return tuple(steps)
-
-
-def _is_wanted(cluster: Cluster, path: str) -> bool:
-    """Would the agent start HAProxy again, too? It leaves a frozen instance as it is."""
-    if path not in cluster.objects or not cluster.runs(path, cluster.local):
-        return False
-    return not cluster.objects[path].instances[cluster.local].frozen and not cluster.node(cluster.local).frozen
 
 
 def _end(actual: Actual, desired: Desired) -> Plan:

@@ -120,7 +120,7 @@ def fragments_of(config: Config, listener: Listener, addresses: Mapping[str, str
     text, servers = _backend(backend, listener, addresses, _rules(config, listener, group))
     first = ""
     if listener.check.replicas:
-        replicas = f"l4:{section(listener.key)}:ro:{group}"
+        replicas = f"l4:{section(listener.key)}:ro:{group or 'replicas'}"
         rules = f"{_balance(listener)}{_default_server(_every(config, config.check_interval) + READERS_FALL + CUT)}"
         more, others = _backend(replicas, listener, addresses, rules + with_auth(listener.check.replicas, listener.auth), placed=True)
         text, servers = text + more, servers + others

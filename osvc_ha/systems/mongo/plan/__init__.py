@@ -96,7 +96,7 @@ def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
         unmounted=unmounted(config, cluster.object(config.path)),
         first=cluster.is_first_placed(config.path),
         majority=cluster.has_majority(),
-        waiting=tuple(node for node in scope if _waits(cluster, config.path, node)),
+        waiting=tuple(node for node in scope if cluster.waits(config.path, node)),
         leaving=_leaves(cluster, config.path),
         lost=tuple(node for node in scope if not cluster.node(node).alive),
         silent=tuple(node for node in scope if cluster.node(node).silent),
@@ -106,13 +106,6 @@ def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
 def _leaves(cluster: Cluster, path: str) -> bool:
     instance = cluster.object(path).instances.get(cluster.local)
     return instance is not None and instance.leaving
-
-
-def _waits(cluster: Cluster, path: str, node: str) -> bool:
-    """Does that instance wait to be provisioned for the first time? One that has data is "mixed" for the agent, never "wait leader": one of
-    its resources is provisioned already."""
-    instance = cluster.object(path).instances.get(node)
-    return instance is not None and cluster.node(node).alive and instance.provisioned is False and instance.state == "wait leader"
 
 
 def plan(actual: Actual, desired: Desired) -> Plan:

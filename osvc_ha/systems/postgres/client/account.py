@@ -2,15 +2,12 @@
 
 from __future__ import annotations
 
-import os
 import pwd
 from collections.abc import Mapping
 from typing import Dict, Tuple
 
-from osvc_ha.machine.accounts import account
+from osvc_ha.machine.accounts import plain_environment, run_as
 from osvc_ha.systems.postgres.config import Config
-
-PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
 
 def uid(config: Config) -> int:
@@ -22,16 +19,13 @@ def uid(config: Config) -> int:
 
 
 def as_owner(config: Config) -> Tuple[str, ...]:
-    """What goes in front of a command. Its directory is one that the account may enter, or PostgreSQL would not find itself."""
-    moved = ("/usr/bin/env", "-C", "/")
-    if os.geteuid() != 0:
-        return moved
-    return (*moved, "setpriv", f"--reuid={config.user}", f"--regid={account(config.user).pw_gid}", "--init-groups", "--")
+    """What goes in front of a command."""
+    return run_as(config.user)
 
 
 def environment(config: Config, more: Mapping[str, str] = {}) -> Dict[str, str]:  # noqa: B006
     """Nothing of ours: an agent's variables would reach every extension, and PG* ones would change what is asked."""
-    return {"PATH": PATH, "LC_ALL": "C.UTF-8", "HOME": "/", "USER": config.user, **more}
+    return {**plain_environment(config.user), **more}
 
 
 def server_environment(config: Config) -> Dict[str, str]:

@@ -13,7 +13,7 @@ from osvc_ha.machine.accounts import give
 from osvc_ha.machine.secret_files import read_password
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.planner.types import Step
-from osvc_ha.planner.values import address, is_address
+from osvc_ha.planner.values import hba_range
 from osvc_ha.systems.postgres.config import Config
 
 from .account import as_owner, environment
@@ -67,7 +67,7 @@ def _password(config: Config, host: Host) -> Iterator[Tuple[str, ...]]:
 
 
 def _let_in(config: Config, file: Path) -> None:
-    ranges = [_range(who) for who in config.clients]
+    ranges = [hba_range(who) for who in config.clients]
     lines = [f"host    all             all             {who:<23} scram-sha-256\n" for who in ranges if who not in LOOPBACK]
     try:
         with open(file, "a", encoding="utf-8") as sink:
@@ -76,11 +76,6 @@ def _let_in(config: Config, file: Path) -> None:
             os.fsync(sink.fileno())
     except OSError as error:
         raise ApplyError(f"{file}: cannot be written: {error.strerror}") from error
-
-
-def _range(who: str) -> str:
-    """As pg_hba.conf takes it: an address has to be a range, of one."""
-    return f"{address(who)}/{128 if ':' in address(who) else 32}" if is_address(who) else who
 
 
 def _rename(half: Path, place: Path) -> None:

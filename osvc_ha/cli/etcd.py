@@ -1,0 +1,47 @@
+"""osvc-ha etcd: what only a person may order."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Optional
+
+import click
+
+from osvc_ha.cli import options
+from osvc_ha.planner.errors import UnsafePlan
+from osvc_ha.systems.etcd.client import observe, snapshots
+from osvc_ha.systems.etcd.config import DATA, SNAPSHOTS
+from osvc_ha.systems.etcd.plan import desired
+
+
+@click.group()
+def command() -> None:
+    """Repair an etcd cluster by hand."""
+
+
+@command.command()
+@click.argument("file", type=click.Path(path_type=Path), required=False)
+@options.confirmed
+@options.of_system("etcd")
+def restore(asked: options.Asked, file: Optional[Path], yes: bool) -> None:
+    """Begin a new cluster on this node, with the keys of the snapshot FILE. Without FILE: with those that this node has.
+
+    \b
+    osvc-ha etcd restore
+    osvc-ha etcd restore /var/backups/etcd.db --yes
+
+    For a cluster that has lost its majority for good. Stop the service on all nodes first. This node's old data is kept.
+    """
+    config, host = asked.config, asked.host
+    actual, wanted = observe(config, asked.cluster, host), desired(config, asked.cluster, asked.verb)
+    source = file.absolute() if file else snapshots.own_database(config)
+    running = sorted({*actual.answers, *wanted.running, *([wanted.local] if actual.pid else [])})
+    if running:
+        raise UnsafePlan(f"etcd runs on {' '.join(running)}, and there would be two clusters; stop {config.path} on all nodes first")
+    revision, size = snapshots.describe(config, source, host)
+    lines = [f"{wanted.local} becomes the only member of a new cluster, at revision {revision} of {source} ({size} bytes)"]
+    lines += [f"{config.file(DATA)} moves to {config.file(SNAPSHOTS)}"] if actual.has_data else []
+    if yes:
+        snapshots.restore(wanted, source, host)
+    then = f"done; move {config.file(DATA)} away on the other nodes, then start the service" if yes else options.UNCONFIRMED
+    options.show(asked.form, {"snapshot": str(source), "revision": revision, "done": yes}, [*lines, then])

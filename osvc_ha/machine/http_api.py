@@ -1,0 +1,80 @@
+"""Calls to a server's JSON API by HTTP or HTTPS, with Python's own library."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from typing import IO, Any, Dict, NamedTuple, Optional, Tuple, TypeVar
+from urllib.parse import urlsplit
+
+from osvc_ha.planner.errors import ObserveError
+
+SECONDS = 1.5
+LARGEST = 16 * 1024 * 1024
+ResultT = TypeVar("ResultT")
+
+
+class Tls(NamedTuple):
+    """PEM files. ca: who signs the server's certificate; "" for the system's CAs. cert, key: ours; "" for none."""
+
+    ca: str = ""
+    cert: str = ""
+    key: str = ""
+
+
+class Closed(ObserveError):
+    """The node is there, and nothing listens on the port."""
+
+
+class Api(NamedTuple):
+    """One server. url: without a path. seconds: for each wait."""
+
+    url: str
+    tls: Tls = Tls()
+    seconds: float = SECONDS
+
+    def call(self, method: str, route: str, body: object = None, headers: Optional[Mapping[str, str]] = None) -> Tuple[int, Dict[str, Any]]:
+        """The status and the object in the answer. ObserveError when there is none."""
+        with self.stream(method, route, body, headers) as (status, answer):
+            text = answer.read(LARGEST)
+        with contextlib.suppress(ValueError, RecursionError):
+            found = json.loads(text)
+            if isinstance(found, dict):
+                return status, found
+        raise ObserveError(f"{self.url}{route}: answers {status} {text[:80].decode(errors='replace')!r}")
+
+    @contextlib.contextmanager
+    def stream(self, method: str, route: str, body: object, headers: Optional[Mapping[str, str]] = None) -> Iterator[Tuple[int, IO[bytes]]]:
+        """The status, and the answer as it arrives."""
+        # Not at the top: they are slow to import, and an agent imports every driver for each command.
+        import http.client
+        import ssl
+
+        place = urlsplit(self.url)
+        try:
+            peer = http.client.HTTPConnection(place.netloc, timeout=self.seconds)
+            if place.scheme == "https":
+                context = ssl.create_default_context(cafile=self.tls.ca or None)
+                if self.tls.cert:
+                    context.load_cert_chain(self.tls.cert, self.tls.key or None, password="")
+                peer = http.client.HTTPSConnection(place.netloc, timeout=self.seconds, context=context)
+            with contextlib.closing(peer):
+                peer.request(method, route, None if body is None else json.dumps(body).encode(), dict(headers or {}))
+                with peer.getresponse() as answer:
+                    yield answer.status, answer
+        except ConnectionRefusedError as error:
+            raise Closed(f"{self.url}: {error.strerror}") from error
+        except FileNotFoundError as error:
+            raise ObserveError(f"{self.url}: a file for TLS is missing: {' '.join(dict.fromkeys(filter(None, self.tls)))}") from error
+        except (OSError, http.client.HTTPException) as error:
+            raise ObserveError(f"{self.url}: {error}") from error
+
+
+def of_each(ask: Callable[[str], ResultT], nodes: Iterable[str]) -> Dict[str, ResultT]:
+    """Ask all at the same time, so that their time-outs do not add up."""
+    from concurrent.futures import ThreadPoolExecutor
+
+    asked = tuple(nodes)
+    with ThreadPoolExecutor(len(asked) or 1) as pool:
+        return dict(zip(asked, pool.map(ask, asked)))

@@ -1,0 +1,30 @@
+"""One statement to PostgreSQL or PgBouncer over TCP, by psql: a program can be ended at a deadline, whatever the server does."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+
+from osvc_ha.host import Host
+from osvc_ha.machine.accounts import plain_environment
+from osvc_ha.planner.errors import ApplyError
+
+SECONDS = 3.0
+
+
+@dataclass(frozen=True)
+class Login:
+    """psql: the program."""
+
+    psql: str
+    role: str
+    password: str = field(repr=False)
+    database: str = "postgres"
+
+    def ask(self, address: str, port: int, statement: str, host: Host, seconds: float = SECONDS) -> str:
+        """The rows, with | between the columns. ApplyError with the server's words."""
+        where = {"PGHOST": address, "PGPORT": str(port), "PGDATABASE": self.database, "PGAPPNAME": "osvc_ha"}
+        variables = {**plain_environment(""), **where, "PGUSER": self.role, "PGPASSWORD": self.password}
+        done = host.run([self.psql, "-XqAtw", "-v", "ON_ERROR_STOP=1"], seconds, statement, variables)
+        if done.code:
+            raise ApplyError(done.words.splitlines()[0].removeprefix("psql: error: "))
+        return done.out.strip()

@@ -1,0 +1,74 @@
+"""Looks at etcd, and does the steps. Decisions are in plan/."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from dataclasses import replace
+from typing import Union
+
+from osvc_ha.cluster.types import Cluster
+from osvc_ha.host import Host
+from osvc_ha.machine import logs, processes
+from osvc_ha.machine.etcd_api import call
+from osvc_ha.machine.http_api import Closed, of_each
+from osvc_ha.planner.errors import ObserveError
+from osvc_ha.planner.types import Step, Verb
+from osvc_ha.systems.etcd.config import DATA, IDENTITY, LOG, Config
+from osvc_ha.systems.etcd.plan import desired
+from osvc_ha.systems.etcd.state import Actual, Answer, Desired, parse_answer, parse_member
+
+from . import certificates, members, process, snapshots
+
+DO = {**process.DO, **members.DO, **snapshots.DO, "issue": certificates.issue}
+
+
+def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
+    """This node's process and files, and what each member says."""
+    wanted, pid = desired(config, cluster, Verb.FOLLOW), process.find(config, host)
+    identity, unfit = host.read(config.file(IDENTITY), lossy=True), certificates.unfit(config, host)
+    actual = Actual(
+        pid,
+        processes.age_of(pid, host),
+        processes.command_line(pid, host),
+        has_data=process.has_data(config, host),
+        has_files=bool(set(host.names(config.file(""))) & set(process.FILES) - {DATA}),
+        identity=identity if identity is None or identity.isdecimal() else "",
+        snapshots=snapshots.ages(config, host),
+        unfit=unfit,
+        long_log=logs.is_long(config.file(LOG)),
+    )
+    if not wanted.scope:
+        return actual
+    return _with_members(replace(actual, issued=not unfit and certificates.is_issued(wanted, host)), wanted, host)
+
+
+def _with_members(actual: Actual, wanted: Desired, host: Host) -> Actual:
+    config = wanted.config
+
+    def status(node: str) -> Union[Answer, ObserveError]:
+        try:
+            return parse_answer(call(members.api(config, wanted.url(node)), "maintenance/status"))
+        except ObserveError as error:
+            return error
+
+    told = of_each(status, wanted.addresses)
+    actual = replace(
+        actual,
+        answers={node: one for node, one in told.items() if isinstance(one, Answer)},
+        troubles={node: str(one) for node, one in told.items() if isinstance(one, ObserveError)},
+        closed=tuple(node for node, one in told.items() if isinstance(one, Closed)),
+    )
+    if actual.leader:
+        with suppress(ObserveError):
+            listed = call(members.api(config, wanted.url(actual.leader)), "cluster/member/list")
+            actual = replace(actual, members=tuple(map(parse_member, listed.get("members", ()))))
+    elif not actual.has_data and not actual.pid:
+        said = of_each(lambda node: members.says_empty(node, wanted, host), actual.closed)
+        actual = replace(actual, empty=tuple(node for node in said if said[node]))
+    return replace(actual, listens=bool(actual.pid) and (wanted.local in actual.answers or members.listens(wanted)))
+
+
+def apply(config: Config, step: Step, host: Host) -> None:
+    """Do one step. Waiting is looking again."""
+    if step.do != "wait":
+        DO[step.do](step.context, step, host)

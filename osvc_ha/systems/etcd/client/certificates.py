@@ -1,0 +1,104 @@
+"""TLS without anything to distribute: each node computes the CA's key from the service's password, and signs its own certificate.
+
+An Ed25519 key is any 32 bytes, and its signatures use no randomness. So every node makes the same CA. Nothing expires: whoever has
+the password can make new certificates anyway, and the nodes' clocks need not agree.
+"""
+
+from __future__ import annotations
+
+import base64
+import hashlib
+from pathlib import Path
+
+from osvc_ha.cluster.addresses import is_address
+from osvc_ha.host import Host
+from osvc_ha.machine.accounts import own_folder
+from osvc_ha.machine.secret_files import read_password, trouble, write_secret
+from osvc_ha.planner.errors import ApplyError
+from osvc_ha.planner.types import Step
+from osvc_ha.systems.etcd.config import CA, DATA, MEMBER, Config
+from osvc_ha.systems.etcd.state import Desired
+
+# Every client sees a signature of the CA, and could try passwords against it at home.
+SHORTEST = 32
+# What stands before the 32 bytes in a key file (RFC 8410).
+PKCS8 = bytes.fromhex("302e020100300506032b657004220420")
+# Of OpenSSL 3.0's commands only `ca` takes dates.
+SETTINGS = """\
+[ca]
+default_ca = signing
+[signing]
+database = index
+serial = serial
+new_certs_dir = .
+private_key = authority.key
+default_md = default
+default_startdate = 200101000000Z
+default_enddate = 99991231235959Z
+policy = names
+[names]
+commonName = supplied
+[authority]
+basicConstraints = critical,CA:true
+keyUsage = critical,keyCertSign
+subjectKeyIdentifier = hash
+[member]
+extendedKeyUsage = serverAuth,clientAuth
+authorityKeyIdentifier = keyid
+subjectAltName = {name},IP:127.0.0.1
+"""
+COMMANDS = (
+    "req -new -key authority.key -subj /CN=osvc_ha-etcd-ca -out authority.csr",
+    "ca -config settings -batch -notext -selfsign -extensions authority -in authority.csr -out authority.pem",
+    "req -new -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout member.key -subj /CN=osvc_ha-etcd -out member.csr",
+    "ca -config settings -batch -notext -rand_serial -cert authority.pem -extensions member -in member.csr -out member.pem",
+)
+
+
+def unfit(config: Config, host: Host) -> str:
+    """What is wrong with the files that the keywords name; "" when nothing is."""
+    if not config.issues:
+        missing = (f"{file}: no such file; etcd needs it for TLS" for file in config.tls if host.read(Path(file), lossy=True) is None)
+        return next(missing, "")
+    found = trouble("password_file", config.password_file, host)
+    if not found and len(read_password(config.password_file, host)) < SHORTEST:
+        return f"password_file={config.password_file}: has fewer than {SHORTEST} characters; make one with `openssl rand -hex 20`"
+    return found
+
+
+def _seed(config: Config, host: Host) -> bytes:
+    return hashlib.sha256(f"osvc_ha etcd CA {read_password(config.password_file, host)}".encode()).digest()
+
+
+def _stamp(desired: Desired, authority: str, member: str, host: Host) -> str:
+    """The first line of the member's file. It changes with everything that calls for new certificates, damage included."""
+    facts = f"{desired.addresses[desired.local]} {desired.config.user} {authority} {member}"
+    return f"# Written by osvc_ha: {hashlib.sha256(_seed(desired.config, host) + facts.encode()).hexdigest()[:16]}"
+
+
+def is_issued(desired: Desired, host: Host) -> bool:
+    """Has this node the certificates that it needs from us?"""
+    config = desired.config
+    stamp, _, member = (host.read(config.file(MEMBER), lossy=True) or "").partition("\n")
+    return not config.issues or stamp == _stamp(desired, host.read(config.file(CA), lossy=True) or "", member, host)
+
+
+def issue(desired: Desired, step: Step, host: Host) -> None:
+    """Write the CA's certificate, and the member's with its key. The CA's key is not kept."""
+    import tempfile
+
+    config, address = desired.config, desired.addresses[desired.local]
+    key = f"-----BEGIN PRIVATE KEY-----\n{base64.b64encode(PKCS8 + _seed(config, host)).decode()}\n-----END PRIVATE KEY-----\n"
+    settings = SETTINGS.format(name=f"{'IP' if is_address(address) else 'DNS'}:{address}")
+    with tempfile.TemporaryDirectory(prefix="osvc_ha-") as folder:
+        for name, text in {"authority.key": key, "settings": settings, "index": "", "serial": "01\n"}.items():
+            host.replace(Path(folder, name), text, 0o600)
+        for command in COMMANDS:
+            done = host.run(["env", "-C", folder, "openssl", *command.split()])
+            if done.code:
+                raise ApplyError(f"openssl: {done.words}")
+        authority, *parts = (host.read(Path(folder, name)) or "" for name in ("authority.pem", "member.pem", "member.key"))
+    member = "".join(parts)
+    own_folder(config.file(DATA), config.user)
+    host.replace(config.file(CA), authority, 0o644)
+    write_secret(config.file(MEMBER), f"{_stamp(desired, authority, member, host)}\n{member}", config.user, host)

@@ -1,0 +1,94 @@
+"""Talks to the members, and to the nodes that wait to become one."""
+
+from __future__ import annotations
+
+import json
+import socket
+from contextlib import suppress
+from typing import Any, Dict
+
+from osvc_ha.host import Host
+from osvc_ha.machine.etcd_api import call
+from osvc_ha.machine.http_api import SECONDS, Api, Tls
+from osvc_ha.machine.http_json import get_json
+from osvc_ha.machine.port_holders import who_listens
+from osvc_ha.planner.errors import ApplyError, ObserveError
+from osvc_ha.planner.types import Step
+from osvc_ha.planner.values import joined
+from osvc_ha.systems.etcd.config import Config
+from osvc_ha.systems.etcd.state import Desired
+
+CHANGE_SECONDS, DEFRAGMENT_SECONDS = 10.0, 60.0
+# How long a node says that it is empty, before it looks for a leader again.
+SAY_SECONDS = 1.0
+
+
+def api(config: Config, url: str, seconds: float = SECONDS) -> Api:
+    """A member, with this node's certificate."""
+    return Api(url, Tls(*config.tls), seconds)
+
+
+def listens(desired: Desired) -> bool:
+    """Does this node's etcd answer other members? Clients get no answer until it has seen a majority."""
+    with suppress(ObserveError):
+        return "etcdserver" in api(desired.config, desired.peer(desired.local)).call("GET", "/version")[1]
+    return False
+
+
+def says_empty(node: str, desired: Desired, host: Host) -> bool:
+    """Does a start wait on that node, without data?"""
+    said = get_json(joined(desired.addresses[node], desired.config.peer_port), "/", host)
+    return bool(said == {"empty": desired.config.member(node)})
+
+
+def _say_empty(desired: Desired, step: Step, host: Host) -> None:
+    """Answer ``says_empty`` for a while, on the port that etcd does not use yet."""
+    port, until = desired.config.peer_port, host.monotonic() + SAY_SECONDS
+    words = f"HTTP/1.0 200 OK\r\n\r\n{json.dumps({'empty': desired.config.member(desired.local)})}".encode()
+    try:
+        server = socket.create_server((desired.bind, port), family=socket.AF_INET6 if ":" in desired.bind else socket.AF_INET)
+    except OSError as error:
+        raise ApplyError(f"peer_port={port}: {who_listens(port, host) or error.strerror}") from error
+    with server:
+        while (left := until - host.monotonic()) > 0:
+            server.settimeout(left)
+            with suppress(OSError), server.accept()[0] as peer:
+                peer.settimeout(left)
+                peer.recv(4096)
+                peer.sendall(words)
+
+
+def _ask(step: Step, route: str, seconds: float = CHANGE_SECONDS, **body: Any) -> Dict[str, Any]:
+    return call(api(step.context.config, step.arg("at"), seconds), route, **body)
+
+
+def _add(desired: Desired, step: Step, host: Host) -> None:
+    _ask(step, "cluster/member/add", peerURLs=[desired.peer(desired.local)], isLearner=True)
+
+
+def _change(desired: Desired, step: Step, host: Host) -> None:
+    _ask(step, f"cluster/member/{step.do}", ID=step.arg("id"))
+
+
+def _move_leader(desired: Desired, step: Step, host: Host) -> None:
+    _ask(step, "maintenance/transfer-leadership", targetID=step.arg("id"))
+
+
+def _defragment(desired: Desired, step: Step, host: Host) -> None:
+    _ask(step, "maintenance/defragment", DEFRAGMENT_SECONDS)
+
+
+def _disarm(desired: Desired, step: Step, host: Host) -> None:
+    for alarm in _ask(step, "maintenance/alarm", action="GET", alarm=step.on).get("alarms", ()):
+        _ask(step, "maintenance/alarm", action="DEACTIVATE", **alarm)
+
+
+DO = {
+    "say-empty": _say_empty,
+    "add": _add,
+    "remove": _change,
+    "promote": _change,
+    "move-leader": _move_leader,
+    "defragment": _defragment,
+    "disarm": _disarm,
+}

@@ -1,0 +1,86 @@
+"""etcd's process and its folder."""
+
+from __future__ import annotations
+
+import json
+import os
+import signal
+from typing import Optional, Tuple
+
+from osvc_ha.host import Host
+from osvc_ha.machine import processes
+from osvc_ha.machine.accounts import own_folder
+from osvc_ha.machine.daemon import POLL, Start, after, end
+from osvc_ha.machine.etcd_api import server_environment
+from osvc_ha.machine.logs import Logs, shorten
+from osvc_ha.planner.errors import ApplyError
+from osvc_ha.planner.types import Step
+from osvc_ha.systems.etcd.config import CA, DATA, IDENTITY, LOG, MEMBER, SNAPSHOTS, Config
+from osvc_ha.systems.etcd.state import Desired, options
+
+from .members import listens
+
+# A leader tries for 7 s to hand over.
+END_SECONDS = 10.0
+FILES = (DATA, SNAPSHOTS, CA, MEMBER, LOG, f"{LOG}.1", IDENTITY)
+
+
+def find(config: Config, host: Host) -> int:
+    """The pid of the etcd with our data; 0 when it does not run."""
+    return next((one.pid for one in processes.search(lambda one: one.has(str(config.file(DATA)), "--data-dir"), host)), 0)
+
+
+def has_data(config: Config, host: Host) -> bool:
+    """As etcd decides it: by its write-ahead log."""
+    return bool(host.names(config.file(DATA) / "member" / "wal"))
+
+
+def alone(desired: Desired) -> Tuple[str, ...]:
+    """The options for a new cluster of this node. The token gives it an id that no earlier cluster had."""
+    own = f"{desired.config.member(desired.local)}={desired.peer(desired.local)}"
+    return f"--initial-cluster={own}", f"--initial-cluster-token={os.urandom(8).hex()}"
+
+
+def _matters(line: str) -> Optional[str]:
+    try:
+        told = json.loads(line)
+        return f"{told['msg']}: {told.get('error', '')}" if told["level"] in ("fatal", "panic") else None
+    except (ValueError, LookupError, TypeError):
+        return line if line.startswith("panic: ") else ""
+
+
+def _launch(desired: Desired, step: Step, host: Host) -> None:
+    config = desired.config
+    own_folder(config.file(DATA), config.user)
+    if not has_data(config, host):
+        host.replace(config.file(IDENTITY), "")
+    first = alone(desired) if step.do == "begin" else ("--initial-cluster-state=existing", f"--initial-cluster={step.arg('members')}")
+    start = Start(config.etcd, host, Logs(host, config.file(LOG), matters=_matters, port=config.port))
+    start.launch((config.etcd, *options(desired), *first), config.file(LOG), server_environment(config.user), config.user)
+    if not start.wait(lambda: listens(desired), after(config.ready_timeout, host), POLL):
+        raise ApplyError(f"etcd has not answered within {config.ready_timeout:g} s: {start.logs.last_words()}")
+
+
+def _remember(desired: Desired, step: Step, host: Host) -> None:
+    host.replace(desired.config.file(IDENTITY), step.on)
+
+
+def _end(desired: Desired, step: Step, host: Host) -> None:
+    pid = find(desired.config, host)
+    end("etcd", lambda: [pid] if host.alive(pid) else [], host, (signal.SIGTERM, END_SECONDS))
+
+
+def _shorten(desired: Desired, step: Step, host: Host) -> None:
+    shorten(desired.config.file(LOG), host)
+
+
+def _tidy(desired: Desired, step: Step, host: Host) -> None:
+    """Data without our mark is somebody else's. The mark goes last."""
+    config = desired.config
+    ours = host.read(config.file(IDENTITY), lossy=True) is not None
+    for file in (config.file(name) for name in FILES if ours or name != DATA):
+        host.remove_tree(file) if file.is_dir() else host.remove(file)
+    host.remove_directory(config.file(""))
+
+
+DO = {"begin": _launch, "launch": _launch, "remember": _remember, "end": _end, "shorten": _shorten, "tidy": _tidy}

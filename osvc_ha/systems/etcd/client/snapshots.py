@@ -1,0 +1,97 @@
+"""Snapshots of etcd's keys: saving them, and beginning a new cluster from one."""
+
+from __future__ import annotations
+
+import json
+import re
+import shutil
+from datetime import datetime, timezone
+from pathlib import Path
+from typing import Dict, Tuple
+
+from osvc_ha.host import Host
+from osvc_ha.machine.accounts import give, own_folder, plain_environment
+from osvc_ha.planner.errors import ApplyError, ConfigError
+from osvc_ha.planner.types import Step
+from osvc_ha.systems.etcd.config import DATA, IDENTITY, SNAPSHOTS, Config
+from osvc_ha.systems.etcd.state import CHANGE, DAILY, Desired
+
+from .process import alone
+
+SECONDS = 120.0
+TIME = "%Y%m%dT%H%M%S"
+NAME = re.compile(rf"(\d{{8}}T\d{{6}})Z-({DAILY}|{CHANGE}-\w+)\.db\Z")
+
+
+def ages(config: Config, host: Host) -> Dict[str, float]:
+    """Name -> seconds since it was saved, the oldest first."""
+    found = filter(None, map(NAME.match, host.names(config.file(SNAPSHOTS))))
+    return {one[0]: host.now() - datetime.strptime(f"{one[1]}Z", f"{TIME}%z").timestamp() for one in found}
+
+
+def own_database(config: Config) -> Path:
+    """The keys of this node's member. While etcd is stopped, the file is a snapshot without a checksum."""
+    return config.file(DATA) / "member" / "snap" / "db"
+
+
+def _named(config: Config, kind: str, host: Host) -> Path:
+    own_folder(config.file(SNAPSHOTS), "")
+    return config.file(SNAPSHOTS) / f"{datetime.fromtimestamp(host.now(), timezone.utc):{TIME}}Z-{kind}"
+
+
+def _run(host: Host, *argv: str) -> str:
+    done = host.run(argv, SECONDS, env=plain_environment(""))
+    if done.code:
+        lines = done.words.splitlines()
+        raise ApplyError(f"{argv[0]}: {next((line for line in lines if line.startswith(('Error', 'panic'))), lines[-1])}")
+    return done.out
+
+
+def _save(desired: Desired, step: Step, host: Host) -> None:
+    config = desired.config
+    file = _named(config, f"{step.on}.db", host)
+    tls = (f"--{option}={value}" for option, value in zip(("cacert", "cert", "key"), config.tls))
+    _run(host, config.etcdctl, f"--endpoints={step.arg('at')}", *tls, "snapshot", "save", str(file))
+    older = [name for name in ages(config, host) if step.on.partition("-")[0] in name and name != file.name]
+    for name in older[::-1][config.snapshots - 1 :]:
+        host.remove(file.with_name(name))
+
+
+def _set_aside(desired: Desired, step: Step, host: Host) -> None:
+    host.move(desired.config.file(DATA), _named(desired.config, DATA, host))
+
+
+def _tool(config: Config) -> str:
+    """From 3.6 on only etcdutl reads snapshots. It comes with etcdctl."""
+    return shutil.which(str(Path(config.etcdctl).with_name("etcdutl"))) or config.etcdctl
+
+
+def describe(config: Config, file: Path, host: Host) -> Tuple[int, int]:
+    """The revision and the bytes of a snapshot. ConfigError when the file is none."""
+    if not file.is_file() or not file.stat().st_size:
+        raise ConfigError(f"{file}: is missing or empty; this node's snapshots are in {config.file(SNAPSHOTS)}")
+    try:
+        told = json.loads(_run(host, _tool(config), "snapshot", "status", str(file), "--write-out=json"))
+    except ApplyError as error:
+        raise ConfigError(f"{file}: cannot be read as a snapshot of etcd ({error}); name another") from error
+    return told["revision"], told["totalSize"]
+
+
+def restore(desired: Desired, file: Path, host: Host) -> None:
+    """Make this node the only member of a new cluster with these keys. Its old data is kept, and moves only when the new data is whole."""
+    config = desired.config
+    aside = _named(config, DATA, host)
+    new = aside.with_name("restoring")
+    host.remove_tree(new)
+    who = f"--name={config.member(desired.local)}", f"--initial-advertise-peer-urls={desired.peer(desired.local)}", *alone(desired)
+    unchecked = f"--skip-hash-check={file == own_database(config)}"
+    _run(host, _tool(config), "snapshot", "restore", str(file), f"--data-dir={new}", unchecked, *who)
+    for path in (new, *new.rglob("*")) if config.user else ():
+        give(str(path), config.user)
+    if host.names(config.file(DATA)):
+        host.move(config.file(DATA), aside)
+    host.replace(config.file(IDENTITY), "")
+    host.move(new, config.file(DATA))
+
+
+DO = {"snapshot": _save, "set-aside": _set_aside}

@@ -1,0 +1,154 @@
+"""An etcd cluster as it is (Actual) and as it should be (Desired), and etcd's command line. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import Any, NamedTuple, Optional, Tuple
+
+from osvc_ha.cluster.addresses import is_address
+from osvc_ha.planner.types import Verb
+
+from .config import DATA, Config
+
+MB = 1024 * 1024
+DAILY, CHANGE = "daily", "change"
+
+
+class Member(NamedTuple):
+    """An entry of the member list. name: "" until it has started once. peer: its URL for the other members."""
+
+    id: str
+    name: str
+    peer: str
+    learner: bool = False
+
+    @property
+    def node(self) -> str:
+        """Its node; the URL when it has no name yet."""
+        return self.name.rpartition("@")[2] or self.peer
+
+
+class Answer(NamedTuple):
+    """What a member says of itself. leader: an id, "" without one. size, used: bytes of its database."""
+
+    cluster: str
+    id: str
+    leader: str = ""
+    size: int = 0
+    used: int = 0
+    alarms: Tuple[str, ...] = ()
+
+
+def parse_member(told: Mapping[str, Any]) -> Member:
+    """From the member list."""
+    return Member(told["ID"], told.get("name", ""), "".join(told.get("peerURLs", ())[:1]), told.get("isLearner", False))
+
+
+def parse_answer(told: Mapping[str, Any]) -> Answer:
+    """From a member's status."""
+    head, alarms = told.get("header", {}), (line.partition("alarm:")[2].strip() for line in told.get("errors", ()))
+    size, used = int(told.get("dbSize", 0)), int(told.get("dbSizeInUse", 0))
+    return Answer(head.get("cluster_id", ""), head.get("member_id", ""), told.get("leader", ""), size, used, tuple(filter(None, alarms)))
+
+
+@dataclass(frozen=True)
+class Actual:
+    """One look.
+
+    age: seconds since the process began. listens: it answers other members, which it does without a majority, too.
+    identity: the id of the cluster that the data belongs to; "" until it has answered, None when osvc_ha has made no data here.
+    answers, troubles: by node, what its member says, or why it says nothing. closed: nodes where nothing listens.
+    empty: nodes that say that they have no data. members: as the leader has them. snapshots: name -> age in seconds.
+    unfit: what is wrong with the files that keywords name. issued: the certificates fit the password and the address.
+    """
+
+    pid: int = 0
+    age: float = 0.0
+    argv: Tuple[str, ...] = ()
+    listens: bool = False
+    has_data: bool = False
+    has_files: bool = False
+    identity: Optional[str] = None
+    answers: Mapping[str, Answer] = field(default_factory=dict)
+    troubles: Mapping[str, str] = field(default_factory=dict)
+    closed: Tuple[str, ...] = ()
+    empty: Tuple[str, ...] = ()
+    members: Tuple[Member, ...] = ()
+    snapshots: Mapping[str, float] = field(default_factory=dict)
+    unfit: str = ""
+    issued: bool = True
+    long_log: bool = False
+
+    @property
+    def leader(self) -> str:
+        """The node whose member calls itself the leader; "" without one."""
+        return next((node for node, one in self.answers.items() if one.id and one.leader == one.id), "")
+
+    @property
+    def silent(self) -> Tuple[Member, ...]:
+        """The members that do not answer."""
+        return tuple(one for one in self.members if all(answer.id != one.id for answer in self.answers.values()))
+
+    @property
+    def alarms(self) -> Tuple[str, ...]:
+        """NOSPACE and CORRUPT."""
+        return tuple(sorted({alarm for one in self.answers.values() for alarm in one.alarms}))
+
+
+@dataclass(frozen=True)
+class Desired:
+    """What OpenSVC wants.
+
+    addresses: of the scope's nodes. running: where an instance runs or starts. dead: nodes without a heartbeat.
+    waiting: nodes that were never provisioned, and wait for this one. last: every other instance is being purged.
+    """
+
+    verb: Verb
+    config: Config
+    local: str
+    scope: Tuple[str, ...] = ()
+    addresses: Mapping[str, str] = field(default_factory=dict)
+    running: Tuple[str, ...] = ()
+    dead: Tuple[str, ...] = ()
+    waiting: Tuple[str, ...] = ()
+    majority: bool = True
+    last: bool = False
+
+    def url(self, node: str) -> str:
+        """Where clients reach a node's member."""
+        return self.config.url(self.addresses[node], self.config.port)
+
+    def peer(self, node: str) -> str:
+        """Where members do."""
+        return self.config.url(self.addresses[node], self.config.peer_port)
+
+    @property
+    def bind(self) -> str:
+        """etcd listens on addresses only, so a node that is known by a name listens on all."""
+        return self.addresses[self.local] if is_address(self.addresses[self.local]) else "0.0.0.0"
+
+
+def options(desired: Desired) -> Tuple[str, ...]:
+    """etcd's options, without those that count only at a member's first start."""
+    config = desired.config
+    found = {
+        "name": config.member(desired.local),
+        "data-dir": config.file(DATA),
+        "listen-client-urls": config.url(desired.bind, config.port),
+        "listen-peer-urls": config.url(desired.bind, config.peer_port),
+        "advertise-client-urls": desired.url(desired.local),
+        "initial-advertise-peer-urls": desired.peer(desired.local),
+        "election-timeout": config.election_timeout,
+        "heartbeat-interval": config.election_timeout // 10,
+        # Otherwise, before 3.5, a member that returns from a partition deposes the leader.
+        "pre-vote": "true",
+        "quota-backend-bytes": config.quota_mb * MB,
+        "auto-compaction-retention": f"{config.history:.0f}s",
+        "logger": "zap",
+        "log-outputs": "stderr",
+    }
+    for side in ("", "peer-") if config.tls else ():
+        names = ("trusted-ca-file", "cert-file", "key-file", "client-cert-auth")
+        found.update({side + name: value for name, value in zip(names, (*config.tls, "true"))})
+    return tuple(f"--{name}={value}" for name, value in found.items())

@@ -1,0 +1,56 @@
+"""Looks at Patroni, PostgreSQL and etcd, and does the steps. Decisions are in plan/."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from osvc_ha.cluster.types import Cluster
+from osvc_ha.host import Host
+from osvc_ha.machine import logs
+from osvc_ha.machine.contained import pid_at
+from osvc_ha.machine.processes import age_of
+from osvc_ha.planner.errors import ObserveError
+from osvc_ha.planner.types import Step, Verb
+from osvc_ha.systems.patroni.config import LOG, Config
+from osvc_ha.systems.patroni.plan import desired
+from osvc_ha.systems.patroni.state import Actual
+from osvc_ha.systems.patroni.state.keys import Stored
+
+from . import disk, handover, members, process, store
+from .given import read_given
+
+DO = {**disk.DO, **handover.DO, **members.DO, **process.DO, **store.DO}
+
+
+def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
+    """What the members and etcd say, then this node's processes and files: a death during the look is seen."""
+    wanted, given = desired(config, cluster, Verb.FOLLOW), read_given(config, host)
+    answers, closed = members.ask_all(wanted, given)
+    actual = Actual(given=given, answers=answers, closed=closed)
+    try:
+        actual = replace(actual, stored=Stored(store.keys_of(wanted, given).read()))
+    except ObserveError as error:
+        actual = replace(actual, no_etcd=str(error))
+    if wanted.local in answers and answers[wanted.local].state == "running":
+        actual = replace(actual, server=members.ask_server(wanted, host))
+    if actual.server.writable and actual.stored.leader == wanted.local:
+        actual = replace(actual, etcd_heir=store.heir(wanted, given))
+    if not config.launch:
+        return replace(actual, age=age_of(pid_at(config.rest_port, host), host))
+    pid = process.find(config, host)
+    actual = replace(
+        actual,
+        pid=pid,
+        age=age_of(pid, host),
+        postmaster=process.postmaster(config, host),
+        files={name: text for name in disk.WRITTEN if (text := host.read(config.file(name), lossy=True)) is not None},
+        last_error=process.last_error(config, given),
+        long_log=logs.is_long(config.file(LOG)),
+    )
+    return replace(actual, disk=disk.read_disk(actual, wanted, host))
+
+
+def apply(config: Config, step: Step, host: Host) -> None:
+    """Do one step. Waiting is looking again."""
+    if step.do != "wait":
+        DO[step.do](step.context, step, host)

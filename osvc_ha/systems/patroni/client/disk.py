@@ -1,0 +1,119 @@
+"""Our files, the data directory, and what on this machine would keep it from being served."""
+
+from __future__ import annotations
+
+import os
+import re
+import shutil
+import signal
+from pathlib import Path
+
+from osvc_ha.host import Host
+from osvc_ha.machine import extras, processes
+from osvc_ha.machine.accounts import own_folder, run_as
+from osvc_ha.machine.port_holders import who_listens
+from osvc_ha.machine.secret_files import write_secret
+from osvc_ha.planner.errors import ApplyError
+from osvc_ha.planner.types import Step
+from osvc_ha.systems.patroni.config import DATA, ETCD_CA, ETCD_CERT, HOME, LOG, STARTED, YML, Config
+from osvc_ha.systems.patroni.state import Actual, Desired, Disk
+from osvc_ha.systems.patroni.state.keys import Position
+
+from . import process
+from .position import read_position
+
+WRITTEN = (ETCD_CA, ETCD_CERT, STARTED, YML)
+RULES, KEPT = ("pg_hba.conf", "pg_ident.conf"), ".before-patroni"
+ELSEWHERE = re.compile(r"^\s*(data_directory|hba_file|ident_file)\b", re.MULTILINE)
+GUIDE = "see docs/systems/patroni.md, Data that exists"
+
+
+def read_disk(actual: Actual, desired: Desired, host: Host) -> Disk:
+    """actual: the look so far."""
+    config, data = desired.config, desired.config.file(DATA)
+    names = host.names(data)
+    space = shutil.disk_usage(data.parent) if names else None
+    free = space.free / (space.used + space.free or 1) if space else 1.0
+    missing = "" if actual.pid else _missing(config, host)
+    if actual.pid or missing:
+        return Disk(bool(names), obstacle=missing, free=free)
+    position = read_position(config, not actual.no_etcd and not actual.stored.is_begun, host) if names else Position()
+    imported = bool(names) and "postgresql.base.conf" not in names
+    return Disk(
+        bool(names),
+        position,
+        # pg_basebackup writes the label first, and the control file last.
+        unfinished="backup_label" in names and not position.system and YML in actual.files,
+        own_rules=imported and RULES[0] in names and RULES[0] + KEPT not in names,
+        obstacle=(_unfit(config, position, imported, host) if names else "") or ("" if actual.postmaster else _taken(desired, host)),
+        free=free,
+    )
+
+
+def _missing(config: Config, host: Host) -> str:
+    if not process.program(config):
+        return f"patroni={config.patroni}: not found; install it: {extras.command('patroni')}"
+    if not shutil.which(f"{config.programs}/pg_controldata"):
+        return f"programs={config.programs}: PostgreSQL is not there; install it, or name its directory"
+    if config.locale not in ("C", "C.UTF-8") and host.run(["env", f"LC_ALL={config.locale}", "locale"]).err:
+        return f"locale={config.locale}: this node lacks it; add it with `dpkg-reconfigure locales`"
+    return ""
+
+
+def _unfit(config: Config, position: Position, imported: bool, host: Host) -> str:
+    data = config.file(DATA)
+    if not position.system:
+        return f"{data} has files, but no whole database; move them away, and the data is copied from the leader"
+    settings = host.read(data / "postgresql.conf", lossy=True) if imported else ""
+    if settings is None:
+        return f"{data} has no postgresql.conf; {GUIDE}"
+    found = ELSEWHERE.search(settings)
+    return f"{data}/postgresql.conf sets {found[1]}, which leads elsewhere; {GUIDE}" if found else ""
+
+
+def _taken(desired: Desired, host: Host) -> str:
+    """Debian's own cluster listens on loopback only, but it has the socket."""
+    config = desired.config
+    owner = processes.pid_in(Path(config.socket_dir, f".s.PGSQL.{config.port}.lock"), host)
+    if not processes.confirm(owner, lambda one: "postgres" in one.argv[0], host) and host.bindable(
+        desired.addresses[desired.local], config.port
+    ):
+        return ""
+    return f"port={config.port}: {who_listens(config.port, host) or 'is in use; choose another'}"
+
+
+def _write(desired: Desired, step: Step, host: Host) -> None:
+    config = desired.config
+    own_folder(config.file(HOME), config.user)
+    with host.lock(config.file(process.LOCK), process.LOCK_SECONDS):
+        write_secret(config.file(step.on), step.payload, config.user, host)
+    pid = process.find(config, host)
+    if pid and step.on != STARTED:
+        host.kill(pid, signal.SIGHUP)
+
+
+def _keep(desired: Desired, step: Step, host: Host) -> None:
+    data = desired.config.file(DATA)
+    for name in set(RULES) & set(host.names(data)):
+        done = host.run([*run_as(desired.config.user), "cp", "-n", str(data / name), str(data / (name + KEPT))])
+        if done.code:
+            raise ApplyError(f"{done.words}; the data has to belong to {desired.config.user}")
+
+
+def _set_aside(desired: Desired, step: Step, host: Host) -> None:
+    process.end_postgres(desired.config, 0.0, host)
+    host.move(desired.config.file(DATA), desired.config.file(f"{DATA}.unfinished-{os.urandom(3).hex()}"))
+
+
+def _remove(desired: Desired, step: Step, host: Host) -> None:
+    host.remove_tree(desired.config.file(DATA))
+
+
+def _tidy(desired: Desired, step: Step, host: Host) -> None:
+    for name in (f"{HOME}/pgpass", LOG, f"{LOG}.1", process.LOCK, *WRITTEN):
+        host.remove(desired.config.file(name))
+    for name in (DATA, HOME, ""):
+        host.remove_directory(desired.config.file(name))
+
+
+DO = {"write": _write, "keep": _keep, "set-aside": _set_aside, "remove": _remove, "tidy": _tidy}

@@ -1,0 +1,89 @@
+"""Reads the files that keywords name: the password, the settings, and the certificates for etcd."""
+
+from __future__ import annotations
+
+import json
+from contextlib import suppress
+from pathlib import Path
+from typing import Any, Dict
+
+from osvc_ha.host import Host
+from osvc_ha.machine.secret_files import read_password, trouble
+from osvc_ha.planner.errors import ConfigError, HaError
+from osvc_ha.systems.patroni.config import ETCD_CA, ETCD_CERT, YML, Config
+from osvc_ha.systems.patroni.state import Given
+from osvc_ha.systems.patroni.state.rendering import MARK
+
+SECTIONS = ("bootstrap", "citus", "ctl", "log", "postgresql", "restapi", "tags", "watchdog")
+VALUES = ("namespace", "thread_pool_size", "thread_stack_size")
+BELOW = ("bootstrap.dcs", "bootstrap.dcs.postgresql", "bootstrap.dcs.postgresql.parameters", "postgresql.parameters")
+# What the plans rest on -> the keyword for it.
+RESERVED = {
+    "postgresql.data_dir": "directory",
+    "postgresql.bin_dir": "programs",
+    "postgresql.connect_address": "port",
+    "restapi.connect_address": "rest_port",
+    "bootstrap.dcs.synchronous_mode": "synchronous",
+    **{f"bootstrap.dcs.{name}": name for name in ("ttl", "loop_wait", "retry_timeout")},
+}
+ABSENT = object()
+
+
+def read_given(config: Config, host: Host) -> Given:
+    """After a mistake in them, the settings are those that Patroni runs with: a stop has to find the cluster all the same."""
+    try:
+        found = trouble("password_file", config.password_file, host)
+        if found:
+            raise ConfigError(found)
+        named = ((ETCD_CA, "etcd_ca", config.etcd_ca), (ETCD_CERT, "etcd_cert", config.etcd_cert))
+        copies = {name: _text(keyword, file, host) for name, keyword, file in named if file and config.etcd_ca}
+        return Given(read_password(config.password_file, host), _settings(config, host), copies)
+    except HaError as error:
+        return Given(settings=in_force(config, host), trouble=str(error))
+
+
+def in_force(config: Config, host: Host) -> Dict[str, Any]:
+    """Our patroni.yml; {} when there is none."""
+    with suppress(ValueError, TypeError):
+        return dict(json.loads((host.read(config.file(YML), lossy=True) or "").removeprefix(MARK)))
+    return {}
+
+
+def _text(keyword: str, file: str, host: Host) -> str:
+    text = host.read(Path(file))
+    if text is None:
+        way = "start etcd on this node first, or copy it from one of etcd's nodes" if "etcd" in keyword else "put it on every node"
+        raise ConfigError(f"{keyword}={file}: no such file; {way}")
+    return text
+
+
+def _settings(config: Config, host: Host) -> Dict[str, Any]:
+    if not config.settings:
+        return {}
+    import yaml
+
+    who = f"settings={config.settings}"
+    try:
+        # Through JSON, so that it equals what etcd gives back.
+        found = json.loads(json.dumps(yaml.safe_load(_text("settings", config.settings, host)) or {}, default=str))
+    except (yaml.YAMLError, ValueError, TypeError, RecursionError) as error:
+        # YAML's own message quotes the line, which may hold a password.
+        mark = getattr(error, "problem_mark", None)
+        raise ConfigError(f"{who}: is no valid YAML; mend {f'line {mark.line + 1}' if mark else 'it'}") from None
+    if not isinstance(found, dict):
+        raise ConfigError(f"{who}: has no sections; write it as a part of patroni.yml")
+    for key in found.keys() - {*SECTIONS, *VALUES}:
+        raise ConfigError(f"{who}: {key!r} cannot be set here; known are {', '.join((*SECTIONS, *VALUES))}")
+    for path in (*SECTIONS, *BELOW):
+        if _at(found, path) is not ABSENT and not isinstance(_at(found, path), dict):
+            raise ConfigError(f"{who}: {path} is no section; indent its keys below it, or remove it")
+    for path, keyword in RESERVED.items():
+        if _at(found, path) is not ABSENT:
+            raise ConfigError(f"{who}: {path} cannot be set here; use the keyword {keyword}")
+    return found
+
+
+def _at(document: object, path: str) -> object:
+    for key in path.split("."):
+        document = document.get(key, ABSENT) if isinstance(document, dict) else ABSENT
+    return document

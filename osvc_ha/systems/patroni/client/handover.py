@@ -1,0 +1,73 @@
+"""Around the end of a leader: a checkpoint, the poolers, and the wait for the next leader. None of them may keep a node from stopping."""
+
+from __future__ import annotations
+
+import logging
+from contextlib import suppress
+
+from osvc_ha.host import Host
+from osvc_ha.machine.daemon import POLL
+from osvc_ha.machine.http_api import of_each
+from osvc_ha.planner.errors import HaError
+from osvc_ha.planner.types import Step
+from osvc_ha.systems.patroni.state import Desired
+from osvc_ha.systems.patroni.state.keys import MOVING, PAUSED
+
+from .given import read_given
+from .members import ask_all, login
+from .store import open_keys
+
+LOG = logging.getLogger("osvc_ha.patroni")
+CHECKPOINT_SECONDS = 30.0
+# For open transactions to end; longer ones are cut by the shutdown. And for a listener to find the new leader.
+POOLER_SECONDS = 5.0
+
+
+def _checkpoint(desired: Desired, step: Step, host: Host) -> None:
+    with suppress(HaError):
+        login(desired.config, host).ask(desired.addresses[desired.local], desired.config.port, "CHECKPOINT", host, CHECKPOINT_SECONDS)
+
+
+def _await(desired: Desired, step: Step, host: Host) -> None:
+    given, seconds = read_given(desired.config, host), float(dict(step.args).get("seconds", desired.config.handover_timeout))
+    if not host.wait(lambda: any(one.primary for one in ask_all(desired, given)[0].values()), seconds, 2 * POLL):
+        LOG.warning("no member has taken over within %g s", seconds)
+
+
+def _tell(desired: Desired, node: str, command: str, host: Host) -> str:
+    try:
+        return login(desired.config, host, "pgbouncer").ask(
+            desired.addresses[node], desired.config.pooler_port, command, host, POOLER_SECONDS
+        )
+    except HaError as error:
+        LOG.warning("PgBouncer on %s: %s: %s", node, command, error)
+        return ""
+
+
+def _pause(desired: Desired, step: Step, host: Host) -> None:
+    keys = open_keys(desired, host)
+    keys.put(MOVING, desired.local, int(desired.config.handover_timeout + POOLER_SECONDS))
+    keys.put(PAUSED, desired.local)
+    of_each(lambda node: _tell(desired, node, "PAUSE", host), set(desired.asked) - set(desired.dead))
+
+
+def _resume(desired: Desired, step: Step, host: Host) -> None:
+    def resume(node: str) -> None:
+        rows = (line.split("|") for line in _tell(desired, node, "SHOW DATABASES", host).splitlines())
+        server = next(((row[1], int(row[2])) for row in rows if row[1]), None)
+        with suppress(HaError):
+            host.wait(lambda: server is None or _leads(desired, *server, host), POOLER_SECONDS, POLL)
+        _tell(desired, node, "RESUME", host)
+
+    of_each(resume, set(desired.asked) - set(desired.dead))
+    open_keys(desired, host).clear(PAUSED)
+
+
+def _leads(desired: Desired, address: str, port: int, host: Host) -> bool:
+    """Does a pooler's listener lead to a primary? It is asked twice, because it takes turns while it still counts on the old one."""
+    with suppress(HaError):
+        return all(login(desired.config, host).ask(address, port, "SELECT pg_is_in_recovery()", host) == "f" for _ in range(2))
+    return False
+
+
+DO = {"checkpoint": _checkpoint, "await": _await, "pause": _pause, "resume": _resume}

@@ -1,0 +1,113 @@
+"""The processes of Patroni and of its PostgreSQL."""
+
+from __future__ import annotations
+
+import os
+import re
+import shutil
+import signal
+import sys
+from contextlib import suppress
+from pathlib import Path
+from typing import List
+
+from osvc_ha.host import Host
+from osvc_ha.machine import processes
+from osvc_ha.machine.accounts import own_folder, plain_environment
+from osvc_ha.machine.daemon import KILL_SECONDS, POLL, Start, after, end
+from osvc_ha.machine.logs import Logs, last_of, shorten
+from osvc_ha.planner.errors import ApplyError
+from osvc_ha.planner.types import Step
+from osvc_ha.systems.patroni.config import DATA, HOME, LOG, STARTED, YML, Config
+from osvc_ha.systems.patroni.state import Answer, Desired, Given
+
+from .given import read_given
+from .members import ask
+
+LOCK, LOCK_SECONDS = "lock", 10.0
+# PostgreSQL's errors quote what clients sent, so only its fatal ones count, without those that every start and stop brings.
+ERROR = re.compile(r"(?:FATAL|PANIC|CRITICAL|^\w+: error|^ERROR|^[\w.]+Error): +(?!the database system is|terminating)(.+)")
+
+
+def program(config: Config) -> str:
+    """Patroni's path; "" when it is not installed."""
+    return shutil.which(config.patroni, path=os.path.dirname(sys.executable)) or shutil.which(config.patroni) or ""
+
+
+def find(config: Config, host: Host) -> int:
+    """Patroni's pid; 0 when it does not run. An editor has the same file on its command line, and for a moment so has a child."""
+    names, file = {"patroni", Path(config.patroni).name}, str(config.file(YML))
+    found = processes.search(lambda one: one.argv[-1] == file and len(one.argv) > 1 and Path(one.argv[-2]).name in names, host)
+    return next((one.pid for one in found if processes.parent_of(one.pid, host) not in (0, *(other.pid for other in found))), 0)
+
+
+def postmaster(config: Config, host: Host) -> int:
+    """The pid of the server of our data; 0 when it does not run."""
+    noted = processes.pid_in(config.file(DATA) / "postmaster.pid", host)
+    return processes.confirm(noted, lambda one: _works_on_data(config, one), host)
+
+
+def _works_on_data(config: Config, one: processes.Process) -> bool:
+    with suppress(OSError):
+        return str(config.file(DATA)) in one.argv or os.readlink(f"/proc/{one.pid}/cwd") == os.path.realpath(config.file(DATA))
+    return False
+
+
+def last_error(config: Config, given: Given) -> str:
+    """From the log, which Patroni and PostgreSQL share."""
+    found = last_of(config.file(LOG), _matters)
+    return found.replace(given.password, "***") if given.password else found
+
+
+def _matters(line: str) -> str:
+    found = ERROR.search(line)
+    return found[1] if found else ""
+
+
+def _launch(desired: Desired, step: Step, host: Host) -> None:
+    config, given = desired.config, read_given(desired.config, host)
+    start = Start(config.patroni, host, Logs(host, config.file(LOG), matters=_matters, port=config.rest_port))
+    # The agent and the follower may both start it, and a stop may have begun since the look.
+    with host.lock(config.file(LOCK), LOCK_SECONDS):
+        if find(config, host) or host.read(config.file(STARTED)) is None:
+            return
+        if not os.path.isdir(config.socket_dir):
+            own_folder(Path(config.socket_dir), config.user)
+        argv = ("env", "-C", str(config.file(HOME)), program(config), str(config.file(YML)))
+        start.launch(argv, config.file(LOG), {**plain_environment(config.user), "HOME": str(config.file(HOME))}, config.user)
+    if not start.wait(lambda: isinstance(ask(desired, given, desired.local), Answer), after(config.ready_timeout, host), POLL):
+        raise ApplyError(f"Patroni has not answered within {config.ready_timeout:g} s: {start.logs.last_words()}")
+
+
+def _end(desired: Desired, step: Step, host: Host) -> None:
+    config = desired.config
+    with host.lock(config.file(LOCK), LOCK_SECONDS):
+        host.remove(config.file(STARTED))
+        pid, server = find(config, host), postmaster(config, host)
+    overdue = False
+    if pid:
+        host.kill(pid, signal.SIGTERM)
+        awaited = (pid, server) if step.do == "end-at-once" and server else (pid,)
+        overdue = not host.wait(lambda: not all(map(host.alive, awaited)), config.stop_timeout)
+        # Its group has initdb, pg_basebackup and the like. PostgreSQL has its own.
+        host.kill(-pid, signal.SIGKILL)
+        end("Patroni", lambda: [pid] if host.alive(pid) else [], host)
+    end_postgres(config, 0.0 if overdue else config.stop_timeout, host)
+
+
+def end_postgres(config: Config, seconds: float, host: Host) -> None:
+    """What a dead, hung or paused Patroni leaves running. seconds: for a fast shutdown."""
+
+    def left() -> List[int]:
+        return [one.pid for one in processes.search(lambda one: _works_on_data(config, one), host, ("postgres",))]
+
+    server = postmaster(config, host)
+    end("PostgreSQL", lambda: [server] if host.alive(server) else [], host, (signal.SIGINT, seconds), (signal.SIGQUIT, KILL_SECONDS))
+    end("PostgreSQL", left, host, (signal.SIGQUIT, 1.0))
+
+
+def _shorten(desired: Desired, step: Step, host: Host) -> None:
+    shorten(desired.config.file(LOG), host)
+
+
+DO = {"launch": _launch, "end": _end, "end-at-once": _end, "shorten": _shorten}

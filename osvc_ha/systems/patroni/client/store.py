@@ -1,0 +1,72 @@
+"""The cluster's keys in etcd, and where etcd's own leader is."""
+
+from __future__ import annotations
+
+import json
+from contextlib import suppress
+from typing import Any, Dict
+
+from osvc_ha.host import Host
+from osvc_ha.machine.etcd_api import Keys, call
+from osvc_ha.machine.http_api import Api, Tls
+from osvc_ha.planner.errors import ObserveError
+from osvc_ha.planner.types import Step
+from osvc_ha.systems.patroni.state import Desired, Given
+from osvc_ha.systems.patroni.state.keys import LEADER
+
+from .given import read_given
+
+# A write waits for the disks of a majority.
+SECONDS = 3.0
+
+
+def keys_of(desired: Desired, given: Given, prefix: str = "") -> Keys:
+    """This node's member is asked first."""
+    nodes = sorted(desired.etcd.keys() - set(desired.silent), key=lambda node: (node != desired.local, node in desired.dead, node))
+    return Keys((_member(desired, node) for node in nodes), prefix or given.prefix(desired.config))
+
+
+def open_keys(desired: Desired, host: Host) -> Keys:
+    """The same, where the settings are not read yet."""
+    return keys_of(desired, read_given(desired.config, host))
+
+
+def _member(desired: Desired, node: str) -> Api:
+    config = desired.config
+    return Api(f"http{'s' if config.etcd_ca else ''}://{desired.etcd[node]}", Tls(config.etcd_ca, config.etcd_cert), SECONDS)
+
+
+def _status(desired: Desired, node: str) -> Dict[str, Any]:
+    with suppress(ObserveError):
+        told = call(_member(desired, node), "maintenance/status")
+        return {**told, **told.get("header", {})}
+    return {}
+
+
+def heir(desired: Desired, given: Given) -> str:
+    """If etcd's leader is on this node: a node with a voter, where no database has its leader. So two never push it back and forth."""
+    others = [node for node in desired.etcd if node not in (desired.local, *desired.dead, *desired.silent)]
+    own = _status(desired, desired.local) if others and desired.local in desired.etcd else {}
+    if not own.get("leader") or own["leader"] != own.get("member_id"):
+        return ""
+    with suppress(ObserveError):
+        every = keys_of(desired, given, given.prefix(desired.config).rpartition(f"{desired.config.scope}/")[0]).read()
+        leaders = {node for key, node in every.items() if key.endswith(f"/{LEADER}")}
+        told = ((node, _status(desired, node)) for node in others if node not in leaders)
+        return next((node for node, one in told if one.get("leader") and not one.get("isLearner")), "")
+    return ""
+
+
+def _move(desired: Desired, step: Step, host: Host) -> None:
+    call(_member(desired, desired.local), "maintenance/transfer-leadership", targetID=_status(desired, step.on).get("member_id", 0))
+
+
+def _change(desired: Desired, step: Step, host: Host) -> None:
+    open_keys(desired, host).change(step.on, *json.loads(step.payload))
+
+
+def _clear(desired: Desired, step: Step, host: Host) -> None:
+    open_keys(desired, host).clear("" if step.on == "keys" else step.on)
+
+
+DO = {"set": _change, "delete": _change, "clear": _clear, "move-etcd": _move}

@@ -1,0 +1,97 @@
+"""The keywords of a Patroni member, and where its files are. Pure."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Tuple
+
+from osvc_ha.cluster.types import full_path, short_name
+from osvc_ha.planner import keyword
+from osvc_ha.planner.errors import ConfigError
+from osvc_ha.planner.keyword import ACCOUNT, CLIENT, LOCALE, shaped
+from osvc_ha.planner.reader import read
+from osvc_ha.planner.values import endpoint
+
+SCOPE = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,62}\Z")
+YML, LOG, STARTED, ETCD_CA, ETCD_CERT = "patroni.yml", "patroni.log", "started", "etcd-ca.pem", "etcd.pem"
+# The account owns HOME, because Patroni renames and removes the data directory itself.
+HOME, DATA = "postgres", "postgres/data"
+
+
+@dataclass(frozen=True)
+class Config:
+    """How Patroni runs on this node."""
+
+    path: str = keyword.service("The service that this is a resource of. Its nodes are the members.")
+    scope: str = keyword.text("Patroni's name of the cluster, in etcd.", SCOPE, "a name", "<namespace>.<service>", derived=True)
+    port: int = keyword.number("PostgreSQL's port, at the node's address.", 5432, 1, 65535)
+    rest_port: int = keyword.number("The port of Patroni's REST API.", 8008, 1, 65535)
+    directory: str = keyword.folder(
+        "patroni.yml, the log, and the data in `postgres/data`.", "/var/lib/osvc_ha/patroni/<namespace>.<service>", derived=True
+    )
+    launch: bool = keyword.flag("true: Patroni is a process of the node. false: a container runs and configures it, as Spilo does.", True)
+    patroni: str = keyword.program("The program. A name is looked for beside osvc-ha first.", "patroni")
+    programs: str = keyword.folder("The directory of PostgreSQL's programs, psql among them.", "/usr/lib/postgresql/15/bin")
+    socket_dir: str = keyword.folder("Where PostgreSQL's socket is.", "/var/run/postgresql")
+    user: str = keyword.account("The account that runs Patroni and PostgreSQL.", "postgres")
+    role: str = keyword.text("PostgreSQL's superuser.", ACCOUNT, "a role", "postgres")
+    password_file: str = keyword.file("A file (mode 0600) with the password of that role and of `replicator`.", required=True)
+    clients: Tuple[str, ...] = keyword.many(
+        "Who may log in by password beside the cluster's nodes, as addresses of pg_hba.conf, separated by spaces.",
+        shaped(CLIENT, "an address, such as samenet or 10.0.0.0/8"),
+    )
+    locale: str = keyword.text("The locale of a new database. Every node needs it.", LOCALE, "a locale, such as C.UTF-8", "C.UTF-8")
+    settings: str = keyword.file("A YAML file in the form of patroni.yml, merged over ours. Its `bootstrap.dcs` is kept in force.")
+    etcd: str = keyword.service("The service of etcd.", "<namespace>/svc/etcd", required=False)
+    etcd_port: int = keyword.number("Its port for clients.", 2379, 1, 65535)
+    etcd_hosts: Tuple[Tuple[str, int], ...] = keyword.many(
+        "In place of that service: members of an etcd that runs elsewhere, as host:port, separated by spaces.", endpoint
+    )
+    etcd_ca: str = keyword.file("A PEM file with the CA of etcd. Empty: no TLS.")
+    etcd_cert: str = keyword.file("A PEM file with a client certificate for etcd, and its key.")
+    synchronous: bool = keyword.flag("true: a commit waits for one replica. false: a failover can lose acknowledged commits.", True)
+    ttl: int = keyword.number("Seconds after which a silent leader is replaced.", 20, 20, 3600, unit="s")
+    loop_wait: int = keyword.number("Seconds between two looks of Patroni.", 2, 1, 600, unit="s")
+    retry_timeout: int = keyword.number("Seconds for which Patroni tries etcd before it gives up.", 5, 3, 600, unit="s")
+    node_silence: float = keyword.seconds(
+        "Seconds after which a majority frees the key of a leader whose node is silent, such as 4. 0: wait for `ttl`.", 0, 0, 3600
+    )
+    grace: int = keyword.number("Seconds for which WAL is kept for a member that is gone (Patroni 4).", 1800, 0, 2_592_000, unit="s")
+    wal_keep_mb: int = keyword.number("The most WAL that is kept for one replica.", 10240, 1, 10_000_000, unit="MB")
+    pgbackrest_config: str = keyword.file("pgBackRest's configuration, with a repository that all nodes share. Empty: no WAL is archived.")
+    pooler_port: int = keyword.number("The port of PgBouncer on the members' nodes, which a planned move pauses. 0: none.", 0, 0, 65535)
+    ready_timeout: float = keyword.seconds("Seconds that a start waits. A member that still copies data then is a warning.", 120, 1, 500)
+    handover_timeout: float = keyword.seconds("Seconds that a leader's stop waits for a replica that can take over.", 15, 1, 60)
+    stop_timeout: float = keyword.seconds("Seconds that a fast shutdown may take; then an immediate one follows.", 60, 1, 3600)
+    allow_stop_without_handover: bool = keyword.flag("true: stop also while no replica can take over, or Patroni is paused.")
+    remove_data: bool = keyword.flag("true: unprovisioning removes the data directory. false: it stays.")
+
+    def file(self, name: str) -> Path:
+        """One of the files named above."""
+        return Path(self.directory, name)
+
+    def patronictl(self, words: str) -> str:
+        """A command for a message."""
+        return f"`patronictl -c {self.file(YML)} {words}`" if self.launch else f"`patronictl {words}`"
+
+
+KEYWORDS = keyword.keywords_of(Config)
+
+
+def parse(keywords: Mapping[str, str]) -> Config:
+    """Keywords as strings -> Config. ConfigError names the service, the keyword and the value."""
+    config = read(Config, keywords)
+    who, name, least = f"service {config.path}", short_name(config.path), config.loop_wait + 2 * config.retry_timeout
+    if config.ttl < least:
+        raise ConfigError(f"{who}: ttl={config.ttl} is below loop_wait + 2 * retry_timeout; set it to {least} or more")
+    if config.node_silence and not config.synchronous:
+        raise ConfigError(f"{who}: node_silence={config.node_silence:g} would let two nodes take writes; set synchronous=true")
+    return replace(
+        config,
+        scope=config.scope or name,
+        directory=config.directory or f"/var/lib/osvc_ha/patroni/{name}",
+        etcd=full_path(config.etcd or f"{full_path(config.path).partition('/')[0]}/svc/etcd"),
+    )

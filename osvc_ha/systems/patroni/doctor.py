@@ -1,0 +1,40 @@
+"""What ``osvc-ha doctor`` checks for Patroni: the account can run it, and it has quorum commit."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Mapping
+from contextlib import suppress
+from typing import Optional
+
+from osvc_ha.doctor.facts import Finding, fail, ok, warn
+from osvc_ha.host import Host
+from osvc_ha.machine import extras
+from osvc_ha.machine.accounts import run_as
+from osvc_ha.planner.errors import ApplyError, ConfigError
+from osvc_ha.systems.patroni.client.process import program
+from osvc_ha.systems.patroni.config import Config, parse
+
+
+def examine(resources: Iterable[Mapping[str, str]], agent: str, host: Host) -> Optional[Finding]:
+    """The first finding that needs a fix, else the version."""
+    found = []
+    for keywords in resources:
+        # The resource's own status reports a wrong keyword.
+        with suppress(ConfigError):
+            config = parse({**{name: keywords.get(name, "") for name in ("patroni", "user", "launch", "password_file")}, "path": "any"})
+            found.append(_version(config, host) if config.launch else ok("runs in a container"))
+    return max(found, key=lambda one: bool(one.fix), default=None)
+
+
+def _version(config: Config, host: Host) -> Finding:
+    try:
+        told = host.run([*run_as(config.user), program(config) or config.patroni, "--version"]).words
+    except ApplyError as error:
+        told = str(error)
+    version = re.search(r"^patroni (\d+)\..*", told, re.MULTILINE)
+    if version is None:
+        return fail(f"the account {config.user} cannot run Patroni: {told}", extras.command("patroni"))
+    if int(version[1]) < 4:
+        return warn(f"{version[0]} has no quorum commit, so a lost replica stops all commits for seconds", extras.command("patroni"))
+    return ok(version[0])

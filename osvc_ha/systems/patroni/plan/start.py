@@ -1,0 +1,89 @@
+"""START: run Patroni, and wait until this member leads or could take over. Pure."""
+
+from __future__ import annotations
+
+from osvc_ha.planner.types import Plan
+from osvc_ha.systems.patroni.config import DATA, STARTED
+from osvc_ha.systems.patroni.state import Actual, Desired
+from osvc_ha.systems.patroni.state.keys import CONFIG, FIRST, INITIALIZE
+from osvc_ha.systems.patroni.state.rendering import MARK
+
+from .first import first
+from .steps import resolve, step, stranger, upkeep, write
+
+# A start that waits for others ends well before its step runs out of patience.
+MARGIN = 30.0
+
+
+def start(actual: Actual, desired: Desired) -> Plan:
+    """The next steps."""
+    config = desired.config
+    mark = () if STARTED in actual.files or not config.launch else step("write", STARTED, "OpenSVC starts Patroni", desired, payload=MARK)
+    error = f"; its log says: {actual.last_error}" if actual.last_error else ""
+    if config.launch and not actual.pid:
+        launch = step("launch", "patroni", f"Patroni does not run{'' if mark else error}", desired)
+        return _before_launch(actual, desired) or write(actual, desired) + mark + launch
+    if desired.local not in actual.answers:
+        return step("wait", "patroni", f"Patroni does not answer on port {config.rest_port}{error}", desired, patience=config.ready_timeout)
+    why = _unready(actual, desired)
+    if not why:
+        return mark + upkeep(actual, desired)
+    theirs = actual.paused or actual.age > config.ready_timeout
+    return mark + step("wait", desired.local, why + error * theirs, desired, patience=config.ready_timeout + MARGIN, theirs=theirs)
+
+
+def _before_launch(actual: Actual, desired: Desired) -> Plan:
+    config, disk, keys = desired.config, actual.disk, actual.stored.raw
+    for name, text in actual.files.items():
+        if not text.startswith(MARK):
+            return resolve(f"{config.file(name)} was not written by osvc_ha, so it stays; move it, or set the keyword directory", desired)
+    if not desired.etcd:
+        return resolve(f"etcd={config.etcd}: no such service; create it from etcd.conf, or set etcd_hosts", desired)
+    if actual.given.trouble:
+        return resolve(actual.given.trouble, desired)
+    if actual.no_etcd:
+        why = f"no majority of etcd answers ({actual.no_etcd}); start etcd first"
+        return step("wait", "etcd", why, desired, patience=config.ready_timeout)
+    if disk.unfinished:
+        return step("set-aside", DATA, "an earlier copy from the leader was interrupted", desired)
+    interrupted = keys.get(FIRST) == desired.local and keys.get(INITIALIZE) == ""
+    found = resolve("" if interrupted else disk.obstacle or stranger(actual, desired), desired) or first(actual, desired)
+    return found or (step("keep", "pg_hba.conf", "Patroni writes its own rules, so a copy is kept", desired) if disk.own_rules else ())
+
+
+def _unready(actual: Actual, desired: Desired) -> str:
+    """Why this member neither serves as the leader, nor could take over; "" when it does or could."""
+    stored, local, server = actual.stored, desired.local, actual.server
+    here, leader = actual.answers[local], actual.answers.get(stored.leader)
+    if actual.no_etcd:
+        return f"no majority of etcd answers, so no failover is possible ({actual.no_etcd})"
+    if not stored.leader:
+        return _leaderless(actual, desired)
+    if here.state != "running" or server.trouble:
+        return server.trouble if here.state == "running" else f"PostgreSQL does not serve: Patroni calls it {here.state!r}"
+    if stored.leader == local:
+        return "" if server.writable or stored.document(CONFIG).get("standby_cluster") else "PostgreSQL is not promoted yet"
+    if server.writable:
+        return f"PostgreSQL runs as a primary here, but {stored.leader} leads; Patroni has to demote it"
+    if here.bystander:
+        return ""
+    if leader is None:
+        return f"the leader {stored.leader} does not answer on port {desired.config.rest_port}"
+    if local not in leader.streaming:
+        again = desired.config.patronictl(f"reinit {desired.config.scope} {local}")
+        return f"{local} does not stream from {stored.leader}; if the WAL that it needs is gone, {again} copies the data anew"
+    quorum = stored.document(CONFIG).get("synchronous_mode") == "quorum"
+    counts = local in stored.standbys and leader.streaming[local] == "quorum" if quorum else bool(stored.standbys)
+    return "" if counts or not stored.is_synchronous else f"{local} is no synchronous standby yet"
+
+
+def _leaderless(actual: Actual, desired: Desired) -> str:
+    stored = actual.stored
+    if not stored.is_begun:
+        chosen = stored.raw.get(FIRST)
+        return f"{chosen} does not lead yet" if chosen else f"there is no database yet; start all of {' '.join(desired.scope)}"
+    absent = [node for node in (stored.document("sync").get("leader"), *stored.standbys) if node and node not in actual.answers]
+    if not absent:
+        return "no member leads yet"
+    force = desired.config.patronictl("failover")
+    return f"no member leads, and the last commits may be only on {' '.join(absent)}; start there, or accept their loss by {force}"

@@ -1,0 +1,140 @@
+"""A Patroni cluster as it is (Actual) and as it should be (Desired). Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import Any, NamedTuple, Tuple
+
+from osvc_ha.planner.types import Verb
+from osvc_ha.systems.patroni.config import Config
+
+from .keys import CONFIG, Position, Stored
+
+
+class Answer(NamedTuple):
+    """What a member's REST API says. lsn: written by a primary, replayed by a replica. streaming: its replicas -> their sync_state.
+
+    bystander: its tags keep it from ever taking over.
+    """
+
+    state: str
+    primary: bool = False
+    timeline: int = 0
+    lsn: int = 0
+    streaming: Mapping[str, str] = {}
+    paused: bool = False
+    pending_restart: bool = False
+    bystander: bool = False
+
+
+def parse_answer(told: Mapping[str, Any]) -> Answer:
+    """From `GET /patroni`. Before version 4 a primary is called master."""
+    log, tags = told.get("xlog") or {}, told.get("tags") or {}
+    return Answer(
+        told.get("state", "unknown"),
+        told.get("role") in ("primary", "master") and told.get("state") == "running",
+        told.get("timeline") or 0,
+        log.get("location") or log.get("replayed_location") or 0,
+        {one["application_name"]: one["sync_state"] for one in told.get("replication", ()) if one["state"] == "streaming"},
+        bool(told.get("pause")),
+        bool(told.get("pending_restart")),
+        bool(tags.get("nofailover") or tags.get("nosync") or tags.get("replicatefrom")) or tags.get("failover_priority") == 0,
+    )
+
+
+class Server(NamedTuple):
+    """What this node's PostgreSQL says itself. trouble: why it says nothing. unarchived: a WAL file that it fails to archive."""
+
+    trouble: str = "PostgreSQL does not run"
+    writable: bool = False
+    unarchived: str = ""
+
+
+@dataclass(frozen=True, repr=False)
+class Given:
+    """The content of the files that keywords name. copies: our file -> text, for what the account may not read. trouble: with any."""
+
+    password: str = ""
+    settings: Mapping[str, Any] = field(default_factory=dict)
+    copies: Mapping[str, str] = field(default_factory=dict)
+    trouble: str = ""
+
+    def prefix(self, config: Config) -> str:
+        """Where the cluster's keys are. Each group of Citus has its own."""
+        parts = (self.settings.get("namespace", "service"), config.scope, self.settings.get("citus", {}).get("group", ""))
+        return "/" + "".join(f"{word}/" for word in (str(part).strip("/") for part in parts) if word)
+
+
+@dataclass(frozen=True)
+class Disk:
+    """The data directory. All but ``filled`` and ``free`` is read only while Patroni does not run.
+
+    unfinished: a copy from the leader was interrupted. own_rules: it has a pg_hba.conf that Patroni would overwrite, and no copy.
+    obstacle: why it cannot be served here. free: the share of its file system.
+    """
+
+    filled: bool = False
+    position: Position = field(default_factory=Position)
+    unfinished: bool = False
+    own_rules: bool = False
+    obstacle: str = ""
+    free: float = 1.0
+
+
+@dataclass(frozen=True)
+class Actual:
+    """One look.
+
+    pid, age: Patroni's process. files: ours, by name; STARTED is there from a start to a stop. no_etcd: why ``stored`` is empty.
+    answers: by node. closed: nodes where nothing listens on the REST port. last_error: in this node's log.
+    etcd_heir: where etcd's leader shares this node with ours: a node that leads no database.
+    """
+
+    pid: int = 0
+    age: float = 0.0
+    postmaster: int = 0
+    given: Given = field(default_factory=Given)
+    files: Mapping[str, str] = field(default_factory=dict, repr=False)
+    disk: Disk = field(default_factory=Disk)
+    stored: Stored = field(default_factory=lambda: Stored({}))
+    no_etcd: str = ""
+    answers: Mapping[str, Answer] = field(default_factory=dict)
+    closed: Tuple[str, ...] = ()
+    server: Server = field(default_factory=Server)
+    last_error: str = ""
+    long_log: bool = False
+    etcd_heir: str = ""
+
+    @property
+    def paused(self) -> bool:
+        """Has a person told Patroni to leave PostgreSQL alone?"""
+        return any(one.paused for one in self.answers.values()) if self.no_etcd else bool(self.stored.document(CONFIG).get("pause"))
+
+
+@dataclass(frozen=True)
+class Desired:
+    """What OpenSVC wants.
+
+    addresses: of all nodes of the cluster. etcd: node or host -> host:port. staying: other nodes that run or start an instance.
+    waiting: nodes that were never provisioned. dead: nodes without a heartbeat. silent: nodes that the follower finds silent.
+    restarts: the agent would start again what dies here. last: every other instance is being purged.
+    """
+
+    verb: Verb
+    config: Config
+    local: str
+    scope: Tuple[str, ...]
+    addresses: Mapping[str, str]
+    etcd: Mapping[str, str]
+    staying: Tuple[str, ...] = ()
+    waiting: Tuple[str, ...] = ()
+    dead: Tuple[str, ...] = ()
+    silent: Tuple[str, ...] = ()
+    restarts: bool = False
+    last: bool = False
+
+    @property
+    def asked(self) -> Tuple[str, ...]:
+        """The nodes that may answer. One without a heartbeat may: its agent alone may be down."""
+        return tuple(node for node in dict.fromkeys((*self.scope, self.local)) if node in self.addresses and node not in self.silent)

@@ -1,0 +1,81 @@
+"""What etcd holds of one Patroni cluster: Patroni's keys, and ours below ``osvc_ha/``. Pure."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Any, Dict, NamedTuple, Tuple
+
+LEADER, INITIALIZE, CONFIG = "leader", "initialize", "config"
+# Until there is a first leader: what each node has, who starts first, and to which time it restores a backup.
+BEGIN = "osvc_ha/begin/"
+HAS, FIRST, RESTORE = f"{BEGIN}has/", f"{BEGIN}first", f"{BEGIN}restore"
+# The poolers are paused. The second key expires, so the first one alone means that nobody will resume them.
+PAUSED, MOVING = "osvc_ha/poolers/paused", "osvc_ha/poolers/moving"
+
+
+class Position(NamedTuple):
+    """How new a node's data is. system: PostgreSQL's system identifier, "" without data. lsn: of the last record, 0 when unknown."""
+
+    system: str = ""
+    timeline: int = 0
+    lsn: int = 0
+    primary: bool = False
+
+    def __str__(self) -> str:
+        where = f"timeline {self.timeline} at {self.lsn >> 32:X}/{self.lsn & 0xFFFFFFFF:X}" if self.lsn else "an unknown position"
+        return f"database {self.system}, {where}" if self.system else "no data"
+
+    @property
+    def text(self) -> str:
+        """As a key holds it."""
+        return json.dumps(self._asdict())
+
+
+@dataclass(frozen=True)
+class Stored:
+    """raw: key -> value, without the cluster's prefix."""
+
+    raw: Mapping[str, str]
+
+    def document(self, key: str) -> Dict[str, Any]:
+        """The JSON object in a key; {} when there is none."""
+        try:
+            found = json.loads(self.raw.get(key, ""))
+        except ValueError:
+            return {}
+        return found if isinstance(found, dict) else {}
+
+    @property
+    def leader(self) -> str:
+        """Who holds the leader key; "" for nobody."""
+        return self.raw.get(LEADER, "")
+
+    @property
+    def is_begun(self) -> bool:
+        """Has there been a leader? Patroni sets `initialize` before any election, and only a leader writes `config`."""
+        return bool(self.raw.get(INITIALIZE) and self.document(CONFIG))
+
+    @property
+    def members(self) -> Dict[str, Dict[str, Any]]:
+        """What each has written of itself within the ttl."""
+        return self._below("members/")
+
+    @property
+    def standbys(self) -> Tuple[str, ...]:
+        """The replicas that commits wait for."""
+        return tuple(filter(None, str(self.document("sync").get("sync_standby") or "").split(",")))
+
+    @property
+    def is_synchronous(self) -> bool:
+        """Do commits wait for a replica, where there is one? A standby cluster has no commits."""
+        return bool(self.document(CONFIG).get("synchronous_mode")) and not self.document(CONFIG).get("standby_cluster")
+
+    @property
+    def positions(self) -> Dict[str, Position]:
+        """What each node has said of its data."""
+        return {node: Position(**told) for node, told in self._below(HAS).items() if set(told) == set(Position._fields)}
+
+    def _below(self, folder: str) -> Dict[str, Dict[str, Any]]:
+        return {key[len(folder) :]: self.document(key) for key in self.raw if key.startswith(folder)}

@@ -1,0 +1,56 @@
+"""Plans for PgBouncer. It knows no leader: it connects to its node's listener, and that follows the leader. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Tuple
+
+from osvc_ha.cluster.addresses import address_of
+from osvc_ha.cluster.types import Cluster
+from osvc_ha.planner.guard import refuse_unresolved
+from osvc_ha.planner.types import Plan, Step, Verb
+
+from .config import Config
+from .state import MARK, Actual, Desired, files
+
+
+def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
+    """It listens at this node's address."""
+    return Desired(verb, config, address_of(cluster.node(cluster.local), cluster.resolved) if cluster.objects else "")
+
+
+def plan(actual: Actual, desired: Desired) -> Plan:
+    """The steps of each verb."""
+    if desired.verb is Verb.START or (desired.verb is Verb.FOLLOW and actual.pid):
+        return tuple(_run(actual, desired))
+    if desired.verb not in (Verb.STOP, Verb.UNPROVISION):
+        return ()
+    end = (Step("end", "pgbouncer", "OpenSVC stops PgBouncer on this node"),) if actual.pid else ()
+    ours = [name for name, text in actual.files.items() if text.startswith(MARK) and desired.verb is Verb.UNPROVISION]
+    return (*end, *(Step("remove", name, "the service is unprovisioned") for name in ours))
+
+
+def _run(actual: Actual, desired: Desired) -> Iterator[Step]:
+    if actual.unfit and not actual.pid:
+        yield Step("resolve", "password_file", actual.unfit)
+    for name, text in files(actual.password, desired).items() if not actual.unfit else ():
+        file, there = desired.config.file(name), actual.files.get(name, MARK)
+        if not there.startswith(MARK):
+            yield Step("resolve", name, f"{file} was not written by osvc_ha, so it stays; move it, or set the keyword directory")
+        elif there != text:
+            yield Step("write", name, f"{file} differs from the keywords", payload=text)
+    if not actual.pid:
+        yield Step("launch", "pgbouncer", "PgBouncer does not run", context=desired)
+    elif actual.silent and desired.verb is Verb.START:
+        yield Step("await", "pgbouncer", f"PgBouncer does not answer: {actual.silent}", context=desired)
+
+
+def guard(actual: Actual, desired: Desired, plan: Plan) -> None:
+    """UnsafePlan without a password, or over files of somebody else."""
+    refuse_unresolved("pgbouncer", plan)
+
+
+def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
+    """A database that is down is its own service's trouble, so here it is a warning only."""
+    behind = actual.no_server and f"PostgreSQL does not answer at server_port={desired.config.server_port}: {actual.no_server}"
+    return tuple(filter(None, (actual.unfit, behind))) if actual.pid else ()

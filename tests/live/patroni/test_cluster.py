@@ -1,0 +1,96 @@
+"""Real etcd, Patroni, PgBouncer and pgBackRest."""
+
+import shutil
+
+import pytest
+
+from osvc_ha.drill.patroni_lab import ETCD
+from osvc_ha.drill.postgres_programs import server_account
+from osvc_ha.drill.scenes import run_under
+from osvc_ha.machine.accounts import own_folder
+from osvc_ha.machine.http_api import Api, Tls
+from osvc_ha.machine.psql import Login
+from osvc_ha.planner.errors import ObserveError
+
+pytestmark = [pytest.mark.live, pytest.mark.timeout(600)]
+
+
+def test_etcd_keeps_its_keys_when_members_lose_their_data(lab):
+    """An empty member is replaced. Alone it begins no second cluster. One survivor is enough for a restore. Strangers get nothing."""
+    lab.start_etcd(*lab.nodes)
+    lab.etcdctl("n1", "put", "key", "kept")
+    with pytest.raises(ObserveError):
+        Api(f"https://{lab.addresses['n1']}:{lab.ports['etcd']}", Tls(f"{lab.directory('n1')}/etcd/ca.pem")).call("GET", "/version")
+    before = set(lab.etcdctl("n1", "member", "list").splitlines())
+    lab.must("n1", "apply etcd stop")
+    shutil.rmtree(lab.directory("n1") / "etcd/data")
+    lab.must("n1", "apply etcd start")
+    assert "kept" in lab.etcdctl("n1", "get", "key")
+    after = set(lab.etcdctl("n1", "member", "list").splitlines())
+    assert len(after) == 3 and not any("@n1" in line for line in before & after)
+    assert lab.cli("n2", "etcd restore --yes").code == 4
+
+    lab.finish([lab.driver(node, "etcd", "stop") for node in lab.nodes])
+    lab.others[ETCD]["instances"] = {}
+    lab.publish()
+    shutil.rmtree(lab.directory("n1") / "etcd/data")
+    assert "no member leads" in lab.cli("n1", "apply etcd start --set ready_timeout=1").err
+    assert "nothing was changed" in lab.must("n2", "etcd restore")
+    lab.must("n2", "etcd restore --yes")
+    lab.must("n2", "apply etcd start")
+    assert "kept" in lab.etcdctl("n2", "get", "key")
+    assert "different clusters" in lab.cli("n3", "apply etcd start").err
+    assert "daily" in lab.must("n2", "apply etcd follow")
+
+
+def test_old_data_does_not_lead_beside_an_empty_etcd(lab):
+    """The replica that missed a commit is refused until the node that has it leads."""
+    lab.nodes = ("n1", "n2")
+    lab.start_etcd("n1")
+    lab.start(*lab.nodes)
+    new = lab.await_master()
+    (old,) = set(lab.nodes) - {new}
+    lab.stop(old)
+    lab.sql(new, "CREATE TABLE late AS SELECT 7")
+    lab.stop(new)
+    lab.etcdctl("n1", "del", "--prefix", "/service/")
+    refused = lab.cli(old, "apply patroni start")
+    assert refused.code == 4 and "older data must not lead" in refused.err
+    assert f"{old} has database" in lab.must(old, f"patroni choose {old}")
+    lab.start(*lab.nodes)
+    assert lab.sql(lab.await_master(), "TABLE late") == "7"
+
+
+@pytest.mark.timed
+def test_a_planned_move_fails_no_client_of_a_pooler(lab):
+    """Not even on the node whose instance stops."""
+    lab.give("patroni", pooler_port=lab.ports["pooler"])
+    lab.bring_up("n1")
+    lab.finish([lab.driver(node, "pgbouncer", "start") for node in lab.nodes])
+    old = lab.await_master()
+    clients = [lab.client(node, node, 25, lab.ports["pooler"]) for node in lab.nodes]
+    for client, ledger in zip(clients, run_under(clients, lambda: lab.stop(old))):
+        assert not ledger.failed and ledger.acked <= lab.kept(client)
+    assert lab.await_master() != old
+    lab.sql(lab.await_master(), "CREATE USER shop PASSWORD 'own'")
+    assert Login("psql", "shop", "own").ask(lab.addresses[old], lab.ports["pooler"], "SELECT user", lab.host, 30) == "shop"
+
+
+def test_a_backup_and_its_wal_are_restored(lab):
+    """With what was committed after the backup, and never over data."""
+    repository, file = lab.run.directory / "repository", lab.run.directory / "pgbackrest.conf"
+    own_folder(repository, server_account())
+    paths = "".join(f"{name}-path={repository}/{name}\n" for name in ("repo1", "lock", "spool"))
+    lab.host.replace(file, f"[global]\n{paths}log-level-file=off\ncompress-type=lz4\n", 0o644)
+    lab.nodes = ("n1",)
+    lab.give("patroni", pgbackrest_config=file)
+    lab.start_etcd("n1")
+    lab.start("n1")
+    lab.must("n1", "patroni backup")
+    lab.sql("n1", "CREATE TABLE late AS SELECT 7; SELECT pg_switch_wal()")
+    lab.stop("n1")
+    assert "never overwritten" in lab.cli("n1", "patroni restore --yes").err
+    shutil.rmtree(lab.data("n1"))
+    lab.must("n1", "patroni restore --yes")
+    lab.start("n1")
+    assert lab.sql("n1", "TABLE late") == "7"

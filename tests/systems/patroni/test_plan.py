@@ -1,0 +1,107 @@
+"""What is done, and what is refused, in a cluster of three whose leader is n1."""
+
+import json
+from dataclasses import replace
+
+import pytest
+
+from osvc_ha.host import Host
+from osvc_ha.planner.errors import ConfigError
+from osvc_ha.planner.types import Verb
+from osvc_ha.systems.patroni.client.given import read_given
+from osvc_ha.systems.patroni.config import parse
+from osvc_ha.systems.patroni.plan import notes, plan
+from osvc_ha.systems.patroni.plan.first import newest
+from osvc_ha.systems.patroni.state import Actual, Answer, Desired, Disk, Server
+from osvc_ha.systems.patroni.state.keys import FIRST, Position, Stored
+from osvc_ha.systems.patroni.state.rendering import MARK, dynamic, files
+
+NODES = {f"n{number}": f"10.0.0.{number}" for number in (1, 2, 3)}
+KEYS = {"initialize": "7", "leader": "n1", "config": '{"synchronous_mode": "quorum"}', "sync": '{"sync_standby": "n2,n3", "quorum": 1}'}
+LEADER = Answer("running", True, streaming={"n2": "quorum", "n3": "quorum"})
+REPLICAS = dict.fromkeys(("n2", "n3"), Answer("running"))
+PAUSED = {"config": '{"pause": true}'}
+
+
+def wanted(verb, **keywords):
+    config = parse({"path": "prod/svc/pg", "password_file": "/secret", **keywords})
+    return Desired(verb, config, "n1", tuple(NODES), NODES, NODES, staying=("n2", "n3"), restarts=True)
+
+
+def seen(keys=(), **changed):
+    well = Actual(5, 1.0, 6, files={"started": MARK}, answers={"n1": LEADER, **REPLICAS}, server=Server("", True))
+    return replace(well, stored=Stored({**KEYS, **dict(keys)}), **changed)
+
+
+def dead(keys=(), **changed):
+    return seen(keys, **{"pid": 0, "postmaster": 0, "answers": REPLICAS, **changed})
+
+
+@pytest.mark.parametrize(
+    ("verb", "actual", "steps", "words"),
+    [
+        (Verb.STOP, seen(PAUSED), "resolve", "is paused"),
+        (Verb.STOP, seen(answers={"n1": LEADER}), "wait", "nobody can take over"),
+        (Verb.STOP, seen(answers={"n1": LEADER}, closed=("n2", "n3")), "end", ""),
+        (Verb.START, Actual(no_etcd="no leader"), "wait", "start etcd first"),
+        (Verb.START, dead(disk=Disk(True, Position("8"))), "resolve", "choose another scope"),
+        (Verb.START, dead({"members/other": "{}"}), "resolve", "another cluster"),
+        (Verb.START, dead(files={"patroni.yml": "scope: theirs"}), "resolve", "not written by osvc_ha"),
+        (Verb.START, Actual(stored=Stored({"initialize": "", FIRST: "n1"})), "delete", "interrupted"),
+        (Verb.START, seen(server=Server()), "wait", "PostgreSQL does not run"),
+        (Verb.TAKEOVER, seen(postmaster=0), "wake", ""),
+        (Verb.TAKEOVER, dead(postmaster=6), "launch", ""),
+        (Verb.TAKEOVER, dead(), "delete await launch", "both died"),
+        (Verb.TAKEOVER, dead({"config": '{"synchronous_mode": false}'}), "launch", ""),
+        (Verb.TAKEOVER, dead(PAUSED), "", ""),
+        (Verb.TAKEOVER, dead(files={}), "", ""),
+    ],
+)
+def test_each_trouble_has_its_steps(verb, actual, steps, words):
+    """And the reason is said."""
+    found = plan(actual, wanted(verb))
+    assert " ".join(one.do for one in found) == steps and words in " ".join(one.why for one in found)
+
+
+@pytest.mark.parametrize(
+    ("other", "best"),
+    [(("7", 1, 50), "n1"), (("7", 2, 50), "n2"), ((), "n1"), (("8", 1, 50), ""), (("7", 1, 0), ""), (("7", 1, 50, True), "")],
+)
+def test_the_newest_data_needs_proof(other, best):
+    """Another database, an unknown position and a second primary are left to a person."""
+    assert newest({"n1": Position("7", 1, 90, True), "n2": Position(*other)}, wanted(Verb.START)) == best
+
+
+def test_two_primaries_are_a_warning():
+    """It names the real one."""
+    assert "each run as a primary, and etcd names n1" in notes(seen(answers={"n1": LEADER, "n2": LEADER}), wanted(Verb.START))[0]
+
+
+def test_a_member_of_a_cluster_cannot_make_a_new_database():
+    """Even if it was the first."""
+    assert "bootstrap" not in files(seen({FIRST: "n1"}), wanted(Verb.START))["patroni.yml"]
+
+
+def test_a_setting_that_is_taken_back_goes_and_a_persons_stays():
+    """Both are in one document in etcd."""
+    before = json.loads(json.dumps(dynamic(seen(), wanted(Verb.START, node_silence="4"))))
+    before["postgresql"]["parameters"]["work_mem"] = "1GB"
+    after = dynamic(seen({"config": json.dumps(before)}), wanted(Verb.START))["postgresql"]["parameters"]
+    assert after["work_mem"] == "1GB" and "wal_receiver_timeout" not in after
+
+
+@pytest.mark.parametrize("keywords", [{"ttl": "19"}, {"retry_timeout": "10"}, {"synchronous": "false", "node_silence": "4"}])
+def test_p2_times_that_are_unsafe_are_refused(keywords):
+    """Patroni would change them, and say so only in its log."""
+    with pytest.raises(ConfigError):
+        wanted(Verb.START, **keywords)
+
+
+@pytest.mark.parametrize("text", ["a: [hunter2", "- hunter2", "postgres: {}", "postgresql: hunter2", "postgresql: {data_dir: /hunter2}"])
+def test_wrong_settings_are_named_and_not_quoted(text, tmp_path):
+    """The file may hold passwords."""
+    for name in ("secret", "settings"):
+        Host().replace(tmp_path / name, text, 0o600)
+    config = wanted(Verb.START, password_file=f"{tmp_path}/secret", settings=f"{tmp_path}/settings", directory=str(tmp_path)).config
+    trouble = read_given(config, Host()).trouble
+    assert trouble.startswith("settings=") and "hunter2" not in trouble
