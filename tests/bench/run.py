@@ -35,6 +35,7 @@ import mongo_moved
 import mongo_replaced
 import mongo_start
 import page
+import patroni_faults
 import paused_master
 import planned_handover
 import postgres_drbd
@@ -78,6 +79,7 @@ MODULES = (
     mongo_replaced,
     postgres_kills,
     postgres_drbd,
+    patroni_faults,
     drbd_partitions,
     drbd_promotion,
     dns_cloudflare,

@@ -85,6 +85,8 @@ PROMISED = (
     ("postgres_kills", "acknowledged commits lost, torn or invented", 0, 0),
     ("postgres_kills", "against pg_ctl start -w", 1.5, None),
     ("postgres_drbd", "acknowledged commits lost, torn or invented", 0, 0),
+    ("patroni_faults", "planned move", 1.5, None),
+    ("patroni_faults", "acknowledged commits lost", 0, 0),
     ("start_up", "--help", 6.0, None),
     ("start_up", "hook", 6.0, None),
     ("mongo_start", "until PRIMARY and all vote", 1.5, None),

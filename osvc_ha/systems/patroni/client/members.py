@@ -33,7 +33,8 @@ def _api(desired: Desired, given: Given, node: str) -> Api:
 def ask(desired: Desired, given: Given, node: str) -> Union[Answer, ObserveError]:
     """What a node's Patroni says, or why it says nothing. One of another cluster on the same port does not count."""
     try:
-        _, told = _api(desired, given, node).call("GET", "/patroni")
+        # /patroni says the same, but tries a dead PostgreSQL for a second first.
+        _, told = _api(desired, given, node).call("GET", "/health")
     except ObserveError as error:
         return error
     return parse_answer(told) if told.get("patroni", {}).get("scope") == desired.config.scope else ObserveError("another program answers")

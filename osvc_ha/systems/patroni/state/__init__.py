@@ -29,7 +29,7 @@ class Answer(NamedTuple):
 
 
 def parse_answer(told: Mapping[str, Any]) -> Answer:
-    """From `GET /patroni`. Before version 4 a primary is called master."""
+    """From `GET /health`. Before version 4 a primary is called master."""
     log, tags = told.get("xlog") or {}, told.get("tags") or {}
     return Answer(
         told.get("state", "unknown"),
