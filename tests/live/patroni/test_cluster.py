@@ -6,6 +6,7 @@ import pytest
 
 from osvc_ha.drill.patroni_lab import ETCD
 from osvc_ha.drill.postgres_programs import server_account
+from osvc_ha.drill.processes import wait_until
 from osvc_ha.drill.scenes import run_under
 from osvc_ha.machine.accounts import own_folder
 from osvc_ha.machine.http_api import Api, Tls
@@ -94,3 +95,24 @@ def test_a_backup_and_its_wal_are_restored(lab):
     lab.must("n1", "patroni restore --yes")
     lab.start("n1")
     assert lab.sql("n1", "TABLE late") == "7"
+
+
+def test_etcd_gets_its_space_back_and_lets_a_member_leave(lab):
+    """A full database is a warning, and takes writes again after its keys are deleted."""
+    lab.give("etcd", quota_mb=1, history=1)
+    lab.start_etcd("n1", "n2")
+    with pytest.raises(AssertionError, match="space exceeded"):
+        for number in range(200):
+            lab.etcdctl("n1", "put", f"big{number}", "x" * 100_000)
+    wait_until("the alarm", lambda: "alarm NOSPACE" in lab.cli("n1", "plan etcd start").out, 60)
+    lab.etcdctl("n1", "del", "--prefix", "big")
+
+    def tended():
+        for node in ("n1", "n2"):
+            lab.cli(node, "apply etcd follow")
+        return not lab.etcdctl("n1", "alarm", "list")
+
+    wait_until("no alarm", tended, 60)
+    lab.must("n2", "apply etcd unprovision")
+    lab.etcdctl("n1", "put", "key", "again")
+    assert "@n2" not in lab.etcdctl("n1", "member", "list") and not (lab.directory("n2") / "etcd").exists()
