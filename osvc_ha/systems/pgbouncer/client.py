@@ -19,7 +19,7 @@ from .config import INI, LOG, USERS, Config
 from .plan import desired
 from .state import Actual, Desired
 
-# After SIGINT it lets open transactions end.
+# Not SIGINT: after that it still answers for a while, and a start would take it for running.
 END_SECONDS = 5.0
 
 
@@ -71,7 +71,7 @@ def apply(config: Config, step: Step, host: Host) -> None:
         if pid:
             host.kill(pid, signal.SIGHUP)
     elif step.do == "end":
-        end("PgBouncer", lambda: [pid] if host.alive(pid) else [], host, (signal.SIGINT, END_SECONDS))
+        end("PgBouncer", lambda: [pid] if host.alive(pid) else [], host, (signal.SIGTERM, END_SECONDS))
     elif step.do == "remove":
         host.remove(config.file(LOG))
         host.remove(config.file(step.on))

@@ -11,7 +11,7 @@ from osvc_ha.drill.scenes import run_under
 from osvc_ha.machine.accounts import own_folder
 from osvc_ha.machine.http_api import Api, Tls
 from osvc_ha.machine.psql import Login
-from osvc_ha.planner.errors import ObserveError
+from osvc_ha.planner.errors import ApplyError, ObserveError
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(600)]
 
@@ -116,3 +116,14 @@ def test_etcd_gets_its_space_back_and_lets_a_member_leave(lab):
     lab.must("n2", "apply etcd unprovision")
     lab.etcdctl("n1", "put", "key", "again")
     assert "@n2" not in lab.etcdctl("n1", "member", "list") and not (lab.directory("n2") / "etcd").exists()
+
+
+def test_the_files_of_another_etcd_stay(lab):
+    """They are neither served nor removed."""
+    theirs = [lab.directory("n1") / "etcd" / name for name in ("data/member/wal/0.wal", "snapshots/monday.db")]
+    for file in theirs:
+        lab.host.replace(file, "theirs")
+    with pytest.raises(ApplyError, match="was not made by osvc_ha"):
+        lab.start_etcd("n1")
+    lab.must("n1", "apply etcd unprovision")
+    assert all(file.exists() for file in theirs)

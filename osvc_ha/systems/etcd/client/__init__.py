@@ -13,7 +13,7 @@ from osvc_ha.machine.etcd_api import call
 from osvc_ha.machine.http_api import Closed, of_each
 from osvc_ha.planner.errors import ObserveError
 from osvc_ha.planner.types import Step, Verb
-from osvc_ha.systems.etcd.config import DATA, IDENTITY, LOG, Config
+from osvc_ha.systems.etcd.config import IDENTITY, LOG, Config
 from osvc_ha.systems.etcd.plan import desired
 from osvc_ha.systems.etcd.state import Actual, Answer, Desired, parse_answer, parse_member
 
@@ -31,7 +31,7 @@ def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
         processes.age_of(pid, host),
         processes.command_line(pid, host),
         has_data=process.has_data(config, host),
-        has_files=bool(set(host.names(config.file(""))) & set(process.FILES) - {DATA}),
+        has_files=bool(process.own_files(config, host)),
         identity=identity if identity is None or identity.isdecimal() else "",
         snapshots=snapshots.ages(config, host),
         unfit=unfit,

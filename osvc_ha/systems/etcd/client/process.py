@@ -22,7 +22,6 @@ from .members import listens
 
 # A leader tries for 7 s to hand over.
 END_SECONDS = 10.0
-FILES = (DATA, SNAPSHOTS, CA, MEMBER, LOG, f"{LOG}.1", IDENTITY)
 
 
 def find(config: Config, host: Host) -> int:
@@ -74,13 +73,19 @@ def _shorten(desired: Desired, step: Step, host: Host) -> None:
     shorten(desired.config.file(LOG), host)
 
 
+def own_files(config: Config, host: Host) -> Tuple[str, ...]:
+    """What osvc_ha has made in the folder. Data without our mark is somebody else's, and so are certificates that keywords name."""
+    there = host.names(config.file(""))
+    marked = (DATA, SNAPSHOTS, LOG, f"{LOG}.1", IDENTITY) if IDENTITY in there else ()
+    return tuple(name for name in (*((CA, MEMBER) if config.issues else ()), *marked) if name in there)
+
+
 def _tidy(desired: Desired, step: Step, host: Host) -> None:
-    """Data without our mark is somebody else's. The mark goes last."""
     config = desired.config
-    ours = host.read(config.file(IDENTITY), lossy=True) is not None
-    for file in (config.file(name) for name in FILES if ours or name != DATA):
+    for file in map(config.file, own_files(config, host)):
         host.remove_tree(file) if file.is_dir() else host.remove(file)
-    host.remove_directory(config.file(""))
+    for name in (DATA, ""):
+        host.remove_directory(config.file(name))
 
 
 DO = {"begin": _launch, "launch": _launch, "remember": _remember, "end": _end, "shorten": _shorten, "tidy": _tidy}
