@@ -1,5 +1,6 @@
 """Real etcd, Patroni, PgBouncer and pgBackRest."""
 
+import json
 import shutil
 
 import pytest
@@ -98,17 +99,19 @@ def test_a_backup_and_its_wal_are_restored(lab):
 
 
 def test_etcd_gets_its_space_back_and_lets_a_member_leave(lab):
-    """A full database is a warning, and takes writes again after its keys are deleted."""
-    lab.give("etcd", quota_mb=1, history=1)
+    """A full database is a warning, and the follower clears the alarm after the steps of the runbook."""
+    lab.give("etcd", quota_mb=1)
     lab.start_etcd("n1", "n2")
     with pytest.raises(AssertionError, match="space exceeded"):
         for number in range(200):
             lab.etcdctl("n1", "put", f"big{number}", "x" * 100_000)
     wait_until("the alarm", lambda: "alarm NOSPACE" in lab.cli("n1", "plan etcd start").out, 60)
-    lab.etcdctl("n1", "del", "--prefix", "big")
+    revision = json.loads(lab.etcdctl("n1", "del", "--prefix", "big", "-wjson"))["header"]["revision"]
+    lab.etcdctl("n1", "compact", "--physical", str(revision))
 
     def tended():
         for node in ("n1", "n2"):
+            lab.etcdctl(node, "defrag")
             lab.cli(node, "apply etcd follow")
         return not lab.etcdctl("n1", "alarm", "list")
 
