@@ -1,4 +1,4 @@
-"""Around the end of a leader: a checkpoint, the poolers, and the wait for the next leader. None of them may keep a node from stopping."""
+"""Around the end of a leader: a checkpoint, the poolers, and the wait for the next leader."""
 
 from __future__ import annotations
 
