@@ -9,7 +9,7 @@ import pytest
 
 TESTS = Path(__file__).parent
 ROWS = dict(re.findall(r"^\| ([A-Z]\d+) \| (.*)$", (TESTS / "pitfalls.md").read_text(encoding="utf-8"), re.M))
-MOST = {"R": 21, "H": 18, "M": 17, "C": 11, "D": 12, "P": 6, "T": 12}
+MOST = {"R": 21, "H": 18, "M": 17, "C": 11, "D": 12, "P": 6, "T": 12, "E": 15}
 
 
 def is_tested(name: str) -> bool:

@@ -25,7 +25,7 @@ COMMANDS = {
     "labels": "List the services that opted in to L4 load balancing, with their labels' errors.",
     "dns": "Show or remove the DNS records that osvc_ha manages.",
     "mongo": "Force or rename a replica set's members, which osvc_ha never does by itself.",
-    "patroni": "Back up or restore a Patroni cluster, or name the node with the newest data.",
+    "patroni": "Import, back up or restore a Patroni cluster, or name the node with the newest data.",
     "etcd": "Restore an etcd cluster that has lost its majority.",
     "password": "Show the generated password of a service. Requires root.",
     "drbd": "Show, check and repair DRBD resources; also the handlers that DRBD calls.",

@@ -21,6 +21,7 @@ def listener_rows(found: Discovery) -> list[dict[str, Any]]:
             "target_port": one.target_port,
             "check": one.check.name + (f":{one.http_path}" if one.http_path else ""),
             "nodes": {name: where.value for name, where in one.nodes},
+            **({"target_host": one.target_host} if one.target_host else {}),
         }
         for one in found.listeners
     ]
@@ -36,7 +37,9 @@ def listener_table(rows: Sequence[dict[str, Any]]) -> Table:
     table = new_table(("listener", "port", "to", "check", "nodes", "from"))
     for row in rows:
         where = " ".join(name if state == "ready" else f"({name} {state})" for name, state in row["nodes"].items())
-        table.add_row(row["listener"], str(row["port"]), str(row["target_port"]), row["check"], where, row["source"])
+        table.add_row(
+            row["listener"], str(row["port"]), str(row["target_port"]), row["check"], row.get("target_host", where), row["source"]
+        )
     return table
 
 

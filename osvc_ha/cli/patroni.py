@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from datetime import datetime, timezone
+from pathlib import Path
 from typing import Optional, Tuple
 
 import click
@@ -12,14 +13,15 @@ from osvc_ha.cli import options
 from osvc_ha.machine.accounts import plain_environment, run_as
 from osvc_ha.machine.daemon import after
 from osvc_ha.planner.errors import ApplyError, ConfigError, ObserveError, UnsafePlan
-from osvc_ha.systems.patroni.client import observe
+from osvc_ha.systems.patroni.client import importing, observe
+from osvc_ha.systems.patroni.client.position import read_position
 from osvc_ha.systems.patroni.client.store import keys_of
 from osvc_ha.systems.patroni.config import DATA
 from osvc_ha.systems.patroni.plan import desired
 from osvc_ha.systems.patroni.plan.steps import stranger
 from osvc_ha.systems.patroni.state import Actual, Desired
 from osvc_ha.systems.patroni.state.keys import FIRST, HAS, RESTORE, Position
-from osvc_ha.systems.patroni.state.rendering import pgbackrest
+from osvc_ha.systems.patroni.state.rendering import REPLICATOR, pgbackrest
 
 BACKUP_SECONDS = 86400.0
 # pgBackRest's exit code while another of its commands runs, and how long that is waited for.
@@ -28,7 +30,7 @@ LOCKED, LOCK_SECONDS = 50, 30.0
 
 @click.group()
 def command() -> None:
-    """Back up, restore or repair a Patroni cluster."""
+    """Import, back up, restore or repair a Patroni cluster."""
 
 
 @command.command()
@@ -53,6 +55,41 @@ def choose(asked: options.Asked, first: str, yes: bool) -> None:
         keys_of(wanted, actual.given).put(FIRST, first)
     lines = [*(f"{node} has {words}" for node, words in said.items()), f"{first} starts first; commits that only others have are lost"]
     options.show(asked.form, {"first": first, "nodes": said, "done": yes}, [*lines, f"done; start {first}" if yes else options.UNCONFIRMED])
+
+
+@command.command("import")
+@click.argument("directory", type=click.Path(path_type=Path, resolve_path=True))
+@click.option(
+    "--config-file", type=click.Path(path_type=Path, resolve_path=True), help="Its postgresql.conf. Default: the one in DIRECTORY."
+)
+@options.confirmed
+@options.of_system("patroni")
+def import_(asked: options.Asked, directory: Path, config_file: Optional[Path], yes: bool) -> None:
+    """Begin a new service with a copy of the database in DIRECTORY. This node leads first, and the others copy from it.
+
+    \b
+    osvc-ha patroni import /var/lib/postgresql/15/main --config-file /etc/postgresql/15/main/postgresql.conf
+
+    The dry run works while the old server runs. Stop that before --yes. Its files stay as they are.
+    """
+    actual, wanted = _look(asked)
+    config, file = wanted.config, config_file or directory / "postgresql.conf"
+    if actual.given.trouble:
+        raise ConfigError(actual.given.trouble)
+    if actual.disk.filled or actual.stored.is_begun or actual.answers or actual.pid:
+        raise UnsafePlan(f"{config.path} runs or has a database, which is never overwritten; import into a service that was never started")
+    importing.examine(config, actual.given, directory, file, asked.host)
+    lines = [
+        f"{directory} is copied to {config.file(DATA)}, with the settings of {file}",
+        f"in the copy, {config.role} and {REPLICATOR} get the password of password_file, and the keyword clients replaces pg_hba.conf",
+    ]
+    weak = importing.copy(config, actual.given, directory, file, asked.host) if yes else []
+    if yes:
+        keys = keys_of(wanted, actual.given)
+        keys.put(HAS + wanted.local, read_position(config, True, asked.host).text)
+        keys.put(FIRST, wanted.local)
+    lines += [f"! {role} has an MD5 password, and cannot log in until it is set again" for role in weak]
+    options.show(asked.form, {"md5_roles": weak, "done": yes}, [*lines, "done; provision the service" if yes else options.UNCONFIRMED])
 
 
 @command.command()

@@ -16,7 +16,8 @@ class Check:
     """One type.
 
     used: when a server gets clients, for docs/systems/haproxy.md.
-    recipe: HAProxy's lines. They may hold @PATH@, and for Redis @AUTH@ (a line of its own), @AUTHORITY@, @NEED@ and @GROUP@.
+    recipe: HAProxy's lines. They may hold @PATH@, a login as a line of its own (@AUTH@ for Redis, @STARTUP@ for PostgreSQL), and for
+    Redis @AUTHORITY@, @NEED@ and @GROUP@.
     elected_by: who decides which servers get clients. Empty: OpenSVC's placement does. Otherwise placement plays no part, and a
     server that stops qualifying loses its sessions.
     single_writer: only one server qualifies at a time.
@@ -41,6 +42,11 @@ class Check:
     def takes_path(self) -> bool:
         """Is it written with a path, ``http:/path``? Then clients speak HTTP, too."""
         return "@PATH@" in self.recipe
+
+    @property
+    def needs_login(self) -> bool:
+        """Does it work only with ``osvc.l4.auth``?"""
+        return "@STARTUP@" in self.recipe
 
     @property
     def has_sentinels(self) -> bool:
@@ -84,6 +90,16 @@ POSTGRES = """    option tcp-check
     tcp-check connect linger
     tcp-check send-binary 000000160003000075736572006f7376635f68610000
     tcp-check expect min-recv 9 rbinary ^(52000000|450000([0-9A-F][0-9A-F])*0043(3238|3533333030))
+"""
+
+# repmgr never stops an old primary, so two may call themselves one. Only the one that the standbys follow can commit.
+FOLLOWED = b"SELECT NOT pg_is_in_recovery() AND EXISTS (SELECT FROM pg_stat_replication WHERE sync_state IN ('sync', 'quorum'))\0"
+# A Query, a DataRow with `t`, and Terminate.
+REPMGR = f"""    option tcp-check
+    tcp-check connect linger
+    @STARTUP@
+    tcp-check send-binary 51{len(FOLLOWED) + 4:08x}{FOLLOWED.hex()}5800000004
+    tcp-check expect binary 440000000B00010000000174
 """
 
 PATRONI = "    option httpchk GET /{}\n    http-check expect status 200\n"
@@ -161,6 +177,14 @@ _ROWS = (
         single_writer=True,
         port=8008,
         replicas=PATRONI.format("replica?lag=16MB"),
+    ),
+    Check(
+        "repmgr",
+        "it is a primary with a synchronous standby, as the role of `osvc.l4.auth` sees it",
+        REPMGR,
+        elected_by="repmgr",
+        single_writer=True,
+        tls=False,
     ),
     Check(
         "mysql",

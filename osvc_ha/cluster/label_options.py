@@ -136,6 +136,7 @@ OPTIONS: Mapping[str, Callable[[str], Any]] = MappingProxyType(
         "enable": truth,
         "port": port,
         "target_port": port,
+        "target_host": host,
         "check": check,
         "check_port": port,
         "check_tls": truth,
@@ -158,7 +159,7 @@ OPTIONS: Mapping[str, Callable[[str], Any]] = MappingProxyType(
     }
 )
 # No listener has the name of an option, but for these: they came later, when somebody might already have called a listener so.
-LATER = {"sni_default", "allow", "bind", "accept_proxy", "idle_timeout", "check_host", "check_interval", "check_fall"}
+LATER = {"sni_default", "allow", "bind", "accept_proxy", "idle_timeout", "check_host", "check_interval", "check_fall", "target_host"}
 NO_NAMES = frozenset(OPTIONS) - LATER
 # These describe the whole service: without a listener's name they are for all its listeners.
 SHARED = frozenset({"group", "sentinel_port", "auth", "check_cert"})

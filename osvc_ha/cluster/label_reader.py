@@ -23,6 +23,7 @@ FITTING: Mapping[str, Tuple[Callable[[Check], bool], str]] = MappingProxyType(
     {
         "send_proxy": (lambda check: check.proxy, "its protocol has no PROXY header"),
         "check_tls": (lambda check: check.tls, "HAProxy cannot make that check over TLS"),
+        "target_host": (lambda check: not check.elected_by, "that check chooses among the service's nodes"),
         "check_host": (lambda check: check.takes_path, "only http:/path asks for a name"),
         "check_interval": (lambda check: not check.has_sentinels, ASKED_TOGETHER),
         "check_fall": (lambda check: not check.has_sentinels, ASKED_TOGETHER),
@@ -172,6 +173,9 @@ def _listener(reader: Reader, name: str, placed: Placed) -> Optional[Listener]:
     if reader.values[name].get("check_cert") and not values.get("check_tls"):
         label = f"{prefix}check_cert"
         reader.refuse(label, f"{label} is for checks over TLS; set {prefix}check_tls=true, or remove {label}", name)
+        return None
+    if check.needs_login and not values.get("auth"):
+        reader.refuse(f"{prefix}check", f"{prefix}check={check.name} logs in; set {PREFIX}auth to a file with `user:password`", name)
         return None
     target = values.get("target_port", values["port"])
     return Listener(

@@ -31,6 +31,7 @@ class Listener:
     name: as in the labels. Labels without one are ``main``, or in a resource's run_args that resource (``container-1``).
     ``key`` is path and name, and unique.
     port: where clients connect, on every node. target_port: where the service listens, on the nodes in ``nodes``.
+    target_host: a server outside the cluster, in place of those nodes.
     check_port: the port of the health check, target_port unless the type of check has another. check_tls: it speaks TLS.
     check_cert: path of the PEM file with the client certificate and key for it, empty for none.
     nodes: (node, Placement) in scope order, the service's preference; never empty.
@@ -70,6 +71,7 @@ class Listener:
     check_interval: int = 0
     check_fall: int = 0
     source: str = "env"
+    target_host: str = ""
 
     @property
     def key(self) -> str:

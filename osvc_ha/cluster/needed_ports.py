@@ -102,8 +102,9 @@ def _beside_traefik(
 
 def _needs(listener: Listener, published: Iterable[Published]) -> Iterator[Published]:
     """Each (address, port) that has to be free where the service should run. An empty address is the node's own."""
-    yield "", listener.target_port
-    yield "", listener.check_port
+    if not listener.target_host:
+        yield "", listener.target_port
+        yield "", listener.check_port
     if listener.check.has_sentinels:
         yield "", listener.sentinel_port
     yield from published

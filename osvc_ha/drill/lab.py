@@ -32,7 +32,7 @@ DRIVER_SECONDS = 60.0
 class Lab:
     """Nodes n1..n3 and the Redis service of the demo.
 
-    ports: redis, Sentinel, write port, read port. addresses: by node.
+    ports: redis, Sentinel, write port, read port. addresses: by node. scope: the service's nodes, where those are not all.
     """
 
     path, system = PATH, "redis"
@@ -44,6 +44,7 @@ class Lab:
         self.host = Host()
         self.addresses = {f"n{number}": address for number, address in enumerate(reserved.addresses, 1)}
         self.nodes = tuple(self.addresses)
+        self.scope: tuple[str, ...] = ()
         self.redis_port, self.sentinel_port, self.write_port, self.read_port, *self.spare_ports = reserved.ports
         self.snapshot = run.directory / "cluster.json"
         self.instances: dict[str, dict[str, object]] = {node: {"avail": "down", "state": "idle"} for node in self.nodes}
@@ -109,7 +110,7 @@ class Lab:
 
     def publish(self) -> None:
         """Write the current state to the snapshot."""
-        service = {"scope": list(self.nodes), "topology": "flex", "orchestrate": "ha", "config": self.sections()}
+        service = {"scope": list(self.scope or self.nodes), "topology": "flex", "orchestrate": "ha", "config": self.sections()}
         document = {
             "format": "osvc-ha-snapshot",
             "version": 1,

@@ -84,11 +84,11 @@ def start_client(
     return Client(name, writes, persistent, key, records, process)
 
 
-def start_module(run: Run, name: str, module: str, words: Sequence[str]) -> Client:
-    """Start a writer of another protocol. The module gets its file of records, then these words."""
+def start_module(run: Run, name: str, module: str, words: Sequence[str], inside: Sequence[str] = ()) -> Client:
+    """Start a writer of another protocol. The module gets its file of records, then these words. inside: as ``Lab.inside``."""
     records = run.directory / f"client-{name}.ops"
     records.touch()
-    argv = [sys.executable, "-m", module, str(records), *words]
+    argv = [*inside, sys.executable, "-m", module, str(records), *words]
     return Client(name, True, True, name, records, run.start(f"client {name}", argv, env={**os.environ, **importable()}, held=True))
 
 

@@ -35,7 +35,10 @@ import mongo_moved
 import mongo_replaced
 import mongo_start
 import page
+import patroni_cut
+import patroni_etcd
 import patroni_faults
+import patroni_start
 import paused_master
 import planned_handover
 import postgres_drbd
@@ -80,6 +83,9 @@ MODULES = (
     postgres_kills,
     postgres_drbd,
     patroni_faults,
+    patroni_cut,
+    patroni_etcd,
+    patroni_start,
     drbd_partitions,
     drbd_promotion,
     dns_cloudflare,

@@ -38,6 +38,7 @@ class Answer(NamedTuple):
     size: int = 0
     used: int = 0
     alarms: Tuple[str, ...] = ()
+    revision: int = 0
 
 
 def parse_member(told: Mapping[str, Any]) -> Member:
@@ -49,7 +50,8 @@ def parse_answer(told: Mapping[str, Any]) -> Answer:
     """From a member's status."""
     head, alarms = told.get("header", {}), (line.partition("alarm:")[2].strip() for line in told.get("errors", ()))
     size, used = int(told.get("dbSize", 0)), int(told.get("dbSizeInUse", 0))
-    return Answer(head.get("cluster_id", ""), head.get("member_id", ""), told.get("leader", ""), size, used, tuple(filter(None, alarms)))
+    who = head.get("cluster_id", ""), head.get("member_id", ""), told.get("leader", "")
+    return Answer(*who, size, used, tuple(filter(None, alarms)), int(head.get("revision", 0)))
 
 
 @dataclass(frozen=True)

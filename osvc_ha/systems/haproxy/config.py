@@ -12,7 +12,7 @@ from osvc_ha.cluster.types import full_path
 from osvc_ha.planner import keyword
 from osvc_ha.planner.errors import ConfigError, Unfit
 from osvc_ha.planner.reader import read
-from osvc_ha.planner.values import host
+from osvc_ha.planner.values import address, endpoint, host
 
 ACCOUNT = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.-]*\Z")
 DIRECTORY = re.compile(r"/[^\s\"'\\#]*\Z")
@@ -32,6 +32,11 @@ def _bind(text: str) -> str:
         return host(text)
     except ConfigError as error:
         raise Unfit(f"{error}; * is every address") from error
+
+
+def _nameserver(written: str) -> Tuple[str, int]:
+    where, port = endpoint(written, 53)
+    return address(where), port
 
 
 def _runtime_dir(written: str) -> Path:
@@ -114,6 +119,17 @@ class Config:
         most=65535,
     )
     allow_empty: bool = keyword.flag("true: close all listeners when no service is labelled any more. false: keep the last ones.")
+    target_hosts: Tuple[str, ...] = keyword.many(
+        "The servers that osvc.l4.target_host may name, separated by spaces; `*.` in front for all below. Empty: none.",
+        lambda written: host(written, wildcard=True),
+    )
+    nameservers: Tuple[Tuple[str, int], ...] = keyword.many(
+        "The addresses of the DNS servers that HAProxy asks for these names. Empty: those of /etc/resolv.conf.", _nameserver
+    )
+
+    def may_reach(self, target: str) -> bool:
+        """Whoever sets labels must not open a way to every server that the nodes reach, their own loopback included."""
+        return any(target == one or (one.startswith("*.") and target.endswith(one[1:])) for one in self.target_hosts)
 
     @property
     def runtime_socket(self) -> Path:

@@ -1,6 +1,5 @@
 """Real etcd, Patroni, PgBouncer and pgBackRest."""
 
-import json
 import shutil
 
 import pytest
@@ -45,16 +44,16 @@ def test_etcd_keeps_its_keys_when_members_lose_their_data(lab):
     assert "daily" in lab.must("n2", "apply etcd follow")
 
 
-def test_old_data_does_not_lead_beside_an_empty_etcd(lab):
-    """The replica that missed a commit is refused until the node that has it leads."""
-    lab.nodes = ("n1", "n2")
-    lab.start_etcd("n1")
-    lab.start(*lab.nodes)
-    new = lab.await_master()
-    (old,) = set(lab.nodes) - {new}
+def test_e1_old_data_does_not_lead(lab):
+    """The replica that missed a commit is not promoted. Beside an empty etcd it is refused, until the node that has it leads."""
+    new, old = lab.begin("n1", "n2")
     lab.stop(old)
     lab.sql(new, "CREATE TABLE late AS SELECT 7")
     lab.stop(new)
+    lab.must(old, "apply patroni start --set ready_timeout=15")
+    lab.await_said(old, f"the last commits may be only on {new}")
+    assert lab.role(old) != "master"
+    lab.stop(old)
     lab.etcdctl("n1", "del", "--prefix", "/service/")
     refused = lab.cli(old, "apply patroni start")
     assert refused.code == 4 and "older data must not lead" in refused.err
@@ -79,7 +78,7 @@ def test_a_planned_move_fails_no_client_of_a_pooler(lab):
 
 
 def test_a_backup_and_its_wal_are_restored(lab):
-    """With what was committed after the backup, and never over data."""
+    """With what was committed after the backup, or up to a time, and never over data."""
     repository, file = lab.run.directory / "repository", lab.run.directory / "pgbackrest.conf"
     own_folder(repository, server_account())
     paths = "".join(f"{name}-path={repository}/{name}\n" for name in ("repo1", "lock", "spool"))
@@ -89,29 +88,31 @@ def test_a_backup_and_its_wal_are_restored(lab):
     lab.start_etcd("n1")
     lab.start("n1")
     lab.must("n1", "patroni backup")
-    lab.sql("n1", "CREATE TABLE late AS SELECT 7; SELECT pg_switch_wal()")
+    # pgBackRest knows the end of a backup to the second.
+    time = lab.sql("n1", "CREATE TABLE late AS SELECT 7; SELECT pg_sleep(1); SELECT (now() AT TIME ZONE 'UTC') || '+0000'")
+    lab.sql("n1", 'UPDATE late SET "?column?" = 8; SELECT pg_switch_wal()')
     lab.stop("n1")
     assert "never overwritten" in lab.cli("n1", "patroni restore --yes").err
-    shutil.rmtree(lab.data("n1"))
-    lab.must("n1", "patroni restore --yes")
-    lab.start("n1")
-    assert lab.sql("n1", "TABLE late") == "7"
+    for until, value in (((), "8"), (("--time", time), "7")):
+        shutil.rmtree(lab.data("n1"))
+        lab.must("n1", "patroni restore --yes", *until)
+        lab.start("n1")
+        assert lab.sql("n1", "TABLE late") == value
+        lab.stop("n1")
 
 
-def test_etcd_gets_its_space_back_and_lets_a_member_leave(lab):
-    """A full database is a warning, and the follower clears the alarm after the steps of the runbook."""
+def test_e11_etcd_gets_its_space_back_and_lets_a_member_leave(lab):
+    """A full database is a warning, and the follower ends the alarm once keys are deleted."""
     lab.give("etcd", quota_mb=1)
     lab.start_etcd("n1", "n2")
     with pytest.raises(AssertionError, match="space exceeded"):
         for number in range(200):
             lab.etcdctl("n1", "put", f"big{number}", "x" * 100_000)
     wait_until("the alarm", lambda: "alarm NOSPACE" in lab.cli("n1", "plan etcd start").out, 60)
-    revision = json.loads(lab.etcdctl("n1", "del", "--prefix", "big", "-wjson"))["header"]["revision"]
-    lab.etcdctl("n1", "compact", "--physical", str(revision))
+    lab.etcdctl("n1", "del", "--prefix", "big")
 
     def tended():
         for node in ("n1", "n2"):
-            lab.etcdctl(node, "defrag")
             lab.cli(node, "apply etcd follow")
         return not lab.etcdctl("n1", "alarm", "list")
 
@@ -123,10 +124,32 @@ def test_etcd_gets_its_space_back_and_lets_a_member_leave(lab):
 
 def test_the_files_of_another_etcd_stay(lab):
     """They are neither served nor removed."""
-    theirs = [lab.directory("n1") / "etcd" / name for name in ("data/member/wal/0.wal", "snapshots/monday.db")]
+    theirs = [lab.directory("n1") / "etcd" / name for name in ("data/member/wal/0.wal", "snapshots/monday.db", "ca.pem")]
     for file in theirs:
         lab.host.replace(file, "theirs")
     with pytest.raises(ApplyError, match="was not made by osvc_ha"):
         lab.start_etcd("n1")
     lab.must("n1", "apply etcd unprovision")
-    assert all(file.exists() for file in theirs)
+    assert all(file.read_text() == "theirs" for file in theirs)
+    shutil.rmtree(lab.directory("n1") / "etcd/data")
+    assert "ca.pem was not written by osvc_ha" in lab.cli("n1", "apply etcd start").err
+
+
+def test_etcd_with_certificates_of_its_own_drops_a_node_that_has_left(lab):
+    """A node is taken out of `nodes` after it died."""
+    pem, names = lab.home("tls") / "all.pem", ",".join(f"IP:{one}" for one in ("127.0.0.1", *lab.addresses.values()))
+    lab.as_postgres(
+        *f"openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=own -addext subjectAltName={names} -keyout {pem} -out {pem}".split()
+    )
+    lab.give("etcd", tls_cert=pem, tls_key=pem, tls_ca=pem)
+    lab.start_etcd(*lab.nodes)
+    lab.must("n3", "apply etcd stop")
+    lab.await_said("n1", "the member n3 does not answer", "etcd")
+    lab.start_etcd("n1", "n2")
+
+    def removed():
+        for node in ("n1", "n2"):
+            lab.cli(node, "apply etcd follow")
+        return "n3" not in lab.must("n1", "plan etcd start")
+
+    wait_until("n3 is no member", removed, 60)

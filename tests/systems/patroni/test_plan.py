@@ -12,7 +12,7 @@ from osvc_ha.systems.patroni.client.given import read_given
 from osvc_ha.systems.patroni.config import parse
 from osvc_ha.systems.patroni.plan import notes, plan
 from osvc_ha.systems.patroni.plan.first import newest
-from osvc_ha.systems.patroni.state import Actual, Answer, Desired, Disk, Server
+from osvc_ha.systems.patroni.state import Actual, Answer, Desired, Disk, Given, Server
 from osvc_ha.systems.patroni.state.keys import FIRST, Position, Stored
 from osvc_ha.systems.patroni.state.rendering import MARK, dynamic, files
 
@@ -48,7 +48,6 @@ def dead(keys=(), **changed):
         (Verb.START, dead({"members/other": "{}"}), "resolve", "another cluster"),
         (Verb.START, dead(files={"patroni.yml": "scope: theirs"}), "resolve", "not written by osvc_ha"),
         (Verb.START, Actual(stored=Stored({"initialize": "", FIRST: "n1"})), "delete", "interrupted"),
-        (Verb.START, seen(server=Server()), "wait", "PostgreSQL does not run"),
         (Verb.TAKEOVER, seen(postmaster=0), "wake", ""),
         (Verb.TAKEOVER, dead(postmaster=6), "launch", ""),
         (Verb.TAKEOVER, dead(), "delete await launch", "both died"),
@@ -105,3 +104,54 @@ def test_wrong_settings_are_named_and_not_quoted(text, tmp_path):
     config = wanted(Verb.START, password_file=f"{tmp_path}/secret", settings=f"{tmp_path}/settings", directory=str(tmp_path)).config
     trouble = read_given(config, Host()).trouble
     assert trouble.startswith("settings=") and "hunter2" not in trouble
+
+
+@pytest.mark.parametrize(("versions", "mode", "timeout"), [("444", "quorum", None), ("443", True, "5s")])
+def test_e2_a_lost_standby_holds_no_commit_for_long(versions, mode, timeout):
+    """Any standby confirms, once every member knows quorum commit."""
+    members = {f"members/{node}": json.dumps({"version": f"{major}.0.2"}) for node, major in zip(NODES, versions)}
+    found = dynamic(seen(members), wanted(Verb.START))
+    assert (found["synchronous_mode"], found["postgresql"]["parameters"].get("wal_sender_timeout")) == (mode, timeout)
+
+
+def test_e3_only_a_person_gives_up_commits():
+    """The leader and its synchronous standby are lost together."""
+    actual = seen({"leader": "", "sync": '{"leader": "n2", "sync_standby": "n3"}'}, answers={"n1": Answer("running")})
+    (step,) = plan(actual, wanted(Verb.START))
+    assert step.do == "wait" and "only on n2 n3" in step.why and "failover`" in step.why
+
+
+def test_e4_a_leader_whose_postgres_is_dead_is_not_up():
+    """Although its Patroni says so."""
+    assert [one.why for one in plan(seen(server=Server()), wanted(Verb.START))] == ["PostgreSQL does not run"]
+
+
+def test_e6_a_leader_in_failsafe_mode_is_a_warning():
+    """It serves without etcd, and would not survive the next loss."""
+    assert "no failover is possible" in plan(seen(no_etcd="no leader"), wanted(Verb.START))[0].why
+
+
+@pytest.mark.parametrize("last", [True, False])
+def test_e7_only_the_last_member_deletes_the_keys(last):
+    """The others still need them."""
+    found = plan(dead(files={"patroni.yml": MARK}), replace(wanted(Verb.UNPROVISION), last=last))
+    assert [one.do for one in found] == ["clear" if last else "tidy"]
+
+
+def test_e10_patroni_may_not_delete_data_that_it_cannot_rewind():
+    """A person decides that."""
+    text = files(Actual(stored=Stored({FIRST: "n1"})), wanted(Verb.START))["patroni.yml"]
+    assert "use_pg_rewind" in text and "remove_data_directory" not in text
+
+
+@pytest.mark.parametrize(("silence", "steps"), [("0", []), ("4", ["delete"])])
+def test_e13_a_frozen_leader_keeps_its_key_unless_a_keyword_says_otherwise(silence, steps):
+    """A snapshot of its machine may take as long as the ttl."""
+    desired = replace(wanted(Verb.TAKEOVER, node_silence=silence), local="n2", silent=("n1",), dead=("n1",))
+    assert [one.do for one in plan(seen(answers=REPLICAS), desired)] == steps
+
+
+def test_e14_etcd_gets_a_certificate_and_no_password():
+    """An upgrade of etcd has locked out clients that log in."""
+    text = files(seen(given=Given(copies={"etcd-ca.pem": "", "etcd.pem": ""})), wanted(Verb.START, etcd_ca="/ca"))["patroni.yml"]
+    assert set(json.loads(text.removeprefix(MARK))["etcd3"]) == {"hosts", "protocol", "cacert", "cert"}

@@ -19,6 +19,7 @@ from osvc_ha.planner.types import Step
 from osvc_ha.systems.etcd.config import CA, DATA, MEMBER, Config
 from osvc_ha.systems.etcd.state import Desired
 
+MARK = "# Written by osvc_ha: "
 # Every client sees a signature of the CA, and could try passwords against it at home.
 SHORTEST = 32
 # What stands before the 32 bytes in a key file (RFC 8410).
@@ -60,10 +61,18 @@ def unfit(config: Config, host: Host) -> str:
     if not config.issues:
         missing = (f"{file}: no such file; etcd needs it for TLS" for file in config.tls if host.read(Path(file), lossy=True) is None)
         return next(missing, "")
+    there = [config.file(name) for name in (MEMBER, CA) if name in host.names(config.file(""))]
+    if there and not are_ours(config, host):
+        return f"{there[0]} was not written by osvc_ha, so it stays; move it, or name it in tls_cert and tls_ca"
     found = trouble("password_file", config.password_file, host)
     if not found and len(read_password(config.password_file, host)) < SHORTEST:
         return f"password_file={config.password_file}: has fewer than {SHORTEST} characters; make one with `openssl rand -hex 20`"
     return found
+
+
+def are_ours(config: Config, host: Host) -> bool:
+    """Has osvc_ha written the certificates in the folder? The member's is written first, and removed last."""
+    return (host.read(config.file(MEMBER), lossy=True) or "").startswith(MARK)
 
 
 def _seed(config: Config, host: Host) -> bytes:
@@ -73,7 +82,7 @@ def _seed(config: Config, host: Host) -> bytes:
 def _stamp(desired: Desired, authority: str, member: str, host: Host) -> str:
     """The first line of the member's file. It changes with everything that calls for new certificates, damage included."""
     facts = f"{desired.addresses[desired.local]} {desired.config.user} {authority} {member}"
-    return f"# Written by osvc_ha: {hashlib.sha256(_seed(desired.config, host) + facts.encode()).hexdigest()[:16]}"
+    return f"{MARK}{hashlib.sha256(_seed(desired.config, host) + facts.encode()).hexdigest()[:16]}"
 
 
 def is_issued(desired: Desired, host: Host) -> bool:
@@ -100,5 +109,5 @@ def issue(desired: Desired, step: Step, host: Host) -> None:
         authority, *parts = (host.read(Path(folder, name)) or "" for name in ("authority.pem", "member.pem", "member.key"))
     member = "".join(parts)
     own_folder(config.file(DATA), config.user)
-    host.replace(config.file(CA), authority, 0o644)
     write_secret(config.file(MEMBER), f"{_stamp(desired, authority, member, host)}\n{member}", config.user, host)
+    host.replace(config.file(CA), authority, 0o644)

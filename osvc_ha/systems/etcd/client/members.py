@@ -78,6 +78,15 @@ def _defragment(desired: Desired, step: Step, host: Host) -> None:
     _ask(step, "maintenance/defragment", DEFRAGMENT_SECONDS)
 
 
+def reclaim(desired: Desired, step: Step) -> None:
+    """Compact, and defragment one member after the other."""
+    # etcd refuses a revision that it has compacted by itself.
+    with suppress(ObserveError):
+        _ask(step, "kv/compaction", DEFRAGMENT_SECONDS, revision=step.arg("revision"), physical=True)
+    for node in step.arg("nodes").split():
+        call(api(desired.config, desired.url(node), DEFRAGMENT_SECONDS), "maintenance/defragment")
+
+
 def _disarm(desired: Desired, step: Step, host: Host) -> None:
     for alarm in _ask(step, "maintenance/alarm", action="GET", alarm=step.on).get("alarms", ()):
         _ask(step, "maintenance/alarm", action="DEACTIVATE", **alarm)

@@ -18,6 +18,7 @@ from osvc_ha.planner.types import Step
 from osvc_ha.systems.etcd.config import CA, DATA, IDENTITY, LOG, MEMBER, SNAPSHOTS, Config
 from osvc_ha.systems.etcd.state import Desired, options
 
+from .certificates import are_ours
 from .members import listens
 
 # A leader tries for 7 s to hand over.
@@ -74,10 +75,10 @@ def _shorten(desired: Desired, step: Step, host: Host) -> None:
 
 
 def own_files(config: Config, host: Host) -> Tuple[str, ...]:
-    """What osvc_ha has made in the folder. Data without our mark is somebody else's, and so are certificates that keywords name."""
+    """What osvc_ha has made in the folder. What lacks our mark is somebody else's."""
     there = host.names(config.file(""))
     marked = (DATA, SNAPSHOTS, LOG, f"{LOG}.1", IDENTITY) if IDENTITY in there else ()
-    return tuple(name for name in (*((CA, MEMBER) if config.issues else ()), *marked) if name in there)
+    return tuple(name for name in (*((CA, MEMBER) if are_ours(config, host) else ()), *marked) if name in there)
 
 
 def _tidy(desired: Desired, step: Step, host: Host) -> None:

@@ -16,6 +16,7 @@ from osvc_ha.planner.types import Step
 from osvc_ha.systems.etcd.config import DATA, IDENTITY, SNAPSHOTS, Config
 from osvc_ha.systems.etcd.state import CHANGE, DAILY, Desired
 
+from .members import reclaim
 from .process import alone
 
 SECONDS = 120.0
@@ -57,6 +58,11 @@ def _save(desired: Desired, step: Step, host: Host) -> None:
         host.remove(file.with_name(name))
 
 
+def _reclaim(desired: Desired, step: Step, host: Host) -> None:
+    _save(desired, step, host)
+    reclaim(desired, step)
+
+
 def _set_aside(desired: Desired, step: Step, host: Host) -> None:
     host.move(desired.config.file(DATA), _named(desired.config, DATA, host))
 
@@ -94,4 +100,4 @@ def restore(desired: Desired, file: Path, host: Host) -> None:
     host.move(new, config.file(DATA))
 
 
-DO = {"snapshot": _save, "set-aside": _set_aside}
+DO = {"snapshot": _save, "reclaim": _reclaim, "set-aside": _set_aside}

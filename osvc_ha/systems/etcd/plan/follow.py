@@ -6,7 +6,7 @@ from typing import Optional
 
 from osvc_ha.planner.types import Step
 from osvc_ha.systems.etcd.config import LOG
-from osvc_ha.systems.etcd.state import DAILY, MB, Actual, Desired
+from osvc_ha.systems.etcd.state import CHANGE, DAILY, MB, Actual, Desired
 
 from .steps import change, is_ours, own_member, step, stranger
 
@@ -29,7 +29,7 @@ def follow(actual: Actual, desired: Desired) -> Optional[Step]:
     for one in actual.silent:
         if is_ours(one, desired) and one.node not in desired.scope:
             return change("remove", one, f"{one.node} is no node of the service any more", actual, desired)
-    return None if actual.silent else _space(actual, desired)
+    return None if actual.silent else _space(actual, desired) or _reclaim(actual, desired)
 
 
 def _space(actual: Actual, desired: Desired) -> Optional[Step]:
@@ -47,3 +47,16 @@ def _space(actual: Actual, desired: Desired) -> Optional[Step]:
     if "NOSPACE" in actual.alarms and all(one.size < FULL * quota for one in actual.answers.values()):
         return step("disarm", "NOSPACE", "every member has space again", desired, 2.0, at=here)
     return None
+
+
+def _reclaim(actual: Actual, desired: Desired) -> Optional[Step]:
+    """A full etcd refuses writes until old revisions go, and counts its free pages only at a write. So its sizes prove nothing.
+
+    This is tried once for each revision. The snapshot remembers that, and keeps the old revisions.
+    """
+    revision = actual.answers[desired.local].revision
+    kind = f"{CHANGE}-full{revision}"
+    if "NOSPACE" not in actual.alarms or any(name.endswith(f"{kind}.db") for name in actual.snapshots):
+        return None
+    why = "etcd is full; save a snapshot, drop all old revisions, and defragment each member"
+    return step("reclaim", kind, why, desired, at=desired.url(desired.local), revision=str(revision), nodes=" ".join(actual.answers))

@@ -10,7 +10,7 @@ from osvc_ha.machine.secret_files import one_line, trouble
 from osvc_ha.planner.errors import ConfigError, HaError
 from osvc_ha.sentinel.protocol import encode
 from osvc_ha.systems.haproxy.config import Config
-from osvc_ha.systems.haproxy.state.parts import digest_of
+from osvc_ha.systems.haproxy.state.parts import STARTUP, digest_of
 
 PEM, KEY = "-----BEGIN CERTIFICATE-----", "PRIVATE KEY-----"
 
@@ -32,15 +32,26 @@ def credentials(config: Config, host: Host) -> Tuple[Mapping[str, str], Mapping[
             elif "-----BEGIN " in text:
                 refused[name] = "has only a certificate or only a key; write both into it, as PEM"
             else:
-                logins[name] = _login(one_line(text))
+                logins.update(_logins(name, one_line(text)))
         except HaError as error:
             refused[name] = str(error).replace(f"{name}: ", "", 1)
     return logins, certificates, refused
 
 
-def _login(line: str) -> str:
+def _logins(name: str, line: str) -> Dict[str, str]:
     user, colon, password = line.partition(":")
     if not colon or not password:
         raise ConfigError("is not `user:password`; for a server without users write a colon and the password")
     login = encode(("AUTH", user, password) if user else ("AUTH", password))
-    return f"    tcp-check send-binary {login.hex()}\n    tcp-check expect min-recv 5 string +OK\n"
+    redis = f"    tcp-check send-binary {login.hex()}\n    tcp-check expect min-recv 5 string +OK\n"
+    return {name: redis, STARTUP + name: _startup(user, password)}
+
+
+def _startup(user: str, password: str) -> str:
+    """PostgreSQL's login by the method `password`, up to ReadyForQuery. HAProxy cannot compute SCRAM."""
+    first, second = f"\0\3\0\0user\0{user}\0database\0postgres\0\0".encode(), f"{password}\0".encode()
+    return f"""    tcp-check send-binary {len(first) + 4:08x}{first.hex()}
+    tcp-check expect min-recv 9 binary 520000000800000003
+    tcp-check send-binary 70{len(second) + 4:08x}{second.hex()}
+    tcp-check expect binary 5A0000000549
+"""

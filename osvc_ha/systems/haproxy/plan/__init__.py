@@ -61,6 +61,10 @@ def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
     needed = {one.listener: one.message for one in clashes(cluster, found.listeners, config.bind) if cluster.local in one.nodes}
     problems += needed.values()
     for listener in (one for one in found.listeners if one.key not in needed):
+        if listener.target_host and not config.may_reach(listener.target_host):
+            problems.append(f"{listener.key}: osvc.l4.target_host={listener.target_host} is not allowed; add it to haproxy's target_hosts")
+            wrong[listener.key] = placements(cluster, listener.path)
+            continue
         missing = [node for node, _ in listener.nodes if node not in addresses]
         problems += [f"{listener.key}: {unknown.get(node, f'node {node}: not in this cluster')}; left out" for node in missing]
         if len(missing) == len(listener.nodes):

@@ -24,13 +24,13 @@ from typing import NamedTuple, Tuple
 
 from osvc_ha.cluster.addresses import address_of
 from osvc_ha.cluster.checks import CONNECT, REDIS_INFO, REDIS_MASTER
-from osvc_ha.cluster.labels import Listener, discover
+from osvc_ha.cluster.labels import Listener, Placement, discover
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.planner.errors import ConfigError
 from osvc_ha.planner.values import address, is_address
 from osvc_ha.sentinel.protocol import encode
 from osvc_ha.systems.haproxy.config import Config
-from osvc_ha.systems.haproxy.state import MARK, Fragment, Server, section
+from osvc_ha.systems.haproxy.state import MARK, STARTUP, Fragment, Server, section
 
 from .front import behind, frontend
 
@@ -117,7 +117,10 @@ def fragments_of(config: Config, listener: Listener, addresses: Mapping[str, str
         sentinels = Sentinels(listener.group, listener.sentinel_port, listener.auth, listener.check_cert, _tls(listener, ""))
         yield _group_fragment(config, group, sentinels, members)
     backend = _backend_name(listener)
-    text, servers = _backend(backend, listener, addresses, _rules(config, listener, group))
+    if listener.target_host:
+        text, servers = _outside(config, backend, listener)
+    else:
+        text, servers = _backend(backend, listener, addresses, _rules(config, listener, group))
     first = ""
     if listener.check.replicas:
         replicas = f"l4:{section(listener.key)}:ro:{group or 'replicas'}"
@@ -156,6 +159,19 @@ def _backend(
     )
     lines = "".join(f"    server {server.name} {server.address}:{port}{extra}{_tls(listener, server.address)}\n" for server in servers)
     return f"backend {name}\n{behind(listener)}{rules}{lines}", servers
+
+
+def _outside(config: Config, name: str, listener: Listener) -> Tuple[str, Tuple[Server, ...]]:
+    """The backend of a server outside the cluster. HAProxy follows its name, and keeps the last address while DNS fails."""
+    host, rules, resolvers = listener.target_host, _rules(config, listener, ""), ""
+    if not is_address(host):
+        asked = "".join(f"    nameserver dns{number} {at}:{port}\n" for number, (at, port) in enumerate(config.nameservers))
+        holds = "".join(f"    hold {answer} 24d\n" for answer in ("nx", "other", "refused", "timeout"))
+        resolvers = f"resolvers {name}\n" + (asked or "    parse-resolv-conf\n") + holds
+        # Without libc, a reload never waits for DNS.
+        rules += _default_server(f"resolvers {name} resolve-prefer ipv4 init-addr last,none")
+    text, servers = _backend(name, replace(listener, nodes=((host, Placement.READY),)), {host: host}, rules)
+    return text + resolvers, servers
 
 
 def _rules(config: Config, listener: Listener, group: str) -> str:
@@ -217,7 +233,7 @@ def _tls(listener: Listener, where: str) -> str:
 
 def with_auth(recipe: str, auth: str) -> str:
     """A recipe with a mark where ``text_of`` puts the credentials, or without that line when there are none."""
-    return recipe.replace("    @AUTH@\n", f"    @AUTH {auth}@\n" if auth else "")
+    return recipe.replace("    @AUTH@\n", f"    @AUTH {auth}@\n" if auth else "").replace("@STARTUP@", f"@AUTH {STARTUP}{auth}@")
 
 
 def usual_checks(config: Config) -> str:

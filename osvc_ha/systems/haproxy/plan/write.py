@@ -28,6 +28,7 @@ from osvc_ha.cluster.types import Cluster
 from osvc_ha.systems.haproxy.state import (
     MARK,
     METRICS,
+    STARTUP,
     Actual,
     Desired,
     Fragment,
@@ -140,7 +141,7 @@ def text_of(actual: Actual, fragment: Fragment, most: int) -> str:
     text = fragment.text
     if fragment.cert in actual.certificates:
         text += f"    # {fragment.cert}: {actual.certificates[fragment.cert]}\n"
-    for name in (fragment.auth, f"{fragment.auth}.sentinel") if fragment.auth else ():
+    for name in (fragment.auth, f"{fragment.auth}.sentinel", STARTUP + fragment.auth) if fragment.auth else ():
         text = text.replace(f"    @AUTH {name}@\n", actual.credentials.get(name, ""))
     text = MAXCONN.sub(lambda found: f"    maxconn {min(int(found.group(1)), most)}", text)
     return BOTH.sub(r"\1*:\2\n\1[::]:\2 v6only\n" if actual.ipv6 else r"\1*:\2\n", text)

@@ -1,6 +1,6 @@
 """What HAProxy is, what it should be, and the texts in between. Pure."""
 
-from .parts import MARK, Actual, Desired, Fragment, Server, digest_of
+from .parts import MARK, STARTUP, Actual, Desired, Fragment, Server, digest_of
 from .preamble import METRICS, render_metrics, render_preamble
 from .runtime import ADMIN, STATE_COLUMNS, is_undecided, leaving, merge_state, parse_runtime
 from .shared_ports import NAMED, OTHERS, WAITS, may_share, share
@@ -21,6 +21,7 @@ __all__ = [
     "ADMIN",
     "DIGEST_LINE",
     "MARK",
+    "STARTUP",
     "METRICS",
     "NAMED",
     "OTHERS",

@@ -13,6 +13,8 @@ if TYPE_CHECKING:
 
 # Begins each fragment in the file.
 MARK = "# --- "
+# In front of a path in ``Actual.credentials``: the same login for PostgreSQL.
+STARTUP = "startup "
 
 
 class Server(NamedTuple):

@@ -34,7 +34,7 @@ def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
     if wanted.local in answers and answers[wanted.local].state == "running":
         actual = replace(actual, server=members.ask_server(wanted, host))
     if actual.server.writable and actual.stored.leader == wanted.local:
-        actual = replace(actual, etcd_heir=store.heir(wanted, given))
+        actual = replace(actual, etcd_heir=store.heir(wanted, given), strays=members.strays(wanted, answers, host))
     if not config.launch:
         return replace(actual, age=age_of(pid_at(config.rest_port, host), host))
     pid = process.find(config, host)

@@ -25,7 +25,7 @@ from .position import read_position
 WRITTEN = (ETCD_CA, ETCD_CERT, STARTED, YML)
 RULES, KEPT = ("pg_hba.conf", "pg_ident.conf"), ".before-patroni"
 ELSEWHERE = re.compile(r"^\s*(data_directory|hba_file|ident_file)\b", re.MULTILINE)
-GUIDE = "see docs/systems/patroni.md, Data that exists"
+GUIDE = "move it away, and let `osvc-ha patroni import` copy it"
 
 
 def read_disk(actual: Actual, desired: Desired, host: Host) -> Disk:

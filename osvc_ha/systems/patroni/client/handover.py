@@ -8,7 +8,7 @@ from contextlib import suppress
 from osvc_ha.host import Host
 from osvc_ha.machine.daemon import POLL
 from osvc_ha.machine.http_api import of_each
-from osvc_ha.planner.errors import HaError
+from osvc_ha.planner.errors import ApplyError, HaError
 from osvc_ha.planner.types import Step
 from osvc_ha.systems.patroni.state import Desired
 from osvc_ha.systems.patroni.state.keys import MOVING, PAUSED
@@ -46,8 +46,11 @@ def _tell(desired: Desired, node: str, command: str, host: Host) -> str:
 
 def _pause(desired: Desired, step: Step, host: Host) -> None:
     keys = open_keys(desired, host)
-    keys.put(MOVING, desired.local, int(desired.config.handover_timeout + POOLER_SECONDS))
-    keys.put(PAUSED, desired.local)
+    try:
+        keys.put(MOVING, desired.local, int(desired.config.handover_timeout + POOLER_SECONDS))
+        keys.put(PAUSED, desired.local)
+    except HaError as error:
+        raise ApplyError(f"etcd takes no writes, so nobody could take over ({error}); mend etcd first") from error
     of_each(lambda node: _tell(desired, node, "PAUSE", host), set(desired.asked) - set(desired.dead))
 
 
@@ -60,7 +63,9 @@ def _resume(desired: Desired, step: Step, host: Host) -> None:
         _tell(desired, node, "RESUME", host)
 
     of_each(resume, set(desired.asked) - set(desired.dead))
-    open_keys(desired, host).clear(PAUSED)
+    # A follower clears what is left.
+    with suppress(HaError):
+        open_keys(desired, host).clear(PAUSED)
 
 
 def _leads(desired: Desired, address: str, port: int, host: Host) -> bool:

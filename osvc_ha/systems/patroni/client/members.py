@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import base64
+from collections.abc import Mapping
+from contextlib import suppress
 from typing import Dict, Tuple, Union
 
 from osvc_ha.host import Host
@@ -17,6 +19,7 @@ from osvc_ha.systems.patroni.state import Answer, Desired, Given, Server, parse_
 
 from .given import in_force
 
+STRAY_SECONDS = 1.0
 QUESTION = """
 SELECT NOT pg_is_in_recovery(), CASE WHEN last_failed_time > coalesce(last_archived_time, '-infinity') THEN last_failed_wal END
 FROM pg_stat_archiver
@@ -59,6 +62,19 @@ def ask_server(desired: Desired, host: Host) -> Server:
         return Server(f"PostgreSQL takes no login with password_file: {error}")
     writable, _, unarchived = told.partition("|")
     return Server("", writable == "t", unarchived if writable == "t" else "")
+
+
+def strays(desired: Desired, answers: Mapping[str, Answer], host: Host) -> Tuple[str, ...]:
+    """A Patroni that is dead or hangs cannot demote its PostgreSQL, nor report it."""
+
+    def is_primary(node: str) -> bool:
+        with suppress(HaError):
+            asked = login(desired.config, host)
+            return asked.ask(desired.addresses[node], desired.config.port, "SELECT pg_is_in_recovery()", host, STRAY_SECONDS) == "f"
+        return False
+
+    found = of_each(is_primary, [node for node in desired.asked if node not in answers and node not in desired.dead])
+    return tuple(node for node in found if found[node])
 
 
 def _wake(desired: Desired, step: Step, host: Host) -> None:

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import re
+from pathlib import Path
+from typing import Dict
 
 from osvc_ha.host import Host
 from osvc_ha.machine.accounts import plain_environment
@@ -14,11 +16,16 @@ LSN = r"[0-9A-F]+/[0-9A-F]+"
 WAL_SECONDS = "15"
 
 
+def read_control(config: Config, data: Path, host: Host) -> Dict[str, str]:
+    """The control file of a data directory, in the words of pg_controldata; {} when it has none."""
+    told = host.run([f"{config.programs}/pg_controldata", str(data)], env=plain_environment("")).out
+    return {key: value.strip() for key, _, value in (line.partition(":") for line in told.splitlines())}
+
+
 def read_position(config: Config, exactly: bool, host: Host) -> Position:
     """The control file knows only the last checkpoint. exactly: read the WAL from there to its end."""
     data, variables = config.file(DATA), plain_environment("")
-    told = host.run([f"{config.programs}/pg_controldata", str(data)], env=variables).out
-    control = {key: value.strip() for key, _, value in (line.partition(":") for line in told.splitlines())}
+    control = read_control(config, data, host)
     system = control.get("Database system identifier", "")
     timelines = [int(name[:8], 16) for name in host.names(data / "pg_wal") if SEGMENT.match(name)] if system and exactly else []
     if not timelines:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import logging
 from contextlib import suppress
 from typing import Any, Dict
 
@@ -10,12 +11,13 @@ from osvc_ha.host import Host
 from osvc_ha.machine.etcd_api import Keys, call
 from osvc_ha.machine.http_api import Api, Tls
 from osvc_ha.planner.errors import ObserveError
-from osvc_ha.planner.types import Step
+from osvc_ha.planner.types import Step, Verb
 from osvc_ha.systems.patroni.state import Desired, Given
 from osvc_ha.systems.patroni.state.keys import LEADER
 
 from .given import read_given
 
+LOG = logging.getLogger("osvc_ha.patroni")
 # A write waits for the disks of a majority.
 SECONDS = 3.0
 
@@ -62,7 +64,13 @@ def _move(desired: Desired, step: Step, host: Host) -> None:
 
 
 def _change(desired: Desired, step: Step, host: Host) -> None:
-    open_keys(desired, host).change(step.on, *json.loads(step.payload))
+    try:
+        open_keys(desired, host).change(step.on, *json.loads(step.payload))
+    except ObserveError as error:
+        if desired.verb is not Verb.STOP:
+            raise
+        # The servers have ended, so the stop has succeeded.
+        LOG.warning("the leader key stays until its ttl ends: %s", error)
 
 
 def _clear(desired: Desired, step: Step, host: Host) -> None:

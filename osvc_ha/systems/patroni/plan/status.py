@@ -24,7 +24,7 @@ def _of_cluster(actual: Actual, desired: Desired) -> Iterator[str]:
     config, stored = desired.config, actual.stored
     if actual.paused:
         yield f"Patroni is paused, so nothing fails over; {config.patronictl('resume')} ends that"
-    primaries = [node for node, one in actual.answers.items() if one.primary]
+    primaries = [*(node for node, one in actual.answers.items() if one.primary), *actual.strays]
     if len(primaries) > 1:
         yield f"{' and '.join(primaries)} each run as a primary, and etcd names {stored.leader or 'none'}; see docs/operations-postgres.md"
     for node in desired.staying:

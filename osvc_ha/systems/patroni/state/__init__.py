@@ -89,6 +89,7 @@ class Actual:
     pid, age: Patroni's process. files: ours, by name; STARTED is there from a start to a stop. no_etcd: why ``stored`` is empty.
     answers: by node. closed: nodes where nothing listens on the REST port. last_error: in this node's log.
     etcd_heir: where etcd's leader shares this node with ours: a node that leads no database.
+    strays: as the leader finds: living nodes whose Patroni does not answer, and whose PostgreSQL runs as a primary.
     """
 
     pid: int = 0
@@ -105,6 +106,7 @@ class Actual:
     last_error: str = ""
     long_log: bool = False
     etcd_heir: str = ""
+    strays: Tuple[str, ...] = ()
 
     @property
     def paused(self) -> bool:

@@ -1,0 +1,111 @@
+"""Copies a database that ran without Patroni, and prepares the copy for it. The original is only read, so it is the way back."""
+
+from __future__ import annotations
+
+import json
+import re
+from pathlib import Path
+from typing import List
+
+from osvc_ha.host import Host
+from osvc_ha.machine.accounts import give, own_folder, plain_environment, run_as
+from osvc_ha.planner.errors import ApplyError, ConfigError, UnsafePlan
+from osvc_ha.systems.patroni.config import DATA, HOME, Config
+from osvc_ha.systems.patroni.state import Given
+from osvc_ha.systems.patroni.state.rendering import REPLICATOR
+
+from .position import read_control
+
+COPY_SECONDS, SINGLE_SECONDS = 86400.0, 300.0
+# Patroni takes these from etcd alone: parameter -> its name in the control file, and Patroni's default.
+IN_ETCD = {
+    "max_connections": ("max_connections", "100"),
+    "max_locks_per_transaction": ("max_locks_per_xact", "64"),
+    "max_prepared_transactions": ("max_prepared_xacts", "0"),
+    "max_wal_senders": ("max_wal_senders", "10"),
+    "max_worker_processes": ("max_worker_processes", "8"),
+    "track_commit_timestamp": ("track_commit_timestamp", "off"),
+    "wal_level": ("wal_level", "replica"),
+}
+# They lead to the original, or to its standbys.
+DROPPED = ("data_directory", "hba_file", "ident_file", "external_pid_file", "stats_temp_directory", "synchronous_standby_names")
+# The statements hold the password.
+QUIET = ("exit_on_error=on", "log_statement=none", "log_min_error_statement=panic", "log_min_duration_statement=-1")
+# One statement a line. The server reads its own files, with all that they include.
+STATEMENTS = """\
+SET password_encryption = 'scram-sha-256'
+DO 'BEGIN CREATE ROLE {replicator}; EXCEPTION WHEN duplicate_object THEN NULL; END'
+ALTER ROLE {replicator} LOGIN REPLICATION PASSWORD E{password}
+ALTER ROLE "{role}" PASSWORD E{password}
+SELECT encode(convert_to(json_build_array(\
+(SELECT json_object_agg(lower(name), setting ORDER BY seqno) FROM pg_file_settings WHERE name IS NOT NULL), \
+ARRAY(SELECT rolname FROM pg_authid WHERE rolpassword LIKE 'md5%'))::text, 'UTF8'), 'hex') AS found
+"""
+
+
+def examine(config: Config, given: Given, source: Path, file: Path, host: Host) -> None:
+    """ConfigError when this database would not be the same under Patroni. It may still run."""
+    version = (host.read(source / "PG_VERSION") or "").strip()
+    if not version or "global" not in host.names(source):
+        raise ConfigError(f"{source}: is no data directory of PostgreSQL; `SHOW data_directory` names it")
+    if f") {version}." not in host.run([f"{config.programs}/postgres", "--version"]).out:
+        raise ConfigError(f"{source}: is of PostgreSQL {version}, and programs={config.programs} is not; name that version's programs")
+    if not file.is_file():
+        raise ConfigError(f"{file}: no such file; name postgresql.conf with --config-file (Debian has it below /etc/postgresql)")
+    if host.names(source / "pg_tblspc"):
+        raise ConfigError(f"{source}: has tablespaces, which copy and original would share; move their tables to pg_default, and drop them")
+    control = read_control(config, source, host)
+    said = given.settings.get("bootstrap", {}).get("dcs", {}).get("postgresql", {}).get("parameters", {})
+    own = {name: control.get(f"{word} setting") for name, (word, _) in IN_ETCD.items() if name not in said}
+    lost = ", ".join(f"{name}: {value}" for name, value in own.items() if value and value != IN_ETCD[name][1])
+    if lost:
+        raise ConfigError(f"{source}: Patroni would reset {lost}; write that below bootstrap.dcs.postgresql.parameters in `settings`")
+
+
+def copy(config: Config, given: Given, source: Path, file: Path, host: Host) -> List[str]:
+    """Returns the roles whose passwords are stored as MD5. The copy gets its name when it is whole and on disk."""
+    before, half = read_control(config, source, host), config.file(f"{DATA}.importing")
+    state = before.get("Database cluster state", "unreadable")
+    if state != "shut down":
+        raise UnsafePlan(f"{source}: its state is {state!r}; stop PostgreSQL cleanly, on the primary")
+    own_folder(config.file(HOME), config.user)
+    host.remove_tree(half)
+    try:
+        # -L: pg_wal may be a link to another disk.
+        _run(host, "cp", "-RL", "--reflink=auto", str(source), str(half))
+        _run(host, "chown", "-R", f"{config.user}:", str(half))
+        if read_control(config, source, host) != before:
+            raise UnsafePlan(f"{source}: PostgreSQL was started during the copy; stop it, and keep it from starting")
+        weak = _prepare(config, given, half, file, host)
+        _run(host, "sync", "-f", str(half))
+        host.move(half, config.file(DATA))
+    finally:
+        host.remove_tree(half)
+    return weak
+
+
+def _prepare(config: Config, given: Given, data: Path, file: Path, host: Host) -> List[str]:
+    options = (f"--{one}" for one in (f"data_directory={data}", f"config_file={file}", *QUIET))
+    argv = [*run_as(config.user), f"{config.programs}/postgres", "--single", "-D", str(data), *options, "template1"]
+    statements = STATEMENTS.format(replicator=REPLICATOR, role=config.role, password=_quoted(given.password))
+    done = host.run(argv, SINGLE_SECONDS, statements, plain_environment(config.user))
+    found = re.search(r'found = "(\w+)"', done.out)
+    if done.code or not found:
+        raise ApplyError(f"postgres: {done.words.replace(given.password, '***')}")
+    settings, weak = json.loads(bytes.fromhex(found[1]))
+    lines = "".join(f"{name} = {_quoted(value)}\n" for name, value in (settings or {}).items() if name not in DROPPED)
+    # What ALTER SYSTEM has set is among them. Left in its own file, it would overrule Patroni.
+    for name, text in {"postgresql.conf": f"# The settings of {file}.\n{lines}", "postgresql.auto.conf": ""}.items():
+        host.replace(data / name, text, 0o600)
+        give(str(data / name), config.user)
+    return list(weak)
+
+
+def _quoted(text: str) -> str:
+    return "'" + text.replace("\\", "\\\\").replace("'", "''").replace("\n", "\\n") + "'"
+
+
+def _run(host: Host, *argv: str) -> None:
+    done = host.run(argv, COPY_SECONDS)
+    if done.code:
+        raise ApplyError(done.words)

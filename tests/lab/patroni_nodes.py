@@ -1,0 +1,125 @@
+"""Nodes for etcd and Patroni, with what a person does on them."""
+
+import contextlib
+import json
+import os
+import signal
+
+import yaml
+
+from osvc_ha.drill.patroni_lab import PatroniLab
+from osvc_ha.drill.postgres_programs import find_programs, server_account
+from osvc_ha.drill.processes import wait_until
+from osvc_ha.drill.programs import find_program
+from osvc_ha.machine.accounts import give, own_folder, run_as
+from osvc_ha.planner.errors import ApplyError
+from osvc_ha.systems.patroni.client.process import find
+from osvc_ha.systems.patroni.config import Config
+
+PATIENCE = 120
+
+
+class Nodes(PatroniLab):
+    def cli(self, node, words, *more):
+        return self.host.run([*self.program(node), *words.split(), *more, *self._source(node)], 200)
+
+    def must(self, node, words, *more):
+        done = self.cli(node, words, *more)
+        assert done.code == 0, done
+        return done.out
+
+    def await_said(self, node, words, system="patroni"):
+        """Wait until the node's status has these words."""
+        said = []
+
+        def says():
+            said[:] = self.cli(node, f"plan {system} start")[1:]
+            return words in "".join(said)
+
+        assert self.host.wait(says, PATIENCE, 0.5), said
+
+    def await_sql(self, node, statement, rows, port=0):
+        def answers():
+            with contextlib.suppress(ApplyError):
+                return self.sql(node, statement, port) == rows
+
+        wait_until(f"{node} answers {rows!r} to {statement}", answers, PATIENCE, 0.2)
+
+    def give(self, system, *nodes, **keywords):
+        for node in nodes or self.nodes:
+            file = self.directory(node) / "settings.yaml"
+            settings = yaml.safe_load(file.read_text())
+            settings[system].update({name: str(value) for name, value in keywords.items()})
+            self.host.replace(file, yaml.safe_dump(settings))
+
+    def write(self, name, text, mode=0o644):
+        self.host.replace(self.run.directory / name, text, mode)
+        return self.run.directory / name
+
+    def etcdctl(self, node, *words):
+        folder = self.directory(node) / "etcd"
+        tls = f"--cacert={folder}/ca.pem", f"--cert={folder}/member.pem", f"--key={folder}/member.pem"
+        url = f"--endpoints=https://{self.addresses[node]}:{self.ports['etcd']}"
+        return self.as_postgres("etcdctl", url, *tls, "--dial-timeout=30s", "--command-timeout=30s", *words)
+
+    def patronictl(self, node, *words):
+        return self.as_postgres(find_program("patronictl"), "-c", self.directory(node) / "pg/patroni.yml", *words)
+
+    def as_postgres(self, *argv):
+        path = f"PATH={find_programs()}:{os.environ['PATH']}"
+        done = self.host.run([*run_as(server_account()), "env", path, "LC_ALL=C.UTF-8", *map(str, argv)], PATIENCE)
+        assert done.code == 0, done
+        return done.out
+
+    def home(self, name):
+        """A folder of PostgreSQL's account."""
+        own_folder(self.run.directory / name, server_account())
+        return self.run.directory / name
+
+    def patroni(self, node):
+        return find(Config(directory=str(self.directory(node) / "pg")), self.host)
+
+    def kill(self, *pids, number=signal.SIGKILL):
+        assert all(pids)
+        for pid in pids:
+            os.kill(pid, number)
+
+    def begin(self, *nodes):
+        """A service on these nodes, with one etcd. Returns them, the leader first."""
+        self.nodes = nodes
+        self.start_etcd("n1")
+        self.start(*nodes)
+        leader = self.await_master()
+        return sorted(nodes, key=lambda node: node != leader)
+
+    def by_hand(self, node, **dcs):
+        """A Patroni that osvc_ha neither configures nor starts."""
+        home, at, tls = self.home(f"{node}/pg/postgres"), self.addresses[node], self.directory("n1") / "etcd"
+        rest, own = (dict.fromkeys(("listen", "connect_address"), f"{at}:{self.ports[name]}") for name in ("rest", "postgres"))
+        roles = {"superuser": "postgres", "replication": "standby"}
+        etcd = f"{self.addresses['n1']}:{self.ports['etcd']}"
+        settings = {
+            "scope": "demo.pg",
+            "name": node,
+            "restapi": rest,
+            "etcd3": {"hosts": etcd, "protocol": "https", "cacert": f"{tls}/ca.pem", "cert": f"{tls}/member.pem"},
+            "watchdog": {"mode": "off"},
+            "bootstrap": {"dcs": {"loop_wait": 2, **dcs}, "initdb": ["data-checksums", {"locale": "C.UTF-8"}]},
+            "postgresql": {
+                **own,
+                "data_dir": str(self.data(node)),
+                "bin_dir": str(find_programs()),
+                "pgpass": f"{home}/pgpass",
+                "basebackup": {"checkpoint": "fast"},
+                "parameters": {"unix_socket_directories": str(home)},
+                "pg_hba": ["host all all all md5", "host replication standby all md5"],
+                "authentication": {kind: {"username": role, "password": self.password_file.read_text()} for kind, role in roles.items()},
+            },
+        }
+        file = self.write(f"{node}/postgres.yml", json.dumps(settings), 0o600)
+        give(str(file), server_account())
+        return self.run.start(f"patroni {node}", [*run_as(server_account()), find_program("patroni"), str(file)])
+
+    def finish(self, processes, seconds=200):
+        """Other tests share the machine."""
+        super().finish(processes, seconds)

@@ -1,0 +1,59 @@
+"""From one node to three: `osvc-ha patroni import`."""
+
+import pytest
+from postgres_server import Server
+
+from osvc_ha.drill.postgres_programs import find_programs
+from osvc_ha.machine.psql import Login
+
+pytestmark = [pytest.mark.live, pytest.mark.timeout(600)]
+SHOP = "CREATE USER shop PASSWORD 'own'; CREATE TABLE orders AS SELECT 7; ALTER TABLE orders OWNER TO shop"
+
+
+def serves_after_a_move(lab, node):
+    """The data and its owner's password are on another node, which is returned."""
+    lab.start(*lab.nodes)
+    assert lab.await_master() == node
+    lab.stop(node)
+    leader = lab.await_master()
+    assert Login("psql", "shop", "own").ask(lab.addresses[leader], lab.ports["postgres"], "TABLE orders", lab.host, 30) == "7"
+    return leader
+
+
+def test_a_cluster_of_debian_keeps_its_data_and_settings(lab):
+    """Also those of conf.d. What Patroni would reset is refused first, and the old files stay as they are."""
+    home, version = lab.home("debian"), find_programs().parent.name
+    debian = ("env", f"PG_CLUSTER_CONF_ROOT={home}/etc")
+    made = f"pg_createcluster {version} main -d {home}/data -s {home} -l {home}/log -p 5432 -o listen_addresses="
+    lab.as_postgres(*debian, *made.split(), "-o", f"external_pid_file={home}/pid", "--", "-U", "postgres", "-A", "trust")
+    lab.write(f"debian/etc/{version}/main/conf.d/own.conf", "work_mem = 7MB\nmax_connections = 120\n")
+    lab.as_postgres(*debian, "pg_ctlcluster", "--skip-systemctl-redirect", version, "main", "start")
+    lab.as_postgres("psql", "-h", home, "-U", "postgres", "-c", f"{SHOP}; SET password_encryption = md5; CREATE USER old PASSWORD 'x'")
+    lab.nodes = ("n1", "n2")
+    lab.start_etcd("n1")
+    command = f"patroni import {home}/data --config-file {home}/etc/{version}/main/postgresql.conf"
+    assert "is no data directory" in lab.cli("n1", f"patroni import {home}").err
+    assert "with --config-file" in lab.cli("n1", f"patroni import {home}/data").err
+    assert "would reset max_connections: 120" in lab.cli("n1", command).err
+    lab.give("patroni", settings=lab.write("own.yaml", "bootstrap: {dcs: {postgresql: {parameters: {max_connections: 120}}}}"))
+    assert "nothing was changed" in lab.must("n1", command)
+    assert "stop PostgreSQL cleanly" in lab.cli("n1", command, "--yes").err
+
+    lab.as_postgres(*debian, "pg_ctlcluster", "--skip-systemctl-redirect", version, "main", "stop")
+    before = {file: file.stat().st_mtime_ns for file in home.rglob("*")}
+    assert "old has an MD5 password" in lab.must("n1", command, "--yes")
+    assert "never overwritten" in lab.cli("n1", command, "--yes").err
+    assert lab.sql(serves_after_a_move(lab, "n1"), "SHOW work_mem; SHOW max_connections") == "7MB\n120"
+    assert before == {file: file.stat().st_mtime_ns for file in home.rglob("*")}
+
+
+def test_the_database_of_the_postgres_system_gets_two_replicas(lab):
+    """As postgres-drbd.conf makes it, on a node that is not the first."""
+    old = Server(lab.run, lab.addresses["n2"], lab.ports["postgres"], "old")
+    old.provision()
+    old.start()
+    old.ask(SHOP)
+    old.stop()
+    lab.start_etcd("n1")
+    lab.must("n2", f"patroni import {old.config.directory} --yes")
+    serves_after_a_move(lab, "n2")

@@ -1,0 +1,155 @@
+"""What goes wrong around a real Patroni."""
+
+import os
+import shutil
+import signal
+
+import pytest
+
+from osvc_ha.drill.postgres_programs import server_account
+from osvc_ha.drill.programs import find_program
+from osvc_ha.machine.psql import Login
+from osvc_ha.planner.errors import ApplyError
+from osvc_ha.systems.patroni.doctor import examine
+
+pytestmark = [pytest.mark.live, pytest.mark.timeout(600)]
+KEYS = "/service/demo.pg/"
+
+
+def test_e8_a_first_start_meets_what_others_have_left(lab):
+    """No etcd, no locale, another cluster's keys, and the empty key of an interrupted bootstrap. In the end no key is left (E7)."""
+    lab.scope = ("n1",)
+    lab.start_etcd("n1", "n2")
+    lab.must("n2", "apply etcd stop")
+    assert "start etcd first" in lab.cli("n1", "apply patroni start --set ready_timeout=1").err
+    lab.must("n2", "apply etcd start")
+    assert "this node lacks it" in lab.cli("n1", "apply patroni start --set locale=xx_XX.UTF-8").err
+    lab.etcdctl("n1", "put", f"{KEYS}members/theirs", "{}")
+    assert "used by another cluster" in lab.cli("n1", "apply patroni start").err
+    lab.must("n1", "apply patroni unprovision")
+    assert lab.etcdctl("n1", "del", f"{KEYS}members/theirs") == "1\n" and not lab.data("n1").exists()
+
+    lab.etcdctl("n1", "put", f"{KEYS}initialize", "")
+    lab.start("n1")
+    assert lab.role("n1") == "master"
+    lab.must("n1", "apply patroni unprovision")
+    assert not lab.etcdctl("n1", "get", "--prefix", KEYS) and lab.data("n1").exists()
+
+
+def test_e12_the_leaders_of_etcd_and_postgres_part(lab):
+    """Then a person pauses Patroni: it is neither stopped nor started again."""
+    lab.scope = ("n1",)
+    lab.start_etcd("n1", "n2")
+    lab.start("n1")
+    lab.must("n1", "apply patroni follow")
+    assert ", true, false," in lab.etcdctl("n2", "endpoint", "status")
+
+    lab.patronictl("n1", "pause", "--wait")
+    lab.await_said("n1", "nothing fails over")
+    assert "is paused" in lab.cli("n1", "apply patroni stop").err
+    lab.kill(lab.patroni("n1"))
+    lab.must("n1", "apply patroni follow")
+    assert not lab.patroni("n1") and lab.role("n1") == "master"
+
+
+def test_e9_a_replica_whose_wal_is_gone_says_so_and_is_copied_anew(lab):
+    """The leader's disk does not fill for it. One node's clock is ten minutes ahead all the while. In the end the replica leaves."""
+    ahead = lab.write(
+        "ahead/patroni",
+        f"#!/bin/sh\nexport LD_PRELOAD='{faked(lab)}' FAKETIME=+10m DONT_FAKE_MONOTONIC=1\nexec {find_program('patroni')} \"$@\"\n",
+        0o755,
+    )
+    small = "bootstrap: {dcs: {postgresql: {parameters: {wal_keep_size: 16MB}}}}"
+    lab.give("patroni", wal_keep_mb=16, settings=lab.write("small.yaml", small))
+    lab.give("patroni", "n2", patroni=ahead)
+    replica, leader = lab.begin("n1", "n2")
+    first, second = (float(lab.sql(node, "SELECT extract(epoch FROM now())")) for node in lab.nodes)
+    assert second - first > 590
+    lab.stop(replica)
+    lab.start(replica)
+    assert lab.await_master() == leader
+
+    lab.stop(replica)
+    lab.sql(leader, "CREATE TABLE late (n int);" + "INSERT INTO late VALUES (1); SELECT pg_switch_wal(); CHECKPOINT;" * 6)
+    lab.must(replica, "apply patroni start --set ready_timeout=15")
+    lab.await_said(replica, f"reinit demo.pg {replica}")
+    lab.patronictl(replica, "reinit", "demo.pg", replica, "--force")
+    lab.await_sql(replica, "SELECT count(*) FROM late", "6")
+
+    lab.stop(replica)
+    lab.must(leader, "apply patroni follow --set grace=0")
+    lab.await_sql(leader, "SELECT count(*) FROM pg_replication_slots", "0")
+
+
+def faked(lab):
+    if not shutil.which("faketime"):
+        pytest.skip("faketime is not installed (apt-get install faketime)")
+    return lab.host.run(["faketime", "-m", "now", "printenv", "LD_PRELOAD"]).out.strip()
+
+
+def test_e5_a_second_primary_is_reported_and_commits_nothing(lab):
+    """Its Patroni hangs, and its PostgreSQL goes on."""
+    old, new = lab.begin("n1", "n2")
+    lab.sql(old, "CREATE TABLE kept AS SELECT 1")
+    lab.kill(lab.patroni(old), number=signal.SIGSTOP)
+    lab.await_said(new, f"{old} does not answer on port")
+    lab.await_sql(new, "SELECT pg_is_in_recovery()", "f")
+    assert lab.role(old) == "master"
+    lab.await_said(new, "each run as a primary")
+    with pytest.raises(ApplyError):
+        Login("psql", "postgres", lab.password_file.read_text()).ask(
+            lab.addresses[old], lab.ports["postgres"], "DELETE FROM kept", lab.host
+        )
+    lab.must(old, "apply patroni stop --set stop_timeout=1")
+    lab.start(old)
+    assert (lab.role(old), lab.sql(old, "TABLE kept")) == ("slave", "1")
+
+
+@pytest.fixture
+def small_disk(lab):
+    folder = lab.directory("n1") / "pg"
+    folder.mkdir()
+    if lab.host.run(["mount", "-t", "tmpfs", "-o", "size=200m,mode=755", "small", str(folder)]).code:
+        pytest.skip("no file system can be mounted here")
+    yield folder
+    lab.host.run(["umount", "--lazy", str(folder)])
+
+
+def test_a_leader_with_a_full_disk_warns_and_is_replaced(lab, small_disk):
+    """Its stop works without any space, and every commit is on the next leader."""
+    lab.nodes = ("n1", "n2")
+    lab.start_etcd("n1")
+    lab.must("n1", "patroni choose n1 --yes")
+    lab.start(*lab.nodes)
+    lab.sql("n1", "CREATE TABLE kept AS SELECT 1 AS n")
+    lab.host.run(["dd", "if=/dev/zero", f"of={small_disk}/ballast", "bs=1M"])
+    lab.await_said("n1", "only 0% of the disk")
+    with pytest.raises(ApplyError):
+        lab.sql("n1", "INSERT INTO kept VALUES (2); SELECT pg_switch_wal();" * 10)
+    lab.stop("n1")
+    lab.await_sql("n2", "INSERT INTO kept VALUES (3); SELECT min(n), max(n) FROM kept", "1|3")
+    os.unlink(small_disk / "ballast")
+    lab.start("n1")
+    lab.await_sql("n1", "SELECT max(n) FROM kept", "3")
+
+
+def test_poolers_that_a_killed_stop_has_left_paused_are_resumed(lab):
+    """By the follower of any member."""
+    lab.give("patroni", pooler_port=lab.ports["pooler"])
+    lab.give("pgbouncer", server_port=lab.ports["postgres"])
+    lab.begin("n1")
+    lab.must("n1", "apply pgbouncer start")
+    lab.sql("n1", "SELECT 1", lab.ports["pooler"])
+    lab.etcdctl("n1", "put", f"{KEYS}osvc_ha/poolers/paused", "n2")
+    Login("psql", "postgres", lab.password_file.read_text(), "pgbouncer").ask(
+        lab.addresses["n1"], lab.ports["pooler"], "PAUSE", lab.host, 30
+    )
+    lab.must("n1", "apply patroni follow")
+    assert lab.sql("n1", "SELECT 1", lab.ports["pooler"]) == "1"
+
+
+def test_the_doctor_runs_patroni_as_its_account(lab):
+    """And says how to get a missing one."""
+    keywords = {"user": server_account(), "password_file": "/secret"}
+    assert not examine([keywords], "3", lab.host).fix
+    assert "patroni" in examine([{**keywords, "patroni": "/nowhere/patroni"}], "3", lab.host).fix
