@@ -19,14 +19,13 @@ from osvc_ha.cluster.label_reader import is_closed, listeners_of
 from osvc_ha.cluster.label_sources import source_of_container, sources_of
 from osvc_ha.cluster.listeners import Discovery, Listener, Placement, Problem
 from osvc_ha.cluster.listening import unbound
-from osvc_ha.cluster.our_resources import values_of
+from osvc_ha.cluster.our_resources import REDIS_PORT, values_of
 from osvc_ha.cluster.types import Cluster, Node, Object
 
 __all__ = ["Discovery", "Listener", "Placement", "Problem", "closed_services", "discover", "placement_of"]
 
 ENABLE = f"{PREFIX}enable"
 PORT = f"{PREFIX}port"
-REDIS_PORT = "6379"
 # The agent does not know: it has not evaluated the instance yet, or cannot load a driver.
 CANNOT_TELL = frozenset({"undef", "n/a", ""})
 
@@ -173,4 +172,4 @@ def _plain_redis(cluster: Cluster, listeners: Sequence[Listener]) -> Iterator[Pr
 
 
 def _redis_ports(owner: Object) -> Set[str]:
-    return {port or REDIS_PORT for port in values_of(owner, "redis", "port")}
+    return {port or str(REDIS_PORT) for port in values_of(owner, "redis", "port")}

@@ -18,7 +18,7 @@ from osvc_ha.cluster.label_options import PREFIX
 from osvc_ha.cluster.label_sources import MAIN, listener_of
 from osvc_ha.cluster.listeners import Listener, Problem
 from osvc_ha.cluster.listening import binds_of
-from osvc_ha.cluster.our_resources import Binds, fronts_of, values_of
+from osvc_ha.cluster.our_resources import HTTP_PORT, HTTPS_PORT, Binds, fronts_of, values_of
 from osvc_ha.cluster.references import filled
 from osvc_ha.cluster.types import Cluster, Object
 from osvc_ha.planner.errors import ConfigError
@@ -77,7 +77,7 @@ def _traefiks(cluster: Cluster) -> Mapping[str, Mapping[str, str]]:
     for owner in cluster.objects.values():
         for node in owner.scope if tuple(values_of(owner, "traefikd", "bind")) else ():
             for at, https, http in zip(*(values_of(owner, "traefikd", name, node) for name in ("bind", "port", "http_port"))):
-                for port in (https or "443", http or "80"):
+                for port in (https or str(HTTPS_PORT), http or str(HTTP_PORT)):
                     found.setdefault(port, {})[node] = at
     return found
 

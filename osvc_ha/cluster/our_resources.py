@@ -17,6 +17,8 @@ from osvc_ha.cluster.types import Cluster, Object
 SHOWN: Mapping[str, Tuple[str, ...]] = MappingProxyType(
     {"haproxy": ("bind",), "redis": ("port",), "traefikd": ("bind", "port", "http_port")}
 )
+# Their defaults. The systems take them from here, because the core imports no system.
+REDIS_PORT, HTTPS_PORT, HTTP_PORT = 6379, 443, 80
 EVERYWHERE = ("*",)
 SET = r"\bOSVC_HA_{}=(?:\"([^\"]*)\"|(\S*))"
 

@@ -123,7 +123,8 @@ class Lab:
         self.host.replace(self.snapshot, json.dumps(document, indent=1))
 
     def _instances(self) -> Mapping[str, Mapping[str, object]]:
-        return {node: {"overall": told["avail"], "frozen": False, "provisioned": True, **told} for node, told in self.instances.items()}
+        own = {node: self.instances[node] for node in self.scope or self.instances}
+        return {node: {"overall": told["avail"], "frozen": False, "provisioned": True, **told} for node, told in own.items()}
 
     def program(self, node: str) -> list[str]:
         """The command line of ``osvc-ha`` on a node."""

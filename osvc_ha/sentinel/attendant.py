@@ -134,19 +134,21 @@ class Attendant(threading.Thread):
         self._deaf_until = now + POKED_EVERY
         return True
 
-    def ask(self, only: Collection[Peer] = ()) -> Mapping[Peer, Answer]:
+    def ask(self, only: Collection[Peer] = (), suspects: Collection[Peer] = ()) -> Mapping[Peer, Answer]:
         """One look, at ``only`` these members or at all.
 
         A server that hangs costs LOOK_SECONDS, so it is left out of the looks at all for a while, and longer each time.
+        suspects: if all of these hang, they are left out for the longest time at once.
         """
         now = time.monotonic()
         self.looks += 1
         asked = only or [peer for peer in self.questions if now >= self._left_out.get(peer, (0.0, 0.0))[0]]
         answers = links().ask({peer: self.questions[peer] for peer in asked}, LOOK_SECONDS)
-        for peer, answer in answers.items():
-            if isinstance(answer, Silence) and not answer.refused:
+        hung = {peer for peer, answer in answers.items() if isinstance(answer, Silence) and not answer.refused}
+        for peer in answers:
+            if peer in hung:
                 _, last = self._left_out.get(peer, (0.0, LEAVE_OUT[0] / 2))
-                span = min(2 * last, LEAVE_OUT[1])
+                span = LEAVE_OUT[1] if peer in suspects and hung.issuperset(suspects) else min(2 * last, LEAVE_OUT[1])
                 self._left_out[peer] = time.monotonic() + span, span
             else:
                 self._left_out.pop(peer, None)

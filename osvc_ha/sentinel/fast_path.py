@@ -58,8 +58,10 @@ class FastPath(Attendant):
         seconds = LOOK_FOR if heard.speakers else POKED_FOR if heard.poked else 0.0
         give_up = time.monotonic() + seconds
         pushed = 0.0
+        # If the old master's node has lost its power, a second wait for it would fall on the promotion.
+        old = [peer for node, peer in (*self.group.servers, *self.group.sentinels) if node == self.holder]
         while True:
-            view = view_of(self.group, self.ask())
+            view = view_of(self.group, self.ask(suspects=old))
             grant = authority(view)
             now = time.monotonic()
             if grant is not None and not self.holder and not seconds:

@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from typing import Optional, Tuple
 
+from osvc_ha.cluster.our_resources import REDIS_PORT
 from osvc_ha.planner import keyword
 from osvc_ha.planner.errors import ConfigError
 from osvc_ha.planner.reader import read
@@ -29,7 +30,7 @@ class Config:
         "the service's name",
         derived=True,
     )
-    port: int = keyword.number("The port of redis-server, the same on every node.", 6379, 1, 65535)
+    port: int = keyword.number("The port of redis-server, the same on every node.", REDIS_PORT, 1, 65535)
     sentinel_port: int = keyword.number("The port of the Sentinel, the same on every node.", 26379, 1, 65535)
     username: str = keyword.user("The ACL user osvc_ha, the replicas and the Sentinels log in to redis-server as. Empty: the default user.")
     password_file: str = keyword.file("A file (mode 0600) with that user's password. Empty: no password.")

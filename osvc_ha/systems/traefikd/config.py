@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Tuple
 
+from osvc_ha.cluster.our_resources import HTTP_PORT, HTTPS_PORT
 from osvc_ha.planner import keyword
 from osvc_ha.planner.errors import ConfigError
 from osvc_ha.planner.reader import read
@@ -40,8 +41,8 @@ class Config:
     launch: bool = keyword.flag("true: Traefik is a process of the node. false: a container runs it, with the files written here.", True)
     traefik: str = keyword.program("The program.", "traefik")
     bind: str = keyword.value("The address to listen on. Empty: all.", address)
-    port: int = keyword.number("The port for HTTPS: the entry point `websecure`.", 443, 1, 65535)
-    http_port: int = keyword.number("The port that redirects to HTTPS: the entry point `web`. 0: none.", 80, 0, 65535)
+    port: int = keyword.number("The port for HTTPS: the entry point `websecure`.", HTTPS_PORT, 1, 65535)
+    http_port: int = keyword.number("The port that redirects to HTTPS: the entry point `web`. 0: none.", HTTP_PORT, 0, 65535)
     api: str = keyword.value(
         "Where Traefik's API answers, host:port. It asks for no login, so keep it on loopback.",
         lambda written: joined(*endpoint(written)),

@@ -1,15 +1,24 @@
 """etcd.conf, postgres-patroni.conf and postgres-pooler.conf on the real agents."""
 
 import pytest
-from ha_lab import INGRESS, HaLab
+from agent_lab import OSVC_HA
+from ha_lab import INGRESS, TEMPLATES, HaLab
 
 pytestmark = [pytest.mark.agent, pytest.mark.timeout(600)]
 PG = "prod/svc/pg"
+LOCAL = {"2.1": "", "3": "instance"}
+OLD = f"""
+pg_createcluster 15 old -d /srv/old -p 5432 --start
+su postgres -c "psql -c 'CREATE TABLE old AS SELECT 7'"
+pg_ctlcluster 15 old stop
+{OSVC_HA} password prod/svc/pg --write
+{OSVC_HA} patroni import /srv/old --config-file /etc/postgresql/15/old/postgresql.conf --yes
+"""
 SECRET = "/etc/osvc_ha/secrets/prod.pg/password"
 
 
 def test_a_database_from_the_templates_outlives_the_stop_of_its_leader(agent, bench):
-    """With the generated password, through the pooler and the listener."""
+    """Imported from Debian's cluster; with the generated password, through the pooler and the listener. A purge ends all."""
     lab = bench.take(f"patroni {agent.version}", lambda: HaLab(agent))
 
     def sql(statement):
@@ -19,11 +28,25 @@ def test_a_database_from_the_templates_outlives_the_stop_of_its_leader(agent, be
         return done.out.strip()
 
     lab.deploy("prod/svc/etcd", "etcd", "")
-    lab.deploy(PG, "postgres-patroni", "--env pooler_port=6432")
+    lab.order("n1", "create", path=PG, file=f"{TEMPLATES}/{agent.version}/postgres-patroni.conf", values="--env pooler_port=6432")
+    lab.wait(
+        f"{PG} on all nodes", lambda: all(PG in one.objects and len(one.object(PG).instances) == 3 for one in map(lab.cluster, lab.names))
+    )
+    imported = lab.machines.run("n1", ["sh", "-ec", OLD], seconds=120.0)
+    assert imported.code == 0, imported.words
+    lab.order("n1", "provision", seconds=150.0, path=PG)
+    lab.wait(f"{PG} up", lambda: len(lab.placed(PG)) == 3)
     lab.deploy(INGRESS, "l4-ingress", "")
     lab.deploy("prod/svc/pooler", "postgres-pooler", "")
-    sql("CREATE TABLE first AS SELECT inet_server_addr()")
+    sql("CREATE TABLE first AS SELECT inet_server_addr() FROM old")
     old = sql("TABLE first")
     lab.order(next(node for node in lab.names if lab.machines.addresses[node] == old), "stop", seconds=90.0, path=PG)
     assert sql("TABLE first") == old != sql("SELECT inet_server_addr()")
+    done = lab.machines.run(
+        next(iter(lab.placed(PG))), ["sh", "-c", f"om {PG} {LOCAL[agent.version]} run --rid task#backup 2>&1"], seconds=60.0
+    )
+    assert "takes the backups" in done.out or "pgbackrest_config is empty" in done.out, done.out
+    for path in ("prod/svc/pooler", PG, "prod/svc/etcd"):
+        lab.order("n1", "purge", seconds=90.0, path=path)
+    lab.wait("no server", lambda: not any(lab.machines.run(node, ["pgrep", "postgres|patroni|etcd|pgbouncer"]).out for node in lab.names))
     bench.clear()

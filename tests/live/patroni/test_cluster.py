@@ -137,11 +137,10 @@ def test_the_files_of_another_etcd_stay(lab):
 
 def test_etcd_with_certificates_of_its_own_drops_a_node_that_has_left(lab):
     """A node is taken out of `nodes` after it died."""
-    pem, names = lab.home("tls") / "all.pem", ",".join(f"IP:{one}" for one in ("127.0.0.1", *lab.addresses.values()))
-    lab.as_postgres(
-        *f"openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=own -addext subjectAltName={names} -keyout {pem} -out {pem}".split()
-    )
-    lab.give("etcd", tls_cert=pem, tls_key=pem, tls_ca=pem)
+    home, names = lab.home("tls"), ",".join(f"IP:{one}" for one in ("127.0.0.1", *lab.addresses.values()))
+    made = f"openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=own -addext subjectAltName={names} -keyout {home}/key -out {home}/cert"
+    lab.as_postgres(*made.split())
+    lab.give("etcd", tls_cert=home / "cert", tls_key=home / "key", tls_ca=home / "cert")
     lab.start_etcd(*lab.nodes)
     lab.must("n3", "apply etcd stop")
     lab.await_said("n1", "the member n3 does not answer", "etcd")

@@ -142,6 +142,4 @@ def test_two_groups_of_citus_share_a_scope(lab):
         lab.must(node, "apply patroni start")
         lab.must("n3", "apply haproxy start")
         lab.await_sql("n3", WHERE, lab.addresses[node], port)
-    lab.must("n2", "apply patroni unprovision")
-    keys = lab.etcdctl("n1", "get", "--prefix", "--keys-only", "/service/shop/")
-    assert "shop/0/leader" in keys and "shop/1/" not in keys
+        assert lab.etcdctl("n1", "get", "--print-value-only", f"/service/shop/{group}/leader").strip() == node

@@ -54,14 +54,9 @@ def test_e12_the_leaders_of_etcd_and_postgres_part(lab):
 
 def test_e9_a_replica_whose_wal_is_gone_says_so_and_is_copied_anew(lab):
     """The leader's disk does not fill for it. One node's clock is ten minutes ahead all the while. In the end the replica leaves."""
-    ahead = lab.write(
-        "ahead/patroni",
-        f"#!/bin/sh\nexport LD_PRELOAD='{faked(lab)}' FAKETIME=+10m DONT_FAKE_MONOTONIC=1\nexec {find_program('patroni')} \"$@\"\n",
-        0o755,
-    )
     small = "bootstrap: {dcs: {postgresql: {parameters: {wal_keep_size: 16MB}}}}"
     lab.give("patroni", wal_keep_mb=16, settings=lab.write("small.yaml", small))
-    lab.give("patroni", "n2", patroni=ahead)
+    lab.give("patroni", "n2", patroni=ahead(lab))
     replica, leader = lab.begin("n1", "n2")
     first, second = (float(lab.sql(node, "SELECT extract(epoch FROM now())")) for node in lab.nodes)
     assert second - first > 590
@@ -81,10 +76,15 @@ def test_e9_a_replica_whose_wal_is_gone_says_so_and_is_copied_anew(lab):
     lab.await_sql(leader, "SELECT count(*) FROM pg_replication_slots", "0")
 
 
-def faked(lab):
+def ahead(lab):
+    """A Patroni whose clock, and that of its PostgreSQL, is ten minutes ahead."""
     if not shutil.which("faketime"):
         pytest.skip("faketime is not installed (apt-get install faketime)")
-    return lab.host.run(["faketime", "-m", "now", "printenv", "LD_PRELOAD"]).out.strip()
+    library = lab.host.run(["faketime", "-m", "now", "printenv", "LD_PRELOAD"]).out.strip()
+    # libfaketime 0.9.10 breaks the system call behind time.sleep.
+    site = lab.write("ahead/sitecustomize.py", "import select, time\ntime.sleep = lambda seconds: select.select([], [], [], seconds)\n")
+    variables = f"LD_PRELOAD='{library}' FAKETIME=+10m DONT_FAKE_MONOTONIC=1 PYTHONPATH={site.parent}"
+    return lab.write("ahead/patroni", f'#!/bin/sh\nexec env {variables} {find_program("patroni")} "$@"\n', 0o755)
 
 
 def test_e5_a_second_primary_is_reported_and_commits_nothing(lab):
