@@ -13,6 +13,7 @@ keywords, is written with these words:
     #: The image.                     what the page says of the next value, in place of the comment; a keyword's own text stands before it
     @3                                first line of a paragraph that is for this agent alone
     @login                            the resource that makes the service's password (derived.py)
+    @backup redis                     the task that takes backups; in [env], without the system: its values
     @drivers, @agent                  for 2.1: the resource that says when a driver is missing, and the value that it needs
     #   om … deploy … --wait          how it is used with agent 3; for 2.1 the two commands that do the same
 """
@@ -45,6 +46,20 @@ AGENT = (
     "# Where the agent is: its own OSVC_ROOT_PATH.",
     "agent = /usr/share/opensvc",
 )
+BACKUP = """\
+[task#backup]
+type = host
+command = %s %s backup --service %s --to {env.backup_dir} --keep {env.backup_keep} "--command={env.backup_command}"
+schedule = {env.backup_schedule}"""
+BACKUP_VALUES = """\
+# When a backup is taken, such as 02:00-04:00. @0: never.
+backup_schedule = @0
+# Where backups are saved. A purge leaves them.
+backup_dir = /var/backups/osvc_ha
+# How many stay there.
+backup_keep = 7
+# A program that copies a backup off the node. It gets the file as its last argument.
+backup_command ="""
 
 
 def template(source: str, tree: str) -> str:
@@ -57,6 +72,8 @@ def template(source: str, tree: str) -> str:
             continue
         if first == "@drivers":
             paragraph = _drivers(source)
+        elif first.startswith("@backup "):
+            paragraph = BACKUP % (PROGRAM, first.split()[1], SERVICE)
         elif first == f"@{tree}":
             paragraph = rest
         if paragraph.startswith("[env]"):
@@ -111,6 +128,8 @@ class _Systems:
         for line in env.split("\n"):
             if line == "@agent":
                 yield from AGENT if tree == "2.1" else ()
+            elif line == "@backup":
+                yield from BACKUP_VALUES.split("\n")
             elif line.startswith("@others "):
                 yield from self._others(line.split()[1], env)
             elif line.endswith(" = @"):

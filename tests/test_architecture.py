@@ -32,7 +32,7 @@ PURE = sorted(
 # A part that outgrows LONGEST_FILE becomes a folder of the same name: the imports, and where to look, stay the same.
 FIVE_PARTS = {"__init__", "config", "state", "plan", "client"}
 # What a command finds in a system's folder, and no driver imports.
-FOR_COMMANDS = {"conformance", "doctor", "strangers"}
+FOR_COMMANDS = {"conformance", "doctor", "strangers", "drill"}
 # What a pure file may import beside its own kind: no clock, no chance, no file, no network.
 PURE_MODULES = """
     __future__ ast base64 bisect collections collections.abc copy dataclasses enum fnmatch functools graphlib hashlib heapq
@@ -48,7 +48,7 @@ DOORS_IN_PATHS = """
 PRINTING = {"cli", "drill"}
 CATCHING = {"agents"}
 # Commands, and the drills behind one of them: run by people, in a virtualenv with the libraries that setup.cfg names.
-FOR_PEOPLE = {"cli", "drill"}
+FOR_PEOPLE = {"cli", "drill", "drill.py"}
 # What a command alone imports, though it is no command: these packages, where it uses them.
 FOR_A_COMMAND = {PACKAGE / "doctor" / "dates.py": {"requests", "urllib3"}}
 # Imported only by agent 2.1.

@@ -22,6 +22,9 @@ WORDS: Mapping[str, Mapping[str, Tuple[str, ...]]] = {
         "node_set": ("node", "set"),
         "node_unset": ("node", "unset"),
         "thaw_node": ("node", "thaw", "--local"),
+        "stop_instance": ("stop", "--local"),
+        "start_instance": ("start", "--local"),
+        "thaw_instance": ("thaw", "--local"),
         "restart": ("daemon", "restart"),
     },
     "3": {
@@ -34,6 +37,9 @@ WORDS: Mapping[str, Mapping[str, Tuple[str, ...]]] = {
         "node_set": ("node", "config", "update"),
         "node_unset": ("node", "config", "update"),
         "thaw_node": ("node", "unfreeze"),
+        "stop_instance": ("instance", "stop"),
+        "start_instance": ("instance", "start"),
+        "thaw_instance": ("instance", "unfreeze"),
         "restart": ("daemon", "restart"),
     },
 }

@@ -1,4 +1,4 @@
-"""osvc-ha etcd: what only a person may order."""
+"""osvc-ha etcd: backups, and what only a person may order."""
 
 from __future__ import annotations
 
@@ -8,15 +8,16 @@ from typing import Optional
 import click
 
 from osvc_ha.cli import options
+from osvc_ha.cli.backups import backup_command
 from osvc_ha.planner.errors import UnsafePlan
 from osvc_ha.systems.etcd.client import observe, snapshots
 from osvc_ha.systems.etcd.config import DATA, SNAPSHOTS
 from osvc_ha.systems.etcd.plan import desired
 
 
-@click.group()
+@click.group(commands=[backup_command("etcd", "db", lambda actual, wanted: actual.leader, snapshots.save)])
 def command() -> None:
-    """Repair an etcd cluster by hand."""
+    """Back up or restore an etcd cluster."""
 
 
 @command.command()

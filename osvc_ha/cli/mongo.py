@@ -1,4 +1,4 @@
-"""osvc-ha mongo: forced changes of a replica set. Only a person may order them."""
+"""osvc-ha mongo: backups, and the changes of a replica set that only a person may order."""
 
 from __future__ import annotations
 
@@ -11,12 +11,16 @@ from typing import Any, Optional
 import click
 
 from osvc_ha.cli import options
+from osvc_ha.cli.backups import backup_command
 from osvc_ha.host import Host
-from osvc_ha.planner.errors import ApplyError, ConfigError
+from osvc_ha.planner.errors import ApplyError, ConfigError, UnsafePlan
+from osvc_ha.systems.mongo.client import backups, observe
 from osvc_ha.systems.mongo.client.link import Fault, Trouble, is_writable, session
 from osvc_ha.systems.mongo.client.peers import peer_at
 from osvc_ha.systems.mongo.client.renaming import prepare, rename
 from osvc_ha.systems.mongo.config import Config
+from osvc_ha.systems.mongo.plan import desired
+from osvc_ha.systems.mongo.plan.topology import primary
 from osvc_ha.systems.mongo.state.setconfig import same_host
 from osvc_ha.systems.mongo.state.survivors import Remains, Report, dropped, forced, leader
 
@@ -36,20 +40,41 @@ SERVICE = click.option(
 )
 
 
-@click.group()
+@click.group(commands=[backup_command("mongo", "archive", backups.source, backups.save)])
 def command() -> None:
-    """Repair a MongoDB replica set by hand."""
+    """Back up, restore or repair a MongoDB replica set."""
+
+
+@command.command()
+@click.argument("file", type=click.Path(exists=True, dir_okay=False, path_type=Path))
+@options.confirmed
+@options.of_system("mongo")
+def restore(asked: options.Asked, file: Path, yes: bool) -> None:
+    """Load the backup FILE into a replica set that runs, and has no databases yet.
+
+    \b
+    osvc-ha mongo restore backup.archive --service prod/svc/mongo --yes
+    """
+    actual, wanted = observe(asked.config, asked.cluster, asked.host), desired(asked.config, asked.cluster, asked.verb)
+    head = actual.views.get(primary(actual, wanted))
+    if head is None:
+        raise UnsafePlan(f"{asked.config.path} has no primary; start it first")
+    if head.has_data is not False:
+        there = " ".join(head.databases) or "which cannot be listed"
+        raise UnsafePlan(f"{asked.config.path} has databases ({there}), and none is overwritten; drop them, or restore into a new service")
+    backups.refuse_unfit(file)
+    if yes:
+        backups.restore(wanted, head.node, file, asked.host)
+    lines = [
+        f"the primary on {head.node} gets the databases of {file}",
+        "users of the same name are overwritten; osvc_ha's keeps its password",
+    ]
+    options.show(asked.form, {"done": yes}, [*lines, "done" if yes else options.UNCONFIRMED])
 
 
 @command.command("force-reconfig")
 @click.option("--survivors", required=True, metavar="HOST:PORT,…", help="All remaining members, with the names that the set uses.")
-@click.option(
-    "--service",
-    "--path",
-    "path",
-    default="",
-    help="Take the keywords (port, login, TLS) from this service's resource.",
-)
+@SERVICE
 @options.confirmed
 @options.keywords
 @options.output

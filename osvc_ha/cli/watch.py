@@ -3,29 +3,29 @@
 from __future__ import annotations
 
 import contextlib
-import json
-import logging
 import signal
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Optional
+from typing import TYPE_CHECKING, Optional
 
 import click
 
 from osvc_ha.agents.sight import Sight
 from osvc_ha.cli import options
+from osvc_ha.follower.companions import Companions
+from osvc_ha.follower.log_lines import begin_log
 from osvc_ha.follower.loop import Followed, StoppableHost, Watch
+from osvc_ha.follower.metrics import Meter
 from osvc_ha.follower.report import Teller
+from osvc_ha.follower.siblings import Siblings
 from osvc_ha.planner.errors import ConfigError
+from osvc_ha.systems.follow.config import LOG_FORMATS
 
 if TYPE_CHECKING:
-    from osvc_ha.follower.companions import Companions
     from osvc_ha.follower.elections import Elections
     from osvc_ha.follower.silence import Listener
     from osvc_ha.follower.takeover import Takeovers
     from osvc_ha.host import Host
-
-TEXT = "%(asctime)s %(name)s %(levelname)s %(message)s"
 
 
 @click.command()
@@ -39,6 +39,9 @@ TEXT = "%(asctime)s %(name)s %(levelname)s %(message)s"
 @click.option("--runtime-dir", type=click.Path(path_type=Path), help="The directory for the socket and the result of the last look.")
 @click.option("--service", default="", help="The service that contains this follower. Its status is reported to the agent after a change.")
 @click.option("--like", multiple=True, metavar="RID", help="Follow this resource of --service, with its keywords. May be repeated.")
+@click.option("--metrics-port", type=click.IntRange(0, 65535), default=0, help="Serve metrics for Prometheus on this port of 127.0.0.1.")
+@click.option("--metrics-dir", type=click.Path(path_type=Path), help="Write them into this directory of the node exporter.")
+@click.option("--log-format", type=click.Choice(LOG_FORMATS), help="Default: as --format.")
 @click.option("--verbose", is_flag=True, help="Also log looks that found nothing to do.")
 def command(
     system_names: tuple[str, ...],
@@ -53,6 +56,9 @@ def command(
     runtime_dir: Optional[Path],
     service: str,
     like: tuple[str, ...],
+    metrics_port: int,
+    metrics_dir: Optional[Path],
+    log_format: Optional[str],
     verbose: bool,
 ) -> None:
     """Follow SYSTEMs until SIGTERM: reconcile them after every change. SIGHUP causes a look now.
@@ -64,12 +70,9 @@ def command(
     Each step and each new problem is one line on standard error. The follower gives no server a role, and
     starts and stops none, except an HAProxy that has died.
     """
-    from osvc_ha.follower.companions import Companions
-    from osvc_ha.follower.siblings import Siblings
-
     if not (system_names or (like and service)):
         raise ConfigError("nothing to follow; name a system, or a resource with --service and --like")
-    _log(form, verbose)
+    fields = begin_log(log_format or form, verbose, service)
     host = StoppableHost()
     followed = [Followed(system, config) for system, config in options.systems_of(system_names, settings, pairs, host)]
     home = runtime_dir or next((one.config.runtime_dir for one in followed if one.system.name == "haproxy"), None)
@@ -78,11 +81,12 @@ def command(
     source, companions = options.Source(snapshot, node, host), Companions(host)
     siblings = Siblings(service, like, source.evaluated, host)
     takeovers, ears, elections = _takeovers(source, snapshot, host, lambda: watch.wake())
-    seen, tell = (takeovers.look, ears.look, elections.look), teller.tell if teller else None
-    watch = Watch(ears.marking(source.read), followed, host, resync, after=companions.follow, tell=tell, siblings=siblings, seen=seen)
+    meter, read = Meter(service, metrics_port, metrics_dir, host), fields.noting(ears.marking(source.read))
+    seen, tell = (takeovers.look, ears.look, elections.look, meter.look), teller.tell if teller else None
+    watch = Watch(read, followed, host, resync, after=companions.follow, tell=tell, siblings=siblings, seen=seen, count=meter.count)
     _obey_signals(watch, host)
     reporting = teller or contextlib.nullcontext()
-    with takeovers, ears, elections, _woken(watch, companions, host, snapshot, poll, poke, source.sight), reporting:
+    with takeovers, ears, elections, _woken(watch, companions, host, snapshot, poll, poke, source.sight), reporting, meter.exported():
         watch.run()
     companions.stop()
 
@@ -132,18 +136,3 @@ def _obey_signals(watch: Watch, host: StoppableHost) -> None:
     signal.signal(signal.SIGTERM, stop)
     signal.signal(signal.SIGINT, stop)
     signal.signal(signal.SIGHUP, lambda *_: watch.wake())
-
-
-class _JsonLines(logging.Formatter):
-    def format(self, record: logging.LogRecord) -> str:
-        words: dict[str, Any] = {"at": round(record.created, 3), "from": record.name, "level": record.levelname.lower()}
-        return json.dumps({**words, "message": record.getMessage()})
-
-
-def _log(form: str, verbose: bool) -> None:
-    handler = logging.StreamHandler()
-    handler.setFormatter(_JsonLines() if form == "json" else logging.Formatter(TEXT))
-    handlers: Sequence[logging.Handler] = (handler,)
-    logging.basicConfig(level=logging.INFO, handlers=handlers)
-    # --verbose is for our own messages, not for those of libraries.
-    logging.getLogger("osvc_ha").setLevel(logging.DEBUG if verbose else logging.INFO)

@@ -82,6 +82,7 @@ class Watch:
     tell: called after each look with the reason why the cluster could not be read (or ""), the systems' health, and the last cluster.
     seen: each is called with every system's state, and when the look at it began (time.monotonic).
     siblings: called with each Cluster, returns more systems to follow. After its HaError the previous ones stay.
+    count: called after each system's reconcile with its name, the seconds, whether it failed, and its health.
     runs: the number of reconciles.
     """
 
@@ -96,6 +97,7 @@ class Watch:
         tell: Optional[Callable[[str, Mapping[str, Health], Optional[Cluster]], None]] = None,
         siblings: Callable[[Cluster], Sequence[Followed]] = nobody,
         seen: Sequence[Seen] = (),
+        count: Optional[Callable[[str, float, bool, Optional[Health]], None]] = None,
     ) -> None:
         self._read = read
         self._followed = tuple(followed)
@@ -107,6 +109,7 @@ class Watch:
         self._after = after
         self._tell = tell
         self._seen = seen
+        self._count = count
         self._health: dict[str, Health] = {}
         self._active_until = 0.0
         # Sockets in place of a threading.Event, whose lock is not re-entrant: a signal handler that sets the event while the main
@@ -195,6 +198,8 @@ class Watch:
             self._say(name, trouble)
         if self._tell is not None or one.system.servers is not None:
             self._health[name] = self._judge(one, cluster, actual, trouble, began)
+        if self._count is not None:
+            self._count(name, time.monotonic() - began, bool(trouble), self._health.get(name))
         return not trouble
 
     def _judge(self, one: Followed, cluster: Cluster, actual: Any, trouble: str, began: float) -> Health:

@@ -52,6 +52,11 @@ def last_of(log: Path, matters: Matters) -> str:
     return next(filter(None, map(matters, reversed(_written_since(log, 0).splitlines()))), "")[:MOST_LETTERS]
 
 
+def last_lines(log: Path) -> List[str]:
+    """Those of its last megabytes. The first may be cut."""
+    return _written_since(log, 0, LONG).splitlines()
+
+
 def is_long(log: Path) -> bool:
     """Is it time to ``shorten`` it?"""
     return _size_of(log) > LONG

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any, Generic, NamedTuple, Optional, Tuple, Typ
 if TYPE_CHECKING:
     from osvc_ha.cluster.types import Cluster
     from osvc_ha.host import Host
+    from osvc_ha.planner.measures import Measures
 
 ConfigT = TypeVar("ConfigT")
 ActualT = TypeVar("ActualT")
@@ -204,6 +205,7 @@ class System(Generic[ConfigT, ActualT, DesiredT]):
     neighbours: for a system that takes over also when a node loses its power.
     programs, ports: which keywords name programs and ports of its own; `osvc-ha doctor` checks them.
     stepwise: a plan has only the next steps, because the later ones depend on what other members do. It is made anew until it is empty.
+    measures: numbers for the follower's metrics. Pure.
     """
 
     name: str
@@ -228,3 +230,4 @@ class System(Generic[ConfigT, ActualT, DesiredT]):
     programs: Tuple[ProgramKeyword, ...] = ()
     ports: Tuple[PortKeyword, ...] = ()
     stepwise: bool = False
+    measures: Optional[Callable[[ActualT, DesiredT], Measures]] = None

@@ -5,7 +5,7 @@ import json
 import os
 import signal
 
-import yaml
+from operated import PATIENCE, Operated
 
 from osvc_ha.drill.patroni_lab import PatroniLab
 from osvc_ha.drill.postgres_programs import find_programs, server_account
@@ -16,45 +16,14 @@ from osvc_ha.planner.errors import ApplyError
 from osvc_ha.systems.patroni.client.process import find
 from osvc_ha.systems.patroni.config import Config
 
-PATIENCE = 120
 
-
-class Nodes(PatroniLab):
-    def cli(self, node, words, *more):
-        return self.host.run([*self.program(node), *words.split(), *more, *self._source(node)], 200)
-
-    def must(self, node, words, *more):
-        done = self.cli(node, words, *more)
-        assert done.code == 0, done
-        return done.out
-
-    def await_said(self, node, words, system="patroni"):
-        """Wait until the node's status has these words."""
-        said = []
-
-        def says():
-            said[:] = self.cli(node, f"plan {system} start")[1:]
-            return words in "".join(said)
-
-        assert self.host.wait(says, PATIENCE, 0.5), said
-
+class Nodes(Operated, PatroniLab):
     def await_sql(self, node, statement, rows, port=0):
         def answers():
             with contextlib.suppress(ApplyError):
                 return self.sql(node, statement, port) == rows
 
         wait_until(f"{node} answers {rows!r} to {statement}", answers, PATIENCE, 0.2)
-
-    def give(self, system, *nodes, **keywords):
-        for node in nodes or self.nodes:
-            file = self.directory(node) / "settings.yaml"
-            settings = yaml.safe_load(file.read_text())
-            settings[system].update({name: str(value) for name, value in keywords.items()})
-            self.host.replace(file, yaml.safe_dump(settings))
-
-    def write(self, name, text, mode=0o644):
-        self.host.replace(self.run.directory / name, text, mode)
-        return self.run.directory / name
 
     def etcdctl(self, node, *words):
         folder = self.directory(node) / "etcd"
@@ -119,7 +88,3 @@ class Nodes(PatroniLab):
         file = self.write(f"{node}/postgres.yml", json.dumps(settings), 0o600)
         give(str(file), server_account())
         return self.run.start(f"patroni {node}", [*run_as(server_account()), find_program("patroni"), str(file)])
-
-    def finish(self, processes, seconds=200):
-        """Other tests share the machine."""
-        super().finish(processes, seconds)

@@ -8,6 +8,7 @@ from osvc_ha.planner.types import Follows, System
 from .client import apply, apply_all, observe
 from .config import KEYWORDS, Config
 from .plan import desired, facts, guard, notes, plan
+from .plan.status import measures
 
 SYSTEM = System(
     "dns",
@@ -23,4 +24,5 @@ SYSTEM = System(
     facts,
     apply_all,
     needs=("cloudflare", "dns", "httpx", "psutil", "tenacity"),
+    measures=measures,
 )

@@ -5,6 +5,7 @@ from osvc_ha.planner.types import Follows, PortKeyword, ProgramKeyword, System
 from .client import apply, observe
 from .config import KEYWORDS, parse
 from .plan import desired, facts, guard, notes, plan
+from .plan.status import measures
 
 SYSTEM = System(
     "etcd",
@@ -19,6 +20,7 @@ SYSTEM = System(
     guard=guard,
     notes=notes,
     facts=facts,
+    measures=measures,
     stops_alone=True,
     servers=lambda actual: (actual.pid,) if actual.pid else (),
     programs=(ProgramKeyword("etcd", "etcd", "etcd-server", "etcd", (3, 4)), ProgramKeyword("etcdctl", "etcdctl", "etcd-client")),

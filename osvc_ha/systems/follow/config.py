@@ -13,6 +13,7 @@ from osvc_ha.planner import keyword
 from osvc_ha.planner.errors import ConfigError, Unfit
 from osvc_ha.planner.reader import read
 
+LOG_FORMATS = ("text", "json", "journald")
 # sockaddr_un takes 107 characters.
 LONGEST_RUNTIME_DIR = 107 - len("/watch.sock")
 
@@ -64,6 +65,9 @@ class Config:
     resync: int = keyword.number("Seconds after which to look even if nothing woke it.", 60, 1, 86_400, unit="s")
     program: str = keyword.value("The osvc-ha program.", str, PROGRAM, type="program")
     start_timeout: int = keyword.number("Seconds it may take until its first look is done.", 30, 1, 86_400, unit="s")
+    metrics_port: int = keyword.number("The port of 127.0.0.1 with the follower's metrics, another for each service. 0: none.", 0, 0, 65535)
+    metrics_dir: str = keyword.folder("The node exporter's directory, for a file with the follower's metrics. Empty: none.")
+    log_format: str = keyword.choice("The follower's log. journald: as text, and with fields in the journal.", *LOG_FORMATS)
 
     @property
     def argv(self) -> Tuple[str, ...]:
@@ -75,6 +79,9 @@ class Config:
         words += ["--settings", self.settings] if self.settings else []
         for pair in self.keywords:
             words += ["--set", pair]
+        words += ["--metrics-port", str(self.metrics_port)] if self.metrics_port else []
+        words += ["--metrics-dir", self.metrics_dir] if self.metrics_dir else []
+        words += ["--log-format", self.log_format] if self.log_format != "text" else []
         return tuple(words)
 
     @property

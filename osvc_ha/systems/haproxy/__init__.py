@@ -4,7 +4,7 @@ from osvc_ha.planner.types import Follows, ProgramKeyword, System
 
 from .client import apply, observe
 from .config import KEYWORDS, Config
-from .plan import desired, guard, notes, plan
+from .plan import desired, guard, measures, notes, plan
 
 SYSTEM = System(
     "haproxy",
@@ -17,6 +17,7 @@ SYSTEM = System(
     apply,
     guard=guard,
     notes=notes,
+    measures=measures,
     stops_alone=True,
     servers=lambda actual: (actual.master,) if actual.master else (),
     takes_over=True,

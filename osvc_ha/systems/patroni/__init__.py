@@ -6,6 +6,7 @@ from .client import apply, observe
 from .client.witness import NEIGHBOURS
 from .config import KEYWORDS, parse
 from .plan import desired, facts, guard, notes, plan
+from .plan.status import measures
 
 SYSTEM = System(
     "patroni",
@@ -21,6 +22,7 @@ SYSTEM = System(
     guard=guard,
     notes=notes,
     facts=facts,
+    measures=measures,
     servers=lambda actual: (actual.pid, actual.postmaster),
     takes_over=True,
     # Patroni and PostgreSQL may die together, and each death counts.

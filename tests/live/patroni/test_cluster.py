@@ -30,13 +30,15 @@ def test_etcd_keeps_its_keys_when_members_lose_their_data(lab):
     after = set(lab.etcdctl("n1", "member", "list").splitlines())
     assert len(after) == 3 and not any("@n1" in line for line in before & after)
     assert lab.cli("n2", "etcd restore --yes").code == 4
+    for node in lab.nodes:
+        lab.must(node, "etcd backup --to", lab.run.directory)
 
     lab.finish([lab.driver(node, "etcd", "stop") for node in lab.nodes])
     lab.others[ETCD]["instances"] = {}
     lab.publish()
     shutil.rmtree(lab.directory("n1") / "etcd/data")
     assert "no member leads" in lab.cli("n1", "apply etcd start --set ready_timeout=1").err
-    assert "nothing was changed" in lab.must("n2", "etcd restore")
+    assert "nothing was changed" in lab.must("n2", "etcd restore", next(lab.run.directory.glob("demo.etcd-*.db")))
     lab.must("n2", "etcd restore --yes")
     lab.must("n2", "apply etcd start")
     assert "kept" in lab.etcdctl("n2", "get", "key")
@@ -152,3 +154,15 @@ def test_etcd_with_certificates_of_its_own_drops_a_node_that_has_left(lab):
         return "n3" not in lab.must("n1", "plan etcd start")
 
     wait_until("n3 is no member", removed, 60)
+
+
+def test_a_drill_kills_the_leader_and_leaves_no_table(lab):
+    """Its follower starts it again."""
+    leader, replica = lab.begin("n1", "n2")
+    lab.must(replica, "apply haproxy start")
+    lab.await_sql(replica, "SELECT 1", "1", lab.write_port)
+    lab.start_member_watch(leader)
+    lab.await_followed()
+    said = lab.must(replica, f"drill {lab.path} --fault kill --yes", lab.via())
+    assert "passed" in said and "promoted" in said
+    assert lab.sql(lab.await_master(), "SELECT count(*) FROM pg_stat_user_tables") == "0"

@@ -22,6 +22,7 @@ from osvc_ha.systems.dns.state import Actual, Do, change_of, origin_of
 
 from . import writer
 from .addresses import local_addresses
+from .cloudflare_budget import FILE, Budget
 from .provider import Provider
 
 LOG = logging.getLogger("osvc_ha.dns")
@@ -42,6 +43,8 @@ def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
     # Read this before the zone: a write in between then makes the look outdated.
     before = writer.written(config, host)
     actual = Actual(held, None, "", host.now(), local_addresses(host), writer.recall(config, host), before, _told(config, host))
+    if config.provider == "cloudflare":
+        actual = replace(actual, calls_left=Budget(config.runtime_dir / FILE, config.budget, host).left())
     identity = cluster.id or cluster.name
 
     try:

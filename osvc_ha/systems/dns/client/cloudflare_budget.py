@@ -15,6 +15,7 @@ from typing import Optional
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import HaError
 
+FILE = "cloudflare-calls.json"
 WINDOW = 300.0
 SLOT = 10.0
 LOCK_SECONDS = 5.0
@@ -54,6 +55,12 @@ class Budget:
             slot = int(now // SLOT)
             slots[slot] = slots.get(slot, 0) + 1
             self._write(slots, closed)
+
+    def left(self) -> int:
+        """How many calls may be made now."""
+        now = self.host.now()
+        slots, closed = self._read(now)
+        return 0 if now < closed else max(0, self.most - sum(slots.values()))
 
     def close_until(self, when: float) -> None:
         """Make no call on this node before that time. Used after an HTTP 429."""

@@ -20,7 +20,7 @@ from osvc_ha.machine.secret_files import read_secret
 from osvc_ha.planner.errors import HaError
 from osvc_ha.systems.dns.config import Config
 
-from .cloudflare_budget import Budget
+from .cloudflare_budget import FILE, Budget
 from .cloudflare_errors import NoAnswer, NoToken, Refusal, Throttled, explained
 
 TRIES = 4
@@ -36,7 +36,7 @@ class Calls:
     def __init__(self, config: Config, host: Host) -> None:
         self.config = config
         self.host = host
-        self.budget = Budget(config.runtime_dir / "cloudflare-calls.json", config.budget, host)
+        self.budget = Budget(config.runtime_dir / FILE, config.budget, host)
         self._client: Any = None
         self._token = ""
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Tuple
 
+from osvc_ha.planner.measures import Measure, Measures
 from osvc_ha.planner.types import Facts
 from osvc_ha.systems.dns.state import Actual
 from osvc_ha.systems.dns.state.wanted import Desired
@@ -28,3 +29,8 @@ def facts(actual: Actual, desired: Desired) -> Facts:
     names = {record.name for record in listing.ours}
     where = config.server or config.provider
     return (("zone", f"{config.zone} at {where}"), ("records", f"{len(listing.ours)} owned by this cluster, for {len(names)} names"))
+
+
+def measures(actual: Actual, desired: Desired) -> Measures:
+    """Only Cloudflare has a budget."""
+    return () if actual.calls_left is None else (Measure("dns_calls_left", actual.calls_left),)

@@ -114,7 +114,7 @@ class Actual:
 
     holds: this node has the writer's mark. addresses: this machine's, on the interface of its default route.
     memory: ``node:<name>`` and ``ingress:<name>`` -> Turn. written: this node's write counter when the zone was read.
-    told: service -> its replica set, for services that report it on this node.
+    told: service -> its replica set, for services that report it on this node. calls_left: of Cloudflare's budget.
     """
 
     holds: bool = False
@@ -125,6 +125,7 @@ class Actual:
     memory: Mapping[str, Turn] = field(default_factory=dict)
     written: str = ""
     told: Mapping[str, Seedlist] = field(default_factory=dict)
+    calls_left: Optional[int] = None
 
 
 def to_step(change: Change, why: str, cluster: str = "", written: str = "") -> Step:

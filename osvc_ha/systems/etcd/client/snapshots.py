@@ -48,11 +48,16 @@ def _run(host: Host, *argv: str) -> str:
     return done.out
 
 
+def save(desired: Desired, file: Path, host: Host, url: str = "") -> None:
+    """A snapshot of that member, by default of this node's."""
+    tls = (f"--{option}={value}" for option, value in zip(("cacert", "cert", "key"), desired.config.tls))
+    _run(host, desired.config.etcdctl, f"--endpoints={url or desired.url(desired.local)}", *tls, "snapshot", "save", str(file))
+
+
 def _save(desired: Desired, step: Step, host: Host) -> None:
     config = desired.config
     file = _named(config, f"{step.on}.db", host)
-    tls = (f"--{option}={value}" for option, value in zip(("cacert", "cert", "key"), config.tls))
-    _run(host, config.etcdctl, f"--endpoints={step.arg('at')}", *tls, "snapshot", "save", str(file))
+    save(desired, file, host, step.arg("at"))
     older = [name for name in ages(config, host) if step.on.partition("-")[0] in name and name != file.name]
     for name in older[::-1][config.snapshots - 1 :]:
         host.remove(file.with_name(name))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Tuple
 
+from osvc_ha.planner.measures import Measures, of_group
 from osvc_ha.planner.types import Facts
 from osvc_ha.systems.etcd.state import MB, Actual, Desired, options
 
@@ -40,3 +41,9 @@ def facts(actual: Actual, desired: Desired) -> Facts:
         ("database", f"{here.size / MB:.1f} of {desired.config.quota_mb} MB"),
         ("alarms", " ".join(actual.alarms) or "none"),
     )
+
+
+def measures(actual: Actual, desired: Desired) -> Measures:
+    """The group in numbers."""
+    healthy = sum(bool(one.leader) for one in actual.answers.values())
+    return of_group(desired.local, actual.leader, bool(actual.leader), len(desired.scope), healthy)

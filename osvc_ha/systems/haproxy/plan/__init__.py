@@ -38,6 +38,7 @@ from osvc_ha.cluster.needed_ports import clashes
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.planner.errors import ConfigError
 from osvc_ha.planner.guard import refuse_unresolved
+from osvc_ha.planner.measures import Measure, Measures
 from osvc_ha.planner.types import Plan, Step, Verb
 from osvc_ha.systems.haproxy.config import Config
 from osvc_ha.systems.haproxy.state import METRICS, Actual, Desired, Fragment, changes, loaded_digest, render_metrics, render_preamble
@@ -46,7 +47,7 @@ from .claim import TAKES, claim, is_config, of_strangers, others, refusal, sente
 from .listeners import RedisGroup, fragments_of, groups_of, known_addresses, redis_groups, usual_checks
 from .write import candidate, judge, keeps_last, lowered, placements
 
-__all__ = ["RedisGroup", "candidate", "desired", "guard", "notes", "plan", "redis_groups"]
+__all__ = ["RedisGroup", "candidate", "desired", "guard", "measures", "notes", "plan", "redis_groups"]
 
 RUNNING = {Verb.START: True, Verb.TAKEOVER: True, Verb.STOP: False, Verb.UNPROVISION: False}
 
@@ -171,6 +172,19 @@ def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
     kept = ("no service is labelled; the last good listeners stay (allow_empty=true removes them)",) if keeps_last(actual, desired) else ()
     deaf = (actual.deaf,) if actual.running and actual.deaf else ()
     return strange + desired.problems + dropped + kept + lowered(actual, desired) + deaf + tuple(_closed(actual, usable))
+
+
+def measures(actual: Actual, desired: Desired) -> Measures:
+    """For each listener, whether it refuses clients and why."""
+    usable = {one.key: one for one in judge(actual, desired)[0] if one.port and one.servers}
+    served = {key.rpartition(":")[0] for key in usable}
+    reasons = dict.fromkeys((key for key in (*desired.wrong, *desired.barred) if key not in served), "labels")
+    reasons.update((one.key, "config") for one in desired.fragments if one.port and one.servers)
+    for key, fragment in usable.items():
+        placed = {server[:2] for server in fragment.servers if server.admin == "ready"}
+        loaded = placed & actual.servers.keys()
+        reasons[key] = "" if loaded - actual.down else "check" if loaded else "config" if placed else "placement"
+    return tuple(Measure("listener_closed", bool(why), {"listener": key, "reason": why}) for key, why in reasons.items())
 
 
 def _closed(actual: Actual, usable: Iterable[Fragment]) -> Iterator[str]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
+from dataclasses import replace
 
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
@@ -15,7 +16,7 @@ from osvc_ha.systems.mongo.plan.start import HANGS, NOWHERE, further, furthest, 
 from osvc_ha.systems.mongo.plan.topology import primary
 from osvc_ha.systems.mongo.state import Actual, Desired, Health, MemberView
 
-from . import bootstrap, folder, handover, log, process, reconfig, seedlist, takeover
+from . import bootstrap, folder, handover, log, parameters, process, reconfig, seedlist, takeover
 from .process import find_process
 from .reading import look
 
@@ -44,7 +45,9 @@ def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
         return actual
     if here.health in WAY_OUT and not (here.health is Health.DENIED and here.initiated is False):
         raise ObserveError(f"mongod on {here.node}: {here.trouble}; {_stranger(config, here, host) or WAY_OUT[here.health]}")
-    return actual
+    if not here.serves or here.set_name != config.replica_set:
+        return actual
+    return replace(actual, tuning=parameters.Parameters(wanted, host).observe(cluster.object(config.path)))
 
 
 def _stranger(config: Config, here: MemberView, host: Host) -> str:
@@ -94,6 +97,7 @@ Do = Callable[[Config, Step, Host], None]
 DO: Mapping[str, Do] = {
     **folder.DO,
     **log.DO,
+    **parameters.DO,
     **process.DO,
     **bootstrap.DO,
     **reconfig.DO,

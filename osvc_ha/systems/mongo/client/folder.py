@@ -9,6 +9,7 @@ from typing import Optional
 
 from osvc_ha.cluster.seedlist import seedlist_file, told_seedlist
 from osvc_ha.host import Host
+from osvc_ha.machine import tuner
 from osvc_ha.machine.accounts import account, give
 from osvc_ha.machine.secret_files import trouble
 from osvc_ha.planner.errors import ApplyError, ObserveError
@@ -19,7 +20,7 @@ from osvc_ha.systems.mongo.state import Disk
 from .rendering import is_rendered, rendered
 
 COPIES = tuple(f"{keyword}.copy" for keyword in COPIED)
-OWN_FILES = ("mongod.conf", "mongod.log", "mongod.log.1", "mongod.pid", "launch.log", "initiate.lock", *COPIES)
+OWN_FILES = ("mongod.conf", "mongod.log", "mongod.log.1", "mongod.pid", "launch.log", "initiate.lock", tuner.FILE, *COPIES)
 """What of ``directory`` is ours, beside data and socket."""
 PACKAGE = "MongoDB's package mongodb-org-server brings the account mongod or mongodb"
 

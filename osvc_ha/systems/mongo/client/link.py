@@ -185,12 +185,13 @@ def _client(peer: Peer, place: str, seconds: float, login: bool) -> Any:
     from pymongo.errors import ConfigurationError, PyMongoError
 
     try:
-        return pymongo.MongoClient(f"mongodb://{place}/", **_options(peer, seconds, login))
+        return pymongo.MongoClient(f"mongodb://{place}/", **options_of(peer, seconds, login))
     except (ConfigurationError, PyMongoError, OSError, ValueError) as error:
         raise Trouble(Fault.TLS if peer.tls else Fault.COMMAND, f"{peer}: {error}") from error
 
 
-def _options(peer: Peer, seconds: float, login: bool) -> Mapping[str, Any]:
+def options_of(peer: Peer, seconds: float, login: bool) -> Mapping[str, Any]:
+    """For a MongoClient."""
     import pymongo
 
     milliseconds = max(1, int(seconds * 1000))

@@ -27,8 +27,9 @@ MB = 1024 * 1024
 
 
 def plan(actual: Actual, desired: Desired) -> Plan:
-    """On every node: the log, and the members that clients find. On one node: one change of the set. Empty when nothing differs."""
-    return (*rotate(actual, desired), *hush(actual, desired), *tell(actual, desired), *_follow(actual, desired))
+    """On every node: the log, the parameters, and the members that clients find. On one node: one change of the set."""
+    own = (*rotate(actual, desired), *hush(actual, desired), *actual.tuning.steps(desired))
+    return (*own, *tell(actual, desired), *_follow(actual, desired))
 
 
 def _follow(actual: Actual, desired: Desired) -> Plan:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Optional, Tuple
 
+from osvc_ha.planner.measures import Measures, of_group
 from osvc_ha.planner.types import Facts, Verb
 from osvc_ha.systems.mongo.state import Actual, Desired, Health, Member, SetConfig
 from osvc_ha.systems.mongo.state.setconfig import MARK
@@ -21,7 +22,8 @@ MOST_SKEW = 5.0
 def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
     """Warnings although there is nothing to do; after TAKEOVER, why nobody was asked."""
     unasked = hindrance(actual, desired) if desired.verb is Verb.TAKEOVER else ""
-    return tuple(dict.fromkeys((*filter(None, (unasked,)), *_about_set(actual, desired), *_about_members(actual, desired))))
+    found = (unasked, *_about_set(actual, desired), *_about_members(actual, desired), *actual.tuning.notes())
+    return tuple(dict.fromkeys(filter(None, found)))
 
 
 def _about_set(actual: Actual, desired: Desired) -> Iterator[str]:
@@ -150,3 +152,10 @@ def uri(config: SetConfig, desired: Desired) -> str:
     if desired.config.tls:
         options.append("tls=true")
     return f"mongodb://{seeds}/?{'&'.join(options)}"
+
+
+def measures(actual: Actual, desired: Desired) -> Measures:
+    """The group in numbers."""
+    head, healthy = primary(actual, desired), sum(view.serves for view in actual.views.values())
+    quorum = bool(head or electing(actual, desired))
+    return of_group(desired.local, head, quorum, len(desired.scope), healthy, lag_seconds=lag(desired.local, actual, desired))

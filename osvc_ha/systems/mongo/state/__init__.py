@@ -12,6 +12,7 @@ from enum import Enum
 from typing import Optional, Tuple
 
 from osvc_ha.cluster.seedlist import Seedlist
+from osvc_ha.planner.tuning import Tuning
 from osvc_ha.planner.types import Verb
 from osvc_ha.systems.mongo.config import Config
 
@@ -160,6 +161,7 @@ class Actual:
     unreached: Mapping[str, str] = field(default_factory=dict)
     late: str = ""
     pid: int = 0
+    tuning: Tuning = field(default_factory=Tuning)
 
     @property
     def here(self) -> MemberView:

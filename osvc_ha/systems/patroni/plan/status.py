@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Tuple
 
+from osvc_ha.planner.measures import Measures, of_group
 from osvc_ha.planner.types import Facts
 from osvc_ha.systems.patroni.config import LOG
 from osvc_ha.systems.patroni.state import Actual, Desired
@@ -64,3 +65,12 @@ def facts(actual: Actual, desired: Desired) -> Facts:
         ("timeline", str(here.timeline or "unknown")),
         ("paused", "yes" if actual.paused else "no"),
     )
+
+
+def measures(actual: Actual, desired: Desired) -> Measures:
+    """The group in numbers."""
+    name = next((node for node, one in actual.answers.items() if one.primary and actual.stored.leader in (node, "")), "")
+    leader, here = actual.answers.get(name), actual.answers.get(desired.local)
+    healthy = 1 + len(leader.streaming.keys() & actual.answers.keys()) if leader else 0
+    lag = leader.lsn - here.lsn if leader and here and here.lsn else None
+    return of_group(desired.local, name, not actual.no_etcd and not actual.paused, len(desired.scope), healthy, lag_bytes=lag)

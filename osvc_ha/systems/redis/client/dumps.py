@@ -21,6 +21,12 @@ DEFAULTS = {"appendonly": "no", "dbfilename": "dump.rdb", "appendfilename": "app
 NOTE = "dump.left"
 
 
+def dump_file(folder: Path, host: Host) -> Path:
+    """Where the server of this folder saves its dump."""
+    said = _settings(folder, host)
+    return Path(said["dir"]) / said["dbfilename"]
+
+
 def ignored_dump(folder: Path, host: Host) -> str:
     """The dump that Redis would not load from this folder, though there is no append-only file; "" when there is none."""
     said = _settings(folder, host)
@@ -43,8 +49,7 @@ def dump_of_another(folder: Path, host: Host) -> str:
 
 def note_dump(folder: Path, host: Host) -> None:
     """Remember the dump that a server of ours has left."""
-    said = _settings(folder, host)
-    host.replace(folder / NOTE, _mark(Path(said["dir"]) / said["dbfilename"]), 0o600, 0o700)
+    host.replace(folder / NOTE, _mark(dump_file(folder, host)), 0o600, 0o700)
 
 
 def load_dump(config: Config, step: Step, host: Host) -> None:

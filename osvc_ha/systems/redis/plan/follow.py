@@ -1,6 +1,7 @@
 """FOLLOW: members come and go, and settings that drifted are corrected. Never a role. Pure.
 
-There is one writer: only the first placed node acts, and only while it sees a majority of the cluster. A member that is gone is
+Each node sets its own server's `redis.<directive>`. For the group there is one writer.
+Only the first placed node acts, and only while it sees a majority of the cluster. A member that is gone is
 forgotten by SENTINEL RESET on one Sentinel at a time, only while everything else is healthy, and at least 30 s apart, as Sentinel's
 documentation asks. RESET keeps the config epoch, which REMOVE and MONITOR lose. Run on all Sentinels at once, or in every loop, it leaves
 a group without a master for hours (OT-CONTAINER-KIT/redis-operator#1883).
@@ -25,15 +26,16 @@ APART = 30_000
 
 def plan(actual: Actual, desired: Desired) -> Plan:
     """Settings are corrected on every member. Then at most one Sentinel learns its master, or forgets a member that is gone."""
-    if not (desired.first and desired.majority):
-        return ()
     if _busy(actual):
         return ()
+    own = actual.tuning.steps(desired)
+    if not (desired.first and desired.majority):
+        return own
     unclear = foreign(actual, desired) or _unclear(actual, desired)
     if unclear:
         return (resolve(desired, unclear),)
     drift = (*_servers(actual, desired), *_sentinels(actual, desired))
-    return tuple(replace(step, needs=Follows.MEMBERSHIP) for step in (*drift, *_one(actual, desired, bool(drift))))
+    return tuple(replace(step, needs=Follows.MEMBERSHIP) for step in (*own, *drift, *_one(actual, desired, bool(drift))))
 
 
 def _busy(actual: Actual) -> bool:

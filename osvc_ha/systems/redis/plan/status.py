@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Tuple
 
+from osvc_ha.planner.measures import Measures, of_group
 from osvc_ha.planner.types import Facts
 from osvc_ha.systems.redis.state import Actual, Desired, Health, Sentinel, Server
 
@@ -129,7 +130,7 @@ def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
         lines.append(
             f"down_after={desired.config.down_after} is short: Sentinel may take a new master for dead; set at least {SAFE_DOWN_AFTER}"
         )
-    lines += filter(None, (actual.disk.obstacle, actual.disk.careless, desired.unmounted))
+    lines += filter(None, (actual.disk.obstacle, actual.disk.careless, desired.unmounted, *actual.tuning.notes()))
     return (*lines, *tilted(actual), *(line for line in missing(actual, desired) if line not in lines))
 
 
@@ -160,3 +161,15 @@ def _sentinel_fact(sentinel: Sentinel, members: int) -> str:
     replicas = sum(seen.well for seen in sentinel.replicas)
     wanted = max(0, members - 1)
     return f"sees {replicas} of {wanted} replicas and {others} of {wanted} Sentinels, quorum {sentinel.quorum}"
+
+
+def measures(actual: Actual, desired: Desired) -> Measures:
+    """The group in numbers."""
+    master, here = named_master(actual, desired), actual.here
+    master = master if master in actual.masters() else ""
+    healthy = [
+        node for node in _present(actual, desired) if master and (node == master or not any(_loose_ends(actual.servers[node], master)))
+    ]
+    quorum = 2 * sum(one.speaks and not one.tilt for one in actual.sentinels.values()) > len(desired.scope)
+    lag = actual.servers[master].offset - here.offset if here.node in healthy else None
+    return of_group(desired.local, master, quorum, len(desired.scope), len(healthy), lag_bytes=lag)

@@ -7,10 +7,11 @@ means "not one of this service".
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from enum import Enum
 from typing import Dict, Tuple
 
+from osvc_ha.planner.tuning import Tuning
 from osvc_ha.planner.types import Verb
 from osvc_ha.planner.values import joined
 from osvc_ha.sentinel.authority import Claim, View, Vote
@@ -185,6 +186,7 @@ class Actual:
     sentinels: Mapping[str, Sentinel]
     disk: Disk = Disk()
     doors: Tuple[Door, ...] = ()
+    tuning: Tuning = field(default_factory=Tuning)
 
     @property
     def here(self) -> Server:

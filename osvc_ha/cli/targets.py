@@ -1,0 +1,62 @@
+"""The options of commands that work on all nodes of one service."""
+
+from __future__ import annotations
+
+import functools
+import shlex
+import sys
+from collections.abc import Callable, Sequence
+from pathlib import Path
+from typing import Any, List, Optional
+
+import click
+
+from osvc_ha import PROGRAM
+from osvc_ha.cli import options
+from osvc_ha.cluster.types import full_path
+from osvc_ha.drill.live.target import Target
+from osvc_ha.follower.siblings import resources_in
+from osvc_ha.host import Host
+from osvc_ha.planner.errors import ConfigError
+from osvc_ha.registry import find_systems
+
+SSH = f"ssh -o BatchMode=yes -o ConnectTimeout=5 -o ServerAliveInterval=5 {{node}} {PROGRAM}"
+
+
+def of_service(function: Callable[..., None]) -> Callable[..., None]:
+    """The function gets the Target, then its own options."""
+
+    @click.argument("service")
+    @click.option("--via", default="", help="The command that runs osvc-ha on {node}, as root. Default: ssh, for other nodes.")
+    @click.option("--settings", type=click.Path(path_type=Path), help="Keywords by system, for a service without a resource of osvc_ha.")
+    @options.source
+    @options.output
+    @functools.wraps(function)
+    def command(service: str, via: str, settings: Optional[Path], snapshot: Optional[Path], node: str, **own: Any) -> None:
+        function(_target(full_path(service), via, settings, snapshot, node), **own)
+
+    return command
+
+
+def _target(path: str, via: str, settings: Optional[Path], snapshot: Optional[Path], node: str) -> Target:
+    host, known = Host(), find_systems("drill")
+    try:
+        remote = shlex.split(via.strip() or SSH)
+    except ValueError as error:
+        raise ConfigError(f"--via {via}: {error}; quote it as in a shell") from error
+    reader = options.Source(snapshot, node, host)
+    cluster = reader.read()
+    cluster.own_scope(path)
+    own = [name for name in resources_in(cluster.object(path).config).values() if name in known]
+    names = own or [name for name, said in options.settings_in(settings, host).items() if name in known and said.get("path") == path]
+    if not names:
+        raise ConfigError(f"{path}: has no group with a leader; name a service of {', '.join(known)}")
+    [(system, config)] = options.Wanted(names[:1], settings, (), path if own else "", host, snapshot is not None).of(cluster, reader)
+    same = [f"--{name}={value}" for name, value in (("settings", settings), ("snapshot", snapshot), ("node", node)) if value]
+
+    def command(where: str, words: Sequence[str]) -> List[str]:
+        if where == cluster.local and not via:
+            return [sys.executable, "-m", "osvc_ha.cli", *words, *same]
+        return [*(word.replace("{node}", where) for word in remote), *words]
+
+    return Target(path, system, config, reader.read, command, host)

@@ -1,0 +1,35 @@
+"""osvc-ha timeline: the last failover of a service."""
+
+from __future__ import annotations
+
+import json
+from datetime import datetime
+
+import click
+
+from osvc_ha.cli import options
+from osvc_ha.cli.targets import of_service
+from osvc_ha.drill.live.target import Target
+from osvc_ha.drill.live.timeline import FOLLOWERS, all_events, last_failover, own_events
+
+
+@click.command()
+@click.option("--own", is_flag=True, hidden=True)
+@click.option("--followers", default=FOLLOWERS, envvar="OSVC_HA_FOLLOWER_LOGS", hidden=True)
+@of_service
+def command(target: Target, own: bool, followers: str, form: str) -> None:
+    """Tell the last failover of SERVICE, one event a line: who died, who noticed, who asked, who was promoted.
+
+    \b
+    osvc-ha timeline prod/svc/redis
+
+    It reads the logs of the servers and followers on the service's nodes, and changes nothing.
+    """
+    if own:
+        click.echo(json.dumps({"events": own_events(target, target.read().local, followers), "now": target.host.now()}))
+        return
+    every, notes = all_events(target)
+    events = last_failover(every)
+    lines = [f"{datetime.fromtimestamp(one.at).isoformat(' ', 'milliseconds')}  {one.node}  {one.stage:11}  {one.text}" for one in events]
+    lines = [*(lines or [f"the logs show no failover of {target.path}"]), *(f"! {note}" for note in notes)]
+    options.show(form, {"events": [one._asdict() for one in events], "notes": notes}, lines)

@@ -1,0 +1,91 @@
+"""The follower's log, as text, as JSON and for journald; and how its lines are read back."""
+
+from __future__ import annotations
+
+import json
+import logging
+import socket
+import zlib
+from collections.abc import Callable
+from contextlib import suppress
+from datetime import datetime
+from typing import Any, Dict, Optional, Tuple
+
+from osvc_ha.cluster.types import Cluster
+
+TEXT = "%(asctime)s %(name)s %(levelname)s %(message)s"
+JOURNAL = "/run/systemd/journal/socket"
+PRIORITIES = {"debug": 7, "info": 6, "warning": 4}
+
+
+def placement_id(cluster: Cluster) -> str:
+    """A name for what runs where. Nodes that see the same placement compute the same one, so it needs no messages between them."""
+    placed = sorted((path, node) for path, one in cluster.objects.items() for node, instance in one.instances.items() if instance.up)
+    return f"{zlib.crc32(repr((sorted(cluster.alive()), placed)).encode()):08x}"
+
+
+class Fields(logging.Formatter):
+    """A record with its service, node and placement."""
+
+    def __init__(self, service: str) -> None:
+        super().__init__()
+        self._service = service
+        self._cluster: Optional[Cluster] = None
+
+    def noting(self, read: Callable[[], Cluster]) -> Callable[[], Cluster]:
+        """Reads the cluster, and keeps it for the next lines."""
+
+        def noted() -> Cluster:
+            self._cluster = read()
+            return self._cluster
+
+        return noted
+
+    def of(self, record: logging.LogRecord) -> Dict[str, Any]:
+        """The fields that are known."""
+        found = {"at": round(record.created, 3), "from": record.name, "level": record.levelname.lower(), "message": record.getMessage()}
+        where = {"node": self._cluster.local, "placement": placement_id(self._cluster)} if self._cluster else {}
+        return {**found, **where, **({"service": self._service} if self._service else {})}
+
+    def format(self, record: logging.LogRecord) -> str:
+        """One line of JSON."""
+        return json.dumps(self.of(record))
+
+
+class _Journal(logging.Handler):
+    def __init__(self, fields: Fields) -> None:
+        super().__init__()
+        self._fields = fields
+
+    def emit(self, record: logging.LogRecord) -> None:
+        """A journal that is missing or busy holds up no failover: the line is in the log, too."""
+        found = self._fields.of(record)
+        known = {"MESSAGE": found.pop("message"), "PRIORITY": PRIORITIES.get(found["level"], 3), "SYSLOG_IDENTIFIER": "osvc-ha"}
+        known.update({f"OSVC_HA_{key.upper()}": value for key, value in found.items()})
+        text = "".join(f"{key}={' '.join(str(value).split())}\n" for key, value in known.items())
+        with suppress(OSError), socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM | socket.SOCK_NONBLOCK) as journal:
+            journal.sendto(text.encode(errors="replace"), JOURNAL)
+
+
+def begin_log(form: str, verbose: bool, service: str) -> Fields:
+    """Log to standard error. form: text, json, or journald for text there and fields in the journal."""
+    fields, handler = Fields(service), logging.StreamHandler()
+    handler.setFormatter(fields if form == "json" else logging.Formatter(TEXT))
+    logging.basicConfig(level=logging.INFO, handlers=[handler, *([_Journal(fields)] if form == "journald" else [])])
+    # --verbose is for our own messages, not for those of libraries.
+    logging.getLogger("osvc_ha").setLevel(logging.DEBUG if verbose else logging.INFO)
+    return fields
+
+
+def parse_line(line: str) -> Tuple[float, str, str]:
+    """(seconds since the epoch, logger, message) of a line in either form. ValueError or LookupError for another line."""
+    if line.startswith("{"):
+        found = json.loads(line)
+        return float(found["at"]), str(found["from"]), str(found["message"])
+    name, _, message = line[24:].split(" ", 2)
+    return local_time(line), name, message
+
+
+def local_time(line: str) -> float:
+    """Of a line that begins as Python's logging writes it."""
+    return datetime.strptime(line[:23], "%Y-%m-%d %H:%M:%S,%f").timestamp()

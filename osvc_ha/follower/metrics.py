@@ -1,0 +1,121 @@
+"""The follower's metrics, on a loopback port and in a file for the node exporter.
+
+A reconcile only leaves what it saw. The numbers are computed when they are read, in another thread, and no server is asked for them.
+"""
+
+from __future__ import annotations
+
+import logging
+import threading
+import time
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import ExitStack, contextmanager, suppress
+from pathlib import Path
+from typing import Any, Dict, Optional, Tuple
+
+from osvc_ha.cluster.types import Cluster, short_name
+from osvc_ha.follower.loop import Followed
+from osvc_ha.host import Host
+from osvc_ha.planner.errors import HaError
+from osvc_ha.planner.measures import Measure, render
+from osvc_ha.planner.reconcile import Health
+from osvc_ha.planner.types import Status, Verb
+
+LOG = logging.getLogger("osvc_ha.follower.metrics")
+WRITE_EVERY = 5.0
+CLIENT_SECONDS = 2.0
+
+
+class Meter:
+    """port, directory: where to export; 0 and None for nowhere. A failure there is a warning, and the follower goes on."""
+
+    def __init__(self, service: str, port: int, directory: Optional[Path], host: Host) -> None:
+        self._service, self._port, self._directory, self._host = service, port, directory, host
+        self._looks: Dict[str, Tuple[Followed, Cluster, Any]] = {}
+        self._counts: Dict[str, Mapping[str, float]] = {}
+
+    def look(self, one: Followed, cluster: Cluster, actual: Any, began: float) -> None:
+        """Keep a system's state."""
+        if self._port or self._directory:
+            self._looks[one.system.name] = one, cluster, actual
+
+    def count(self, name: str, seconds: float, failed: bool, health: Optional[Health]) -> None:
+        """One reconcile has ended."""
+        more = {"reconciles_total": 1, "reconcile_failures_total": failed, "reconcile_seconds_total": seconds}
+        counts = {key: self._counts.get(name, {}).get(key, 0) + value for key, value in more.items()}
+        status = {"up": health.status is Status.UP, "warnings": len(health.lines)} if health else {}
+        self._counts[name] = {**counts, **status, "last_look_timestamp_seconds": time.time()}
+        if health and health.status is Status.UNDEF:
+            self._looks.pop(name, None)
+
+    def page(self) -> str:
+        """All metrics, as text."""
+        found = {name: [Measure(*pair) for pair in counts.items()] for name, counts in self._counts.copy().items()}
+        for name, (one, cluster, actual) in self._looks.copy().items():
+            if one.system.measures:
+                with suppress(HaError):
+                    found.setdefault(name, []).extend(one.system.measures(actual, one.system.desired(one.config, cluster, Verb.FOLLOW)))
+        return render(
+            each._replace(labels={"path": self._service, "system": name, **each.labels}) for name in found for each in found[name]
+        )
+
+    @contextmanager
+    def exported(self) -> Iterator[None]:
+        """For as long as the context lasts."""
+        with ExitStack() as stack:
+            if self._port:
+                _serve(self._port, self.page, stack)
+            if self._directory:
+                ended, name = threading.Event(), short_name(self._service or "watch")
+                thread = threading.Thread(target=self._write, args=(self._directory / f"osvc_ha.{name}.prom", ended), name="metrics file")
+                thread.start()
+                stack.callback(thread.join)
+                stack.callback(ended.set)
+            yield
+
+    def _write(self, file: Path, ended: threading.Event) -> None:
+        """A follower that is stopped removes its file. One that dies leaves it, and its age raises an alert."""
+        written, said = None, ""
+        while not ended.wait(WRITE_EVERY):
+            if (counts := self._counts.copy()) != written:
+                try:
+                    self._host.replace(file, self.page(), 0o644)
+                    written, said = counts, ""
+                except HaError as error:
+                    if str(error) != said:
+                        LOG.warning("metrics: %s", said := str(error))
+        with suppress(HaError):
+            self._host.remove(file)
+
+
+def _serve(port: int, page: Callable[[], str], stack: ExitStack) -> None:
+    # Not at the top: most followers would carry it for nothing.
+    from http.server import BaseHTTPRequestHandler
+    from socketserver import TCPServer
+
+    class Handler(BaseHTTPRequestHandler):
+        timeout = CLIENT_SECONDS
+
+        def do_GET(self) -> None:
+            self.send_response(200)
+            self.send_header("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
+            self.end_headers()
+            self.wfile.write(page().encode())
+
+        def handle(self) -> None:
+            with suppress(ConnectionError):
+                super().handle()
+
+        def log_message(self, *_: Any) -> None:
+            """A scrape is no news."""
+
+    class Server(TCPServer):
+        allow_reuse_address = True
+
+    try:
+        server = stack.enter_context(Server(("127.0.0.1", port), Handler))
+    except OSError as error:
+        LOG.warning("metrics_port=%d: %s; give each follower a port of its own", port, error.strerror)
+        return
+    threading.Thread(target=server.serve_forever, name="metrics port").start()
+    stack.callback(server.shutdown)

@@ -1,0 +1,71 @@
+"""Reads and changes the settings of planner/tuning.py, and remembers them in a file beside the server's data."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Collection, Mapping
+from pathlib import Path
+from typing import Dict, Tuple
+
+from osvc_ha.cluster.references import filled
+from osvc_ha.cluster.types import Object
+from osvc_ha.host import Host
+from osvc_ha.planner.errors import HaError
+from osvc_ha.planner.tuning import Tried, Tuning
+from osvc_ha.planner.types import Step
+
+FILE = "osvc_ha-settings.json"
+
+
+class Tuner:
+    """One server. prefix: of its keys in [env]. reserved: a pattern for the names that osvc_ha sets itself."""
+
+    prefix, reserved = "", ""
+
+    def __init__(self, folder: Path, host: Host) -> None:
+        self._file, self._host = folder / FILE, host
+
+    def read(self, names: Collection[str]) -> Tuple[str, Mapping[str, str]]:
+        """The id of its process, and the values of those that it knows. HaError when it does not answer."""
+        raise NotImplementedError
+
+    def write(self, name: str, value: str) -> str:
+        """Set one. Returns the words of a refusal, or "". HaError when it does not answer."""
+        raise NotImplementedError
+
+    def observe(self, service: Object) -> Tuning:
+        """Without settings the server is not asked. Nothing is planned for one that does not answer."""
+        said = {key.lower(): filled(value, service).strip("\"'") for key, value in service.env.items() if key.startswith(self.prefix)}
+        reserved = frozenset(key for key in said if re.search(self.reserved, key.removeprefix(self.prefix)))
+        asked = {key: value for key, value in sorted(said.items()) if key not in reserved}
+        try:
+            tried = self._tried()
+            process, now = self.read([key.removeprefix(self.prefix) for key in asked]) if asked else ("", {})
+        except HaError:
+            return Tuning()
+        return Tuning(asked, tried, {self.prefix + name: value for name, value in now.items()}, process, reserved)
+
+    def apply(self, step: Step) -> None:
+        """Do one of its steps."""
+        key, name, tried = step.on, step.on.removeprefix(self.prefix), self._tried()
+        now = self.read([name])[1]
+        before = tried.pop(key).before if key in tried else now.get(name, "")
+        if step.do == "tune":
+            # First, so that the old value outlives a kill between the two.
+            self._remember({**tried, key: Tried(step.payload, before)})
+            refused = self.write(name, step.payload) if name in now else "the server has no such setting at run time; check its spelling"
+            process, now = self.read([name])
+            tried[key] = Tried(step.payload, before, process, now.get(name, ""), refused)
+        elif name in now:
+            self.write(name, before)
+        self._remember(tried)
+
+    def _tried(self) -> Dict[str, Tried]:
+        try:
+            return {key: Tried(**one) for key, one in json.loads(self._host.read(self._file, lossy=True) or "{}").items()}
+        except (ValueError, TypeError, AttributeError):
+            return {}
+
+    def _remember(self, tried: Mapping[str, Tried]) -> None:
+        self._host.replace(self._file, json.dumps({key: one._asdict() for key, one in tried.items()}, indent=1), 0o600)

@@ -1,0 +1,56 @@
+"""The numbers that a follower exports, and Prometheus' text format for them. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from typing import Dict, List, NamedTuple, Optional, Tuple
+
+PREFIX = "osvc_ha_"
+MEANINGS = {
+    "up": "1 while the resource is up on this node.",
+    "warnings": "The number of warnings in its status.",
+    "leader": "1 on the node that has the master, primary or leader.",
+    "has_leader": "1 while the group has one.",
+    "quorum": "1 while a majority could elect another.",
+    "members_expected": "The nodes of the service.",
+    "members_healthy": "The members that lead, or follow the leader.",
+    "lag_bytes": "How far this node is behind the leader.",
+    "lag_seconds": "The same for MongoDB.",
+    "listener_closed": "1 while a listener refuses clients; reason is labels, config, placement or check.",
+    "dns_calls_left": "What was left of the budget for Cloudflare at the last look.",
+    "reconciles_total": "The reconciles since the follower started.",
+    "reconcile_failures_total": "Those that failed or were refused.",
+    "reconcile_seconds_total": "The time that all have taken.",
+    "last_look_timestamp_seconds": "When the follower last looked at the system.",
+}
+
+
+class Measure(NamedTuple):
+    """One number. name: one of MEANINGS."""
+
+    name: str
+    value: float
+    labels: Mapping[str, str] = {}
+
+
+Measures = Tuple[Measure, ...]
+
+
+def of_group(local: str, leader: str, quorum: bool, expected: int, healthy: int, **lag: Optional[float]) -> Measures:
+    """What every group with a leader has. A lag that is unknown is left out."""
+    found = {"leader": leader == local, "has_leader": bool(leader), "quorum": quorum, "members_expected": expected, **lag}
+    return tuple(Measure(name, max(0, value)) for name, value in {**found, "members_healthy": healthy}.items() if value is not None)
+
+
+def render(measures: Iterable[Measure]) -> str:
+    """The page that Prometheus reads."""
+    lines: Dict[str, List[str]] = {}
+    for name, value, labels in measures:
+        head = [f"# HELP {PREFIX}{name} {MEANINGS[name]}", f"# TYPE {PREFIX}{name} {'counter' if name.endswith('_total') else 'gauge'}"]
+        pairs = ",".join(f'{key}="{_escaped(text)}"' for key, text in labels.items())
+        lines.setdefault(name, head).append(f"{PREFIX}{name}{{{pairs}}} {value:.15g}")
+    return "".join(f"{line}\n" for family in lines.values() for line in family)
+
+
+def _escaped(text: str) -> str:
+    return text.replace("\\", "\\\\").replace('"', '\\"').replace("\n", "\\n")

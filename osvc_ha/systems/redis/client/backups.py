@@ -1,0 +1,81 @@
+"""A copy of the data as an RDB file, and a new beginning from one."""
+
+from __future__ import annotations
+
+import os
+import shutil
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Optional
+
+from osvc_ha.host import Host
+from osvc_ha.planner.errors import ApplyError, ConfigError
+from osvc_ha.systems.redis.config import Config
+from osvc_ha.systems.redis.plan.roles import named_master
+from osvc_ha.systems.redis.state import Actual, Desired
+from osvc_ha.systems.redis.state.replies import parse_info
+
+from .dumps import dump_file
+from .folders import sentinel_directory, server_directory
+from .peers import server_peer, tell
+
+SECONDS, ASK_SECONDS, POLL = 86400.0, 60.0, 0.1
+# An RDB file ends with this byte, and eight of a checksum.
+END = b"\xff"
+
+
+def source(actual: Actual, desired: Desired) -> str:
+    """The last replica that is in sync, else the master. A replica that still copies has old data, or none."""
+    master = named_master(actual, desired)
+    if master not in actual.masters():
+        return ""
+    servers = (actual.servers[node] for node in reversed(desired.members))
+    return next((one.node for one in servers if one.answers and one.master == master and one.link_up), master)
+
+
+def save(desired: Desired, file: Path, host: Host) -> None:
+    """Have this node's server write its dump, and copy that."""
+    peer, folder = server_peer(desired.config, desired.server_at(desired.local), host), server_directory(desired.config)
+    dump = dump_file(folder, host)
+
+    def said() -> Mapping[str, str]:
+        return parse_info(str(tell(peer, ("INFO", "persistence"), seconds=ASK_SECONDS)[0]))
+
+    def written() -> int:
+        return dump.stat().st_mtime_ns if dump.exists() else 0
+
+    host.wait(lambda: "1" not in map(said().get, ("rdb_bgsave_in_progress", "aof_rewrite_in_progress")), SECONDS, POLL)
+    before = written()
+    tell(peer, ("BGSAVE",), seconds=ASK_SECONDS)
+    host.wait(lambda: said().get("rdb_bgsave_in_progress") == "0", SECONDS, POLL)
+    if written() == before:
+        raise ApplyError(f"{peer}: has not written {dump}; {folder}/redis.log says why")
+    shutil.copyfile(dump, file)
+
+
+def refuse_unfit(file: Path) -> None:
+    """ConfigError for what is no whole RDB file. Redis compares the checksum when it loads it."""
+    with open(file, "rb") as dump:
+        head = dump.read(6)
+        dump.seek(max(0, file.stat().st_size - 9))
+        if not head.startswith((b"REDIS", b"VALKEY")) or dump.read(1) != END:
+            raise ConfigError(f"{file}: is no RDB file, or is cut off; name another, and unpack it if it is compressed")
+
+
+def restore(config: Config, file: Optional[Path], aside: Path, host: Host) -> None:
+    """Move this node's data and its Sentinel's memory aside. The new folder is made first, so that a full disk changes nothing."""
+    server, new = server_directory(config), Path(config.directory, ".restoring")
+    host.remove_tree(new)
+    new.mkdir(0o700, parents=True)
+    try:
+        if (server / "redis.conf").exists():
+            shutil.copy(server / "redis.conf", new)
+        if file:
+            with open(shutil.copyfile(file, new / dump_file(server, host).name), "rb") as copied:
+                os.fsync(copied.fileno())
+        for folder in filter(Path.exists, (server, sentinel_directory(config))):
+            aside.mkdir(0o700, exist_ok=True)
+            host.move(folder, aside / folder.name)
+        host.move(new, server)
+    finally:
+        host.remove_tree(new)

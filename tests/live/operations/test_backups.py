@@ -1,0 +1,96 @@
+"""Backups and restores, from nothing to a group that serves."""
+
+import json
+import os
+import shutil
+from pathlib import Path
+
+import pymongo
+import pytest
+
+from osvc_ha.drill.processes import wait_until
+from osvc_ha.drill.programs import why_missing
+
+pytestmark = [pytest.mark.live, pytest.mark.timeout(400)]
+
+
+def backups(lab, *more):
+    """The schedule runs on every node: node -> its file."""
+    told = [json.loads(lab.must(node, f"{lab.system} backup --format json --to {lab.run.directory}/saved", *more)) for node in lab.nodes]
+    return {one["node"]: Path(one["file"]) for one in told if one["file"]}
+
+
+def cut_off(file):
+    half = file.with_name("half")
+    half.write_bytes(file.read_bytes()[:-10] + bytes(9))
+    return half
+
+
+def test_redis_is_restored_from_the_backup_of_a_replica(redis):
+    """Not of one that still copies. A group that serves is not overwritten, and the old data is kept."""
+    redis.start(*redis.nodes)
+    master = redis.at("n1")
+    master.config_set("repl-diskless-sync-delay", 300)
+    redis.at("n3").pipeline().execute_command("REPLICAOF NO ONE").replicaof(redis.addresses["n1"], redis.redis_port).execute()
+    master.set("order", "7")
+    wait_until("the key on n2", lambda: redis.at("n2").get("order"), 30)
+    (node, file), *others = backups(redis, "--command", f"cp -t {redis.run.directory}").items()
+    assert (node, others, file.stat().st_mode & 0o777) == ("n2", [], 0o600)
+    file = redis.run.directory / file.name
+    master.set("order", "spoilt")
+    assert "stop demo/svc/redis on all nodes" in redis.cli("n1", "redis restore --yes", file).err
+
+    redis.give("redis", allow_stop_without_handover=True)
+    redis.stop("n3", "n2", "n1")
+    assert "is cut off" in redis.cli("n1", "redis restore --yes", cut_off(file)).err
+    assert "its data moves to" in redis.must("n2", "redis restore", file)
+    assert not list(redis.run.directory.glob("n*/redis/before-restore-*"))
+    shutil.rmtree(redis.directory("n1") / "redis")
+    for node in redis.nodes:
+        redis.must(node, "redis restore --yes", file if node == "n1" else "--empty")
+    redis.start(*redis.nodes)
+    assert [redis.at(node).get("order") for node in redis.nodes] == ["7"] * 3
+    assert any(b"spoilt" in one.read_bytes() for one in redis.directory("n2").glob("redis/before-restore-*/**/*.aof"))
+
+
+def test_a_backup_that_fails_costs_no_older_one(redis):
+    """A full disk and a failed upload are errors. A backup from the future is still the oldest, and other files stay."""
+    redis.nodes = ("n1",)
+    redis.start("n1")
+    future, theirs = (redis.write(f"saved/demo.redis-{name}.rdb", "old") for name in ("000001-29990101T000000Z", "monday"))
+    redis.at("n1").set("large", os.urandom(100_000))
+    words = f"redis backup --keep 1 --to {future.parent}"
+    redis.inside = lambda node: ["prlimit", "--fsize=50000", "env", "PYTHONDONTWRITEBYTECODE=1"]
+    assert "the older backups stay" in redis.cli("n1", words).err
+    del redis.inside
+    assert {one for one in future.parent.iterdir() if one.suffix != ".lock"} == {future, theirs}
+    assert "is saved, but --command has failed" in redis.cli("n1", words, "--command", "false").err
+    assert {backups(redis, "--keep", "1")["n1"], theirs} == set(future.parent.glob("*.rdb"))
+
+
+def test_mongo_is_restored_into_a_new_service_with_another_password(mongo):
+    """With the application's user. A set that has databases is refused."""
+    if why := why_missing("mongodump"):
+        pytest.skip(why)
+
+    def begin(password, *nodes):
+        files = {name: mongo.write(name, password, 0o600) for name in ("keyfile", "password_file")}
+        mongo.nodes = nodes
+        mongo.give("mongo", username="admin", election_timeout=5200, **files)
+        mongo.start(*nodes)
+
+    begin("thefirst", "n1", "n2")
+    with pymongo.MongoClient(mongo.uri, username="admin", password="thefirst") as client:
+        client.shop.command("createUser", "shop", pwd="own", roles=["readWrite"])
+        client.shop.orders.with_options(write_concern=pymongo.WriteConcern(2)).insert_one({"_id": 7})
+    ((node, file),) = backups(mongo).items()
+    assert node == "n2" and "has databases (shop)" in mongo.cli("n1", "mongo restore --yes", file).err
+    for node in mongo.nodes:
+        mongo.server(node).kill()
+    begin("thesecond", "n3")
+    assert "is cut off" in mongo.cli("n3", "mongo restore --yes", cut_off(file)).err
+    assert "nothing was changed" in mongo.must("n3", "mongo restore", file)
+    mongo.must("n3", "mongo restore --yes", file)
+    with pymongo.MongoClient(mongo.uri, username="shop", password="own", authSource="shop") as client:
+        assert list(client.shop.orders.find()) == [{"_id": 7}]
+    mongo.must("n3", "apply mongo start")
