@@ -20,6 +20,7 @@ pytestmark = [
     pytest.mark.skipif(not shutil.which("promtool"), reason="apt-get install prometheus"),
 ]
 DOCS = Path(__file__).parents[3] / "docs"
+JOURNALD = "/lib/systemd/systemd-journald"
 ALERTS = DOCS / "examples/alerts.yml"
 
 
@@ -94,3 +95,19 @@ def test_rules_dashboard_and_manual_agree(tmp_path):
     rules = [{"record": f"panel{number}", "expr": one} for number, one in enumerate(asked)]
     (tmp_path / "board.yml").write_text(yaml.safe_dump({"groups": [{"name": "board", "rules": rules}]}))
     promtool("check", "rules", ALERTS, tmp_path / "board.yml")
+
+
+def test_the_journal_has_the_fields(redis):
+    """A real journald, with a /run of its own."""
+    if not Path(JOURNALD).exists() or Host().run(["unshare", "--mount", "true"]).code:
+        pytest.skip("needs systemd's journald, and root")
+    script = f"""
+    mount -t tmpfs own /run; mount -t tmpfs own /var/log; mkdir -p /run/systemd/journal
+    printf %032d 7 >/run/id; mount --bind /run/id /etc/machine-id
+    printf '[Journal]\\nReadKMsg=no\\nAudit=\\n' >/run/conf; mount --bind /run/conf /etc/systemd/journald.conf
+    {JOURNALD} &
+    "$@" 2>/dev/null &
+    until journalctl -q OSVC_HA_NODE=n2 PRIORITY=7 | grep looked; do sleep 0.2; done
+    """
+    watch = [*redis.program("n2"), "watch", "redis", "--log-format=journald", "--verbose", "--resync=0.2", *redis._source("n2")]
+    assert "osvc-ha" in Host().run(["unshare", "--net", "--pid", "--kill-child", "--mount-proc", "sh", "-ec", script, "sh", *watch], 60).out

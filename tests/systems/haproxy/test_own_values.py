@@ -43,7 +43,7 @@ def test_an_http_check_asks_for_the_name_that_clients_use(make_world) -> None:
     assert asked in parts(make_world, check="http:/up", check_host="www.example.com", sni="*.example.com")[1]
 
 
-@pytest.mark.parametrize("check", [check.choice for check in CHECKS.values() if not check.has_sentinels])
+@pytest.mark.parametrize("check", [check.choice for check in CHECKS.values() if not check.has_sentinels and not check.needs_login])
 def test_how_often_and_how_many_failures(make_world, check: str) -> None:
     """A server in doubt is not asked less often than one that is well."""
     lines = [re.findall(r"    default-server (.*)\n", parts(make_world, check=check, **own)[1]) for own in (

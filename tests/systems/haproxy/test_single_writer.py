@@ -13,7 +13,7 @@ from osvc_ha.systems.haproxy import SYSTEM
 def rendered(check: str) -> str:
     """The fragment of one service with this check, on two nodes."""
     nodes = {name: Node(name, True, labels={"osvc_ha_address": f"10.0.0.{number}"}) for number, name in enumerate(("n1", "n2"), 1)}
-    env = {"osvc.l4.enable": "true", "osvc.l4.port": "7000", "osvc.l4.target_port": "7001", "osvc.l4.check": check}
+    env = {"osvc.l4.enable": "true", "osvc.l4.port": "7000", "osvc.l4.target_port": "7001", "osvc.l4.check": check, "osvc.l4.auth": "/a"}
     instances = {name: Instance(name, "up") for name in nodes}
     service = Object("prod/svc/db", ("n1", "n2"), instances, "flex", config={"env": env})
     wanted = SYSTEM.desired(SYSTEM.parse({}), Cluster("id", "c", "n1", nodes, {service.path: service}), Verb.START)
