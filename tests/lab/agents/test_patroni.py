@@ -42,9 +42,7 @@ def test_a_database_from_the_templates_outlives_the_stop_of_its_leader(agent, be
     old = sql("TABLE first")
     lab.order(next(node for node in lab.names if lab.machines.addresses[node] == old), "stop", seconds=90.0, path=PG)
     assert sql("TABLE first") == old != sql("SELECT inet_server_addr()")
-    done = lab.machines.run(
-        next(iter(lab.placed(PG))), ["sh", "-c", f"om {PG} {LOCAL[agent.version]} run --rid task#backup 2>&1"], seconds=60.0
-    )
+    done = lab.machines.run("n3", ["sh", "-c", f"om {PG} {LOCAL[agent.version]} run --rid task#backup 2>&1"], seconds=60.0)
     assert "takes the backups" in done.out or "pgbackrest_config is empty" in done.out, done.out
     for path in ("prod/svc/pooler", PG, "prod/svc/etcd"):
         lab.order("n1", "purge", seconds=90.0, path=path)
