@@ -8,11 +8,11 @@ pytestmark = [pytest.mark.agent, pytest.mark.timeout(600)]
 PG = "prod/svc/pg"
 LOCAL = {"2.1": "", "3": "instance"}
 OLD = f"""
-pg_createcluster 15 old -d /srv/old -p 5432 --start
+pg_createcluster 15 old -d /run/old -l /run/old.log -p 5432 --start
 su postgres -c "psql -c 'CREATE TABLE old AS SELECT 7'"
 pg_ctlcluster 15 old stop
 {OSVC_HA} password prod/svc/pg --write
-{OSVC_HA} patroni import /srv/old --config-file /etc/postgresql/15/old/postgresql.conf --yes
+{OSVC_HA} patroni import /run/old --config-file /etc/postgresql/15/old/postgresql.conf --yes
 """
 SECRET = "/etc/osvc_ha/secrets/prod.pg/password"
 
