@@ -119,7 +119,8 @@ class Bench:
 
     def run(self, word: str) -> Ended:
         """Run a verb. It may succeed or fail, within the contract."""
-        ended = self.runner.begin(word).end(self.subject.seconds)
+        # An agent's start that fails includes a stop.
+        ended = self.runner.begin(word).end(self.subject.seconds * (2 if self.runner.slow else 1))
         complaint = self.runner.complaint(ended)
         if complaint:
             raise Failed(complaint, str(ended))
