@@ -43,13 +43,13 @@ class Sec:
             raise ObserveError(f"agent 3: {self.path}, key {key}: HTTP {status}: {shown(body.strip())}")
         return body if status == 200 else ""
 
-    def write(self, key: str, value: str) -> None:
-        """Store a value. The object is created if it does not exist."""
+    def write(self, key: str, value: str, word: str = "add") -> None:
+        """Store a value. The object is created if it does not exist. word: `change` for a key that exists."""
         if not self.exists():
             self._om("create")
             self._host.wait(self.exists, KNOWN_SECONDS, every=0.2)
         if self._door.agent == "3":
-            self._om("key", "add", "--name", key, "--from", "-", text=value)
+            self._om("key", word, "--name", key, "--from", "-", text=value)
         elif "error" in self._ask("POST", key=key, data=value):
             raise ApplyError(f"agent 2.1 does not store the key {key} of {self.path}; see its log")
 

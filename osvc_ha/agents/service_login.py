@@ -118,6 +118,11 @@ def show(service: str, host: Host) -> str:
     return found
 
 
+def change(service: str, password: str, host: Host) -> None:
+    """Have the agents store another password."""
+    Sec(kept_at(service), host).write(PASSWORD, password, "change")
+
+
 def forget(service: str, host: Host) -> None:
     """Remove this node's files. Other nodes with data keep theirs, and a start there restores a login that the agents have lost."""
     for file in _there(service, host):

@@ -26,7 +26,7 @@ COMMANDS = {
     "dns": "Show or remove the DNS records that osvc_ha manages.",
     "drill": "Make one fault in a running service under load, and measure what its clients see.",
     "timeline": "Tell the last failover of a service, from the logs of all nodes.",
-    "redis": "Back up or restore a Redis group.",
+    "redis": "Back up or restore a Redis group, or change its password.",
     "mongo": "Back up or restore a replica set, or force or rename its members.",
     "patroni": "Import, back up or restore a Patroni cluster, or name the node with the newest data.",
     "etcd": "Back up an etcd cluster, or restore one that has lost its majority.",

@@ -12,9 +12,10 @@ import click
 
 from osvc_ha.cli import options
 from osvc_ha.cli.backups import backup_command
+from osvc_ha.cli.rotation import rotation_command
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError, ConfigError, UnsafePlan
-from osvc_ha.systems.mongo.client import backups, observe
+from osvc_ha.systems.mongo.client import backups, observe, rotation
 from osvc_ha.systems.mongo.client.link import Fault, Trouble, is_writable, session
 from osvc_ha.systems.mongo.client.peers import peer_at
 from osvc_ha.systems.mongo.client.renaming import prepare, rename
@@ -40,7 +41,7 @@ SERVICE = click.option(
 )
 
 
-@click.group(commands=[backup_command("mongo", "archive", backups.source, backups.save)])
+@click.group(commands=[backup_command("mongo", "archive", backups.source, backups.save), rotation_command("mongo", rotation.STEPS)])
 def command() -> None:
     """Back up, restore or repair a MongoDB replica set."""
 

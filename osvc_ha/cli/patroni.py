@@ -10,10 +10,11 @@ from typing import Optional, Tuple
 import click
 
 from osvc_ha.cli import options
+from osvc_ha.cli.rotation import rotation_command
 from osvc_ha.machine.accounts import plain_environment, run_as
 from osvc_ha.machine.daemon import after
 from osvc_ha.planner.errors import ApplyError, ConfigError, ObserveError, UnsafePlan
-from osvc_ha.systems.patroni.client import importing, observe
+from osvc_ha.systems.patroni.client import importing, observe, rotation
 from osvc_ha.systems.patroni.client.position import read_position
 from osvc_ha.systems.patroni.client.store import keys_of
 from osvc_ha.systems.patroni.config import DATA
@@ -28,7 +29,7 @@ BACKUP_SECONDS = 86400.0
 LOCKED, LOCK_SECONDS = 50, 30.0
 
 
-@click.group()
+@click.group(commands=[rotation_command("patroni", rotation.STEPS)])
 def command() -> None:
     """Import, back up, restore or repair a Patroni cluster."""
 

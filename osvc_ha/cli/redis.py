@@ -10,16 +10,17 @@ import click
 
 from osvc_ha.cli import options
 from osvc_ha.cli.backups import backup_command
+from osvc_ha.cli.rotation import rotation_command
 from osvc_ha.planner.errors import ConfigError, UnsafePlan
-from osvc_ha.systems.redis.client import backups, observe
+from osvc_ha.systems.redis.client import backups, observe, rotation
 from osvc_ha.systems.redis.client.dumps import dump_file
 from osvc_ha.systems.redis.client.folders import server_directory
 from osvc_ha.systems.redis.state import Health
 
 
-@click.group(commands=[backup_command("redis", "rdb", backups.source, backups.save)])
+@click.group(commands=[backup_command("redis", "rdb", backups.source, backups.save), rotation_command("redis", rotation.STEPS)])
 def command() -> None:
-    """Back up or restore a Redis group."""
+    """Back up or restore a Redis group, or change its password."""
 
 
 @command.command()

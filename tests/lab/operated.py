@@ -56,6 +56,23 @@ class Operated(Lab):
             self.write(f"{node}/osvc-ha", f"#!/bin/sh\nexport OSVC_HA_FOLLOWER_LOGS='{logs}/*/watch.log'\nexec {line}\n", 0o755)
         return f"--via={self.run.directory}/{{node}}/osvc-ha"
 
+    def own_passwords(self, password):
+        """Each node has a password_file of its own."""
+        for node in self.nodes:
+            self.give(self.system, node, password_file=self.write(f"{node}/password", password, 0o600))
+
+    def rotate(self, password, *more, dies_at="never"):
+        """dies_at: the step before which the command is killed on its way to n2."""
+        guard = f"sh -c 'case $0$* in */n2/*step?{dies_at}) kill -9 $PPID;; *) exec $0 $*;; esac' "
+        new = self.write("new", password, 0o600)
+        return self.cli("n1", f"{self.system} rotate-password {self.path} --yes --new {new}", self.via().replace("=", f"={guard}"), *more)
+
+    def rotate_interrupted(self, password, *steps):
+        for step in (*steps, "never"):
+            done = self.rotate(password, dies_at=step)
+            assert done.code == (0 if step == "never" else -9), done
+        assert {(self.directory(node) / "password").read_text() for node in self.nodes} == {f"{password}\n"}
+
     def finish(self, processes, seconds=200):
         """Other tests share the machine."""
         super().finish(processes, seconds)

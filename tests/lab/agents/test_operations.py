@@ -1,11 +1,11 @@
-"""Drills, settings, metrics and the backup task, on the real agents."""
+"""Drills, settings, metrics, rotation and the backup task, on the real agents."""
 
 import json
 
 import pytest
 from agent_lab import OSVC_HA
 from agreement import agree
-from ha_lab import REDIS
+from ha_lab import REDIS, TEMPLATES
 
 pytestmark = [pytest.mark.agent, pytest.mark.timeout(600)]
 SET = {"2.1": ("set", "--kw"), "3": ("config update", "--set")}
@@ -43,3 +43,18 @@ def test_values_of_a_running_service_take_effect(serving):
     shell(serving, "n2", f"om {REDIS} {local} restart --rid app#2follow")
     healthy = f'osvc_ha_members_healthy{{path="{REDIS}",system="redis"}} 3'
     serving.wait("metrics", lambda: healthy in shell(serving, "n2", "cat /run/exporter/*.prom; true"))
+
+
+def test_a_generated_password_stays_rotated_after_a_restart(serving):
+    """A start writes the files anew, from what the agents store."""
+    path, ports = "prod/svc/closed", "--env port=7001 --env sentinel_port=7002 --env osvc.l4.port=7000"
+    serving.make(path, f"{TEMPLATES}/{serving.agent.version}/redis.conf", f"--env nodes=n1 {ports}", width=1)
+    serving.wait(f"{path} up", lambda: serving.placed(path))
+    shell(serving, "n1", f"umask 077; echo rotated >/run/new; {OSVC_HA} redis rotate-password {path} --new /run/new --finish --yes")
+    for word in ("stop", "start"):
+        serving.order("n1", word, seconds=90.0, path=path)
+    assert shell(serving, "n1", f"{OSVC_HA} password {path}") == "rotated\n"
+    asked = f"REDISCLI_AUTH=rotated redis-cli -h {serving.machines.addresses['n1']} -p 7000 ping; true"
+    serving.wait("an answer through the listener", lambda: "PONG" in shell(serving, "n1", asked))
+    serving.wait(f"{path} up", lambda: serving.placed(path))
+    serving.order("n1", "purge", seconds=90.0, path=path)

@@ -166,3 +166,17 @@ def test_a_drill_kills_the_leader_and_leaves_no_table(lab):
     said = lab.must(replica, f"drill {lab.path} --fault kill --yes", lab.via())
     assert "passed" in said and "promoted" in said
     assert lab.sql(lab.await_master(), "SELECT count(*) FROM pg_stat_user_tables") == "0"
+
+
+def test_a_new_password_fails_no_commit_and_outlives_a_move(lab):
+    """The rotation is interrupted twice."""
+    lab.own_passwords(lab.password_file.read_text())
+    leader, replica = lab.begin("n1", "n2")
+    lab.sql(leader, "CREATE TABLE drill (client text, number int)")
+    client = lab.client("writer", leader, 10, lab.ports["postgres"])
+    assert not run_under([client], lambda: lab.rotate_interrupted("n3w$ecret", "accept", "store"))[0].failed
+    assert not lab.role(leader) and "n3w$ecret" not in (lab.directory(leader) / "pg/patroni.log").read_text()
+    lab.password_file.write_text("n3w$ecret")
+    lab.stop(leader)
+    lab.start(leader)
+    assert lab.await_master() == replica

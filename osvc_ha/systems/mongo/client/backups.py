@@ -5,17 +5,20 @@ from __future__ import annotations
 import json
 import shutil
 import sys
+from dataclasses import replace
 from pathlib import Path
 
 from osvc_ha.host import Host
+from osvc_ha.machine.secret_files import read_password
 from osvc_ha.planner.errors import ApplyError, ConfigError
 from osvc_ha.systems.mongo.plan.topology import lag, primary
 from osvc_ha.systems.mongo.state import Actual, Desired
 
-from .link import Peer, session
-from .peers import keyfile_peer, peer_at
+from .link import Peer
+from .peers import member_peer
+from .rotation import set_password
 
-SECONDS, USER_SECONDS = 86400.0, 60.0
+SECONDS = 86400.0
 # An archive's first bytes, and the last of each of its parts.
 MAGIC, END = bytes.fromhex("6de29981"), b"\xff" * 4
 
@@ -30,7 +33,8 @@ def source(actual: Actual, desired: Desired) -> str:
 
 def save(desired: Desired, file: Path, host: Host) -> None:
     """From this node's member."""
-    _run("mongodump", _member(desired, desired.local, host), host, f"--archive={file}", "--oplog", "--readPreference=nearest")
+    peer = member_peer(desired.config, desired.member_at(desired.local), host)
+    _run("mongodump", peer, host, f"--archive={file}", "--oplog", "--readPreference=nearest")
 
 
 def refuse_unfit(file: Path) -> None:
@@ -46,19 +50,16 @@ def refuse_unfit(file: Path) -> None:
 
 def restore(desired: Desired, node: str, file: Path, host: Host) -> None:
     """Into the primary on that node. The backup has the users too, ours with its old password, so that is set again."""
-    own, member = peer_at(desired.config, desired.member_at(node), host), _member(desired, node, host)
+    config = desired.config
+    password = read_password(config.password_file, host) if config.username else ""
     try:
-        _run("mongorestore", member, host, f"--archive={file}", "--oplogReplay", "--stopOnError")
+        # Even the role root may not replay every oplog.
+        _run(
+            "mongorestore", member_peer(config, desired.member_at(node), host), host, f"--archive={file}", "--oplogReplay", "--stopOnError"
+        )
     finally:
-        if own != member:
-            with session(member, USER_SECONDS) as talk:
-                talk.ask("updateUser", own.username, own.auth_source, pwd=own.password, writeConcern={"w": "majority"})
-
-
-def _member(desired: Desired, node: str, host: Host) -> Peer:
-    """With the keyfile's rights: even the role root may not replay every oplog."""
-    peer = peer_at(desired.config, desired.member_at(node), host)
-    return keyfile_peer(desired.config, peer, host) or peer
+        if password:
+            set_password(replace(desired, local=node), password, host)
 
 
 def _run(name: str, peer: Peer, host: Host, *more: str) -> None:

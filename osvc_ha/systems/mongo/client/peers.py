@@ -54,6 +54,12 @@ def keyfile_peer(config: Config, peer: Peer, host: Host) -> Optional[Peer]:
     return replace(peer, username="__system", password=content, auth_source="local", no_login="") if content else None
 
 
+def member_peer(config: Config, at: str, host: Host) -> Peer:
+    """With the keyfile's rights, where there is one."""
+    peer = peer_at(config, at, host)
+    return keyfile_peer(config, peer, host) or peer
+
+
 def own_peer(config: Config, at: str, host: Host) -> Peer:
     """This node's own mongod: by its socket where there is one, since the localhost exception holds there; else by its name."""
     folder = Path(config.socket).parent

@@ -15,6 +15,7 @@ from osvc_ha.systems.patroni.state import Given
 from osvc_ha.systems.patroni.state.rendering import REPLICATOR
 
 from .position import read_control
+from .rotation import QUIET
 
 COPY_SECONDS, SINGLE_SECONDS = 86400.0, 300.0
 # Patroni takes these from etcd alone: parameter -> its name in the control file, and Patroni's default.
@@ -29,8 +30,6 @@ IN_ETCD = {
 }
 # They lead to the original, or to its standbys.
 DROPPED = ("data_directory", "hba_file", "ident_file", "external_pid_file", "stats_temp_directory", "synchronous_standby_names")
-# The statements hold the password.
-QUIET = ("exit_on_error=on", "log_statement=none", "log_min_error_statement=panic", "log_min_duration_statement=-1")
 # One statement a line. The server reads its own files, with all that they include.
 STATEMENTS = """\
 SET password_encryption = 'scram-sha-256'
@@ -85,7 +84,7 @@ def copy(config: Config, given: Given, source: Path, file: Path, host: Host) -> 
 
 
 def _prepare(config: Config, given: Given, data: Path, file: Path, host: Host) -> List[str]:
-    options = (f"--{one}" for one in (f"data_directory={data}", f"config_file={file}", *QUIET))
+    options = (f"--{one}" for one in (f"data_directory={data}", f"config_file={file}", "exit_on_error=on", *QUIET))
     argv = [*run_as(config.user), f"{config.programs}/postgres", "--single", "-D", str(data), *options, "template1"]
     statements = STATEMENTS.format(replicator=REPLICATOR, role=config.role, password=_quoted(given.password))
     done = host.run(argv, SINGLE_SECONDS, statements, plain_environment(config.user))
