@@ -6,6 +6,7 @@ ssl is imported only for a group with TLS: it takes a tenth of the time of a who
 from __future__ import annotations
 
 import errno
+import os
 import socket
 import threading
 from functools import lru_cache
@@ -22,12 +23,24 @@ Address = Tuple[int, Tuple[object, ...]]
 Tls = Tuple[str, str, str]
 
 
-@lru_cache(maxsize=8)
 def context(tls: Tls) -> ssl.SSLContext:
     """(ca, cert, key) files -> a client context. ObserveError names the files that cannot be read.
 
     Without a CA no server's certificate is verified, and without a certificate none is shown, as in HAProxy's checks.
     """
+    # A follower outlives its certificate, so a file that has changed is read again.
+    return _context(tls, tuple(map(_changed, tls)))
+
+
+def _changed(file: str) -> int:
+    try:
+        return os.stat(file).st_ctime_ns
+    except OSError:
+        return 0
+
+
+@lru_cache(maxsize=8)
+def _context(tls: Tls, changed: Tuple[int, ...]) -> ssl.SSLContext:
     import ssl
 
     authority, certificate, key = tls

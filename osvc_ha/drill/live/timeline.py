@@ -47,10 +47,10 @@ def own_events(target: Target, node: str, followers: str) -> List[Event]:
     # HAProxy's names have colons for slashes.
     named = re.compile(re.escape(target.path).replace("/", "[/:]") + r"(?![\w.-])")
     for log in map(Path, glob.glob(followers)):
-        lines = last_lines(log)
-        for line in lines if log.parent.name == short_name(target.path) else filter(named.search, lines):
+        lines, own = last_lines(log), log.parent.name == short_name(target.path)
+        for line in lines if own else filter(named.search, lines):
             with suppress(ValueError, LookupError, TypeError):
-                found.extend(_of_follower(node, *parse_line(line)))
+                found.extend(one for one in _of_follower(node, *parse_line(line)) if own or one.stage)
     return sorted(found)[-MOST:]
 
 
