@@ -31,7 +31,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lab"))
 from cable_lab import CableLab, MongoCableLab, apart, why_not
 from mongods import Writer
 
-LEAST_RUNS = 10
+LEAST_RUNS = 20
 ALONE_RUNS = 3
 MOST = 2.5
 CALM_SECONDS = 10.0

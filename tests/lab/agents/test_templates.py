@@ -17,7 +17,8 @@ from osvc_ha.host import Host
 
 pytestmark = [pytest.mark.agent, pytest.mark.timeout(420)]
 
-TRIED = "prod/svc/tried"
+# No name twice: on agent 2.1, a service that is created just after the purge of its namesake may vanish.
+TRIED = "prod/svc/{}{}"
 SECOND = "prod/svc/second"
 VALIDATE = {"2.1": "om {path} validate config", "3": "om {path} config validate"}
 EVALUATE = {"2.1": "om {path} eval --kw DEFAULT.{key}", "3": "om {path} config eval --kw DEFAULT.{key}"}
@@ -125,18 +126,18 @@ def tried(installed: HaLab, request: pytest.FixtureRequest) -> Iterator[tuple[Ha
         # A purge asks Podman to remove what was never made.
         containers.configure(installed.machines, name)
     for number, (values, width) in enumerate(FORMS[request.param]):
-        create(installed, f"{TRIED}{number}", request.param, values, width)
+        create(installed, TRIED.format(request.param, number), request.param, values, width)
     yield installed, request.param
     if installed.agent.version == "3":
         shell(installed, "n1", HAS_NO_DRBD)
-    purge(installed, *(f"{TRIED}{number}" for number in range(len(FORMS[request.param]))))
+    purge(installed, *(TRIED.format(request.param, number) for number in range(len(FORMS[request.param]))))
 
 
 def test_a_template_is_valid_and_as_wide_as_its_nodes(tried: tuple[HaLab, str]) -> None:
     """The agent has nothing to say against any form of it, and nobody has to count nodes."""
     lab, name = tried
     for number, (values, width) in enumerate(FORMS[name]):
-        path = f"{TRIED}{number}"
+        path = TRIED.format(name, number)
         told = said(lab, "n1", VALIDATE[lab.agent.version].format(path=path))
         # Agent 3 prints the head of a table that has no rows.
         complaints = [line for line in told.splitlines() if line.strip() and not line.startswith(("LEVEL", "@"))]
