@@ -48,12 +48,13 @@ class Keys:
         lease = self._call("lease/grant", TTL=seconds)["ID"] if seconds else 0
         self._call("kv/put", key=self._key(key), value=_coded(value), lease=lease)
 
-    def change(self, key: str, old: Optional[str], new: Optional[str]) -> None:
-        """Change one, unless somebody else has meanwhile. None: it does not exist."""
+    def change(self, key: str, old: Optional[str], new: Optional[str], *touched: str) -> None:
+        """Change one, unless somebody else has meanwhile. None: it does not exist. touched: keys that get a new revision with it."""
         named = {"key": self._key(key)}
         same = {"target": "CREATE", "create_revision": 0} if old is None else {"target": "VALUE", "value": _coded(old)}
         then = {"request_delete_range": named} if new is None else {"request_put": {**named, "value": _coded(new)}}
-        self._call("kv/txn", compare=[{**named, **same}], success=[then])
+        touches = ({"request_put": {"key": self._key(one), "ignore_value": True}} for one in touched)
+        self._call("kv/txn", compare=[{**named, **same}], success=[then, *touches])
 
     def clear(self, below: str = "") -> None:
         """Delete all that begin so."""

@@ -1,16 +1,25 @@
 """What goes wrong around a real Patroni."""
 
+import json
 import os
 import shutil
 import signal
+import sys
+from dataclasses import replace
 
 import pytest
+import yaml
 
 from osvc_ha.drill.postgres_programs import server_account
 from osvc_ha.drill.programs import find_program
 from osvc_ha.machine.psql import Login
 from osvc_ha.planner.errors import ApplyError
+from osvc_ha.planner.types import Verb
+from osvc_ha.sources.cluster import Source
+from osvc_ha.systems.patroni import SYSTEM
 from osvc_ha.systems.patroni.doctor import examine
+from osvc_ha.systems.patroni.state import Actual, Answer
+from osvc_ha.systems.patroni.state.keys import Stored
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(600)]
 KEYS = "/service/demo.pg/"
@@ -153,3 +162,22 @@ def test_the_doctor_runs_patroni_as_its_account(lab):
     keywords = {"user": server_account(), "password_file": "/secret"}
     assert not examine([keywords], "3", lab.host).fix
     assert "patroni" in examine([{**keywords, "patroni": "/nowhere/patroni"}], "3", lab.host).fix
+
+
+def test_a_leader_whose_key_was_freed_cannot_give_up_its_standbys(lab):
+    """It returns from a partition with its lease and its old view. Patroni's own client then fails to write `sync`, so commits wait."""
+    lab.start_etcd("n1")
+    keywords = yaml.safe_load((lab.directory("n2") / "settings.yaml").read_text())["patroni"]
+    config = SYSTEM.parse({**keywords, "node_silence": "4"})
+    wanted = SYSTEM.desired(config, Source(lab.snapshot, "n2", lab.host).read(), Verb.TAKEOVER)
+    keys = {"leader": "n3", "config": '{"synchronous_mode": "quorum"}', "sync": '{"leader": "n3", "sync_standby": "n1,n2", "quorum": 1}'}
+    known = [json.loads(lab.etcdctl("n1", "put", KEYS + key, value, "-wjson"))["header"]["revision"] for key, value in keys.items()][-1]
+    actual = Actual(stored=Stored(keys), answers=dict.fromkeys(("n1", "n2"), Answer("running")))
+    (step,) = SYSTEM.plan(actual, replace(wanted, silent=("n3",), dead=("n3",)))
+    SYSTEM.apply(config, step, lab.host)
+
+    etcd = {"hosts": wanted.etcd["n1"], "protocol": "https", "cacert": config.etcd_ca, "cert": config.etcd_cert}
+    settings = {"scope": config.scope, "name": "n3", "ttl": 20, "loop_wait": 2, "retry_timeout": 30, "etcd3": etcd}
+    alone = f"from patroni.dcs import get_dcs; print(get_dcs({settings}).write_sync_state('n3', None, 0, version='{known}'))"
+    assert lab.as_postgres(sys.executable, "-c", alone) == "None\n"
+    assert keys["sync"] in lab.etcdctl("n1", "get", f"{KEYS}sync") and not lab.etcdctl("n1", "get", f"{KEYS}leader")

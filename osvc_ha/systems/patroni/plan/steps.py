@@ -26,15 +26,15 @@ def resolve(why: str, desired: Desired) -> Plan:
     return step("resolve", desired.local, why, desired) if why else ()
 
 
-def change(key: str, new: Optional[str], why: str, actual: Actual, desired: Desired) -> Plan:
-    """Set a key, or delete it, if it still is as it was seen."""
-    payload = json.dumps([actual.stored.raw.get(key), new])
+def change(key: str, new: Optional[str], why: str, actual: Actual, desired: Desired, *touched: str) -> Plan:
+    """Set a key, or delete it, if it still is as it was seen. touched: keys that get a new revision with it."""
+    payload = json.dumps([actual.stored.raw.get(key), new, *touched])
     return step("delete" if new is None else "set", key, why, desired, payload=payload, patience=RACE_SECONDS)
 
 
 def release(why: str, actual: Actual, desired: Desired) -> Plan:
-    """Free the leader key."""
-    return change(LEADER, None, why, actual, desired)
+    """Free the leader key, and keep its holder from changing `sync` (takeover.py)."""
+    return change(LEADER, None, why, actual, desired, *({"sync"} & actual.stored.raw.keys()))
 
 
 def write(actual: Actual, desired: Desired) -> Plan:
