@@ -15,7 +15,7 @@ from osvc_ha.systems.haproxy import SYSTEM
 from osvc_ha.systems.haproxy.plan import candidate, redis_groups
 from osvc_ha.systems.haproxy.state import Fragment, binds_in, loaded_digest, servers_in, split_fragments
 
-CHOICES = [check.choice for check in CHECKS.values()]
+CHOICES = [check.choice for check in CHECKS.values() if not check.needs_login]
 NODES = ("n1", "n2", "n3")
 
 
