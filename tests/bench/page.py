@@ -22,7 +22,7 @@ CURRENT = Path(__file__).with_name("current.json")
 PAGE = Path(__file__).resolve().parents[2] / "docs" / "bench.md"
 HEAD = """# Promises and figures
 
-`make bench` measures all of this; that takes more than an hour. Some parts need the agents ([how to have
+`make bench` measures all of this; that takes several hours. Some parts need the agents ([how to have
 them](testing.md#the-agent-rung)). It prints a table and writes `build/bench.json` and this page. It ends with 1 when a figure
 is over its limit or could not be measured. One part alone, with as many runs as you like, leaves this page as it is:
 

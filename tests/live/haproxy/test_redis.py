@@ -166,6 +166,8 @@ def test_h6_established_sessions_die_when_the_authority_moves(cache, group, sess
     group.await_gate()
     for node, priority in (("n1", 10), ("n2", 0)):
         group.ask(node, f"CONFIG SET replica-priority {priority}")
+    never = "slave-priority\r\n$1\r\n0\r\n"
+    wait_until("the Sentinel has read n2's priority", lambda: never in group.ask_sentinel("n1", "SENTINEL REPLICAS cache"), PATIENCE)
     session = session_of(cache.addresses["n1"], cache.port)
     assert session.say("PING") == "+PONG\r\n"
     wait_until("Sentinel agrees", lambda: group.ask_sentinel("n1", "SENTINEL FAILOVER cache").startswith("+OK"), PATIENCE)
