@@ -77,7 +77,10 @@ class MongoLab(Lab):
         wait_until("a primary and two secondaries", lambda: sorted(self.roles().values()) == ["PRIMARY", "SECONDARY", "SECONDARY"], 30.0)
 
     def _settled(self, node: str) -> bool:
-        """Has this member known the primary for so long that its death would not be taken for a crash loop?"""
+        """Has this member known the primary for so long that its death would not be taken for a crash loop?
+
+        Only the first node counts. It has the highest priority, so it takes the role from any other at any moment.
+        """
         from osvc_ha.systems.mongo.client.link import Peer, Trouble, session
         from osvc_ha.systems.mongo.plan.takeover import YOUNG_SECONDS
 
@@ -86,7 +89,8 @@ class MongoLab(Lab):
                 status = talk.ask("replSetGetStatus")
         except Trouble:
             return False
-        ages = [(status["date"] - one["electionDate"]).total_seconds() for one in status["members"] if one["stateStr"] == "PRIMARY"]
+        first = [one for one in status["members"] if one["name"] == f"{self.addresses[self.nodes[0]]}:{self.port}"]
+        ages = [(status["date"] - one["electionDate"]).total_seconds() for one in first if one["stateStr"] == "PRIMARY"]
         return bool(ages) and ages[0] > YOUNG_SECONDS + 1
 
     def client(self, name: str, rate: float) -> Client:
