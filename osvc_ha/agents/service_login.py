@@ -118,9 +118,9 @@ def show(service: str, host: Host) -> str:
     return found
 
 
-def change(service: str, password: str, host: Host) -> None:
+def change(service: str, password: str, host: Host, key: str = PASSWORD) -> None:
     """Have the agents store another password."""
-    Sec(kept_at(service), host).write(PASSWORD, password, "change")
+    Sec(kept_at(service), host).write(key, password, "change")
 
 
 def forget(service: str, host: Host) -> None:

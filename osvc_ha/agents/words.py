@@ -11,6 +11,7 @@ from typing import Tuple
 NAMED = r"(?i)\b([\w.]*(?:pass|pwd|secret|token|credential|keyfile|_key)[\w.]*)"
 SECRET = re.compile(NAMED + r"=(?![/\s:;,)]|$)(?:'[^']*'|\"[^\"]*\"|[^\s;,)]+)")
 
+DAEMON_PIDS = ("/var/lib/opensvc/osvcd.pid", "/usr/share/opensvc/var/osvcd.pid")
 WORDS: Mapping[str, Mapping[str, Tuple[str, ...]]] = {
     "2.1": {
         "status": ("daemon", "status", "--format", "json"),

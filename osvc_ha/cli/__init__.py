@@ -25,6 +25,7 @@ COMMANDS = {
     "labels": "List the services that opted in to L4 load balancing, with their labels' errors.",
     "dns": "Show or remove the DNS records that osvc_ha manages.",
     "drill": "Make one fault in a running service under load, and measure what its clients see.",
+    "restart": "Restart the instances of a service one at a time, the leader last.",
     "timeline": "Tell the last failover of a service, from the logs of all nodes.",
     "redis": "Back up or restore a Redis group, or change its password.",
     "mongo": "Back up or restore a replica set, or force or rename its members.",

@@ -94,14 +94,16 @@ def _acts() -> tuple[Act, ...]:
     from osvc_ha.drill.patroni_scenes import PATRONI_SCENES
     from osvc_ha.drill.postgres_programs import why_no_patroni
     from osvc_ha.drill.programs import why_missing
-    from osvc_ha.drill.scenes import SCENES
+    from osvc_ha.drill.scenes import DRILL_SCENES, SCENES
 
     absent = [f"{name} (apt-get install {package})" for name, package in PROGRAMS.items() if shutil.which(name) is None]
+    no_redis = f"{' and '.join(absent)} missing" if absent else ""
     return (
-        Act("Redis", SCENES, f"{' and '.join(absent)} missing" if absent else "", _play_redis),
+        Act("Redis", SCENES, no_redis, _play_redis),
         Act("MongoDB", MONGO_SCENES, why_no_mongod(), _play_mongo),
         Act("HTTP", HTTP_SCENES, why_no_traefik(), _play_http),
         Act("PostgreSQL", PATRONI_SCENES, why_no_patroni({}) or why_missing("haproxy"), _play_patroni),
+        Act("drill", DRILL_SCENES, no_redis, _play_redis),
     )
 
 
@@ -109,7 +111,7 @@ def _play_processes(show: Show) -> None:
     """A scene has the same number on every machine."""
     acts = _acts()
     if all(act.missing for act in acts):
-        raise ApplyError(f"the demo cannot run: {'; '.join(act.missing for act in acts)}")
+        raise ApplyError(f"the demo cannot run: {'; '.join(dict.fromkeys(act.missing for act in acts))}")
     show.of, first = sum(len(act.scenes) for act in acts), 1
     _refuse_others(show)
     for act in acts:
@@ -150,6 +152,8 @@ def _play_redis(show: Show, chosen: Chosen) -> None:
     with Run() as run, reserve(prefer="127.0.1") as reserved:
         lab = _bring_up(run, reserved, show.say)
         show.run(chosen, partial(play, lab))
+        for line in (lab.host.read(run.directory / "verdict") or "").splitlines():
+            show.say(f"    {line}")
 
 
 def _bring_up(run: Any, reserved: Any, say: Any) -> Any:

@@ -2,33 +2,39 @@
 
 from __future__ import annotations
 
+import sys
 import time
 from pathlib import Path
-from typing import Optional
+from typing import Any, Optional, Tuple
 
 import click
 
 from osvc_ha.cli import options
-from osvc_ha.cli.targets import of_service
-from osvc_ha.drill.live import course
-from osvc_ha.drill.live.fault import FAULTS, hold
+from osvc_ha.cli.targets import PATIENCE, of_service
+from osvc_ha.drill.live import course, loads
+from osvc_ha.drill.live.faults import FAULTS, Order, refuse_harmful
+from osvc_ha.drill.live.helper import answer
+from osvc_ha.drill.live.holder import hold
 from osvc_ha.drill.live.target import Target
 from osvc_ha.planner.errors import ConfigError
-from osvc_ha.planner.values import endpoint, joined
+from osvc_ha.planner.values import endpoint
 
 
 @click.command()
-@click.option("--fault", type=click.Choice(list(FAULTS)), default="move", show_default=True, help="What happens to the leader.")
-@click.option("--door", default="", metavar="HOST:PORT", help="Where the clients connect. Default: the listener on a replica's node.")
+@click.option("--fault", type=click.Choice(list(FAULTS)), default="move", show_default=True, help="What happens.")
+@click.option("--on", default="", metavar="NODE", help="Where. Default: on the leader's node.")
+@click.option("--from", "peers", multiple=True, metavar="NODE", help="The other side of `partition` and `slow`. Default: all others.")
+@click.option("--door", default="", metavar="HOST:PORT", help="Where the clients connect. Default: the listener on another node.")
+@click.option("--mount", type=click.Path(path_type=Path), help="Write to a file on the volume that the service mounts there.")
+@click.option("--url", default="", help="Read this page, and write nothing.")
 @click.option("--rate", type=click.IntRange(1, 5000), default=100, show_default=True, help="Operations a second of each client.")
-@click.option("--seconds", type=click.IntRange(20, 3600), default=180, show_default=True, help="How long to wait for each recovery.")
+@PATIENCE
 @click.option("--html", type=click.Path(dir_okay=False, path_type=Path), help="Write a page with a chart to this new file.")
 @click.option("--yes", is_flag=True, help="Do not ask.")
 @click.option("--hold", "holds", is_flag=True, hidden=True)
+@click.option("--serve", "serves", is_flag=True, hidden=True)
 @of_service
-def command(
-    target: Target, fault: str, door: str, rate: int, seconds: int, html: Optional[Path], yes: bool, holds: bool, form: str
-) -> None:
+def command(target: Target, fault: str, on: str, peers: Tuple[str, ...], seconds: int, holds: bool, serves: bool, **more: Any) -> None:
     """Make one real fault in SERVICE, under a writer and a reader, and say what they saw.
 
     \b
@@ -37,26 +43,51 @@ def command(
 
     The service's own clients see the fault, too. Exit code 1: a write was lost, or the service did not become whole again.
     """
+    if serves:
+        for line in loads.serve(more["mount"], sys.stdin):
+            answer(line)
+        return
+    cluster, leader = target.read(), "" if holds else target.leader()
+    victim = on or leader
+    order = Order(fault, victim, peers or tuple(node for node in cluster.nodes if node != victim), seconds)
+    load = _named_load(target, victim, more.pop("door"), more.pop("mount"), more.pop("url"))
+    if holds:
+        if cluster.local != victim:
+            raise ConfigError(f"--via leads to {cluster.local} instead; it needs {{node}}")
+        hold(target, order, load)
+        return
+    refuse_harmful(target, order)
+    if load is None and target.system is None:
+        raise ConfigError(f"{target.path}: has no database of osvc_ha; name a page with --url, or a volume with --mount")
+    entrance = victim if fault == "haproxy" else next(node for node in cluster.object(target.path).scope if node != victim)
+    _drill(target, order, load or loads.of_database(target, target.door(entrance)), **more)
+
+
+def _named_load(target: Target, victim: str, door: str, mount: Optional[Path], url: str) -> Optional[loads.Load]:
+    if sum(map(bool, (door, mount, url))) > 1:
+        raise ConfigError("--door, --mount and --url exclude each other; name one")
+    if mount or url:
+        return loads.of_volume(target, mount.absolute(), victim) if mount else loads.of_page(url)
     try:
-        given = endpoint(door) if door else None
+        given = endpoint(door) if door and target.system else None
     except ConfigError as error:
         raise ConfigError(f"--door {door} {error}") from error
-    if holds and given:
-        hold(target, fault, given, seconds)
-        return
+    return given and loads.of_database(target, given)
+
+
+def _drill(target: Target, order: Order, load: loads.Load, rate: int, html: Optional[Path], yes: bool, form: str) -> None:
     if html and html.exists():
         raise ConfigError(f"--html {html}: exists, and is not overwritten; name a new file")
-    leader = course.refuse_degraded(target)
-    entry = given or target.door(next(node for node in target.read().object(target.path).scope if node != leader))
     if not yes:
-        click.confirm(f"{FAULTS[fault].format(node=leader)}. All clients of {target.path} see that. Go on?", abort=True, err=True)
+        whose = "every service there" if FAULTS[order.kind].of_node else target.path
+        click.confirm(f"{order}. All clients of {whose} see that. Go on?", abort=True, err=True)
     began = time.monotonic()
 
     def say(line: str) -> None:
         click.echo(f"{time.monotonic() - began:5.1f} s  {line}", err=True)
 
-    say(f"a writer and a reader begin at {joined(*entry)}")
-    verdict = course.run(target, fault, entry, rate, seconds, say)
+    say(f"the clients begin at {load.where}")
+    verdict = course.run(target, order, load, rate, say)
     options.show(form, verdict.document(), [f"{name:22}{value}" for name, value in verdict.rows()])
     if html:
         target.host.replace(html, verdict.page(), 0o644)

@@ -12,10 +12,11 @@ import click
 
 from osvc_ha.cli import options
 from osvc_ha.cli.backups import backup_command
+from osvc_ha.cli.mongo_keyfile import rotate_keyfile
 from osvc_ha.cli.rotation import rotation_command
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError, ConfigError, UnsafePlan
-from osvc_ha.systems.mongo.client import backups, observe, rotation
+from osvc_ha.systems.mongo.client import backups, observe, rotation, upgrade
 from osvc_ha.systems.mongo.client.link import Fault, Trouble, is_writable, session
 from osvc_ha.systems.mongo.client.peers import peer_at
 from osvc_ha.systems.mongo.client.renaming import prepare, rename
@@ -41,9 +42,11 @@ SERVICE = click.option(
 )
 
 
-@click.group(commands=[backup_command("mongo", "archive", backups.source, backups.save), rotation_command("mongo", rotation.STEPS)])
+@click.group(
+    commands=[backup_command("mongo", "archive", backups.source, backups.save), rotation_command("mongo", rotation.STEPS), rotate_keyfile]
+)
 def command() -> None:
-    """Back up, restore or repair a MongoDB replica set."""
+    """Back up, restore, upgrade or repair a MongoDB replica set."""
 
 
 @command.command()
@@ -71,6 +74,25 @@ def restore(asked: options.Asked, file: Path, yes: bool) -> None:
         "users of the same name are overwritten; osvc_ha's keeps its password",
     ]
     options.show(asked.form, {"done": yes}, [*lines, "done" if yes else options.UNCONFIRMED])
+
+
+@command.command("finish-upgrade")
+@options.confirmed
+@options.of_system("mongo")
+def finish_upgrade(asked: options.Asked, yes: bool) -> None:
+    """Raise featureCompatibilityVersion to the version that all members run. The next major version needs that.
+
+    \b
+    osvc-ha mongo finish-upgrade --service prod/svc/mongo --yes
+    """
+    wanted = desired(asked.config, asked.cluster, asked.verb)
+    _, old, new = upgrade.versions(wanted, asked.host)
+    lines = [f"featureCompatibilityVersion goes from {old} to {new}; after that, {old} cannot read the data", options.UNCONFIRMED]
+    if yes:
+        upgrade.finish(wanted, asked.host)
+    options.show(
+        asked.form, {"from": old, "to": new, "done": yes}, [f"featureCompatibilityVersion is {new}"] if yes or old == new else lines
+    )
 
 
 @command.command("force-reconfig")

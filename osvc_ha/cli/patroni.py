@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from dataclasses import replace
 from datetime import datetime, timezone
 from pathlib import Path
 from typing import Optional, Tuple
@@ -14,7 +15,7 @@ from osvc_ha.cli.rotation import rotation_command
 from osvc_ha.machine.accounts import plain_environment, run_as
 from osvc_ha.machine.daemon import after
 from osvc_ha.planner.errors import ApplyError, ConfigError, ObserveError, UnsafePlan
-from osvc_ha.systems.patroni.client import importing, observe, rotation
+from osvc_ha.systems.patroni.client import importing, observe, rotation, upgrade
 from osvc_ha.systems.patroni.client.position import read_position
 from osvc_ha.systems.patroni.client.store import keys_of
 from osvc_ha.systems.patroni.config import DATA
@@ -31,7 +32,7 @@ LOCKED, LOCK_SECONDS = 50, 30.0
 
 @click.group(commands=[rotation_command("patroni", rotation.STEPS)])
 def command() -> None:
-    """Import, back up, restore or repair a Patroni cluster."""
+    """Import, back up, restore, upgrade or repair a Patroni cluster."""
 
 
 @command.command()
@@ -132,9 +133,7 @@ def restore(asked: options.Asked, time: Optional[datetime], yes: bool) -> None:
     """
     actual, wanted = _look(asked)
     config = wanted.config
-    running = sorted({*actual.answers, *wanted.staying, *(actual.stored.members.keys() - set(actual.closed))})
-    if running or actual.pid:
-        raise UnsafePlan(f"Patroni runs on {' '.join(running) or wanted.local}; stop {config.path} on all nodes first")
+    _refuse_running(actual, wanted)
     if actual.disk.filled:
         raise UnsafePlan(f"{config.file(DATA)} has data, which is never overwritten; move it away on every node")
     label = _latest(asked, time)
@@ -149,6 +148,43 @@ def restore(asked: options.Asked, time: Optional[datetime], yes: bool) -> None:
         f"the keys of {config.scope} in etcd are deleted; data that is left on other nodes is rewound to the restored state",
     ]
     options.show(asked.form, {"backup": label, "done": yes}, [*lines, "done; start the service" if yes else options.UNCONFIRMED])
+
+
+@command.command("upgrade")
+@click.option("--from", "programs", required=True, type=click.Path(True, False, resolve_path=True), help="The old version's programs.")
+@options.confirmed
+@options.of_system("patroni")
+def upgrade_(asked: options.Asked, programs: str, yes: bool) -> None:
+    """Bring this node's data to the major version of the keyword `programs`. The old data is kept.
+
+    \b
+    osvc-ha patroni upgrade --from /usr/lib/postgresql/15/bin --yes
+
+    Stop the service. Run it on the last leader, where it calls pg_upgrade, and then on the others, which will copy from there.
+    """
+    actual, wanted = _look(asked)
+    config, host, old = wanted.config, asked.host, replace(wanted.config, programs=programs)
+    before, newer = upgrade.versions(config, old, host)
+    aside = config.file(f"{DATA}.{before}")
+    if aside.exists():
+        raise UnsafePlan(f"{aside} exists, and is never overwritten; move it away")
+    if actual.pid or actual.postmaster:
+        _refuse_running(actual, wanted)
+    leads = upgrade.led_last(actual, wanted, old, host)
+    if leads:
+        _refuse_running(actual, wanted)
+        upgrade.upgrade(actual, wanted, old, aside, yes, host)
+    elif yes:
+        host.move(config.file(DATA), aside)
+    what = f"pg_upgrade makes a copy for version {newer}" if leads else f"{wanted.local} copies from the leader at its next start"
+    lines = [what, f"the data of version {before} moves to {aside}", "done" if yes else options.UNCONFIRMED]
+    options.show(asked.form, {"from": before, "to": newer, "done": yes}, lines)
+
+
+def _refuse_running(actual: Actual, wanted: Desired) -> None:
+    running = sorted({*actual.answers, *wanted.staying, *(actual.stored.members.keys() - set(actual.closed))})
+    if running or actual.pid or actual.postmaster:
+        raise UnsafePlan(f"Patroni runs on {' '.join(running) or wanted.local}; stop {wanted.config.path} on all nodes first")
 
 
 def _look(asked: options.Asked) -> Tuple[Actual, Desired]:

@@ -25,7 +25,6 @@ from osvc_ha.planner.errors import ApplyError, ConfigError, UnsafePlan
 from osvc_ha.planner.reconcile import reconcile
 from osvc_ha.planner.types import Verb
 
-SECONDS = 120.0
 STEPS = {
     "check": "every node is asked whether it can take part",
     "accept": "the servers get the new password",
@@ -55,7 +54,7 @@ def rotation_command(system: str, own: Mapping[str, Step]) -> click.Command:
     @options.confirmed
     @of_service
     def rotate(target: Target, file: str, finish: bool, step: str, yes: bool, form: str) -> None:
-        if target.system.name != system or not target.config.password_file:
+        if not target.system or target.system.name != system or not target.config.password_file:
             raise ConfigError(f"{target.path}: is no service of {system} with a password_file; name another")
         if step:
             return _step_here(target, step, own, _fit(sys.stdin.read()))
@@ -66,7 +65,7 @@ def rotation_command(system: str, own: Mapping[str, Step]) -> click.Command:
         wanted = {"check", "store", "use", *own, *(["proxy"] if _proxy_files(target) else [])} - (set() if finish else {"retire"})
         steps = [name for name in STEPS if name in wanted]
         for name in steps if yes else steps[:1]:
-            _step_everywhere(target, name, password)
+            _step_everywhere(target, system, name, password)
         last = "done; the old password works until you repeat this with --finish" if "retire" in own and not finish else "done"
         return options.show(form, {"steps": steps, "done": yes}, [*(STEPS[name] for name in steps), last if yes else options.UNCONFIRMED])
 
@@ -80,19 +79,21 @@ def _fit(password: str) -> str:
     return password
 
 
-def _step_everywhere(target: Target, step: str, password: str) -> None:
-    words = (target.system.name, "rotate-password", target.path, "--step", step)
+def _step_everywhere(target: Target, system: str, step: str, password: str) -> None:
+    words = (system, "rotate-password", target.path, "--step", step)
     if step == "store" and target.config.password_file in service_login.files_of(target.path):
         # First, because each start writes the files anew from there.
         service_login.change(target.path, password, target.host)
     for node in target.read().object(target.path).scope:
-        done = target.host.run(target.command(node, ("apply", "haproxy") if step == "proxy" else words), SECONDS, password)
-        if done.code:
+        try:
+            target.ask(node, ("apply", "haproxy") if step == "proxy" else words, password)
+        except ApplyError as error:
             then = "nothing was changed" if step == "check" else "mend that, and repeat this command"
-            raise ApplyError(f"{node}: {step}: {done.words.removeprefix('osvc-ha: ')}; {then}")
+            raise ApplyError(f"{node}: {step}: {error}; {then}") from error
 
 
 def _step_here(target: Target, step: str, own: Mapping[str, Step], password: str) -> None:
+    assert target.system
     cluster, host, file = target.read(), target.host, target.config.password_file
     instance = cluster.object(target.path).instances.get(cluster.local)
     if step == "check" and (instance is None or instance.avail == "down"):

@@ -14,13 +14,16 @@ import click
 from osvc_ha import PROGRAM
 from osvc_ha.cli import options
 from osvc_ha.cluster.types import full_path
-from osvc_ha.drill.live.target import Target
+from osvc_ha.drill.live.target import Resource, Target
 from osvc_ha.follower.siblings import resources_in
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ConfigError
 from osvc_ha.registry import find_systems
 
 SSH = f"ssh -o BatchMode=yes -o ConnectTimeout=5 -o ServerAliveInterval=5 {{node}} {PROGRAM}"
+PATIENCE = click.option(
+    "--seconds", type=click.IntRange(20, 3600), default=180, show_default=True, help="How long to wait for each recovery."
+)
 
 
 def of_service(function: Callable[..., None]) -> Callable[..., None]:
@@ -46,17 +49,20 @@ def _target(path: str, via: str, settings: Optional[Path], snapshot: Optional[Pa
         raise ConfigError(f"--via {via}: {error}; quote it as in a shell") from error
     reader = options.Source(snapshot, node, host)
     cluster = reader.read()
-    cluster.own_scope(path)
     own = [name for name in resources_in(cluster.object(path).config).values() if name in known]
     names = own or [name for name, said in options.settings_in(settings, host).items() if name in known and said.get("path") == path]
-    if not names:
-        raise ConfigError(f"{path}: has no group with a leader; name a service of {', '.join(known)}")
-    [(system, config)] = options.Wanted(names[:1], settings, (), path if own else "", host, snapshot is not None).of(cluster, reader)
+    if names:
+        cluster.own_scope(path)
+
+    def resource(name: str, service: str = "") -> Resource:
+        return options.Wanted([name], settings, (), service, host, snapshot is not None).of(cluster, reader)[0]
+
+    system, config = resource(names[0], path if own else "") if names else (None, None)
     same = [f"--{name}={value}" for name, value in (("settings", settings), ("snapshot", snapshot), ("node", node)) if value]
 
     def command(where: str, words: Sequence[str]) -> List[str]:
         if where == cluster.local and not via:
             return [sys.executable, "-m", "osvc_ha.cli", *words, *same]
-        return [*(word.replace("{node}", where) for word in remote), *words]
+        return [*(word.replace("{node}", where) for word in remote), *(map(shlex.quote, words) if remote[0] == "ssh" else words)]
 
-    return Target(path, system, config, reader.read, command, host)
+    return Target(path, system, config, reader.read, snapshot is not None, command, resource, host)

@@ -80,8 +80,9 @@ def command(
     teller = Teller(runtime_dir, service, host) if runtime_dir else None
     source, companions = options.Source(snapshot, node, host), Companions(host)
     siblings = Siblings(service, like, source.evaluated, host)
-    takeovers, ears, elections = _takeovers(source, snapshot, host, lambda: watch.wake())
-    meter, read = Meter(service, metrics_port, metrics_dir, host), fields.noting(ears.marking(source.read))
+    meter = Meter(service, metrics_port, metrics_dir, host)
+    takeovers, ears, elections = _takeovers(source, snapshot, host, lambda: watch.wake(), meter)
+    read = fields.noting(ears.marking(source.read))
     seen, tell = (takeovers.look, ears.look, elections.look, meter.look), teller.tell if teller else None
     watch = Watch(read, followed, host, resync, after=companions.follow, tell=tell, siblings=siblings, seen=seen, count=meter.count)
     _obey_signals(watch, host)
@@ -92,7 +93,7 @@ def command(
 
 
 def _takeovers(
-    source: options.Source, snapshot: Optional[Path], host: Host, wake: Callable[[], None]
+    source: options.Source, snapshot: Optional[Path], host: Host, wake: Callable[[], None], meter: Meter
 ) -> tuple[Takeovers, Listener, Elections]:
     """What acts when a server dies, and when a node falls silent; and what learns whose. With a source of its own, since the loop may be
     reading then."""
@@ -101,7 +102,7 @@ def _takeovers(
     from osvc_ha.follower.silence import Listener
     from osvc_ha.follower.takeover import Takeovers
 
-    takeovers = Takeovers(source.read if snapshot else Feed(host).read, host, wake)
+    takeovers = Takeovers(source.read if snapshot else Feed(host).read, host, wake, meter.lost)
     return takeovers, Listener(takeovers.run, wake, host), Elections(wake, host)
 
 

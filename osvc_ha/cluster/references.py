@@ -22,6 +22,12 @@ def filled(value: str, owner: Object) -> str:
     return referred(value, owner.env, {"name": name, "svcname": name, "namespace": namespace})
 
 
+def settings_of(owner: Object, prefix: str) -> dict[str, str]:
+    """The keys of [env] with this prefix, without it and in lower case -> their values."""
+    own = ((key, value) for key, value in owner.env.items() if key.startswith(prefix))
+    return {key.removeprefix(prefix).lower(): filled(value, owner).strip("\"'") for key, value in own}
+
+
 def referred(value: str, env: Mapping[str, str], words: Mapping[str, str] = _NO_WORDS) -> str:
     """A value with its references to the [env] section, and to these words, filled in."""
 

@@ -15,6 +15,7 @@ from osvc_ha import __version__, install
 from osvc_ha.agents.feed import Feed
 from osvc_ha.agents.om import Om
 from osvc_ha.agents.sockets import find_door
+from osvc_ha.agents.words import DAEMON_PIDS
 from osvc_ha.cluster.labels import discover
 from osvc_ha.cluster.needed_ports import clashes
 from osvc_ha.doctor import PART, dates, node, sockets, told
@@ -31,7 +32,6 @@ from osvc_ha.planner.errors import HaError, ObserveError
 from osvc_ha.registry import SETTINGS, SYSTEMS, find_systems, load_system
 
 RUN = Path("/run/osvc_ha")
-PIDS = ("/var/lib/opensvc/osvcd.pid", "/usr/share/opensvc/var/osvcd.pid")
 KERNEL = {
     SOMAXCONN: "/proc/sys/net/core/somaxconn",
     OVERCOMMIT: "/proc/sys/vm/overcommit_memory",
@@ -126,7 +126,7 @@ def _clocks(facts: AgentFacts, host: Host) -> Dict[str, Bounds]:
 
 
 def _files(host: Host) -> Optional[int]:
-    for file in PIDS:
+    for file in DAEMON_PIDS:
         pid = (host.read(Path(file)) or "").strip()
         if pid.isdecimal():
             with contextlib.suppress(ObserveError):

@@ -137,7 +137,7 @@ class Lab:
     def driver(self, node: str, system: str, verb: str) -> Process:
         """Call a driver as the agent would, without waiting."""
         self._ran += 1
-        argv = [*self.program(node), "apply", system, "--verb", verb, *self._source(node)]
+        argv = [*self.program(node), "apply", system, "--verb", verb, *self.source(node)]
         return self.run.start(f"{self._ran}-{node}-{system}-{verb}", argv)
 
     def finish(self, processes: Iterable[Process], seconds: float = DRIVER_SECONDS) -> None:
@@ -204,10 +204,11 @@ class Lab:
 
     def _watch(self, node: str, system: str, *options: str) -> Process:
         self._ran += 1
-        argv = [*self.program(node), "watch", system, "--poll", "0.1", "--resync", "10", *options, *self._source(node)]
+        argv = [*self.program(node), "watch", system, "--poll", "0.1", "--resync", "10", *options, *self.source(node)]
         return self.run.start(f"{self._ran}-{node}-watch-{system}", argv)
 
-    def _source(self, node: str) -> list[str]:
+    def source(self, node: str) -> list[str]:
+        """The options by which a command is on this node."""
         return ["--snapshot", str(self.snapshot), "--node", node, "--settings", str(self.directory(node) / "settings.yaml")]
 
     def server(self, node: str) -> Process:

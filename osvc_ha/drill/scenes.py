@@ -12,6 +12,7 @@ from .ledger import Ledger, Summary, summarise
 from .load import Client, collect, start_client, survivors, wait_flowing
 from .processes import wait_until
 from .report import SceneResult
+from .shells import via
 
 LabT = TypeVar("LabT", bound=Lab)
 RATE = 100.0
@@ -158,6 +159,14 @@ def _said(lab: Lab, node: str) -> str:
     return log.read_text(errors="replace") if log else ""
 
 
+def drill(lab: Lab) -> None:
+    """The command that an operator has for this, with clients of its own. Its words stay in the file ``verdict``."""
+    command = lab.run.start("drill", [*lab.program("n1"), "drill", lab.path, "--yes", via(lab), *lab.source("n1")])
+    lab.finish([command])
+    assert command.log
+    lab.host.move(command.log, lab.run.directory / "verdict")
+
+
 def _after(seconds: float) -> Callable[[], bool]:
     end = time.monotonic() + seconds
     return lambda: time.monotonic() >= end
@@ -174,3 +183,4 @@ SCENES: Tuple[Scene[Lab], ...] = (
     Scene(f"the master is paused {PAUSE_SECONDS:g} s (SIGSTOP), and returns", pause_master, Limits(DOWN_AFTER / 1000 + 2.5, MANY, MANY)),
     Scene("a bad label and a port clash appear", bad_label, Limits()),
 )
+DRILL_SCENES = (Scene("`osvc-ha drill` moves a Redis master", drill, Limits(1.5, MANY, MANY)),)

@@ -17,7 +17,7 @@ from osvc_ha.cluster.types import Cluster, short_name
 from osvc_ha.follower.loop import Followed
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import HaError
-from osvc_ha.planner.measures import Measure, render
+from osvc_ha.planner.measures import Measure, Measures, render
 from osvc_ha.planner.reconcile import Health
 from osvc_ha.planner.types import Status, Verb
 
@@ -33,11 +33,25 @@ class Meter:
         self._service, self._port, self._directory, self._host = service, port, directory, host
         self._looks: Dict[str, Tuple[Followed, Cluster, Any]] = {}
         self._counts: Dict[str, Mapping[str, float]] = {}
+        # By system: since when it has no leader and when that became known; how long it last had none.
+        self._leaderless: Dict[str, Tuple[float, float]] = {}
+        self._outages: Dict[str, float] = {}
+
+    def lost(self, name: str, since: float) -> None:
+        """A takeover has ended. since: when the leader was lost (time.monotonic)."""
+        self._leaderless[name] = min(since, self._leaderless.get(name, (since,))[0]), time.monotonic()
 
     def look(self, one: Followed, cluster: Cluster, actual: Any, began: float) -> None:
         """Keep a system's state."""
-        if self._port or self._directory:
-            self._looks[one.system.name] = one, cluster, actual
+        if not (self._port or self._directory):
+            return
+        name, neighbours = one.system.name, one.system.neighbours
+        self._looks[name] = one, cluster, actual
+        if name in self._leaderless:
+            if began >= self._leaderless[name][1] and Measure("has_leader", 1) in _measures(one, cluster, actual):
+                self._outages[name] = began - self._leaderless.pop(name)[0]
+        elif neighbours and not neighbours.head(one.config, cluster, actual):
+            self.lost(name, began)
 
     def count(self, name: str, seconds: float, failed: bool, health: Optional[Health]) -> None:
         """One reconcile has ended."""
@@ -51,10 +65,10 @@ class Meter:
     def page(self) -> str:
         """All metrics, as text."""
         found = {name: [Measure(*pair) for pair in counts.items()] for name, counts in self._counts.copy().items()}
-        for name, (one, cluster, actual) in self._looks.copy().items():
-            if one.system.measures:
-                with suppress(HaError):
-                    found.setdefault(name, []).extend(one.system.measures(actual, one.system.desired(one.config, cluster, Verb.FOLLOW)))
+        for name, seen in self._looks.copy().items():
+            found.setdefault(name, []).extend(_measures(*seen))
+        for name, seconds in self._outages.copy().items():
+            found.setdefault(name, []).append(Measure("last_outage_seconds", seconds))
         return render(
             each._replace(labels={"path": self._service, "system": name, **each.labels}) for name in found for each in found[name]
         )
@@ -86,6 +100,13 @@ class Meter:
                         LOG.warning("metrics: %s", said := str(error))
         with suppress(HaError):
             self._host.remove(file)
+
+
+def _measures(one: Followed, cluster: Cluster, actual: Any) -> Measures:
+    with suppress(HaError):
+        if one.system.measures:
+            return one.system.measures(actual, one.system.desired(one.config, cluster, Verb.FOLLOW))
+    return ()
 
 
 def _serve(port: int, page: Callable[[], str], stack: ExitStack) -> None:

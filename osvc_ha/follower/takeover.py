@@ -35,20 +35,24 @@ from osvc_ha.planner.types import Step, Verb
 
 LOG = logging.getLogger("osvc_ha.follower.takeover")
 WAKE_AFTER = 0.5
+Replaced = Callable[[str, float], None]
 
 
 class Takeovers:
     """Watches the servers that the loop sees, and runs a TAKEOVER for each that dies. One at a time.
 
     read: reads the cluster, for this object alone. wake: makes the loop look.
+    replaced: called after a leader's takeover, with the system's name and the time at which the leader was lost.
     """
 
-    def __init__(self, read: Callable[[], Cluster], host: Host, wake: Callable[[], None]) -> None:
+    def __init__(self, read: Callable[[], Cluster], host: Host, wake: Callable[[], None], replaced: Replaced = lambda *_: None) -> None:
+        self._replaced = replaced
         self._read = read
         self._host = host
         self._wake = wake
         self._deaths = Deaths(self._died, host)
         self._followed: Dict[str, Followed] = {}
+        self._leads: Dict[str, bool] = {}
         self._cluster: Optional[Cluster] = None
         self._running = threading.Lock()
         # When a system's takeover after a death last asked for anything.
@@ -69,6 +73,7 @@ class Takeovers:
         if system.servers is None:
             return
         pids = system.servers(actual)
+        self._leads[name] = bool(system.neighbours and system.neighbours.head(one.config, cluster, actual) == cluster.local)
         if not self._deaths.watch(name, pids, began):
             self._wake()
         if first and system.takes_over and not (pids and all(pids)):
@@ -82,7 +87,7 @@ class Takeovers:
         """
         steps: List[Step] = []
         reasons: Tuple[str, ...] = ()
-        trouble = ""
+        trouble, led = "", bool(one.system.neighbours and lost) or self._leads.get(one.system.name)
         with self._running:
             began = time.monotonic()
             try:
@@ -93,6 +98,8 @@ class Takeovers:
         said = asked or ["nothing is asked", *(step.why for step in steps), *reasons]
         line = " ".join(f"{one.system.name}: {why}; {'; '.join(said)}{trouble}".split())
         LOG.log(logging.WARNING if trouble else logging.INFO, "%s (%.2f s)", line, time.monotonic() - began)
+        if asked and led:
+            self._replaced(one.system.name, began - (one.config.node_silence if lost else 0.0))
         return bool(asked)
 
     def _died(self, name: str, pid: int) -> None:

@@ -1,38 +1,103 @@
-"""Checks a certificate as a client would: by a TLS handshake, in memory."""
+"""Checks a certificate as a client would: by a TLS handshake. ssl is imported where it is used, because that is slow."""
 
 from __future__ import annotations
 
+import base64
 import os
+import socket
+from collections.abc import Iterator
 from contextlib import suppress
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, Tuple
 
-from osvc_ha.planner.errors import Unfit
+from osvc_ha.host import Host
+from osvc_ha.planner.errors import ObserveError, Unfit
+from osvc_ha.planner.renewal import Renewal
+
+if TYPE_CHECKING:
+    import ssl
 
 # OpenSSL's X509_V_FLAG_PARTIAL_CHAIN, which Python names from 3.10 on: the chain is trusted without its CA.
 PARTIAL_CHAIN = 0x80000
-ROUND_TRIPS = 3
+ROUND_TRIPS, SECONDS = 3, 1.0
 
 
-def refuse_unfit(chain: str, key: str, name: str) -> None:
-    """Unfit when these PEM texts do not belong together, are not valid now, or not for this name. Who has signed is not judged."""
-    # Not at the top: it is slow to import.
+def refuse_unfit(chain: str, key: str, name: str, ca: str = "") -> None:
+    """Unfit when these PEM texts do not belong together, are not valid now, or not for this name. ca: a file; "" for any signer."""
+    _names(chain, key, name, ca, False)
+
+
+def renewed(server: str, at: Tuple[str, int], files: Tuple[str, str, str], mutual: bool, host: Host) -> Iterator[Renewal]:
+    """Nothing while the server shows the certificate of the files, or cannot be asked.
+
+    files: CA, certificate and key. mutual: it shows that certificate as a client, too.
+    """
+    ca, certificate, key = files
+    try:
+        chain, secret = (host.read(Path(file)) or "" for file in (certificate, key))
+        shown, before = _shown(at, files, mutual)
+    except (ObserveError, OSError):
+        return
+    if base64.b64encode(shown).decode() in "".join(chain.split()):
+        return
+    try:
+        lost = ", ".join(sorted(before - _names(chain, secret if key != certificate else "", "", ca, mutual)))
+        yield Renewal(server, certificate, lost and f"lacks the name {lost}; get one with it, or restart the instance if that is meant")
+    except Unfit as error:
+        yield Renewal(server, certificate, str(error))
+
+
+def _shown(at: Tuple[str, int], files: Tuple[str, str, str], mutual: bool) -> Tuple[bytes, set[str]]:
+    import ssl
+
+    client = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    client.check_hostname = False
+    client.load_verify_locations(files[0])
+    if mutual:
+        with suppress(OSError):
+            client.load_cert_chain(*files[1:], password="")
+    with socket.create_connection(at, SECONDS) as raw, client.wrap_socket(raw) as talk:
+        found = talk.getpeercert(True) or b"", _names_in(talk.getpeercert())
+        with suppress(OSError):
+            # Without an orderly end, the server logs an error.
+            talk.unwrap()
+    return found
+
+
+def _names(chain: str, key: str, name: str, ca: str, mutual: bool) -> set[str]:
+    """The names that a client sees in it, by a handshake in memory."""
     import ssl
 
     server, client = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER), ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    client.verify_flags |= PARTIAL_CHAIN
-    # Python reads a key only from a file, and this one is on no disk.
-    with os.fdopen(os.memfd_create("pair"), "w", encoding="utf-8") as pair:
-        pair.write(f"{chain}\n{key}\n")
-        pair.flush()
-        try:
-            server.load_cert_chain(f"/proc/self/fd/{pair.fileno()}", password="")
-            client.load_verify_locations(f"/proc/self/fd/{pair.fileno()}")
-        except OSError as error:
-            raise Unfit("does not fit its key; both have to be PEM, of the same issue, and without a passphrase") from error
+    client.check_hostname = bool(name)
+    server.verify_mode = ssl.CERT_REQUIRED if mutual else ssl.CERT_NONE
+    for context in (server, client):
+        _load(context, f"{chain}\n{key}\n", ca)
     up, down = ssl.MemoryBIO(), ssl.MemoryBIO()
+    sides = client.wrap_bio(down, up, server_hostname=name or None), server.wrap_bio(up, down, server_side=True)
     try:
-        for side in (client.wrap_bio(down, up, server_hostname=name), server.wrap_bio(up, down, server_side=True)) * ROUND_TRIPS:
+        for side in sides * ROUND_TRIPS:
             with suppress(ssl.SSLWantReadError):
                 side.do_handshake()
     except ssl.SSLError as error:
-        why = getattr(error, "verify_message", str(error)).rstrip(".")
-        raise Unfit(f"would be refused by a client ({why}); get one that is valid for {name}") from error
+        why, who = getattr(error, "verify_message", str(error)).rstrip("."), "the other members" if side.server_side else "a client"
+        raise Unfit(f"would be refused by {who} ({why}); get one that is valid for {name or 'this use'}") from error
+    return _names_in(sides[0].getpeercert())
+
+
+def _load(context: ssl.SSLContext, text: str, ca: str) -> None:
+    context.verify_flags |= 0 if ca else PARTIAL_CHAIN
+    # Python reads a key only from a file, and this one is on no disk.
+    with os.fdopen(os.memfd_create("pair"), "w", encoding="utf-8") as pair:
+        pair.write(text)
+        pair.flush()
+        try:
+            context.load_cert_chain(f"/proc/self/fd/{pair.fileno()}", password="")
+            context.load_verify_locations(ca or f"/proc/self/fd/{pair.fileno()}")
+        except OSError as error:
+            raise Unfit("does not fit its key; both have to be PEM, of the same issue, and without a passphrase") from error
+
+
+def _names_in(told: Any) -> set[str]:
+    common = [pair for part in told.get("subject", ()) for pair in part if pair[0] == "commonName"]
+    return {str(value).strip().lower() for _, value in told.get("subjectAltName") or common}

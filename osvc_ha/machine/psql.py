@@ -13,17 +13,19 @@ SECONDS = 3.0
 
 @dataclass(frozen=True)
 class Login:
-    """psql: the program."""
+    """psql: the program. ca: a file; with it, the server has to show a certificate for its address."""
 
     psql: str
     role: str
     password: str = field(repr=False)
     database: str = "postgres"
+    ca: str = ""
 
     def ask(self, address: str, port: int, statement: str, host: Host, seconds: float = SECONDS) -> str:
         """The rows, with | between the columns. ApplyError with the server's words."""
         where = {"PGHOST": address, "PGPORT": str(port), "PGDATABASE": self.database, "PGAPPNAME": "osvc_ha"}
         variables = {**plain_environment(""), **where, "PGUSER": self.role, "PGPASSWORD": self.password}
+        variables.update({"PGSSLMODE": "verify-full", "PGSSLROOTCERT": self.ca} if self.ca else {})
         done = host.run([self.psql, "-XqAtw", "-v", "ON_ERROR_STOP=1"], seconds, statement, variables)
         if done.code:
             raise ApplyError(done.words.splitlines()[0].removeprefix("psql: error: "))

@@ -8,7 +8,7 @@ from collections.abc import Collection, Mapping
 from pathlib import Path
 from typing import Dict, Tuple
 
-from osvc_ha.cluster.references import filled
+from osvc_ha.cluster.references import settings_of
 from osvc_ha.cluster.types import Object
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import HaError
@@ -36,7 +36,7 @@ class Tuner:
 
     def observe(self, service: Object) -> Tuning:
         """Without settings the server is not asked. Nothing is planned for one that does not answer."""
-        said = {key.lower(): filled(value, service).strip("\"'") for key, value in service.env.items() if key.startswith(self.prefix)}
+        said = {self.prefix + name: value for name, value in settings_of(service, self.prefix).items()}
         reserved = frozenset(key for key in said if re.search(self.reserved, key.removeprefix(self.prefix)))
         asked = {key: value for key, value in sorted(said.items()) if key not in reserved}
         try:

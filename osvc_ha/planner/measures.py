@@ -16,6 +16,7 @@ MEANINGS = {
     "members_healthy": "The members that lead, or follow the leader.",
     "lag_bytes": "How far this node is behind the leader.",
     "lag_seconds": "The same for MongoDB.",
+    "last_outage_seconds": "From the last loss of a leader until this follower saw the next.",
     "listener_closed": "1 while a listener refuses clients; reason is labels, config, placement or check.",
     "dns_calls_left": "What was left of the budget for Cloudflare at the last look.",
     "reconciles_total": "The reconciles since the follower started.",

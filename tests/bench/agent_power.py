@@ -3,7 +3,7 @@
 With the agents' default patience (23 s until a service is started elsewhere: heartbeat timeout 15 s, interval 5 s, ready period 5 s), and
 with a tuned one (4, 1 and 2 s). It must make no difference, for the followers, Sentinel and HAProxy carry the failover. Two writers run
 through each other node. In turn with a SIGKILL of redis-server, which takes no silence to notice; each at least ten seconds after the last
-failover, else it would be taken for a crash loop. At the end, once, the node of a MongoDB primary, with a writer at another node's port.
+failover, else it would be taken for a crash loop. Then the node of a MongoDB primary, with a writer at another node's port.
 """
 
 from __future__ import annotations
@@ -26,6 +26,7 @@ from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError
 
 LEAST_RUNS = 3
+SET = "prod/svc/mongo"
 RATE = 100.0
 CALM_SECONDS = 10.0
 OUTAGE, WORST = 2.5, 4.0
@@ -56,18 +57,22 @@ def _of(agent: Agent, how: str, runs: int, say: Say) -> list[Case]:
             outage, gone = _kill(lab)
             kills.append(outage)
             say(f"agent {agent.version}, {how}, run {number}/{runs}: cut {cuts[-1]:.2f} s, kill {kills[-1]:.2f} s, lost {lost[-1]:g}")
-        primary = _cut_primary(lab)
-        say(f"agent {agent.version}, {how}: cut of the MongoDB primary {primary:.2f} s")
-    measured = ((CUT, cuts), (KILLED, kills), (LOST, lost), (MONGO, [primary]))
+        lab.order("n1", "purge", seconds=90.0, path="prod/svc/redis")
+        values = f"--env allow_addresses=true --env mongod={find_mongod()} --env cache_mb=256 --env oplog_mb=990"
+        lab.deploy(SET, "mongodb-replicaset", values)
+        primary = [_cut_primary(lab) for _ in range(runs)]
+        say(f"agent {agent.version}, {how}: cuts of the MongoDB primary {' '.join(f'{one:.2f}' for one in primary)} s")
+    measured = ((CUT, cuts), (KILLED, kills), (LOST, lost), (MONGO, primary))
     return [replace(cases[agent.version, how], runs=tuple(values)) for cases, values in measured]
 
 
 def _cut_primary(lab: HaLab) -> float:
     """The first node of the scope has the highest priority."""
-    values = f"--env allow_addresses=true --env mongod={find_mongod()} --env cache_mb=256 --env oplog_mb=990"
-    lab.deploy("prod/svc/mongo", "mongodb-replicaset", values)
+    if not lab.machines.running("n1"):
+        lab.boot("n1")
     states = lab.machines.outside([sys.executable, outsider, "states", "27017", f"n1={lab.machines.addresses['n1']}"])
     lab.wait("n1 is the primary", lambda: json.loads(Host().run(states).out) == {"n1": 1})
+    lab.wait("three instances", lambda: len(lab.placed(SET)) == 3)
     time.sleep(CALM_SECONDS)
     with OutsideRun(lab.machines) as run:
         with Writer(run, {}, 0, "cut", through=(lab.machines.addresses["n3"], 17017), anew=True) as load:

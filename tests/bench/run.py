@@ -34,6 +34,7 @@ import mongo_l4
 import mongo_moved
 import mongo_replaced
 import mongo_start
+import observing
 import page
 import patroni_cut
 import patroni_etcd
@@ -44,6 +45,7 @@ import planned_handover
 import postgres_drbd
 import postgres_kills
 import reloads
+import restores
 import shared_port
 import silent_node
 import stalls
@@ -94,6 +96,8 @@ MODULES = (
     agent_services,
     start_up,
     watching_cost,
+    observing,
+    restores,
 )
 BENCHES: Mapping[str, ModuleType] = {module.__name__: module for module in MODULES}
 

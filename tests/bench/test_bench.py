@@ -18,6 +18,10 @@ HERE = Path(__file__).parent
 DOCUMENT = HERE.parents[1] / "docs" / "bench.md"
 # (bench, part of the figure's name, limit, limit of the worst run) for each row of what it must reach.
 PROMISED = (
+    ("observing", "known gap", 1.0, None),
+    ("observing", "share of a reconcile", 3.0, None),
+    ("restores", "Redis", 1.3, None),
+    ("restores", "MongoDB", 1.3, None),
     ("planned_handover", "acknowledged writes lost", 0, 0),
     ("planned_handover", "failed operations", 1, 1),
     ("planned_handover", "stall, reconnecting", 0.35, 0.6),
@@ -192,7 +196,7 @@ def test_one_run_of_each_leaves_a_figure_for_every_promise(figures, tmp_path):
     names = [
         name
         for name in figures
-        if name not in ("paused_master", "cut_off_master", "stalls", "drbd_promotion")
+        if name not in ("paused_master", "cut_off_master", "stalls", "drbd_promotion", "restores")
         and not name.startswith(("agent_", "mongo_", "postgres_"))
     ]
     done = bench("--only", *names, "--runs", "1", "--output", str(tmp_path / "bench.json"), seconds=290.0)

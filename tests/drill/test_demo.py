@@ -45,7 +45,7 @@ def test_every_scene_keeps_its_limits_and_no_write_is_lost(place: Path) -> None:
     report = json.loads(done.stdout)
     assert [(scene["name"], scene["why"]) for scene in report["scenes"] if not scene["passed"]] == []
     optional = ((3, why_no_mongod()), (3, why_no_traefik()), (2, why_no_patroni({})))
-    assert done.returncode == 0 and len(report["scenes"]) == 8 + sum(count for count, why in optional if not why)
+    assert done.returncode == 0 and len(report["scenes"]) == 9 + sum(count for count, why in optional if not why)
     assert ("skipping the MongoDB scenes" in done.stderr) == bool(why_no_mongod())
     assert sum(scene["seen"]["lost"] for scene in report["scenes"]) == 0
     assert list(place.iterdir()) == [] and residents(place) == []

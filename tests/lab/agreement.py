@@ -102,7 +102,7 @@ class Agreement:
                 yield f"{name}: its HAProxy does not answer: {done.words}"
                 continue
             header, *rows = [line.split(",") for line in done.out.strip().splitlines()]
-            servers = [(row[1], row[header.index("status")]) for row in rows if row[0].startswith("l4:")]
+            servers = [(row[1], row[header.index("status")]) for row in rows if row[0].startswith(f"l4:{REDIS.replace('/', ':')}:")]
             up = [server for server, status in servers if status.startswith("UP")]
             if up != [master]:
                 yield f"{name}: its HAProxy has {up} up, not {master} alone"

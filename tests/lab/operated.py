@@ -1,18 +1,26 @@
 """What a person does on the nodes of any lab."""
 
-import shlex
+import sys
+from pathlib import Path
 
+import pytest
 import yaml
 
-from osvc_ha.cluster.types import short_name
 from osvc_ha.drill.lab import Lab
+from osvc_ha.drill.shells import via
 
 PATIENCE = 120
 
 
+def other_version(name):
+    """The programs of one that `make test` installs."""
+    folder = Path(sys.prefix, "versions", name, "bin")
+    return folder if folder.is_dir() else pytest.skip(f"{name} is not installed")
+
+
 class Operated(Lab):
     def cli(self, node, words, *more):
-        return self.host.run([*self.program(node), *words.split(), *map(str, more), *self._source(node)], 300)
+        return self.host.run([*self.program(node), *words.split(), *map(str, more), *self.source(node)], 300)
 
     def must(self, node, words, *more):
         done = self.cli(node, words, *more)
@@ -28,6 +36,19 @@ class Operated(Lab):
             return words in "".join(said)
 
         assert self.host.wait(says, PATIENCE, 0.5), said
+
+    def await_done(self, node, words, complaint):
+        """Repeat a command as a follower would, until it succeeds without this complaint."""
+        tries = []
+
+        def done():
+            tries.append(self.cli(node, words))
+            return tries[-1].code == 0 and complaint not in tries[-1].out
+
+        assert self.host.wait(done, PATIENCE, 0.5), tries[-1]
+
+    def await_whole(self):
+        self.await_done("n1", f"restart {self.path}", "degraded")
 
     def give(self, system, *nodes, **keywords):
         for node in nodes or self.nodes:
@@ -45,27 +66,33 @@ class Operated(Lab):
         return self.run.directory / name
 
     def via(self):
-        """The option that leads to each node's osvc-ha, which finds the logs of its followers."""
-        for node in self.nodes:
-            logs = self.directory(node) / "logs"
-            for name, followers in (("ingress", self.watchers), (short_name(self.path), self.member_watchers)):
-                if node in followers and not (logs / name).exists():
-                    (logs / name).mkdir(parents=True)
-                    (logs / name / "watch.log").symlink_to(followers[node].log)
-            line = f'{shlex.join(self.program(node))} "$@" {shlex.join(self._source(node))}'
-            self.write(f"{node}/osvc-ha", f"#!/bin/sh\nexport OSVC_HA_FOLLOWER_LOGS='{logs}/*/watch.log'\nexec {line}\n", 0o755)
-        return f"--via={self.run.directory}/{{node}}/osvc-ha"
+        return via(self)
+
+    def certify(self, node, names=""):
+        """Give the node a new certificate for its address, with the key in one file. Returns the CA's file and that."""
+        ca, own = self.run.directory / "ca.pem", self.directory(node) / "member.pem"
+        leaf = f"-CA {ca} -addext basicConstraints=CA:FALSE -addext subjectAltName={names or 'IP:' + self.addresses[node]}"
+        for file, more in {**({} if ca.exists() else {ca: ""}), own: leaf}.items():
+            line = f"openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout - -subj /O=lab/CN={file.stem} {more}"
+            self.host.replace(file, self.host.run(line.split(), 60).out, 0o600)
+        return ca, own
+
+    def shows_its_file(self, node, port, *more):
+        """Does a server there show the node's newest certificate?"""
+        own = self.directory(node) / "member.pem"
+        shown = self.host.run(["openssl", "s_client", "-cert", str(own), *more, f"{self.addresses[node]}:{port}"], 60).out
+        return own.read_text().partition("BEGIN CERTIFICATE")[2] in shown
 
     def own_passwords(self, password):
         """Each node has a password_file of its own."""
         for node in self.nodes:
             self.give(self.system, node, password_file=self.write(f"{node}/password", password, 0o600))
 
-    def rotate(self, password, *more, dies_at="never"):
+    def rotate(self, password, *more, dies_at="never", what="password"):
         """dies_at: the step before which the command is killed on its way to n2."""
         guard = f"sh -c 'case $0$* in */n2/*step?{dies_at}) kill -9 $PPID;; *) exec $0 $*;; esac' "
         new = self.write("new", password, 0o600)
-        return self.cli("n1", f"{self.system} rotate-password {self.path} --yes --new {new}", self.via().replace("=", f"={guard}"), *more)
+        return self.cli("n1", f"{self.system} rotate-{what} {self.path} --yes --new {new}", self.via().replace("=", f"={guard}"), *more)
 
     def rotate_interrupted(self, password, *steps):
         for step in (*steps, "never"):

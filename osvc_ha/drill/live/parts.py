@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import importlib
 from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
 from typing import Any, NamedTuple, Protocol, Tuple, Type
@@ -44,3 +45,9 @@ class Drill(NamedTuple):
     log: Callable[[Any], Path]
     stages: Mapping[str, str]
     parse: Callable[[str], Tuple[float, str]]
+
+
+def drill_of(system: str) -> Drill:
+    """That of a system."""
+    found: Drill = importlib.import_module(f"osvc_ha.systems.{system}.drill").DRILL
+    return found

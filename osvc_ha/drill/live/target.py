@@ -1,67 +1,85 @@
-"""The service that a drill or a timeline is about, and the way to osvc-ha on its nodes."""
+"""The service that a command works on, and the way to osvc-ha on its nodes."""
 
 from __future__ import annotations
 
-import importlib
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import closing, contextmanager
 from dataclasses import dataclass
-from typing import Any, List, Tuple
+from typing import Any, List, Optional, Tuple
 
 from osvc_ha.cluster.addresses import address_of
 from osvc_ha.cluster.labels import discover
 from osvc_ha.cluster.listening import binds_of
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
-from osvc_ha.planner.errors import ApplyError, ConfigError, HaError
+from osvc_ha.planner.errors import ApplyError, ConfigError, HaError, UnsafePlan
 from osvc_ha.planner.reconcile import judge
 from osvc_ha.planner.types import Status, System, Verb
-from osvc_ha.planner.values import joined
-
-from .parts import LONG, Drill, Store
 
 Door = Tuple[str, int]
+Resource = Tuple[System[Any, Any, Any], Any]
+STEP_SECONDS = 120.0
 
 
 @dataclass(frozen=True)
 class Target:
-    """read: the cluster now. command: (node, words) -> the command line that runs osvc-ha with these words there."""
+    """system, config: of its database; None for another service. read: the cluster now. recorded: that is a snapshot.
+
+    command: (node, words) -> the command line that runs osvc-ha with these words there. resource: a system's name -> that of this node.
+    """
 
     path: str
-    system: System[Any, Any, Any]
+    system: Optional[System[Any, Any, Any]]
     config: Any
     read: Callable[[], Cluster]
+    recorded: bool
     command: Callable[[str, Sequence[str]], List[str]]
+    resource: Callable[[str], Resource]
     host: Host
 
-    @property
-    def drill(self) -> Drill:
-        """The system's part."""
-        found: Drill = importlib.import_module(f"osvc_ha.systems.{self.system.name}.drill").DRILL
-        return found
+    def ask(self, node: str, words: Sequence[str], text: str = "", seconds: float = STEP_SECONDS) -> str:
+        """The last line of osvc-ha on that node, with this input. ApplyError with its words."""
+        done = self.host.run(self.command(node, words), seconds, text)
+        if done.code:
+            raise ApplyError(done.words.removeprefix("osvc-ha: "))
+        return done.out.strip().rpartition("\n")[2]
+
+    def leader(self) -> str:
+        """Its node. UnsafePlan when one more fault might be too many."""
+        leader, lacks = self.state()
+        if lacks:
+            raise UnsafePlan(f"{self.path} is degraded: {lacks}; mend that first")
+        return leader
 
     def state(self) -> Tuple[str, str]:
-        """The leader's node, and why the service might not survive a fault now; "" when it would."""
+        """The leader's node, else the first that runs the service; and why it might not survive a fault now, "" when it would."""
         try:
             cluster = self.read()
+            if not (self.system and self.system.neighbours):
+                return next(iter(cluster.object(self.path).placed()), ""), next(self._instances(cluster, False), "")
             actual = self.system.observe(self.config, cluster, self.host)
         except HaError as error:
             return "", str(error)
-        assert self.system.neighbours
-        return self.system.neighbours.head(self.config, cluster, actual), next(self._lacks(cluster, actual), "")
+        lacks = next(self._instances(cluster, True), "") or next(self._members(cluster, actual), "")
+        return self.system.neighbours.head(self.config, cluster, actual), lacks
 
-    def _lacks(self, cluster: Cluster, actual: Any) -> Iterator[str]:
+    def _instances(self, cluster: Cluster, group: bool) -> Iterator[str]:
         service = cluster.object(self.path)
         yield from (f"{name} is down" for name, node in cluster.nodes.items() if not node.alive)
         for node in service.scope:
             one = service.instances.get(node)
-            if one is None or one.avail != "up" or one.state != "idle":
+            if one is None or one.state != "idle" or one.avail not in (("up",) if group else ("up", "down", "stdby up")):
                 yield f"the instance on {node} is {f'{one.avail}, {one.state}' if one else 'missing'}"
             elif one.frozen or cluster.node(node).frozen:
                 yield f"the instance on {node} is frozen, so OpenSVC would restart nothing"
-        assert self.system.measures
+            elif service.topology != "flex" and one.overall == "warn":
+                yield f"the instance on {node} has a warning"
+        if len(service.scope) < 2 or len(service.placed()) < (2 if service.topology == "flex" else 1):
+            yield f"it runs on {len(service.placed())} of {len(service.scope)} nodes"
+
+    def _members(self, cluster: Cluster, actual: Any) -> Iterator[str]:
+        assert self.system and self.system.measures
         numbers = {one.name: one.value for one in self.system.measures(actual, self.system.desired(self.config, cluster, Verb.FOLLOW))}
-        if numbers["members_healthy"] < max(2, len(service.scope)):
+        if numbers["members_healthy"] < numbers["members_expected"]:
             yield f"only {numbers['members_healthy']} of its members can serve"
         if not numbers["quorum"] or not numbers["has_leader"]:
             yield "it has no leader, or could not elect another"
@@ -71,27 +89,9 @@ class Target:
 
     def door(self, node: str) -> Door:
         """The listener for writers, on that node."""
-        cluster = self.read()
+        cluster, group = self.read(), self.system and self.system.neighbours
         for one in discover(cluster).listeners:
-            if one.path == self.path and one.check.single_writer and not one.check.replicas:
+            if one.path == self.path and (one.check.single_writer or not group) and not one.check.replicas:
                 there = cluster.node(node)
                 return binds_of(one, there, cluster.resolved)[0] if one.bind else address_of(there, cluster.resolved), one.port
         raise ConfigError(f"{self.path}: has no listener for writers; add one (docs/labels.md)")
-
-    @contextmanager
-    def opened(self, door: Door, seconds: float = LONG) -> Iterator[Store]:
-        """A client. HaError for whatever fails in the context."""
-        try:
-            with closing(self.drill.store(self.config, *door, seconds, self.host)) as store:
-                yield store
-        except self.drill.errors as error:
-            raise ApplyError(f"{joined(*door)}: {error}") from error
-
-    def tidy(self, door: Door) -> bool:
-        """Remove what a drill has written. False when the service does not take that now."""
-        try:
-            with self.opened(door) as store:
-                store.drop()
-        except HaError:
-            return False
-        return True

@@ -14,8 +14,9 @@ from osvc_ha.cluster.types import short_name
 from osvc_ha.follower.log_lines import parse_line
 from osvc_ha.machine.http_api import of_each
 from osvc_ha.machine.logs import last_lines
-from osvc_ha.planner.errors import ApplyError, HaError
+from osvc_ha.planner.errors import HaError
 
+from .parts import Drill, drill_of
 from .target import Target
 
 FOLLOWERS = "/run/osvc_ha/*/watch.log"
@@ -38,12 +39,7 @@ class Event(NamedTuple):
 
 def own_events(target: Target, node: str, followers: str) -> List[Event]:
     """From this node's logs. followers: a pattern for theirs."""
-    found, drill = [], target.drill
-    matters = re.compile("|".join(drill.stages))
-    for line in filter(matters.search, last_lines(drill.log(target.config))):
-        with suppress(ValueError, LookupError, TypeError):
-            at, text = drill.parse(line)
-            found.append(Event(at, node, next(stage for pattern, stage in drill.stages.items() if re.search(pattern, line)), text))
+    found = list(_of_server(drill_of(target.system.name), target.config, node)) if target.system else []
     # HAProxy's names have colons for slashes.
     named = re.compile(re.escape(target.path).replace("/", "[/:]") + r"(?![\w.-])")
     for log in map(Path, glob.glob(followers)):
@@ -52,6 +48,13 @@ def own_events(target: Target, node: str, followers: str) -> List[Event]:
             with suppress(ValueError, LookupError, TypeError):
                 found.extend(one for one in _of_follower(node, *parse_line(line)) if own or one.stage)
     return sorted(found)[-MOST:]
+
+
+def _of_server(drill: Drill, config: object, node: str) -> Iterator[Event]:
+    for line in filter(re.compile("|".join(drill.stages)).search, last_lines(drill.log(config))):
+        with suppress(ValueError, LookupError, TypeError):
+            at, text = drill.parse(line)
+            yield Event(at, node, next(stage for pattern, stage in drill.stages.items() if re.search(pattern, line)), text)
 
 
 def _of_follower(node: str, at: float, logger: str, text: str) -> Iterator[Event]:
@@ -72,10 +75,7 @@ def all_events(target: Target) -> Tuple[List[Event], List[str]]:
 
     def ask(node: str) -> List[Event]:
         try:
-            done = target.host.run(target.command(node, ("timeline", target.path, "--own")), NODE_SECONDS)
-            if done.code:
-                raise ApplyError(done.words)
-            told = json.loads(done.out.splitlines()[-1])
+            told = json.loads(target.ask(node, ("timeline", target.path, "--own"), seconds=NODE_SECONDS))
             ahead = told["now"] - target.host.now()
             if abs(ahead) > SKEW:
                 notes.append(f"the clock of {node} differs by {ahead:+.0f} s; its times are corrected, roughly")

@@ -10,22 +10,22 @@ from typing import List
 from osvc_ha.drill.ledger import Op, Outcome
 from osvc_ha.planner.errors import HaError
 
+from .loads import Load
 from .parts import LONG, SHORT, Store
-from .target import Door, Target
 
 
 class Traffic:
     """They work while the context lasts. Times are those of time.monotonic, which no change of the clock moves."""
 
-    def __init__(self, target: Target, door: Door, rate: float) -> None:
+    def __init__(self, load: Load, rate: float) -> None:
         self.writes: List[Op] = []
         self.reads: List[Op] = []
         self.stale, self.last_error = 0, ""
-        self._target, self._door, self._pause = target, door, 1 / rate
+        self._load, self._pause = load, 1 / rate
         self._acknowledged = 0
         self._ended = threading.Event()
-        jobs = ((self._write, self.writes), (self._read, self.reads))
-        self._threads = [threading.Thread(target=self._work, args=job, daemon=True) for job in jobs]
+        self._jobs = [(self._read, self.reads), *([(self._write, self.writes)] if load.writes else [])]
+        self._threads = [threading.Thread(target=self._work, args=job, daemon=True) for job in self._jobs]
 
     def __enter__(self) -> Traffic:
         for thread in self._threads:
@@ -39,7 +39,7 @@ class Traffic:
 
     def flows(self, since: float) -> bool:
         """Has the last operation of each succeeded, and begun after that time?"""
-        return all(ops and ops[-1].ok and ops[-1].at >= since for ops in (self.writes, self.reads))
+        return all(ops and ops[-1].ok and ops[-1].at >= since for _, ops in self._jobs)
 
     def _write(self, store: Store, number: int) -> None:
         store.write(number)
@@ -53,7 +53,7 @@ class Traffic:
         while not self._ended.wait(self._pause):
             began = time.monotonic()
             try:
-                with self._target.opened(self._door, SHORT) as store:
+                with self._load.opened(SHORT) as store:
                     while not self._ended.is_set():
                         operate(store, len(ops) + 1)
                         ops.append(Op(len(ops) + 1, began, time.monotonic() - began, Outcome.OK))

@@ -63,8 +63,9 @@ class Verdict(NamedTuple):
         yield "verdict", "passed" if self.passed else f"failed: {self.lacks or 'acknowledged writes are missing'}"
         yield "leader", f"{self.leaders[0]}, then {self.leaders[1] or 'none'}"
         yield from ((f"outage of the {name}", f"{seconds:.2f} s") for name, seconds in self.outage.items())
-        yield "writes lost", f"{'unknown' if self.lost is None else self.lost} of {self.acknowledged} acknowledged"
-        yield "stale reads", str(self.stale_reads)
+        if "writer" in self.outage:
+            yield "writes lost", f"{'unknown' if self.lost is None else self.lost} of {self.acknowledged} acknowledged"
+            yield "stale reads", str(self.stale_reads)
         yield from ((stage, f"after {seconds:.2f} s") for stage, seconds in self.stages.items())
         yield from (("warning", note) for note in self.notes)
 

@@ -46,6 +46,7 @@ def files(password: str, desired: Desired) -> Dict[str, str]:
         "listen_addr": desired.address,
         "listen_port": config.port,
         "unix_socket_dir": "",
+        "server_tls_sslmode": "prefer",
         "auth_type": "scram-sha-256",
         "auth_file": config.file(USERS),
         "auth_user": config.role,

@@ -16,6 +16,8 @@ from osvc_ha.planner.reader import read
 # survive a line of redis.conf, a HAProxy backend name and a stick-table key unquoted.
 GROUP = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,63}\Z")
 USUAL_PING_PERIOD = 1000
+# Of `redis.<directive>`: what Redis takes only at its start.
+AT_START = ("loadmodule", "databases", "io-threads", "io-threads-do-reads", "tcp-backlog")
 
 
 @dataclass(frozen=True)

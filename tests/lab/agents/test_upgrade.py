@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 from collections.abc import Iterator
 from dataclasses import replace
@@ -10,8 +11,10 @@ import opensvc2
 import opensvc3
 import pytest
 from agent_lab import OSVC_HA, Agent, Blueprint, Lab
-from agreement import SHOW_STAT
+from agreement import SHOW_STAT, agree
+from ha_lab import REDIS, HaLab
 from namespaces import Contents
+from writers import Writers
 
 from osvc_ha.cluster.snapshot import snapshot_of
 
@@ -109,3 +112,33 @@ def test_agent_3_takes_the_place_of_2_under_a_follower(node: Lab) -> None:
     lab.wait("the stop under agent 3 is followed", lambda: not in_use(lab))
     lab.order("n1", "start", path=WEB)
     lab.wait("the start under agent 3 is followed", lambda: in_use(lab))
+
+
+@pytest.mark.timeout(900)
+def test_three_nodes_go_from_2_to_3_while_redis_serves(bench) -> None:
+    """The steps of docs/upgrade.md. No server is restarted, and afterwards agent 3 moves the master."""
+    bench.clear()
+    with contextlib.closing(HaLab(with_both(opensvc2.agent(AGENTS[0])))) as lab:
+
+        def everywhere(line: str) -> list[str]:
+            return [lab.shell(name, line) for name in lab.names]
+
+        lab.bring_up()
+        agree(lab)
+        servers = everywhere("pidof redis-server haproxy")
+        with Writers(lab.machines, "n3", rate=10) as writers:
+            everywhere("om node freeze --local")
+            everywhere("om daemon stop")
+            everywhere(f"mv /etc/opensvc/namespaces/prod/svc /root/services-2.1 && {INSTALL}")
+            lab.agent = opensvc3.agent(AGENTS[1])
+            for name in lab.names:
+                lab.order(name, "run")
+            lab.wait_complete()
+            everywhere("osvc-ha install && om node unfreeze")
+            lab.bring_up()
+            agree(lab)
+        assert not writers.seen.lost and everywhere("pidof redis-server haproxy") == servers
+        print(writers.seen)
+        old = lab.master()
+        lab.order(old, "stop", seconds=90.0, path=REDIS)
+        assert lab.master() != old

@@ -1,9 +1,10 @@
-"""`osvc-ha drill` and `osvc-ha timeline` on real groups. The planned move needs an agent: tests/lab/agents/test_operations.py."""
+"""`osvc-ha drill` and `osvc-ha timeline` on real groups. Faults of a node need an agent: tests/lab/agents/test_operations.py."""
 
 import html
 import json
 import re
 import shutil
+import sys
 
 import pytest
 
@@ -26,7 +27,7 @@ document.title = JSON.stringify({
 
 
 def begin(lab, fault, *more):
-    argv = [*lab.program("n3"), "drill", lab.path, "--yes", "--fault", fault, "--format=json", lab.via(), *more, *lab._source("n3")]
+    argv = [*lab.program("n3"), "drill", lab.path, "--yes", "--fault", fault, "--format=json", lab.via(), *more, *lab.source("n3")]
     return lab.run.start(f"drill {fault}", argv)
 
 
@@ -80,6 +81,22 @@ def test_lost_writes_fail_a_drill_and_a_killed_drill_leaves_nothing(redis):
     wait_until("n1 is paused", lambda: not redis.role("n1"), 30)
     drill.kill()
     wait_until("n1 answers, and has no key", lambda: redis.role("n1") and not master.keys(), 60)
+
+
+def test_a_clock_jump_and_an_unwritable_page_spoil_no_verdict(redis):
+    """An hour passes at the fault, and the page cannot be written. A fault of the whole machine is refused with a snapshot."""
+    redis.bring_up("n1")
+    redis.await_whole()
+    assert "without --snapshot" in redis.cli("n2", f"drill {redis.path} --fault haproxy --yes").err
+    assert "does not run there" in redis.cli("n2", f"drill {redis.path} --on n9 --yes").err
+    via, full, jumped = redis.via(), "/proc/page.html", redis.run.directory / "jumped"
+    clock = f"import os, runpy, time; real = time.time; time.time = lambda: real() + 3600 * os.path.exists('{jumped}')"
+    argv = [sys.executable, "-c", f"{clock}; runpy.run_module('osvc_ha.cli', run_name='__main__')", "drill", redis.path, "--yes"]
+    drill = redis.run.start("drill", [*argv, via, "--html", full, *redis.source("n2")])
+    reach(drill, "stops the instance")
+    jumped.touch()
+    assert drill.wait(200) and not redis.at(redis.await_master()).keys()
+    assert re.search(r"passed.*writer +\d\d?\.\d\d s.*jumped by \+3600 s.*page.html: cannot be written", drill.log.read_text(), re.S)
 
 
 def test_a_paused_mongo_primary_loses_nothing(mongo):

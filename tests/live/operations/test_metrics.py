@@ -109,5 +109,21 @@ def test_the_journal_has_the_fields(redis):
     "$@" 2>/dev/null &
     until journalctl -q OSVC_HA_NODE=n2 PRIORITY=7 | grep looked; do sleep 0.2; done
     """
-    watch = [*redis.program("n2"), "watch", "redis", "--log-format=journald", "--verbose", "--resync=0.2", *redis._source("n2")]
+    watch = [*redis.program("n2"), "watch", "redis", "--log-format=journald", "--verbose", "--resync=0.2", *redis.source("n2")]
     assert "osvc-ha" in Host().run(["unshare", "--net", "--pid", "--kill-child", "--mount-proc", "sh", "-ec", script, "sh", *watch], 60).out
+
+
+def test_the_last_outage_is_exported_after_a_failover(redis):
+    """By the follower whose master has died, and not before."""
+    redis.start(*redis.nodes)
+    redis._watch("n1", "redis", f"--metrics-dir={redis.run.directory}")
+
+    def number(name):
+        return re.findall(f"^osvc_ha_{name}.* (.*)", "".join(one.read_text() for one in redis.run.directory.glob("*.prom")), re.M)
+
+    wait_until("n1's file", lambda: number("leader") == ["1"], 60)
+    redis.await_settled()
+    assert not number("last_outage")
+    redis.server("n1").kill()
+    waited = wait_until("the outage", lambda: number("last_outage"), 60)
+    assert 0.05 < float(number("last_outage")[0]) < waited

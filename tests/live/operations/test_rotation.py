@@ -1,4 +1,6 @@
-"""`rotate-password` on groups that serve."""
+"""`rotate-password` and `rotate-keyfile` on groups that serve."""
+
+from concurrent.futures import ThreadPoolExecutor
 
 import pymongo
 import pytest
@@ -54,3 +56,24 @@ def test_mongo_gets_its_password_after_an_interruption(mongo):
     with pymongo.MongoClient(mongo.uri, username="admin", password="new") as client:
         assert client.shop.orders.count_documents({}) == 2
     mongo.start(*mongo.nodes)
+
+
+@pytest.mark.timeout(600)
+def test_mongo_gets_another_keyfile_while_it_serves(mongo):
+    """The command is killed on its way, and a third key is refused until it has been repeated. Then the old key is refused."""
+    mongo.own_passwords("secret")
+    for node in mongo.nodes:
+        mongo.give("mongo", node, username="admin", election_timeout=5200, keyfile=mongo.write(f"{node}/key", "theold\nkey\n", 0o400))
+    mongo.start(*mongo.nodes)
+    mongo.await_whole()
+    assert "of base64" in mongo.rotate("no key!", what="keyfile").err
+    assert mongo.rotate("thenewkey", what="keyfile", dies_at="store").code == -9
+    assert "end that one first" in mongo.rotate("athirdkey", what="keyfile").err
+    with pymongo.MongoClient(mongo.uri, username="admin", password="secret") as client, ThreadPoolExecutor() as pool:
+        job, written = pool.submit(mongo.rotate, "thenewkey", what="keyfile"), []
+        mongo.host.wait(lambda: written.append(client.shop.orders.insert_one({})) or job.done(), 400, 0.2)
+        assert job.result().code == 0 and client.shop.orders.count_documents({}) == len(written)
+    for address in mongo.addresses.values():
+        member = f"mongodb://__system:theoldkey@{address}:{mongo.port}/local?directConnection=true"
+        with pymongo.MongoClient(member) as client, pytest.raises(pymongo.errors.OperationFailure, match="Authentication failed"):
+            client.admin.command("ping")

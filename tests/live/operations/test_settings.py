@@ -4,6 +4,30 @@ import pymongo
 import pytest
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(300)]
+# The least that Redis takes for a module.
+MODULE = """int RedisModule_OnLoad(void **context) {
+    void (*name)(void *, char *, int, int);
+    ((int (*)(char *, void *))context[0])("RedisModule_SetModuleAttribs", &name);
+    name(context, "own", 1, 1);
+    return 0;
+}"""
+
+
+def test_redis_loads_a_module_at_its_next_start_and_a_typo_keeps_it_from_none(redis):
+    """Also after it has written the module into its own file."""
+    redis.nodes, module = ("n1",), redis.run.directory / "own.so"
+    assert redis.host.run(["tcc", "-shared", "-nostdlib", "-o", str(module), "-"], 60, MODULE).code == 0
+    redis.set_env({"redis.loadmodule": f"{module}x"})
+    redis.start("n1")
+    assert "only at its start" in redis.must("n1", "apply redis follow")
+    for databases in ("3", "4"):
+        redis.set_env({"redis.loadmodule": f"{module} an argument", "redis.databases": databases})
+        redis.stop("n1")
+        redis.start("n1")
+        server = redis.at("n1")
+        assert "refused" not in redis.must("n1", "apply redis follow")
+        assert "own" in str(server.module_list()) and server.config_get("databases") == {"databases": databases}
+        server.config_rewrite()
 
 
 def test_redis_takes_its_settings_on_every_node(redis):

@@ -16,7 +16,7 @@ from osvc_ha.systems.mongo.plan.start import HANGS, NOWHERE, further, furthest, 
 from osvc_ha.systems.mongo.plan.topology import primary
 from osvc_ha.systems.mongo.state import Actual, Desired, Health, MemberView
 
-from . import bootstrap, folder, handover, log, parameters, process, reconfig, seedlist, takeover
+from . import bootstrap, folder, handover, log, parameters, process, reconfig, renewal, seedlist, takeover
 from .process import find_process
 from .reading import look
 
@@ -47,7 +47,8 @@ def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
         raise ObserveError(f"mongod on {here.node}: {here.trouble}; {_stranger(config, here, host) or WAY_OUT[here.health]}")
     if not here.serves or here.set_name != config.replica_set:
         return actual
-    return replace(actual, tuning=parameters.Parameters(wanted, host).observe(cluster.object(config.path)))
+    tuning = parameters.Parameters(wanted, host).observe(cluster.object(config.path))
+    return replace(actual, tuning=tuning, renewals=renewal.renewals(wanted, host))
 
 
 def _stranger(config: Config, here: MemberView, host: Host) -> str:
@@ -101,6 +102,7 @@ DO: Mapping[str, Do] = {
     **process.DO,
     **bootstrap.DO,
     **reconfig.DO,
+    **renewal.DO,
     **handover.DO,
     **takeover.DO,
     **seedlist.DO,

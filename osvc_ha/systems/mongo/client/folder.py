@@ -97,21 +97,23 @@ def hand_over(config: Config, host: Host) -> None:
     """
     if not config.user:
         return
-    for keyword in COPIED:
-        source = str(getattr(config, keyword))
-        if source and (config.tls or keyword == "keyfile"):
-            _copy(Path(source), Path(config.named(keyword)), host)
+    copy_secrets(config, host)
     owner = account(config.user).pw_uid
     for path in _files(config):
         if os.lstat(path).st_uid != owner:
             give(path, config.user)
 
 
-def _copy(source: Path, copy: Path, host: Host) -> None:
-    text = host.read(source)
-    if text is None:
-        raise ApplyError(f"{source}: no such file; mongod needs it")
-    host.replace(copy, text, 0o400)
+def copy_secrets(config: Config, host: Host) -> None:
+    """For a mongod with an account of its own."""
+    for keyword in COPIED if config.user else ():
+        source = str(getattr(config, keyword))
+        if source and (config.tls or keyword == "keyfile"):
+            text = host.read(Path(source))
+            if text is None:
+                raise ApplyError(f"{source}: no such file; mongod needs it")
+            host.replace(Path(config.named(keyword)), text, 0o400)
+            give(config.named(keyword), config.user)
 
 
 def _files(config: Config) -> Iterator[str]:

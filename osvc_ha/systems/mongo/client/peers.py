@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from dataclasses import replace
 from pathlib import Path
 from typing import Optional, Tuple
@@ -50,8 +51,13 @@ def keyfile_peer(config: Config, peer: Peer, host: Host) -> Optional[Peer]:
     """
     if not config.keyfile:
         return None
-    content = "".join((host.read(Path(config.keyfile), lossy=True) or "").split())
-    return replace(peer, username="__system", password=content, auth_source="local", no_login="") if content else None
+    keys = keys_in(host.read(Path(config.keyfile), lossy=True) or "")
+    return replace(peer, username="__system", password=keys[0], auth_source="local", no_login="") if keys else None
+
+
+def keys_in(text: str) -> list[str]:
+    """A keyfile has one key in base64, or a YAML list of them."""
+    return re.findall(r"[A-Za-z0-9+/=]+", re.sub(r"#.*|\s", "", text))
 
 
 def member_peer(config: Config, at: str, host: Host) -> Peer:

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 from typing import Optional
 
+from osvc_ha.planner.renewal import renewal_steps
 from osvc_ha.planner.types import Follows, Plan, Step
 from osvc_ha.systems.mongo.state import Actual, Desired, SetConfig
 from osvc_ha.systems.mongo.state.documents import Change
@@ -29,7 +30,7 @@ MB = 1024 * 1024
 def plan(actual: Actual, desired: Desired) -> Plan:
     """On every node: the log, the parameters, and the members that clients find. On one node: one change of the set."""
     own = (*rotate(actual, desired), *hush(actual, desired), *actual.tuning.steps(desired))
-    return (*own, *tell(actual, desired), *_follow(actual, desired))
+    return (*own, *tell(actual, desired), *_follow(actual, desired), *renewal_steps(actual.renewals, desired))
 
 
 def _follow(actual: Actual, desired: Desired) -> Plan:

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from typing import Optional, Tuple
 
 from osvc_ha.planner.measures import Measures, of_group
+from osvc_ha.planner.renewal import renewal_notes
 from osvc_ha.planner.types import Facts, Verb
 from osvc_ha.systems.mongo.state import Actual, Desired, Health, Member, SetConfig
 from osvc_ha.systems.mongo.state.setconfig import MARK
@@ -22,7 +23,13 @@ MOST_SKEW = 5.0
 def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
     """Warnings although there is nothing to do; after TAKEOVER, why nobody was asked."""
     unasked = hindrance(actual, desired) if desired.verb is Verb.TAKEOVER else ""
-    found = (unasked, *_about_set(actual, desired), *_about_members(actual, desired), *actual.tuning.notes())
+    found = (
+        unasked,
+        *_about_set(actual, desired),
+        *_about_members(actual, desired),
+        *actual.tuning.notes(),
+        *renewal_notes(actual.renewals),
+    )
     return tuple(dict.fromkeys(filter(None, found)))
 
 

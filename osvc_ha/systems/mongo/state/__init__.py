@@ -12,6 +12,7 @@ from enum import Enum
 from typing import Optional, Tuple
 
 from osvc_ha.cluster.seedlist import Seedlist
+from osvc_ha.planner.renewal import Renewal
 from osvc_ha.planner.tuning import Tuning
 from osvc_ha.planner.types import Verb
 from osvc_ha.systems.mongo.config import Config
@@ -162,6 +163,7 @@ class Actual:
     late: str = ""
     pid: int = 0
     tuning: Tuning = field(default_factory=Tuning)
+    renewals: Tuple[Renewal, ...] = ()
 
     @property
     def here(self) -> MemberView:

@@ -24,7 +24,8 @@ DO = {**disk.DO, **handover.DO, **members.DO, **process.DO, **store.DO}
 
 def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
     """What the members and etcd say, then this node's processes and files: a death during the look is seen."""
-    wanted, given = desired(config, cluster, Verb.FOLLOW), read_given(config, host)
+    wanted = desired(config, cluster, Verb.FOLLOW)
+    given = read_given(config, host, wanted.addresses[wanted.local])
     answers, closed = members.ask_all(wanted, given)
     actual = Actual(given=given, answers=answers, closed=closed)
     try:

@@ -15,14 +15,14 @@ from osvc_ha.machine.port_holders import who_listens
 from osvc_ha.machine.secret_files import write_secret
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.planner.types import Step
-from osvc_ha.systems.patroni.config import DATA, ETCD_CA, ETCD_CERT, HOME, LOG, STARTED, YML, Config
+from osvc_ha.systems.patroni.config import DATA, ETCD_CA, ETCD_CERT, HOME, LOG, STARTED, TLS_CA, TLS_CERT, YML, Config
 from osvc_ha.systems.patroni.state import Actual, Desired, Disk
 from osvc_ha.systems.patroni.state.keys import Position
 
 from . import process
 from .position import read_position
 
-WRITTEN = (ETCD_CA, ETCD_CERT, STARTED, YML)
+WRITTEN = (ETCD_CA, ETCD_CERT, TLS_CA, TLS_CERT, STARTED, YML)
 RULES, KEPT = ("pg_hba.conf", "pg_ident.conf"), ".before-patroni"
 ELSEWHERE = re.compile(r"^\s*(data_directory|hba_file|ident_file)\b", re.MULTILINE)
 GUIDE = "move it away, and let `osvc-ha patroni import` copy it"

@@ -1,4 +1,4 @@
-"""Reads the files that keywords name: the password, the settings, and the certificates for etcd."""
+"""Reads the files that keywords name: the password, the settings, and the certificates."""
 
 from __future__ import annotations
 
@@ -8,9 +8,10 @@ from pathlib import Path
 from typing import Any, Dict
 
 from osvc_ha.host import Host
+from osvc_ha.machine.certificates import refuse_unfit
 from osvc_ha.machine.secret_files import read_password, trouble
-from osvc_ha.planner.errors import ConfigError, HaError
-from osvc_ha.systems.patroni.config import ETCD_CA, ETCD_CERT, YML, Config
+from osvc_ha.planner.errors import ConfigError, HaError, Unfit
+from osvc_ha.systems.patroni.config import ETCD_CA, ETCD_CERT, TLS_CA, TLS_CERT, YML, Config
 from osvc_ha.systems.patroni.state import Given
 from osvc_ha.systems.patroni.state.rendering import MARK
 
@@ -29,17 +30,31 @@ RESERVED = {
 ABSENT = object()
 
 
-def read_given(config: Config, host: Host) -> Given:
-    """After a mistake in them, the settings are those that Patroni runs with: a stop has to find the cluster all the same."""
+def read_given(config: Config, host: Host, address: str = "") -> Given:
+    """After a mistake in them, the settings are those that Patroni runs with: a stop has to find the cluster all the same.
+
+    address: what a new certificate is checked for.
+    """
     try:
         found = trouble("password_file", config.password_file, host)
         if found:
             raise ConfigError(found)
-        named = ((ETCD_CA, "etcd_ca", config.etcd_ca), (ETCD_CERT, "etcd_cert", config.etcd_cert))
-        copies = {name: _text(keyword, file, host) for name, keyword, file in named if file and config.etcd_ca}
+        etcd = ((ETCD_CA, "etcd_ca", config.etcd_ca), (ETCD_CERT, "etcd_cert", config.etcd_cert)) if config.etcd_ca else ()
+        named = (*etcd, (TLS_CA, "tls_ca", config.tls_ca), (TLS_CERT, "tls_cert", config.tls_cert))
+        copies = {name: _text(keyword, file, host) for name, keyword, file in named if file}
+        if address and config.tls and config.launch:
+            _refuse_unfit(config, copies[TLS_CERT], address, host)
         return Given(read_password(config.password_file, host), _settings(config, host), copies)
     except HaError as error:
         return Given(settings=in_force(config, host), trouble=str(error))
+
+
+def _refuse_unfit(config: Config, text: str, address: str, host: Host) -> None:
+    try:
+        if host.read(config.file(TLS_CERT), lossy=True) != f"{MARK}{text}\n":
+            refuse_unfit(text, "", address, config.tls_ca)
+    except Unfit as error:
+        raise ConfigError(f"tls_cert={config.tls_cert}: {error}") from error
 
 
 def in_force(config: Config, host: Host) -> Dict[str, Any]:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import logging
 from contextlib import suppress
+from dataclasses import replace
 
 from osvc_ha.host import Host
 from osvc_ha.machine.daemon import POLL
@@ -36,7 +37,7 @@ def _await(desired: Desired, step: Step, host: Host) -> None:
 
 def _tell(desired: Desired, node: str, command: str, host: Host) -> str:
     try:
-        return login(desired.config, host, "pgbouncer").ask(
+        return replace(login(desired.config, host), database="pgbouncer", ca="").ask(
             desired.addresses[node], desired.config.pooler_port, command, host, POOLER_SECONDS
         )
     except HaError as error:
@@ -71,7 +72,9 @@ def _resume(desired: Desired, step: Step, host: Host) -> None:
 def _leads(desired: Desired, address: str, port: int, host: Host) -> bool:
     """Does a pooler's listener lead to a primary? It is asked twice, because it takes turns while it still counts on the old one."""
     with suppress(HaError):
-        return all(login(desired.config, host).ask(address, port, "SELECT pg_is_in_recovery()", host) == "f" for _ in range(2))
+        # The certificate names the leader, and not the listener.
+        asked = replace(login(desired.config, host), ca="")
+        return all(asked.ask(address, port, "SELECT pg_is_in_recovery()", host) == "f" for _ in range(2))
     return False
 
 

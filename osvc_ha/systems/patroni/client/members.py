@@ -29,8 +29,9 @@ FROM pg_stat_archiver
 def _api(desired: Desired, given: Given, node: str) -> Api:
     """With TLS, as the settings tell patronictl."""
     rest, ctl = given.settings.get("restapi", {}), given.settings.get("ctl", {})
-    tls = Tls(ctl.get("cacert") or rest.get("cafile", ""), ctl.get("certfile", ""), ctl.get("keyfile", ""))
-    return Api(f"http{'s' if rest.get('certfile') else ''}://{joined(desired.addresses[node], desired.config.rest_port)}", tls)
+    tls = Tls(ctl.get("cacert") or desired.config.tls_ca or rest.get("cafile", ""), ctl.get("certfile", ""), ctl.get("keyfile", ""))
+    scheme = "https" if desired.config.tls or rest.get("certfile") else "http"
+    return Api(f"{scheme}://{joined(desired.addresses[node], desired.config.rest_port)}", tls)
 
 
 def ask(desired: Desired, given: Given, node: str) -> Union[Answer, ObserveError]:
@@ -49,9 +50,9 @@ def ask_all(desired: Desired, given: Given) -> Tuple[Dict[str, Answer], Tuple[st
     return {node: one for node, one in told if isinstance(one, Answer)}, tuple(node for node, one in told if isinstance(one, Closed))
 
 
-def login(config: Config, host: Host, database: str = "postgres") -> Login:
-    """As the superuser. HaError when its password cannot be read."""
-    return Login(f"{config.programs}/psql", config.role, read_password(config.password_file, host), database)
+def login(config: Config, host: Host) -> Login:
+    """As the superuser, at a member's own port. HaError when its password cannot be read."""
+    return Login(f"{config.programs}/psql", config.role, read_password(config.password_file, host), ca=config.tls_ca)
 
 
 def ask_server(desired: Desired, host: Host) -> Server:

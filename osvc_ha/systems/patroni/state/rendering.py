@@ -9,7 +9,7 @@ from collections.abc import Mapping
 from typing import Any, Dict, List, Tuple
 
 from osvc_ha.planner.values import hba_range, joined
-from osvc_ha.systems.patroni.config import DATA, ETCD_CA, ETCD_CERT, HOME, YML, Config
+from osvc_ha.systems.patroni.config import DATA, ETCD_CA, ETCD_CERT, HOME, TLS_CA, TLS_CERT, YML, Config
 
 from . import Actual, Desired
 from .keys import CONFIG, FIRST, RESTORE
@@ -30,7 +30,7 @@ def files(actual: Actual, desired: Desired) -> Dict[str, str]:
 def _member(actual: Actual, desired: Desired) -> Document:
     config, given, stored = desired.config, actual.given, actual.stored
     rest = joined(desired.addresses[desired.local], config.rest_port)
-    # It crosses the network in plain text, so it must not be the superuser's.
+    # It may cross the network in plain text, so it must not be the superuser's.
     password = hashlib.pbkdf2_hmac("sha256", given.password.encode(), config.scope.encode(), 4096).hex()
     tls = {key: str(config.file(name)) for key, name in (("cacert", ETCD_CA), ("cert", ETCD_CERT)) if name in given.copies}
     ours = {
@@ -42,11 +42,25 @@ def _member(actual: Actual, desired: Desired) -> Document:
         "postgresql": _postgresql(given.password, desired),
         "bootstrap": {"initdb": [{"encoding": "UTF8"}, {"locale": config.locale}, "data-checksums"], **_restore(actual, config)},
     }
-    found = merged(merged(ours, given.settings), {"bootstrap": {"dcs": dynamic(actual, desired)}})
+    found = merged(merged(merged(ours, _tls(config)), given.settings), {"bootstrap": {"dcs": dynamic(actual, desired)}})
     # Without this section Patroni never makes a new database, whatever becomes of etcd.
     if stored.is_begun or stored.raw.get(FIRST) != desired.local:
         del found["bootstrap"]
     return found
+
+
+def _tls(config: Config) -> Document:
+    if not config.tls:
+        return {}
+    ca, own = str(config.file(TLS_CA)), str(config.file(TLS_CERT))
+    return {
+        "restapi": {"certfile": own},
+        "ctl": {"cacert": ca},
+        "postgresql": {
+            "parameters": {"ssl": "on", "ssl_cert_file": own, "ssl_key_file": own},
+            "authentication": {role: {"sslmode": "verify-full", "sslrootcert": ca} for role in ("superuser", "replication")},
+        },
+    }
 
 
 def _postgresql(password: str, desired: Desired) -> Document:
@@ -77,11 +91,12 @@ def _postgresql(password: str, desired: Desired) -> Document:
 def _rules(desired: Desired) -> List[str]:
     """Clients of the listeners come from the address of any node."""
     nodes = ["samehost", *map(hba_range, desired.addresses.values())]
+    host = "hostssl" if desired.config.tls else "host"
     return [
         f"local all {desired.config.role} peer map=own",
         "local all all peer",
-        *(f"host replication {REPLICATOR} {who} scram-sha-256" for who in nodes),
-        *(f"host all all {who} scram-sha-256" for who in (*nodes, *map(hba_range, desired.config.clients))),
+        *(f"{host} replication {REPLICATOR} {who} scram-sha-256" for who in nodes),
+        *(f"{host} all all {who} scram-sha-256" for who in (*nodes, *map(hba_range, desired.config.clients))),
     ]
 
 

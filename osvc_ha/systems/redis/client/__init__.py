@@ -16,7 +16,7 @@ from osvc_ha.systems.redis.config import Config
 from osvc_ha.systems.redis.plan import desired
 from osvc_ha.systems.redis.state import Actual, Door
 
-from . import directives, folders, process, settings, switching, takeover
+from . import directives, folders, process, renewal, settings, switching, takeover
 from .reading import observe_authority, observe_group
 from .unanswered import known_strangers, refuse_unheard
 
@@ -31,7 +31,8 @@ def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
     at = wanted.addresses[wanted.local]
     refuse_unheard(config, found, at, host)
     if found.here.answers and not found.strangers(config):
-        found = replace(found, tuning=directives.Directives(wanted, host).observe(cluster.object(config.path)))
+        tuning = directives.Directives(wanted, host).observe(cluster.object(config.path))
+        found = replace(found, tuning=tuning, renewals=tuple(renewal.renewals(wanted, host)))
     return known_strangers(config, found, at, host) if config.launch else _with_pids(config, found, host)
 
 
@@ -56,7 +57,7 @@ def doors(config: Config, host: Host) -> Tuple[Door, ...]:
 
 
 Do = Callable[[Config, Step, Host], None]
-DO: Mapping[str, Do] = {**directives.DO, **folders.DO, **process.DO, **settings.DO, **switching.DO, **takeover.DO}
+DO: Mapping[str, Do] = {**directives.DO, **folders.DO, **process.DO, **renewal.DO, **settings.DO, **switching.DO, **takeover.DO}
 
 
 def apply(config: Config, step: Step, host: Host) -> None:

@@ -10,7 +10,7 @@ from typing import List
 
 from osvc_ha.host import Host
 from osvc_ha.machine import processes
-from osvc_ha.machine.daemon import POLL, PRIVATELY, Idle, Start, after
+from osvc_ha.machine.daemon import POLL, PRIVATELY, Ended, Idle, Start, after
 from osvc_ha.machine.logs import Logs
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.planner.types import Step
@@ -20,6 +20,7 @@ from osvc_ha.systems.redis.config import USUAL_PING_PERIOD, Config
 from osvc_ha.systems.redis.state.firstconfig import NOBODY
 from osvc_ha.systems.redis.state.replies import number, parse_info
 
+from .directives import options
 from .dumps import NOTE, note_dump
 from .folders import give_folder, sentinel_directory, server_directory
 from .peers import sentinel_peer, server_peer
@@ -35,14 +36,20 @@ def launch_server(config: Config, step: Step, host: Host) -> None:
     folder = server_directory(config)
     peer = server_peer(config, step.arg("at"), host)
     host.remove(folder / NOTE)
-    _launch(config, [config.redis_server, str(folder / "redis.conf"), "--replicaof", peer.host, str(NOBODY)], folder, peer, host)
+    argv = [config.redis_server, str(folder / "redis.conf"), "--replicaof", peer.host, str(NOBODY)]
+    if more := list(options(step.args, host.read(folder / "redis.conf", lossy=True) or "")):
+        # A mistake in them must not keep the server down. Its status names what is not in force.
+        with contextlib.suppress(Ended):
+            _launch(config, [*argv, *more], folder, peer, host, _answers)
+            return
+    _launch(config, argv, folder, peer, host, listens)
 
 
 def launch_sentinel(config: Config, step: Step, host: Host) -> None:
     """Start the Sentinel on its own file."""
     folder = sentinel_directory(config)
     peer = sentinel_peer(config, step.arg("at"), host)
-    _launch(config, [config.redis_sentinel, str(folder / "sentinel.conf")], folder, peer, host)
+    _launch(config, [config.redis_sentinel, str(folder / "sentinel.conf")], folder, peer, host, listens)
     quicken(config, peer)
 
 
@@ -57,7 +64,7 @@ def quicken(config: Config, peer: Peer) -> None:
         links().ask({peer: [("SENTINEL", "DEBUG", "ping-period", str(config.ping_period))]}, ASK_SECONDS)
 
 
-def _launch(config: Config, argv: List[str], folder: Path, peer: Peer, host: Host) -> None:
+def _launch(config: Config, argv: List[str], folder: Path, peer: Peer, host: Host, ready: Callable[[Peer], bool]) -> None:
     # Redis quotes the line of its configuration that is wrong, and there are passwords in it.
     host.replace(folder / "launch.log", "", 0o600, 0o700)
     if config.user:
@@ -66,7 +73,7 @@ def _launch(config: Config, argv: List[str], folder: Path, peer: Peer, host: Hos
     start = Start(" ".join(argv[:2]), host, _logs(folder, peer, host))
     # CONFIG REWRITE sets the mode of the configuration to 0644 less the umask.
     start.launch([*PRIVATELY, *argv], folder / "launch.log", user=config.user)
-    if not start.wait(lambda: listens(peer), after(LAUNCH_SECONDS, host)):
+    if not start.wait(lambda: ready(peer), after(LAUNCH_SECONDS, host)) and not listens(peer):
         # The next run would not find it: a redis-server is known by the port on which it listens.
         host.kill(start.pid, signal.SIGKILL)
         words = start.logs.last_words()
@@ -81,6 +88,11 @@ def listens(peer: Peer) -> bool:
     """Does it accept connections? While it loads its data, it may be silent for seconds at a time."""
     answer = links().ask({peer: [("PING",)]}, ASK_SECONDS)[peer]
     return not (isinstance(answer, Silence) and answer.refused)
+
+
+def _answers(peer: Peer) -> bool:
+    """Redis 7.0 listens before it loads its modules."""
+    return not isinstance(links().ask({peer: [("PING",)]}, ASK_SECONDS)[peer], Silence)
 
 
 def wait_process(config: Config, step: Step, host: Host) -> None:
@@ -131,7 +143,7 @@ def _await_end(peer: Peer, pid: int, logs: Logs, host: Host) -> None:
     # A process whose main thread has ended may hold its socket for a moment longer.
     while host.alive(pid) or listens(peer):
         now = host.monotonic()
-        silent = now if isinstance(links().ask({peer: [("PING",)]}, ASK_SECONDS)[peer], Silence) else silent
+        silent = silent if _answers(peer) else now
         if now - silent > END_SECONDS:
             raise ApplyError(f"{peer}: process {pid} still serves {END_SECONDS:g} s after SIGTERM: {logs.last_words()}")
         if idle.seconds(lambda: processes.switches(pid, host)) > END_SECONDS:

@@ -29,12 +29,13 @@ from collections.abc import Callable, Mapping
 from typing import Tuple
 
 from osvc_ha.cluster.addresses import address_of, refuse_loopback
-from osvc_ha.cluster.types import Cluster
+from osvc_ha.cluster.references import filled, settings_of
+from osvc_ha.cluster.types import Cluster, short_name
 from osvc_ha.planner.guard import refuse_unresolved
 from osvc_ha.planner.types import Plan, Verb
 from osvc_ha.planner.values import address, is_address
 from osvc_ha.sentinel.authority import Claim, Grant, View, Vote, authority
-from osvc_ha.systems.redis.config import Config
+from osvc_ha.systems.redis.config import AT_START, Config
 from osvc_ha.systems.redis.state import Actual, Desired
 
 from . import follow, provision, start, stop, takeover
@@ -63,6 +64,8 @@ def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
     # Servers and Sentinels report an address in its shortest spelling, and a name as it was given.
     addresses = {node: address(at) if is_address(at) else at for node, at in told.items()}
     refuse_loopback({**labelled, **addresses})
+    service = cluster.object(config.path)
+    check_cert = filled(service.env.get("osvc.l4.check_cert", ""), service)
     return Desired(
         verb=verb,
         config=config,
@@ -73,10 +76,12 @@ def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
         addresses=addresses,
         first=cluster.is_first_placed(config.path),
         majority=cluster.has_majority(),
-        unmounted=unmounted(config, cluster.object(config.path)),
-        leaving=tuple(node for node, instance in cluster.object(config.path).instances.items() if instance.leaving),
+        unmounted=unmounted(config, service),
+        leaving=tuple(node for node, instance in service.instances.items() if instance.leaving),
         dead=tuple(node for node in scope if not cluster.node(node).alive),
         silent=tuple(node for node in scope if cluster.node(node).silent),
+        check_cert=check_cert if check_cert.endswith(f"/credentials/{short_name(config.path)}.pem") else "",
+        at_start=tuple(pair for pair in settings_of(service, "redis.").items() if pair[0] in AT_START),
     )
 
 

@@ -13,6 +13,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from typing import Tuple
 
+from osvc_ha.planner.renewal import renewal_steps
 from osvc_ha.planner.types import Follows, Plan, Step
 from osvc_ha.systems.redis.state import Actual, Desired, Health, Seen, Sentinel
 
@@ -28,14 +29,20 @@ def plan(actual: Actual, desired: Desired) -> Plan:
     """Settings are corrected on every member. Then at most one Sentinel learns its master, or forgets a member that is gone."""
     if _busy(actual):
         return ()
-    own = actual.tuning.steps(desired)
+    own = (*actual.tuning.steps(desired), *_renewals(actual, desired))
     if not (desired.first and desired.majority):
         return own
     unclear = foreign(actual, desired) or _unclear(actual, desired)
     if unclear:
         return (resolve(desired, unclear),)
     drift = (*_servers(actual, desired), *_sentinels(actual, desired))
-    return tuple(replace(step, needs=Follows.MEMBERSHIP) for step in (*own, *drift, *_one(actual, desired, bool(drift))))
+    return tuple(replace(step, needs=Follows.MEMBERSHIP) for step in (*drift, *_one(actual, desired, bool(drift)), *own))
+
+
+def _renewals(actual: Actual, desired: Desired) -> Plan:
+    """A Sentinel has to restart for its certificate, so it waits until all the others are there."""
+    spare = all(one.speaks for one in actual.sentinels.values()) and named_master(actual, desired) in actual.masters()
+    return renewal_steps((one for one in actual.renewals if spare or one.server != "Sentinel"), desired)
 
 
 def _busy(actual: Actual) -> bool:

@@ -82,6 +82,7 @@ def _run(what: str, actual: Actual, desired: Desired) -> Step:
     at = at_server(desired, node) if what == "server" else at_sentinel(desired, node)
     program = "redis-server" if what == "server" else "Sentinel"
     if desired.config.launch:
+        at += desired.at_start if what == "server" else ()
         return Step(f"launch-{what}", node, f"{program} is not running on {node}" + (PARKED if what == "server" else ""), at)
     return Step(f"wait-{what}", node, f"wait for {program} on {node}, which OpenSVC or a container starts", at)
 

@@ -11,6 +11,7 @@ from collections.abc import Iterator
 from typing import Tuple
 
 from osvc_ha.planner.measures import Measures, of_group
+from osvc_ha.planner.renewal import renewal_notes
 from osvc_ha.planner.types import Facts
 from osvc_ha.systems.redis.state import Actual, Desired, Health, Sentinel, Server
 
@@ -130,7 +131,9 @@ def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
         lines.append(
             f"down_after={desired.config.down_after} is short: Sentinel may take a new master for dead; set at least {SAFE_DOWN_AFTER}"
         )
-    lines += filter(None, (actual.disk.obstacle, actual.disk.careless, desired.unmounted, *actual.tuning.notes()))
+    lines += filter(
+        None, (actual.disk.obstacle, actual.disk.careless, desired.unmounted, *actual.tuning.notes(), *renewal_notes(actual.renewals))
+    )
     return (*lines, *tilted(actual), *(line for line in missing(actual, desired) if line not in lines))
 
 

@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 from enum import Enum
 from typing import Dict, Tuple
 
+from osvc_ha.planner.renewal import Renewal
 from osvc_ha.planner.tuning import Tuning
 from osvc_ha.planner.types import Verb
 from osvc_ha.planner.values import joined
@@ -187,6 +188,7 @@ class Actual:
     disk: Disk = Disk()
     doors: Tuple[Door, ...] = ()
     tuning: Tuning = field(default_factory=Tuning)
+    renewals: Tuple[Renewal, ...] = ()
 
     @property
     def here(self) -> Server:
@@ -228,6 +230,7 @@ class Desired:
     unmounted: a TLS file that a container does not mount, as a sentence.
     leaving: nodes where OpenSVC is stopping the instance. dead: nodes whose heartbeat is lost, so that their servers may not answer at all.
     silent: nodes that are not asked.
+    check_cert: the copy of the certificate that redis.conf makes for HAProxy, or "". at_start: directives that cannot be set later.
     """
 
     verb: Verb
@@ -244,6 +247,8 @@ class Desired:
     leaving: Tuple[str, ...] = ()
     dead: Tuple[str, ...] = ()
     silent: Tuple[str, ...] = ()
+    check_cert: str = ""
+    at_start: Tuple[Tuple[str, str], ...] = ()
 
     @property
     def min_replicas(self) -> int:

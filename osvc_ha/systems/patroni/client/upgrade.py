@@ -1,0 +1,102 @@
+"""pg_upgrade on the last leader's data. It works on a copy, so the old data is the way back."""
+
+from __future__ import annotations
+
+import json
+import re
+from pathlib import Path
+from typing import Tuple
+
+from osvc_ha.host import Host
+from osvc_ha.machine.accounts import plain_environment, run_as
+from osvc_ha.planner.errors import ApplyError, ConfigError, UnsafePlan
+from osvc_ha.systems.patroni.config import DATA, HOME, Config
+from osvc_ha.systems.patroni.state import Actual, Desired
+from osvc_ha.systems.patroni.state.keys import BEGIN, FIRST, HAS, INITIALIZE
+
+from .position import read_control, read_position
+from .store import keys_of
+
+SECONDS = 86400.0
+# Patroni's keys that describe the old database. `config` stays, with what a person has set there.
+OUTDATED = (INITIALIZE, "history", "status", "optime/", "sync", "failsafe", "failover", "leader", "members/")
+SETTINGS = ("postgresql.base.conf", "postgresql.auto.conf", "patroni.dynamic.json")
+
+
+def versions(config: Config, old: Config, host: Host) -> Tuple[int, int]:
+    """Of the data, and of ``programs``. ConfigError unless that is an upgrade. old: with the programs of the data."""
+    data = (host.read(config.file(DATA) / "PG_VERSION") or "").strip()
+    before, after = (_major(one, host) for one in (old, config))
+    if data != str(before):
+        raise ConfigError(
+            f"{config.file(DATA)} has {f'version {data}' if data else 'no data'}, and --from has {before}; nothing is to upgrade"
+        )
+    if after <= before:
+        raise ConfigError(f"programs={config.programs} has version {after}; set it to the new version first")
+    if host.names(config.file(DATA) / "pg_tblspc"):
+        raise ConfigError(f"{config.file(DATA)} has tablespaces, which the replicas could not copy anew; upgrade by hand")
+    return before, after
+
+
+def _major(config: Config, host: Host) -> int:
+    found = re.search(r"\) (\d+)", host.run([f"{config.programs}/postgres", "--version"]).out)
+    return int(found[1]) if found else 0
+
+
+def led_last(actual: Actual, wanted: Desired, old: Config, host: Host) -> bool:
+    """False when another node has upgraded. UnsafePlan while that is still to do: pg_upgrade would also take an earlier leader's data."""
+    stored, own = actual.stored, read_position(old, True, host)
+    if not stored.is_begun and stored.raw.get(FIRST):
+        return stored.raw[FIRST] == wanted.local
+    if stored.is_begun and own.system and stored.raw[INITIALIZE] != own.system:
+        return False
+    last = stored.document("sync").get("leader")
+    timeline = max((line[0] + 1 for line in json.loads(stored.raw.get("history") or "[]")), default=1)
+    if not (stored.is_begun and own.primary and own.timeline >= timeline and last in (None, wanted.local)):
+        raise UnsafePlan(f"{wanted.local} was not the last leader; run this on {last or 'that node'} first")
+    return True
+
+
+def upgrade(actual: Actual, wanted: Desired, old: Config, aside: Path, really: bool, host: Host) -> None:
+    """really: else only pg_upgrade's checks."""
+    config = wanted.config
+    data, new, control = config.file(DATA), config.file(f"{DATA}.upgrading"), read_control(old, config.file(DATA), host)
+
+    def run(*argv: object) -> str:
+        words = [*run_as(config.user), "env", "-C", str(config.file(HOME)), *map(str, argv)]
+        done = host.run(words, SECONDS, env=plain_environment(config.user))
+        if done.code:
+            raise ApplyError(f"{argv[0]}: {done.words}; the old data is unchanged")
+        return done.out
+
+    # After a failure it stays, with the reports of pg_upgrade.
+    host.remove_tree(new)
+    same = f"--wal-segsize={int(control['Bytes per WAL segment']) >> 20}", f"--locale={config.locale}", f"--username={config.role}"
+    run(f"{config.programs}/initdb", "--encoding=UTF8", "--data-checksums", "--auth-host=reject", "--auth-local=trust", *same, new)
+    if control["Data page checksum version"] == "0":
+        run(f"{config.programs}/pg_checksums", "--disable", new)
+    # Extensions need their libraries while their tables are restored.
+    preloaded = run(f"{old.programs}/postgres", "-D", data, "-C", "shared_preload_libraries").strip()
+    places = "-b", old.programs, "-d", data, "-D", new, "-U", config.role, "-O", f"-c shared_preload_libraries='{preloaded}'"
+    run(f"{config.programs}/pg_upgrade", *places, "-o", "-c archive_mode=off", *(() if really else ("--check",)))
+    # That script would delete the directory that has the new data by then.
+    host.remove(config.file(HOME) / "delete_old_cluster.sh")
+    run("cp", *(data / name for name in SETTINGS if name in host.names(data)), new)
+    run(f"{config.programs}/postgres", "-D", new, f"--config-file={new / SETTINGS[0]}", "-C", "port")
+    if not really:
+        host.remove_tree(new)
+        return
+    run("sync", "-f", new)
+    _begin_anew(actual, wanted, old, host)
+    host.move(data, aside)
+    host.move(new, data)
+
+
+def _begin_anew(actual: Actual, wanted: Desired, old: Config, host: Host) -> None:
+    """Before the data is exchanged, so that the command can be repeated."""
+    keys = keys_of(wanted, actual.given)
+    keys.clear(BEGIN)
+    keys.put(HAS + wanted.local, read_position(old, True, host).text)
+    keys.put(FIRST, wanted.local)
+    for key in OUTDATED:
+        keys.clear(key)

@@ -1,0 +1,20 @@
+"""For ``osvc-ha drill`` and ``osvc-ha timeline``: a table of numbers, and PostgreSQL's log."""
+
+from __future__ import annotations
+
+from datetime import datetime
+from pathlib import Path
+from typing import Tuple
+
+from osvc_ha.drill.live.parts import Drill
+from osvc_ha.drill.live.table import ERRORS, Table
+
+
+def _parse(line: str) -> Tuple[float, str]:
+    day, time, zone, text = line.split(" ", 3)
+    at = datetime.fromisoformat(f"{day}T{time}{'+00:00' if zone in ('UTC', 'GMT') else ''}")
+    return at.timestamp(), f"PostgreSQL: {text.partition(':  ')[2]}"
+
+
+STAGES = {"LOG:  database system is ready": "promoted", "LOG:  database system (is shut down|was interrupted)": ""}
+DRILL = Drill(Table, ERRORS, lambda config: Path(config.log), STAGES, _parse)

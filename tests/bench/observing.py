@@ -1,0 +1,76 @@
+"""What drills, metrics and logs cost.
+
+*A known gap*: a Redis master gets SIGSTOP for 0.3 s, under a drill's clients with `--rate 5000`, which connect to it directly. *Metrics and
+logs*: what the follower's loop spends on them, with one line in JSON, as a share of its reconcile of a Redis group that has nothing
+to do. The page is rendered in another thread, when it is read.
+"""
+
+from __future__ import annotations
+
+import logging
+import os
+import signal
+import time
+from dataclasses import replace
+
+import yaml
+from stage import Say
+
+from osvc_ha.cli.options import Source
+from osvc_ha.drill.lab import Lab
+from osvc_ha.drill.ledger import Ledger
+from osvc_ha.drill.live.loads import Load
+from osvc_ha.drill.live.traffic import Traffic
+from osvc_ha.drill.processes import Run, reserve, wait_until
+from osvc_ha.drill.report import Case
+from osvc_ha.follower.log_lines import Fields
+from osvc_ha.follower.loop import Followed
+from osvc_ha.follower.metrics import Meter
+from osvc_ha.planner.reconcile import judge, reconcile
+from osvc_ha.planner.types import Verb
+from osvc_ha.systems.redis import SYSTEM
+from osvc_ha.systems.redis.drill import DRILL
+
+LEAST_RUNS = 20
+GAP = Case("a drill's client: what it adds to a known gap", "ms", (), 1.0)
+SHARE = Case("metrics and logs: share of a reconcile", "%", (), 3.0)
+FIGURES = (GAP, SHARE)
+
+
+def measure(runs: int, say: Say) -> list[Case]:
+    """On one group."""
+    with Run() as run, reserve() as reserved:
+        lab = Lab(run, reserved)
+        lab.start(*lab.nodes)
+        one = Followed(SYSTEM, SYSTEM.parse(yaml.safe_load((lab.directory("n1") / "settings.yaml").read_text())["redis"]))
+        return [replace(case, runs=tuple(how(lab, one) for _ in range(runs))) for case, how in ((GAP, _added), (SHARE, _share))]
+
+
+def _added(lab: Lab, one: Followed) -> float:
+    master = lab.await_master()
+    pid = lab.server(master).pid
+    load = Load("", "", lambda seconds: DRILL.store(one.config, lab.addresses[master], lab.redis_port, seconds, lab.host))
+    with Traffic(load, 5000) as traffic:
+        wait_until("the clients", lambda: len(traffic.writes) > 100)
+        stopped = time.monotonic()
+        os.kill(pid, signal.SIGSTOP)
+        time.sleep(0.3)
+        continued = time.monotonic()
+        os.kill(pid, signal.SIGCONT)
+        wait_until("the clients", lambda: traffic.flows(continued))
+    return 1000 * abs(Ledger.of("writer", traffic.writes).outage - (continued - stopped))
+
+
+def _share(lab: Lab, one: Followed) -> float:
+    source, meter, fields = Source(lab.snapshot, "n1", lab.host), Meter(lab.path, 0, lab.run.directory, lab.host), Fields(lab.path)
+    whole = own = 0.0
+    for _ in range(20):
+        began, cluster = time.monotonic(), source.read()
+        actual = reconcile(SYSTEM, one.config, cluster, Verb.FOLLOW, lab.host).actual
+        health, between = judge(SYSTEM, one.config, cluster, actual), time.monotonic()
+        fields.noting(lambda cluster=cluster: cluster)()
+        meter.look(one, cluster, actual, began)
+        meter.count("redis", between - began, False, health)
+        fields.format(logging.makeLogRecord({"msg": "redis: ok again"}))
+        whole, own = whole + between - began, own + time.monotonic() - between
+    return 100 * own / whole

@@ -1,0 +1,60 @@
+"""TLS by one keyword, and the next major version."""
+
+import psycopg
+import pytest
+from operated import other_version
+
+from osvc_ha.drill.postgres_programs import find_programs
+from osvc_ha.drill.processes import wait_until
+
+pytestmark = [pytest.mark.live, pytest.mark.timeout(600)]
+
+
+def test_with_tls_nothing_is_plain_and_a_renewal_is_taken(lab):
+    """n1 has the certificate of its etcd. Listener, pooler and handover work; a certificate with a wrong name is not taken."""
+    lab.nodes = ("n1", "n2")
+    lab.start_etcd("n1")
+    ca, own = lab.certify("n2")
+    lab.give("patroni", tls=True, tls_ca=lab.write("both.pem", ca.read_text() + (lab.directory("n1") / "etcd/ca.pem").read_text()))
+    lab.give("patroni", "n2", tls_cert=own)
+    lab.set_env({"osvc.l4.check_tls": "true"})
+    lab.start(*lab.nodes)
+    for system in ("haproxy", "pgbouncer"):
+        lab.must("n1", f"apply {system} start")
+    lab.await_sql("n1", "SELECT ssl FROM pg_stat_ssl JOIN pg_stat_replication USING (pid)", "t", lab.ports["pooler"])
+    with pytest.raises(psycopg.OperationalError, match="no encryption"):
+        psycopg.connect(host=lab.addresses["n2"], port=lab.ports["postgres"], sslmode="disable")
+
+    def shown():
+        return [lab.shows_its_file("n2", lab.ports["postgres"], "-starttls", "postgres"), lab.shows_its_file("n2", lab.ports["rest"])]
+
+    lab.certify("n2", "DNS:other.example.com")
+    assert "mismatch" in lab.must("n2", "apply patroni follow") and not any(shown())
+    lab.certify("n2")
+    lab.must("n2", "apply patroni follow")
+    wait_until("the new certificate", lambda: all(shown()), 60, 0.5)
+    leader, replica = sorted(lab.nodes, key=lab.role)
+    lab.stop(leader)
+    lab.await_sql("n1", "SELECT inet_server_addr()", lab.addresses[replica], lab.write_port)
+
+
+def test_postgresql_15_becomes_17_from_the_last_leaders_data(lab):
+    """The leader before it is refused. Settings stay, those of a person in etcd too, and so does the old data."""
+    newer, command = other_version("postgresql-17"), f"patroni upgrade --from {find_programs()}"
+    first, last = lab.begin("n1", "n2")
+    lab.patronictl(first, "edit-config", "--force", "--pg", "work_mem=7MB")
+    lab.stop(first)
+    lab.sql(lab.await_master(), "CREATE TABLE orders AS SELECT 7")
+    assert "set it to the new version first" in lab.cli(last, command).err
+    lab.give("patroni", programs=newer)
+    assert "on all nodes first" in lab.cli(last, command).err
+    lab.stop(last)
+    assert f"run this on {last} first" in lab.cli(first, command, "--yes").err
+    assert "nothing was changed" in lab.must(last, command)
+    for node in (last, first):
+        lab.must(node, command, "--yes")
+    assert "has version 17" in lab.cli(last, command, "--yes").err
+    lab.start(*lab.nodes)
+    lab.stop(last)
+    assert lab.sql(lab.await_master(), "TABLE orders; SHOW work_mem; SHOW server_version").startswith("7\n7MB\n17.")
+    assert all((lab.data(node).with_suffix(".15") / "PG_VERSION").exists() for node in lab.nodes)

@@ -1,0 +1,62 @@
+"""Random faults on real agents, under writers of Redis, MongoDB and PostgreSQL. Exit code 1: something did not hold."""
+
+import argparse
+import contextlib
+import itertools
+import random
+import sys
+import tempfile
+import time
+from pathlib import Path
+
+sys.path.append(str(Path(__file__).resolve().parents[1] / "bench"))
+
+from agent_stage import HaLab, agents
+from schedule import drawn, fault, shrunk
+from soaked import Soaked
+
+LOGS = Path(__file__).resolve().parents[2] / "build" / "soak"
+TAILS = "ps -ef; om mon; find /run/osvc_ha /var/lib/osvc_ha /var/log/opensvc -name '*.log' | xargs tail -n 400"
+
+
+def say(line):
+    print(time.strftime("%T"), line, flush=True)
+
+
+def failing(agent, faults, seconds=float("inf")):
+    """The faults up to the first after which something did not hold; empty when all went well. On a new cluster."""
+    with tempfile.TemporaryDirectory() as folder, contextlib.closing(Soaked(HaLab(agent), Path(folder))) as cluster:
+        cluster.begin()
+        done, end = [], time.monotonic() + seconds
+        for one in itertools.takewhile(lambda _: time.monotonic() < end, faults):
+            done.append(one)
+            try:
+                say(f"agent {agent.version}, fault {len(done)}: {one} on {cluster.suffer(one)}: all holds")
+            except AssertionError as error:
+                say(f"agent {agent.version}, fault {len(done)}: {one}: VIOLATION: {error}; the nodes' logs are in {LOGS}")
+                LOGS.mkdir(parents=True, exist_ok=True)
+                for node in cluster.lab.alive():
+                    (LOGS / node).write_text(cluster.lab.machines.run(node, ["sh", "-c", TAILS]).out)
+                return done
+    return []
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("faults", nargs="*", type=fault, metavar="KIND:VICTIM:SECONDS", help="make these, and no random ones")
+    parser.add_argument("--seconds", type=float, default=600, help="for each agent")
+    parser.add_argument("--seed", type=int, default=random.randrange(10**6))
+    given, found = parser.parse_args(), agents(say)
+    if given.faults:
+        return not found or any(failing(agent, given.faults) for agent in found)
+    say(f"seed {given.seed}")
+    for agent in found:
+        if failed := failing(agent, drawn(given.seed), given.seconds):
+            short = shrunk(failed, lambda fewer, agent=agent: failing(agent, fewer))
+            say(f"add this to FOUND in tests/soak/test_soak.py: {' '.join(map(str, short))}")
+            return True
+    return not found
+
+
+if __name__ == "__main__":
+    sys.exit(main())

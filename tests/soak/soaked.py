@@ -1,0 +1,119 @@
+"""A cluster of real agents with all three groups: one fault on a node, and what has to hold after it."""
+
+import contextlib
+import ctypes
+import re
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+from agreement import agree
+from groups import ERRORS, Mongo, Patroni, Redis
+from ha_lab import INGRESS, REDIS
+
+from osvc_ha.drill.mongo_program import find_mongod
+
+SERVERS = "redis-server|mongod|postgres"
+# [a]: the shell that looks for it is not found.
+FOLLOWER = "osvc-h[a] watch"
+# On each node. HAProxy has a master and a worker.
+PROCESSES = {r"redis-server \S*:6379": 1, "redis-sentinel ": 1, "mongod --": 1, "postgres -D": 1, r"patroni\.yml": 1, "haproxy -": 2}
+# Redis acknowledges before it replicates, so only these faults may lose none of its writes. No fault may lose older ones.
+KEEPS_REDIS, REPLICATED = ("move", "haproxy", "follower", "daemon"), 1.0
+HEAL_SECONDS = 180.0
+
+
+class Soaked:
+    def __init__(self, lab, folder):
+        self.lab, self.groups = lab, {}
+        self._folder = folder
+
+    def begin(self):
+        lab = self.lab
+        with open(f"/proc/{lab.machines.process('switch')}/ns/net") as network:
+            assert ctypes.CDLL(None).setns(network.fileno(), 0) == 0, "cannot enter the nodes' network"
+        lab.deploy("prod/svc/etcd", "etcd", "")
+        lab.deploy(Patroni.path, "postgres-patroni", "--env clients=samenet")
+        values = f"--env allow_addresses=true --env mongod={find_mongod()} --env cache_mb=256 --env oplog_mb=990"
+        lab.deploy(Mongo.path, "mongodb-replicaset", values)
+        lab.deploy(REDIS, "redis-sentinel", "")
+        lab.deploy(INGRESS, "l4-ingress", "")
+        self.groups = {one.name: one for one in (Redis(lab), Mongo(lab), Patroni(lab, self._folder))}
+        for group in self.groups.values():
+            lab.wait(f"the listener of {group.name}", group.begin)
+        self._followers = len(re.findall(FOLLOWER, self.lab.shell("n1", "ps -eo args")))
+        self._leaders = patiently(self._whole, time.monotonic())
+
+    def close(self):
+        for group in self.groups.values():
+            group.ended.set()
+        self.lab.close()
+
+    def suffer(self, fault):
+        """Returns the node. AssertionError names what does not hold afterwards."""
+        node, began = self._leaders.get(fault.victim, fault.victim), time.monotonic()
+        with contextlib.ExitStack() as undo:
+            self._make(fault.kind, node, undo)
+            time.sleep(fault.seconds)
+        self._leaders = patiently(self._whole, time.monotonic())
+        for name, group in self.groups.items():
+            excused = name == "redis" and fault.kind not in KEEPS_REDIS
+            lost = sorted(round(at - began, 1) for at in patiently(group.lost) if not (excused and at > began - REPLICATED))
+            assert not lost, f"{name} has lost writes that it acknowledged so many seconds after the fault on {node}: {lost}"
+        return node
+
+    def _make(self, kind, node, undo):
+        lab = self.lab
+        commands = {
+            "kill": (f"pkill -KILL -x '{SERVERS}'", "true"),
+            "pause": (f"pkill -STOP -x '{SERVERS}|patroni'", f"pkill -CONT -x '{SERVERS}|patroni'"),
+            "haproxy": ("pkill -KILL -x haproxy", "true"),
+            "follower": (f"pkill -KILL -f '{FOLLOWER}'", "true"),
+            "slow": ("tc qdisc add dev eth0 root tbf rate 256kbit burst 4kb latency 500ms", "tc qdisc del dev eth0 root"),
+        }
+        if kind in commands:
+            self.lab.shell(node, commands[kind][0])
+            undo.callback(self.lab.shell, node, commands[kind][1])
+        elif kind == "move":
+            with ThreadPoolExecutor() as pool:
+                for word in ("stop", "start", "thaw"):
+                    list(pool.map(lambda one, word=word: lab.order(node, word, HEAL_SECONDS, path=one.path), self.groups.values()))
+        elif kind == "daemon":
+            lab.kill_daemon(node)
+            undo.callback(lab.order, node, "run")
+        elif kind == "power":
+            lab.cut_power(node)
+            undo.callback(lab.boot, node)
+        else:
+            undo.callback(lab.machines.heal, node)
+            # Clients still reach it, so two leaders would both get writes.
+            lab.machines.part(node, *lab.others(node)[: 1 if kind == "link" else 2])
+
+    def _whole(self, since):
+        """System -> its leader. The cheap questions come first."""
+        for name, group in self.groups.items():
+            closed = [node for node, at in group.served.items() if at < max(since, time.monotonic() - 2)]
+            assert not closed, f"{name} takes no writes through {closed}"
+        for node in self.lab.names:
+            running, wanted = self.lab.shell(node, "ps -eo args"), {**PROCESSES, FOLLOWER: self._followers}
+            found = {pattern: len(re.findall(pattern, running)) for pattern in wanted}
+            assert found == wanted, f"{node} has other processes than before: {found}"
+        leaders = {name: group.leader() for name, group in self.groups.items()}
+        for path, service in self.lab.cluster("n1").objects.items():
+            seen = {node: (one.avail, one.state) for node, one in service.instances.items()}
+            assert "/svc/" not in path or list(seen.values()) == [("up", "idle")] * 3, f"{path}: {seen}"
+        agree(self.lab, seconds=0)
+        for node in self.lab.names:
+            left = self.lab.shell(node, "find /etc/osvc_ha /var/lib/osvc_ha -maxdepth 4 -name '.*' -o -name 'data.*'")
+            assert not left, f"{node} has files that nobody needs: {left}"
+        return leaders
+
+
+def patiently(look, *given):
+    """What ``look`` returns as soon as it does not fail."""
+    give_up = time.monotonic() + HEAL_SECONDS
+    while True:
+        try:
+            return look(*given)
+        except (AssertionError, *ERRORS) as error:
+            assert time.monotonic() < give_up, f"after {HEAL_SECONDS:g} s: {error}"
+        time.sleep(1)
