@@ -49,7 +49,8 @@ def _loaded(file: Path, text: str) -> Any:
         where = f"line {mark.line + 1}: " if mark else ""
         why = error.problem if isinstance(error, yaml.constructor.ConstructorError) and str(error.problem).endswith(TWICE) else NO_YAML
         raise ConfigError(f"{file}: {where}{why}") from None
-    except (yaml.YAMLError, RecursionError):
+    # A wrong value behind a tag such as !!int, and a list as a key, are no YAMLError.
+    except (yaml.YAMLError, RecursionError, ValueError, TypeError, LookupError, AttributeError):
         raise ConfigError(f"{file}: not valid YAML; save it as plain text") from None
 
 

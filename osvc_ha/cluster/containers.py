@@ -11,8 +11,11 @@ from dataclasses import dataclass
 from typing import Any, Dict, List, Optional, Tuple
 
 from osvc_ha.cluster.types import Cluster, full_path
+from osvc_ha.planner.values import is_whole
 
 RESOURCE_PREFIX = "container#"
+# The time of shlex grows with the square of a word's length.
+LONGEST_ARGS = 65536
 
 
 @dataclass(frozen=True)
@@ -51,10 +54,12 @@ def container_of(entry: object) -> Optional[Container]:
 
 
 def arguments(run_args: str) -> List[str]:
-    """The words of a resource's run_args. ValueError where a quote is not closed.
+    """The words of a resource's run_args. ValueError where a quote is not closed, or it is too long.
 
     Agent 3 removes quotes around the whole value, as many people write it.
     """
+    if len(run_args) > LONGEST_ARGS:
+        raise ValueError(f"it has more than {LONGEST_ARGS} characters")
     words = shlex.split(run_args)
     return shlex.split(words[0]) if len(words) == 1 and " " in words[0] else words
 
@@ -73,7 +78,7 @@ def ports_bound(inspected: object) -> List[Mapping[str, Any]]:
         _, _, protocol = str(inside).partition("/")
         for one in outside if isinstance(outside, list) else ():
             port = str(one.get("HostPort")) if isinstance(one, Mapping) else ""
-            if port.isdecimal():
+            if is_whole(port):
                 found.append({"IP": one.get("HostIp") or "", "PublicPort": int(port), "Type": protocol or "tcp"})
     return found
 

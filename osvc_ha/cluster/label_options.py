@@ -14,7 +14,7 @@ from osvc_ha.cluster.addresses import is_unspecified
 from osvc_ha.cluster.alphabets import FILE_PATH, GROUP, LONGEST_NAME, NODE, URL_PATH, is_of, shown
 from osvc_ha.cluster.checks import CHECKS, Check
 from osvc_ha.planner.errors import ConfigError
-from osvc_ha.planner.values import address, host, is_address, network, truth
+from osvc_ha.planner.values import address, host, is_address, is_whole, network, truth
 
 PREFIX = "osvc.l4."
 MOST_CONNECTIONS = 1_000_000
@@ -23,7 +23,7 @@ BALANCES = ("roundrobin", "static-rr", "leastconn", "first", "source", "random")
 
 def port(text: str) -> int:
     """1 to 65535, in plain digits."""
-    number = int(text) if len(text) <= 5 and text.isascii() and text.isdigit() else 0
+    number = int(text) if is_whole(text) else 0
     if not 1 <= number <= 65535:
         raise ConfigError("is not a port (1-65535)")
     return number
@@ -51,7 +51,7 @@ def number(least: int, most: int, what: str) -> Callable[[str], int]:
     """Reads a whole number of something."""
 
     def read(text: str) -> int:
-        if not (len(text) <= 7 and text.isascii() and text.isdigit() and least <= int(text) <= most):
+        if not (is_whole(text) and least <= int(text) <= most):
             raise ConfigError(f"is not a number of {what} ({least}-{most})")
         return int(text)
 
@@ -183,7 +183,7 @@ def target(text: str) -> str:
 
 def ttl(text: str) -> int:
     """5 to 86400 seconds."""
-    if not text.isascii() or not text.isdecimal() or not SHORTEST_TTL <= int(text) <= LONGEST_TTL:
+    if not is_whole(text) or not SHORTEST_TTL <= int(text) <= LONGEST_TTL:
         raise ConfigError(f"is not a whole number of seconds ({SHORTEST_TTL}-{LONGEST_TTL})")
     return int(text)
 

@@ -22,7 +22,7 @@ from osvc_ha.cluster.our_resources import HTTP_PORT, HTTPS_PORT, Binds, fronts_o
 from osvc_ha.cluster.references import filled
 from osvc_ha.cluster.types import Cluster, Object
 from osvc_ha.planner.errors import ConfigError
-from osvc_ha.planner.values import same_host
+from osvc_ha.planner.values import is_whole, same_host
 
 ANY = frozenset({"", "*", "0.0.0.0", "::"})
 # (address, port). An empty address is every address.
@@ -164,6 +164,6 @@ def _ports(value: str) -> Iterator[Published]:
     front, _, _ = value.rpartition(":")
     address, _, ports = front.rpartition(":")
     first, _, last = ports.partition("-")
-    if protocol in ("", "tcp") and first.isdecimal() and (last or first).isdecimal():
+    if protocol in ("", "tcp") and is_whole(first) and is_whole(last or first):
         for port in range(int(first), min(int(last or first), int(first) + MOST) + 1):
             yield address.strip("[]"), port

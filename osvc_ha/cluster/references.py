@@ -10,6 +10,8 @@ from osvc_ha.cluster.types import Object
 
 _REFERENCE = re.compile(r"\{([^{}]*)\}")
 _DEEPEST = 4
+# Characters that references may add to one value. A few lines that refer to each other could else take all memory.
+_MOST_ADDED = 65536
 _NO_WORDS: Mapping[str, str] = MappingProxyType({})
 
 
@@ -29,15 +31,20 @@ def settings_of(owner: Object, prefix: str) -> dict[str, str]:
 
 
 def referred(value: str, env: Mapping[str, str], words: Mapping[str, str] = _NO_WORDS) -> str:
-    """A value with its references to the [env] section, and to these words, filled in."""
+    """A value with its references to the [env] section, and to these words, filled in. Unchanged if it would grow too long."""
+    written, left = value, _MOST_ADDED
 
     def fill(match: re.Match[str]) -> str:
+        nonlocal left
         word = match.group(1)
         found = env.get(word[len("env.") :]) if word.startswith("env.") else words.get(word)
-        return match.group(0) if found is None else found
+        left -= len(found or "")
+        return match.group(0) if found is None or left < 0 else found
 
     for _ in range(_DEEPEST):
         following = _REFERENCE.sub(fill, value)
+        if left < 0:
+            return written
         if following == value:
             break
         value = following

@@ -78,10 +78,13 @@ def begin_log(form: str, verbose: bool, service: str) -> Fields:
 
 
 def parse_line(line: str) -> Tuple[float, str, str]:
-    """(seconds since the epoch, logger, message) of a line in either form. ValueError or LookupError for another line."""
+    """(seconds since the epoch, logger, message) of a line in either form. ValueError for another line."""
     if line.startswith("{"):
-        found = json.loads(line)
-        return float(found["at"]), str(found["from"]), str(found["message"])
+        try:
+            found = json.loads(line)
+            return float(found["at"]), str(found["from"]), str(found["message"])
+        except (KeyError, TypeError, OverflowError, RecursionError) as error:
+            raise ValueError("no line of a follower") from error
     name, _, message = line[24:].split(" ", 2)
     return local_time(line), name, message
 

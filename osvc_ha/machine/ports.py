@@ -54,12 +54,12 @@ def _answers(kernel: socket.socket) -> Iterator[bytes]:
 
 
 def parse_listening(table: str) -> frozenset[Listening]:
-    """/proc/net/tcp or tcp6 -> (address, port) of listening sockets; ``*`` for any address."""
+    """/proc/net/tcp or tcp6 -> (address, port) of listening sockets; ``*`` for any address. ValueError for another text."""
     return frozenset(where for where, _ in parse_sockets(table))
 
 
 def parse_sockets(table: str) -> Iterator[Tuple[Listening, str]]:
-    """/proc/net/tcp or tcp6 -> (address, port) and inode of each listening socket; "" for an inode that is not told."""
+    """/proc/net/tcp or tcp6 -> (address, port) and inode of each listening socket; "" for a missing inode. ValueError for another text."""
     for line in table.split("\n")[1:]:
         columns = line.split(None, 4)
         if len(columns) > 3 and columns[3] == "0A":

@@ -21,7 +21,7 @@ from typing import Any, Optional, Tuple, TypeVar
 
 from .errors import Unfit
 from .types import Keyword
-from .values import truth
+from .values import is_whole, truth
 
 ValueT = TypeVar("ValueT")
 
@@ -170,7 +170,6 @@ def service(text: str, default: str = "", required: bool = True) -> str:
 
 def whole(written: str, least: int, most: int) -> int:
     """The number."""
-    # isascii: str.isdigit also accepts digits that int() refuses.
-    if not (written.isascii() and written.isdigit() and least <= int(written) <= most):
+    if not (is_whole(written) and least <= int(written) <= most):
         raise Unfit(f"is not a whole number from {least} to {most}")
     return int(written)

@@ -19,6 +19,11 @@ LABEL = re.compile(r"(?!-)[a-z0-9_-]{1,63}(?<!-)\Z")
 LONGEST_NAME = 253
 
 
+def is_whole(text: str) -> bool:
+    """Can int() read it? That refuses thousands of digits, and some digits that are not ASCII."""
+    return len(text) < 20 and text.isascii() and text.isdigit()
+
+
 def truth(text: str) -> bool:
     """true, yes, on, 1 or false, no, off, 0, in any case."""
     word = text.strip().lower()
@@ -112,7 +117,7 @@ def endpoint(text: str, port: int = 0) -> Tuple[str, int]:
         name, _, number = word.partition(":")
     if not number and not port:
         raise Unfit("has no port; write host:port, an IPv6 address in brackets")
-    if number and not (number.isascii() and number.isdigit() and len(number) <= 5 and 1 <= int(number) <= 65535):
+    if number and not (is_whole(number) and 1 <= int(number) <= 65535):
         raise Unfit("has no port from 1 to 65535 after the last colon")
     return host(name), int(number or port)
 

@@ -82,6 +82,6 @@ def test_without_mongod_one_line_says_so_and_the_rest_is_played(place: Path) -> 
     # The virtualenv may have a mongod. The Python that it was made from does not look there.
     demo = [os.path.realpath(sys.executable), *DEMO[1:], "--scene", "1", "--scene", "9"]
     done = subprocess.run(demo, capture_output=True, text=True, env=env, timeout=60)
-    assert done.returncode == 0 and "[1/16]" in done.stderr, done.stderr
+    assert done.returncode == 0 and "[1/17]" in done.stderr, done.stderr
     said = [line for line in done.stderr.splitlines() if "MongoDB" in line]
     assert len(said) == 1 and "skipping the MongoDB scenes: mongod is neither on PATH nor in /" in said[0]

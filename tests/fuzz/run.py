@@ -26,7 +26,15 @@ def fuzz(name, function, folder, seconds):
     words = ("".join(f"\\x{byte:02x}" for byte in word.encode()[:60]) for word in TARGETS[name].words())
     Path("words").write_text("".join(f'"{word}"\n' for word in words))
     limits = f"-max_total_time={seconds}", f"-timeout={1 if name in PARSERS else 60}", "-rss_limit_mb=1024"
-    atheris.Setup([name, "corpus", "-dict=words", *limits], lambda data: attempt(function, data.decode(errors="replace")))
+
+    def one(data):
+        try:
+            attempt(function, data.decode(errors="replace"))
+        except Exception:
+            Path("input").write_bytes(data)
+            raise
+
+    atheris.Setup([name, "corpus", "-dict=words", *limits], one)
     atheris.Fuzz()
 
 

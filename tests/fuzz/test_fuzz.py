@@ -16,6 +16,13 @@ LIVE = [pytest.mark.live, pytest.mark.timeout(300), pytest.mark.skipif(bool(why_
 NAMES = [*PARSERS, *(pytest.param(name, marks=LIVE) for name in RENDERERS)]
 # Enough that what grows with its square takes minutes.
 LARGE = 200_000
+# What `make fuzz` has found.
+FOUND = {
+    "settings": ("a: !!int 1y", "a: !!bool x", "[a]: 1"),
+    "follower.log_lines.parse_line": ("{}",),
+    "systems.postgres.state.places.parse_places": ("1 2 3 4 5 -  ",),
+    "keywords.redis": ("port=" + "9" * 5000,),
+}
 
 
 @st.composite
@@ -39,6 +46,8 @@ def test_any_input_is_read_or_refused_with_a_sentence(name):
             attempt(function, text)
 
         tried()
+        for text in FOUND.get(name, ()):
+            attempt(function, text)
 
 
 def flood(function, sample):

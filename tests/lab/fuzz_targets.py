@@ -1,4 +1,4 @@
-"""What gets generated input. A target takes any text, and may only return or raise HaError.
+"""What gets generated input. A target takes any text, and may only return, or raise HaError or a ValueError that it documents.
 
 Functions named parse_* that take a text are found by themselves. What labels render is judged by the real program.
 """

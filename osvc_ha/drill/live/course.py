@@ -76,6 +76,9 @@ def _suffer(target: Target, order: Order, traffic: Traffic, go_on: Callable[[], 
         # A node that was reset has nothing to undo.
         if not fault.fatal and order.kind != "manual":
             raise
+    else:
+        if order.kind == "power":
+            raise ApplyError(f"{order.node} has not rebooted, for it lacks CAP_SYS_BOOT; use --fault manual")
     host.wait(lambda: not target.state()[1], seconds, 1.0)
     return _served(target, traffic, seconds / 2)
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ctypes
 import os
 import signal
 import socket
@@ -21,6 +22,7 @@ from osvc_ha.planner.errors import ApplyError, ConfigError, UnsafePlan
 from .target import Resource, Target
 
 OM_SECONDS = 660.0
+RB_AUTOBOOT = 0x01234567
 TABLE = "inet osvc_ha_drill"
 # The addresses expire, so the network comes back even if the holder is killed. ssh stays open for the drill itself.
 RULES = """
@@ -125,7 +127,9 @@ def _daemon(target: Target, order: Order, undo: ExitStack) -> None:
     pid = max(processes.confirm(one, lambda found: "daemon" in " ".join(found.argv), host) for one in noted)
     if not pid:
         raise ApplyError(f"{DAEMON_PIDS[0]} names no daemon; choose --fault manual")
-    undo.callback(host.launch, ("om", "daemon", "start"), Path(os.devnull))
+    # With LOGNAME, agent 2.1 asks systemd, even one that does not run.
+    start = "test -d /run/systemd/system || unset LOGNAME; om daemon start >/dev/null 2>&1"
+    undo.callback(_must, target, "setsid", "--wait", "sh", "-c", start)
     host.kill(pid, signal.SIGKILL)
 
 
@@ -143,8 +147,8 @@ def _lose(share: str, target: Target, order: Order, undo: ExitStack) -> None:
 
 
 def _power(target: Target, order: Order, undo: ExitStack) -> None:
-    """A moment later, so that the drill still gets the answer."""
-    threading.Timer(0.1, os.write, (os.open("/proc/sysrq-trigger", os.O_WRONLY), b"b")).start()
+    """A moment later, so that the drill still gets the answer. Unlike sysrq, reboot(2) in a container ends only that container."""
+    threading.Timer(0.1, ctypes.CDLL(None).reboot, (RB_AUTOBOOT,)).start()
 
 
 FAULTS = {

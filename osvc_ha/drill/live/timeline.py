@@ -45,7 +45,7 @@ def own_events(target: Target, node: str, followers: str) -> List[Event]:
     for log in map(Path, glob.glob(followers)):
         lines, own = last_lines(log), log.parent.name == short_name(target.path)
         for line in lines if own else filter(named.search, lines):
-            with suppress(ValueError, LookupError, TypeError):
+            with suppress(ValueError):
                 found.extend(one for one in _of_follower(node, *parse_line(line)) if own or one.stage)
     return sorted(found)[-MOST:]
 

@@ -1,6 +1,7 @@
 """`osvc-ha drill` and `osvc-ha restart` on the real agents, with ssh between the nodes."""
 
 import json
+import os
 import shutil
 from concurrent.futures import ThreadPoolExecutor
 
@@ -43,6 +44,8 @@ def test_a_drill_leaves_the_service_whole(serving, fault):
     """From a replica's node. Redis may lose what its master had not replicated yet."""
     serving.open_ssh()
     old = serving.master()
+    # Else the reboot would be that of this machine.
+    assert serving.shell(serving.others(old)[0], f"ssh {old} readlink /proc/self/ns/pid").strip() != os.readlink("/proc/self/ns/pid")
     before = serving.shell(old, "cat /var/lib/opensvc/osvcd.pid; pidof haproxy")
     with ThreadPoolExecutor() as pool:
         job = pool.submit(drill, serving, serving.others(old)[0], f"{REDIS} --fault {fault}")

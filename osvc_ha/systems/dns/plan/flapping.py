@@ -77,5 +77,5 @@ def parse(text: str) -> Memory:
     try:
         found = json.loads(text or "{}")
         return {str(key): Turn(bool(well), float(since)) for key, (well, since) in found.items()}
-    except (ValueError, TypeError, AttributeError):
+    except (ValueError, TypeError, AttributeError, RecursionError):
         return {}

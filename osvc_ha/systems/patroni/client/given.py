@@ -81,7 +81,7 @@ def _settings(config: Config, host: Host) -> Dict[str, Any]:
     try:
         # Through JSON, so that it equals what etcd gives back.
         found = json.loads(json.dumps(yaml.safe_load(_text("settings", config.settings, host)) or {}, default=str))
-    except (yaml.YAMLError, ValueError, TypeError, RecursionError) as error:
+    except (yaml.YAMLError, ValueError, TypeError, LookupError, AttributeError, RecursionError) as error:
         # YAML's own message quotes the line, which may hold a password.
         mark = getattr(error, "problem_mark", None)
         raise ConfigError(f"{who}: is no valid YAML; mend {f'line {mark.line + 1}' if mark else 'it'}") from None

@@ -63,7 +63,7 @@ def parse_places(mountinfo: str, fstab: str) -> Places:
     mounts = []
     for line in mountinfo.splitlines():
         words, _, rest = line.partition(" - ")
-        if len(words.split()) > 4 and rest:
+        if len(words.split()) > 4 and rest.split():
             mounts.append((plain(words.split()[4]), rest.split()[0]))
     rows = [line.split() for line in fstab.splitlines() if not line.lstrip().startswith("#")]
     return Places(tuple(mounts), frozenset(plain(row[1]) for row in rows if len(row) > 3 and "noauto" not in row[3].split(",")))

@@ -171,7 +171,7 @@ def parse_peek(text: str, places: Places = Places(), volume: str = "") -> Direct
             configured=told["configured"],
             links=parse_links(told["links"], places, volume or told["home"]),
         )
-    except (ValueError, KeyError, TypeError, AttributeError) as error:
+    except (ValueError, KeyError, TypeError, AttributeError, RecursionError) as error:
         raise ObserveError(f"the answer about the data directory cannot be read: {text[:80]!r} ({error})") from error
 
 

@@ -15,6 +15,7 @@ from osvc_ha.cluster.alphabets import LONGEST_NAME, NAME, OBJECT_PATH, is_of, sh
 from osvc_ha.cluster.types import Object
 from osvc_ha.planner.errors import ConfigError, Unfit
 from osvc_ha.planner.keyword import whole
+from osvc_ha.planner.values import is_whole
 from osvc_ha.systems.traefik.state import Route, hosts_in, refuse_broken
 
 from .labels import ENV, Labels, Named, Options, enabled, labels_of, refuse_references
@@ -127,7 +128,7 @@ def _through(door: Door, route: Route, labels: Labels) -> Route:
     options = labels.routers.get(route.name, {})
     service = _service(options, labels.services)
     scheme, port = service.get("loadbalancer.server.scheme", "http").lower(), service.get(PORT, "0")
-    if scheme not in SCHEMES or not (port.isascii() and port.isdigit()):
+    if scheme not in SCHEMES or not is_whole(port):
         raise ConfigError(f"{shown(scheme)}, port {shown(port)}: Traefik speaks {', '.join(SCHEMES)} to a port from 1 to 65535")
     steps = tuple(_steps(labels.middlewares, _names(options.get("middlewares", ""))))
     entrance = door(route.path, int(port))

@@ -30,7 +30,7 @@ def parse_fs_status(text: str, name: str) -> CephFs:
         told = json.loads(text)
         found = {str(one["fs"]): int(one["clients"]) for one in told["clients"]}
         servers = [(str(one.get("name") or ""), str(one["state"]), one.get("rank")) for one in told["mdsmap"]]
-    except (ValueError, KeyError, TypeError, AttributeError) as error:
+    except (ValueError, KeyError, TypeError, AttributeError, RecursionError) as error:
         raise ObserveError(f"ceph fs status: unreadable answer {text[:200]!r} ({type(error).__name__}: {error})") from error
     chosen = name or next(iter(found), "")
     if chosen not in found:

@@ -82,7 +82,7 @@ def parse_touched(text: str) -> Touched:
         told = json.loads(text)
         client = Client(int(told["client"]["pid"]), tuple(str(word) for word in told["client"]["argv"]))
         return Touched(_place(told["place"]), _device(told["device"]), _answer(told["answer"]), client)
-    except (ValueError, KeyError, TypeError, AttributeError) as error:
+    except (ValueError, KeyError, TypeError, AttributeError, RecursionError) as error:
         raise ObserveError(f"looking at the mount point: unreadable answer {text[:200]!r} ({type(error).__name__}: {error})") from error
 
 
