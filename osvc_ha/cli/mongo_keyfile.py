@@ -6,6 +6,7 @@ first has ended, so a node that has only the new key proves that the first is ov
 
 from __future__ import annotations
 
+import os
 import re
 import sys
 from pathlib import Path
@@ -75,7 +76,10 @@ def _step_here(target: Target, step: str, own: Path, keys: list[str], text: str)
     if step == "store":
         if not text.endswith("\n"):
             raise ApplyError("the key has not arrived whole; repeat this command")
+        # In a container, mongod reads this very file.
+        owner = own.stat()
         target.host.replace(own, text, 0o400)
+        os.chown(own, owner.st_uid, owner.st_gid)
     elif keys[1:] not in ([], keys_in(text)):
         raise UnsafePlan(f"{own} has a second key from another rotation; end that one first")
     return NEW if keys == keys_in(text) else OLD

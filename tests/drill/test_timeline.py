@@ -9,6 +9,7 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from osvc_ha.cluster.types import Cluster, Object
+from osvc_ha.drill.live.parts import drill_of
 from osvc_ha.drill.live.target import Target
 from osvc_ha.drill.live.timeline import Event, all_events, last_failover, own_events
 from osvc_ha.host import Host
@@ -21,8 +22,19 @@ WORDS = ["+try-failover", '"msg":"Starting an election"', "promoted self to lead
 
 def target_of(name, folder):
     system, cluster = load_system(name), Cluster("id", "lab", "n1", {}, {PATH: Object(PATH, ("n1", "n2", "n3"), {})})
-    config = replace(system.parse({"path": PATH, "password_file": "/secret"}), directory=str(folder))
-    return Target(PATH, system, config, lambda: cluster, lambda node, words: ["cat", str(folder / node)], Host())
+    config = system.parse(
+        {"path": PATH, "password_file": "/secret", "directory": "/srv/db", **({"log": f"{folder}/log"} if name == "postgres" else {})}
+    )
+    return Target(
+        PATH,
+        system,
+        replace(config, directory=str(folder)),
+        lambda: cluster,
+        True,
+        lambda node, words: ["cat", str(folder / node)],
+        None,
+        Host(),
+    )
 
 
 @pytest.mark.parametrize("name", find_systems("drill"))
@@ -32,7 +44,7 @@ def test_broken_lines_hide_no_event(name, tmp_path, noise):
     """A power cut leaves half lines. Those about another service are left out."""
     target = target_of(name, tmp_path)
     lines = (json.dumps({"at": 5, "from": "a.fast_path", "message": f"prod:svc:{one}:group: {one} moves"}) for one in ("db", "db2"))
-    for log in (target.drill.log(target.config), tmp_path / "watch.log"):
+    for log in (drill_of(name).log(target.config), tmp_path / "watch.log"):
         log.parent.mkdir(exist_ok=True)
         log.write_text(noise)
     log.write_text("\n".join((noise, *lines)))

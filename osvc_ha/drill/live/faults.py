@@ -16,6 +16,7 @@ from typing import NamedTuple, Tuple
 from osvc_ha.agents.raw import short
 from osvc_ha.agents.words import DAEMON_PIDS, WORDS
 from osvc_ha.cluster.addresses import address_of
+from osvc_ha.cluster.types import Cluster
 from osvc_ha.machine import processes
 from osvc_ha.planner.errors import ApplyError, ConfigError, UnsafePlan
 
@@ -69,16 +70,17 @@ def refuse_harmful(target: Target, order: Order) -> None:
         raise UnsafePlan(f"--fault {order.kind} hits a whole machine, and a snapshot may be of another; run it without --snapshot")
     if fault.fatal and order.node == cluster.local:
         raise UnsafePlan(f"--fault {order.kind} on {order.node} would hit the drill itself; run it on another node")
-    unfenced = order.kind == "daemon" or (
-        order.kind == "partition" and not (cluster.quorum_enabled and _is_whole_cut(order, len(cluster.nodes)))
-    )
-    for path, one in cluster.objects.items() if unfenced else ():
-        if one.topology == "failover" and one.orchestrate == "ha" and len(one.scope) > 1 and order.node in one.placed():
-            raise UnsafePlan(f"{path} runs on {order.node}, and OpenSVC would start it a second time; move it away, or use --fault power")
+    for path, one in cluster.objects.items():
+        if one.topology == "failover" and one.orchestrate == "ha" and len(one.scope) > 1:
+            for node in set(one.placed()) & _taken_for_dead(order, cluster):
+                raise UnsafePlan(f"{path} runs on {node}, and OpenSVC would start it a second time; use --fault power instead")
 
 
-def _is_whole_cut(order: Order, nodes: int) -> bool:
-    return len(set(order.peers)) == nodes - 1
+def _taken_for_dead(order: Order, cluster: Cluster) -> set[str]:
+    """The nodes whose services go on while another node's daemon misses them. A node that loses its quorum ends its own."""
+    if order.kind == "partition" and not (cluster.quorum_enabled and len(set(order.peers)) == len(cluster.nodes) - 1):
+        return {order.node, *order.peers}
+    return {order.node} if order.kind == "daemon" else set()
 
 
 def _must(target: Target, *argv: str, text: str = "") -> None:

@@ -18,8 +18,8 @@ from typing import Optional
 from osvc_ha.planner.errors import UnsafePlan
 
 from .faults import FAULTS, OM_SECONDS, Order
-from .helper import Helper, answer
 from .loads import Load
+from .remote import Remote, answer
 from .target import Target
 
 END_SECONDS = 15.0
@@ -65,9 +65,9 @@ def holding(target: Target, order: Order, load: Optional[Load] = None) -> Iterat
         f"--seconds={order.seconds}",
         *(f"--from={one}" for one in order.peers),
     ]
-    helper = Helper(target, order.node, [*words, *((load.option, load.where) if load and load.writes else ())])
+    remote = Remote(target, order.node, [*words, *((load.option, load.where) if load and load.writes else ())])
     try:
-        helper.ask("", OM_SECONDS)
-        yield lambda: helper.ask("", OM_SECONDS)
+        remote.ask("", OM_SECONDS)
+        yield lambda: remote.ask("", OM_SECONDS)
     finally:
-        helper.close(END_SECONDS)
+        remote.close(END_SECONDS)

@@ -8,11 +8,11 @@ from contextlib import closing, contextmanager, suppress
 from pathlib import Path
 from typing import NamedTuple, TextIO, Tuple, Type
 
-from osvc_ha.planner.errors import ApplyError, HaError
+from osvc_ha.planner.errors import ApplyError, ConfigError, HaError
 from osvc_ha.planner.values import joined
 
-from .helper import Helper
 from .parts import LONG, SCRATCH, Store, drill_of
+from .remote import Remote
 from .target import Door, Target
 
 # The bytes of a number in the file.
@@ -54,6 +54,8 @@ def of_database(target: Target, door: Door) -> Load:
 
 def of_page(url: str) -> Load:
     """Only GET: a drill cannot know what a web service would make of a write."""
+    if "@" in url.partition("//")[2].partition("/")[0]:
+        raise ConfigError("--url has a login, which the verdict would show; write that into ~/.netrc")
     return Load("--url", url, lambda seconds: _Page(url, seconds), (OSError, ValueError), writes=False)
 
 
@@ -66,7 +68,7 @@ def of_volume(target: Target, mount: Path, victim: str) -> Load:
         if not nodes:
             target.host.sleep(0.1)
             raise ApplyError(f"{target.path} runs nowhere")
-        return _File(Helper(target, min(nodes, key=victim.__eq__), ("--serve", "--mount", str(mount))))
+        return _File(Remote(target, min(nodes, key=victim.__eq__), ("--serve", "--mount", str(mount))))
 
     return Load("--mount", str(mount), opened)
 
@@ -94,23 +96,23 @@ class _Page:
 
 
 class _File:
-    def __init__(self, helper: Helper) -> None:
-        self._helper = helper
+    def __init__(self, remote: Remote) -> None:
+        self._remote = remote
 
     def prepare(self) -> None:
-        self._helper.ask("prepare 0", LONG)
+        self._remote.ask("prepare 0", LONG)
 
     def write(self, number: int) -> None:
-        self._helper.ask(f"write {number}", LONG)
+        self._remote.ask(f"write {number}", LONG)
 
     def newest(self, count: int) -> Iterable[int]:
-        return map(int, self._helper.ask(f"newest {count}", LONG).split())
+        return map(int, self._remote.ask(f"newest {count}", LONG).split())
 
     def drop(self) -> None:
-        self._helper.ask("drop 0", LONG)
+        self._remote.ask("drop 0", LONG)
 
     def close(self) -> None:
-        self._helper.close(0.1)
+        self._remote.close(0.1)
 
 
 def serve(mount: Path, questions: TextIO) -> Iterator[str]:

@@ -10,6 +10,7 @@ from osvc_ha.cluster.addresses import address_of
 from osvc_ha.cluster.labels import discover
 from osvc_ha.cluster.listening import binds_of
 from osvc_ha.cluster.types import Cluster
+from osvc_ha.follower.siblings import resources_in
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError, ConfigError, HaError, UnsafePlan
 from osvc_ha.planner.reconcile import judge
@@ -64,10 +65,12 @@ class Target:
 
     def _instances(self, cluster: Cluster, group: bool) -> Iterator[str]:
         service = cluster.object(self.path)
+        # etcd has a quorum too, and a node without its ingress is a door less.
+        everywhere = group or (service.topology == "flex" and resources_in(service.config))
         yield from (f"{name} is down" for name, node in cluster.nodes.items() if not node.alive)
         for node in service.scope:
             one = service.instances.get(node)
-            if one is None or one.state != "idle" or one.avail not in (("up",) if group else ("up", "down", "stdby up")):
+            if one is None or one.state != "idle" or one.avail not in (("up",) if everywhere else ("up", "down", "stdby up")):
                 yield f"the instance on {node} is {f'{one.avail}, {one.state}' if one else 'missing'}"
             elif one.frozen or cluster.node(node).frozen:
                 yield f"the instance on {node} is frozen, so OpenSVC would restart nothing"

@@ -28,6 +28,10 @@ def test_redis_takes_renewals_of_all_nodes_at_once_and_refuses_a_wrong_name(redi
     assert f"lacks the name {redis.addresses['n2']}" in redis.must("n2", "apply redis follow")
     assert not redis.shows_its_file("n2", redis.redis_port)
 
+    redis.give("redis", "n1", tls_cert=own, tls_key=own)
+    assert "older certificate" not in redis.must("n1", "apply redis follow"), "its servers read another file"
+    redis.give("redis", "n1", **dict.fromkeys(("tls_cert", "tls_key"), redis.directory("n1") / "member.pem"))
+
     texts, away = [redis.certify(node)[1].read_text() for node in redis.nodes], set()
     with ThreadPoolExecutor() as pool:
         jobs = [pool.submit(redis.await_done, node, "apply redis follow", "older certificate") for node in redis.nodes]

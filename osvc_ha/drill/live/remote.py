@@ -23,7 +23,7 @@ def answer(text: str = "") -> None:
         out.write(MARK + text.encode() + b"\n")
 
 
-class Helper:
+class Remote:
     """The drill's side. words: the options of that process."""
 
     def __init__(self, target: Target, node: str, words: Sequence[str]) -> None:
