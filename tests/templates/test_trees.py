@@ -149,7 +149,7 @@ def test_a_door_is_checked_as_its_servers_speak(template: Any, tls: bool) -> Non
     owner = Object("prod/svc/db", (), {}, config={"env": {**template.env, "tls": str(tls).lower()}})
     found = [one for source in sources_of(owner)[0] for one in listeners_of(source, (), [])]
     cert = "/etc/osvc_ha/credentials/prod.db.pem" if tls and template.name == "redis" else ""
-    asks = tls and template.source in ("mongodb-replicaset", "redis-sentinel")
+    asks = tls and template.source in ("mongodb-replicaset", "redis-sentinel", "postgres-patroni")
     assert [(one.check_tls, one.check_cert) for one in found] == [(asks, cert)] * (template.name in DOORS)
 
 
