@@ -151,9 +151,14 @@ def _play_redis(show: Show, chosen: Chosen) -> None:
 
     with Run() as run, reserve(prefer="127.0.1") as reserved:
         lab = _bring_up(run, reserved, show.say)
-        show.run(chosen, partial(play, lab))
-        for line in (lab.host.read(run.directory / "verdict") or "").splitlines():
-            show.say(f"    {line}")
+
+        def played(scene: Any, number: int) -> Any:
+            result = play(lab, scene, number)
+            for line in (lab.host.read(run.directory / "verdict") or "").splitlines():
+                show.say(f"      {line}")
+            return result
+
+        show.run(chosen, played)
 
 
 def _bring_up(run: Any, reserved: Any, say: Any) -> Any:
