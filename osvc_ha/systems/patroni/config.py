@@ -56,8 +56,10 @@ class Config:
     tls: bool = keyword.flag(
         "true: PostgreSQL and the REST API require TLS, and members verify each other. Change it while all are stopped."
     )
-    tls_ca: str = keyword.file("A PEM file with the CA of the members.", "<etcd_ca>", derived=True)
-    tls_cert: str = keyword.file("A PEM file with a certificate for this node's address, and its key.", "<etcd_cert>", derived=True)
+    tls_ca: str = keyword.file("A PEM file with the CA of the members. Required with tls.", required_with="tls")
+    tls_cert: str = keyword.file(
+        "A PEM file with a certificate for this node's address, and its key. Required with tls.", required_with="tls"
+    )
     synchronous: bool = keyword.flag("true: a commit waits for one replica. false: a failover can lose acknowledged commits.", True)
     ttl: int = keyword.number("Seconds after which a silent leader is replaced.", 20, 20, 3600, unit="s")
     loop_wait: int = keyword.number("Seconds between two looks of Patroni.", 2, 1, 600, unit="s")
@@ -95,13 +97,10 @@ def parse(keywords: Mapping[str, str]) -> Config:
         raise ConfigError(f"{who}: ttl={config.ttl} is below loop_wait + 2 * retry_timeout; set it to {least} or more")
     if config.node_silence and not config.synchronous:
         raise ConfigError(f"{who}: node_silence={config.node_silence:g} would let two nodes take writes; set synchronous=true")
-    ca, certificate = (config.tls_ca or config.etcd_ca, config.tls_cert or config.etcd_cert) if config.tls else ("", "")
-    if config.tls and not (ca and certificate):
-        raise ConfigError(f"{who}: tls=true without a certificate; set tls_ca and tls_cert")
     return replace(
         config,
-        tls_ca=ca,
-        tls_cert=certificate,
+        tls_ca=config.tls_ca if config.tls else "",
+        tls_cert=config.tls_cert if config.tls else "",
         scope=config.scope or name,
         directory=config.directory or f"/var/lib/osvc_ha/patroni/{name}",
         etcd=full_path(config.etcd or f"{full_path(config.path).partition('/')[0]}/svc/etcd"),

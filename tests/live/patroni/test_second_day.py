@@ -1,4 +1,4 @@
-"""TLS by one keyword, and the next major version."""
+"""TLS, and the next major version."""
 
 import psycopg
 import pytest
@@ -11,12 +11,13 @@ pytestmark = [pytest.mark.live, pytest.mark.timeout(600)]
 
 
 def test_with_tls_nothing_is_plain_and_a_renewal_is_taken(lab):
-    """n1 has the certificate of its etcd. Listener, pooler and handover work; a certificate with a wrong name is not taken."""
+    """Listener, pooler and handover work. Neither etcd's certificate is taken, nor one with a wrong name."""
     lab.nodes = ("n1", "n2")
     lab.start_etcd("n1")
-    ca, own = lab.certify("n2")
-    lab.give("patroni", tls=True, tls_ca=lab.write("both.pem", ca.read_text() + (lab.directory("n1") / "etcd/ca.pem").read_text()))
-    lab.give("patroni", "n2", tls_cert=own)
+    lab.give("patroni", tls=True, tls_ca=lab.directory("n1") / "etcd/ca.pem", tls_cert=lab.directory("n1") / "etcd/member.pem")
+    assert "signed with Ed25519" in lab.cli("n1", "apply patroni start").err
+    for node in lab.nodes:
+        lab.give("patroni", node, **dict(zip(("tls_ca", "tls_cert"), lab.certify(node))))
     lab.set_env({"osvc.l4.check_tls": "true"})
     lab.start(*lab.nodes)
     for system in ("haproxy", "pgbouncer"):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import base64
 import json
 from contextlib import suppress
 from pathlib import Path
@@ -28,6 +29,8 @@ RESERVED = {
     **{f"bootstrap.dcs.{name}": name for name in ("ttl", "loop_wait", "retry_timeout")},
 }
 ABSENT = object()
+# In DER: that algorithm, followed by a signature. SCRAM binds a login to the certificate by a hash, and Ed25519 names none.
+ED25519 = bytes.fromhex("06032b6570034100")
 
 
 def read_given(config: Config, host: Host, address: str = "") -> Given:
@@ -53,6 +56,8 @@ def _refuse_unfit(config: Config, text: str, address: str, host: Host) -> None:
     try:
         if host.read(config.file(TLS_CERT), lossy=True) != f"{MARK}{text}\n":
             refuse_unfit(text, "", address, config.tls_ca)
+            if ED25519 in base64.b64decode(text.partition("BEGIN CERTIFICATE-----")[2].partition("-")[0]):
+                raise Unfit("is signed with Ed25519, with which libpq cannot log in; get one from a CA with an RSA or ECDSA key")
     except Unfit as error:
         raise ConfigError(f"tls_cert={config.tls_cert}: {error}") from error
 
