@@ -38,20 +38,17 @@ class Meter:
         self._outages: Dict[str, float] = {}
 
     def lost(self, name: str, since: float) -> None:
-        """A takeover has ended. since: when the leader was lost (time.monotonic)."""
+        """A group had no leader just now. since: when the leader was lost (time.monotonic)."""
         self._leaderless[name] = min(since, self._leaderless.get(name, (since,))[0]), time.monotonic()
 
     def look(self, one: Followed, cluster: Cluster, actual: Any, began: float) -> None:
         """Keep a system's state."""
         if not (self._port or self._directory):
             return
-        name, neighbours = one.system.name, one.system.neighbours
+        name = one.system.name
         self._looks[name] = one, cluster, actual
-        if name in self._leaderless:
-            if began >= self._leaderless[name][1] and Measure("has_leader", 1) in _measures(one, cluster, actual):
-                self._outages[name] = began - self._leaderless.pop(name)[0]
-        elif neighbours and not neighbours.head(one.config, cluster, actual):
-            self.lost(name, began)
+        if name in self._leaderless and began >= self._leaderless[name][1] and Measure("has_leader", 1) in _measures(one, cluster, actual):
+            self._outages[name] = began - self._leaderless.pop(name)[0]
 
     def count(self, name: str, seconds: float, failed: bool, health: Optional[Health]) -> None:
         """One reconcile has ended."""
@@ -61,6 +58,9 @@ class Meter:
         self._counts[name] = {**counts, **status, "last_look_timestamp_seconds": time.time()}
         if health and health.status is Status.UNDEF:
             self._looks.pop(name, None)
+        # A group without a leader has a warning, so the usual reconcile computes nothing.
+        elif health and health.lines and name in self._looks and Measure("has_leader", 0) in _measures(*self._looks[name]):
+            self.lost(name, time.monotonic() - seconds)
 
     def page(self) -> str:
         """All metrics, as text."""

@@ -52,7 +52,7 @@ class Takeovers:
         self._wake = wake
         self._deaths = Deaths(self._died, host)
         self._followed: Dict[str, Followed] = {}
-        self._leads: Dict[str, bool] = {}
+        self._seen: Dict[str, Tuple[Cluster, Any]] = {}
         self._cluster: Optional[Cluster] = None
         self._running = threading.Lock()
         # When a system's takeover after a death last asked for anything.
@@ -73,7 +73,7 @@ class Takeovers:
         if system.servers is None:
             return
         pids = system.servers(actual)
-        self._leads[name] = bool(system.neighbours and system.neighbours.head(one.config, cluster, actual) == cluster.local)
+        self._seen[name] = cluster, actual
         if not self._deaths.watch(name, pids, began):
             self._wake()
         if first and system.takes_over and not (pids and all(pids)):
@@ -87,7 +87,7 @@ class Takeovers:
         """
         steps: List[Step] = []
         reasons: Tuple[str, ...] = ()
-        trouble, led = "", bool(one.system.neighbours and lost) or self._leads.get(one.system.name)
+        trouble, before, group = "", self._seen.get(one.system.name), one.system.neighbours
         with self._running:
             began = time.monotonic()
             try:
@@ -98,7 +98,7 @@ class Takeovers:
         said = asked or ["nothing is asked", *(step.why for step in steps), *reasons]
         line = " ".join(f"{one.system.name}: {why}; {'; '.join(said)}{trouble}".split())
         LOG.log(logging.WARNING if trouble else logging.INFO, "%s (%.2f s)", line, time.monotonic() - began)
-        if asked and led:
+        if asked and group and before and group.head(one.config, *before) in (before[0].local, *lost):
             self._replaced(one.system.name, began - (one.config.node_silence if lost else 0.0))
         return bool(asked)
 

@@ -16,8 +16,9 @@ split_action = disabled
 events = NodeSplitAction
 command = /bin/sh {CRASH_FILE}
 """
-# In the background, holding none of the caller's pipes.
-RUN = "setsid om daemon run >/var/log/om.log 2>&1 </dev/null &"
+# In the background, holding none of the caller's pipes. After a power cut, a thread of the new daemon may have the number in the old
+# pid file, and the daemon then ends with "already running".
+RUN = "pgrep -fx om.daemon.run >/dev/null || rm -f /var/lib/opensvc/osvcd.pid; setsid om daemon run >/var/log/om.log 2>&1 </dev/null &"
 
 
 def alone(binary: str, root: str) -> Contents:

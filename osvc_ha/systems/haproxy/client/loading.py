@@ -20,6 +20,8 @@ from osvc_ha.systems.haproxy.state import is_undecided, leaving, loaded_digest, 
 from .opening import open_doors
 from .process import ASKED_SECONDS, LOOK, PROCESSES, START_SECONDS, ask, bury, deaf, end, has_died, living_master, run, said, stray_master
 
+# A long check_interval must not hold up the follower.
+FIRST_CHECK_SECONDS = 10.0
 # How often a reload may be requested.
 RELOADS = 3
 JITTER = 0.2
@@ -132,7 +134,7 @@ def _await_checks(config: Config, host: Host) -> None:
 
     Before that the status would be a guess, and a reload would close a door that only a grant has opened.
     """
-    seconds = 2 * (config.patience + config.claim) / 1000
+    seconds = min(2 * config.patience / 1000, FIRST_CHECK_SECONDS) + 2 * config.claim / 1000
     host.wait(lambda: not is_undecided(said(host, config.runtime_socket, LOOK)), seconds, every=0.05)
 
 

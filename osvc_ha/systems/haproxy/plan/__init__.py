@@ -30,6 +30,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
+from functools import lru_cache
 from typing import List, Optional, Tuple
 
 from osvc_ha.cluster.labels import Listener, closed_services, discover
@@ -56,6 +57,7 @@ def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
     """Labels and placement -> fragments. Pure; a listener that cannot be rendered becomes a problem of its own."""
     found = discover(cluster, cluster.containers)
     addresses, unknown = known_addresses(cluster)
+    pairs = frozenset(addresses.items())
     fragments: dict[str, Fragment] = {}
     problems = [problem.message for problem in found.problems]
     wrong = {problem.listener or problem.path: placements(cluster, problem.path) for problem in found.problems if problem.closes}
@@ -71,7 +73,7 @@ def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
         if len(missing) == len(listener.nodes):
             wrong[listener.key] = placements(cluster, listener.path)
         here = _at(config, cluster, listener)
-        for fragment in fragments_of(here, listener, addresses) if here and len(missing) < len(listener.nodes) else ():
+        for fragment in _rendered(here, listener, pairs) if here and len(missing) < len(listener.nodes) else ():
             fragments.setdefault(fragment.key, fragment)
     metrics = _metrics(config, fragments.values(), problems)
     return Desired(
@@ -93,6 +95,12 @@ def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
         wrong=wrong,
         barred=frozenset(needed),
     )
+
+
+@lru_cache(maxsize=2048)
+def _rendered(config: Config, listener: Listener, addresses: frozenset[Tuple[str, str]]) -> Tuple[Fragment, ...]:
+    """From one look of a follower to the next, few listeners change."""
+    return tuple(fragments_of(config, listener, dict(addresses)))
 
 
 def _metrics(config: Config, listeners: Iterable[Fragment], problems: List[str]) -> Tuple[Fragment, ...]:

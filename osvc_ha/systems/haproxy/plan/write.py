@@ -43,6 +43,7 @@ from osvc_ha.systems.haproxy.state import (
     split_fragments,
     taken,
 )
+from osvc_ha.systems.haproxy.state.texts import ANY
 
 from .listeners import CUT
 
@@ -59,6 +60,7 @@ FEW = 500
 MAXCONN = re.compile(r"^    maxconn (\d+)$", re.MULTILINE)
 
 Placements = Mapping[str, str]
+_binds_of_file = lru_cache(maxsize=2)(binds_in)
 
 
 def candidate(actual: Actual, desired: Desired, usable: Iterable[Fragment]) -> str:
@@ -80,12 +82,12 @@ def keeps_last(actual: Actual, desired: Desired) -> bool:
 def judge(actual: Actual, desired: Desired) -> Tuple[Tuple[Fragment, ...], Tuple[str, ...]]:
     """The fragments that go in, and a sentence for each that cannot."""
     bar = _Bar(actual, desired)
-    most, *_ = limits(actual, desired, sharing(actual, desired))
+    most = limits(actual, desired, sharing(actual, desired))[0] if actual.rejected else 0
     usable: List[Fragment] = []
     reasons = [f"{one.key}: {STAYS}" for one in bar.stays if one.port]
     for fragment in desired.fragments:
-        text = text_of(actual, fragment, most)
-        refused = actual.rejected.get(digest_of(text)) if actual.rejected else None
+        text = text_of(actual, fragment, most) if actual.rejected else ""
+        refused = actual.rejected.get(digest_of(text)) if text else None
         why = f"HAProxy refuses it: {refused}" if refused else bar.why_not(fragment)
         before = _again(fragment, bar.last) if why else None
         if before is not None and not bar.why_not(before) and not (refused and before.text == text):
@@ -112,7 +114,7 @@ class _Bar:
         self.last = _last_good(actual.text or "")
         self._actual = actual
         self._ours = _ours(actual)
-        self._ports = {port for _, port in actual.busy}
+        self._ports = _of_others(actual.busy, self._ours)
         self._held: Mapping[int, Tuple[Fragment, ...]] = {}
         self.stays = tuple(one for one in _kept(desired, self.last) if not self.why_not(one))
         self._held = {port: tuple(one for one in self.stays if one.port == port) for port in {one.port for one in self.stays} - {0}}
@@ -131,6 +133,12 @@ class _Bar:
             if bind:
                 return f"port {fragment.port} on {bind} is taken by another process; `ss -ltnp` shows which"
         return ""
+
+
+@lru_cache(maxsize=2)
+def _of_others(busy: frozenset[Tuple[str, int]], ours: frozenset[Tuple[str, int]]) -> frozenset[int]:
+    """The ports on which another process listens. Only for these ``taken`` is asked, which reads all ports each time."""
+    return frozenset(port for _, port in busy - {("*" if address in ANY else address, port) for address, port in ours})
 
 
 def text_of(actual: Actual, fragment: Fragment, most: int) -> str:
@@ -172,7 +180,7 @@ def _in_place(fragments: Sequence[Fragment], stays: Sequence[Fragment], order: T
 def _ours(actual: Actual) -> frozenset[Tuple[str, int]]:
     """The ports that HAProxy itself holds. A listener in a file that was never loaded holds none: another program may have the port."""
     if not actual.running or actual.digest == loaded_digest(actual.text):
-        return binds_in(actual.text) if actual.running else frozenset()
+        return _binds_of_file(actual.text) if actual.running else frozenset()
     loaded = {":".join(backend.split(":", 5)[1:5]) for backend, _ in actual.servers}
     parts = "".join(split_fragments(actual.text or "")[1]).split("\nfrontend fe:")[1:]
     return frozenset(bind for part in parts if part.partition("\n")[0] in loaded for bind in binds_in(part))
@@ -258,14 +266,13 @@ def lowered(actual: Actual, desired: Desired) -> Tuple[str, ...]:
     fit = f"needs more than {actual.file_limit} open files, so it is {most} now; raise LimitNOFILE"
     said = [f"maxconn={desired.maxconn} {fit}"] if most < (desired.maxconn or 0) else []
     for one in found:
-        asked = MAXCONN.search(one.text)
-        if asked and int(asked.group(1)) > most:
-            said.append(f"{one.key}: osvc.l4.maxconn={asked.group(1)} {fit}")
+        if (asked := _asked(one, 0)) > most:
+            said.append(f"{one.key}: osvc.l4.maxconn={asked} {fit}")
     if most < FEW and not desired.maxconn and not said:
         said.append(f"each listener takes at most {most} clients, because all share {actual.file_limit} open files; raise LimitNOFILE")
     return tuple(said)
 
 
 def _asked(fragment: Fragment, usual: int) -> int:
-    found = MAXCONN.search(fragment.text)
+    found = MAXCONN.search(fragment.text) if "maxconn" in fragment.text else None
     return int(found.group(1)) if found else usual

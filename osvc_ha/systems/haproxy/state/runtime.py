@@ -74,6 +74,9 @@ def _servers(table: str) -> Servers:
         admin[key] = _admin_word(columns[6])
         if columns[5] == "0":
             down.add(key)
+        if admin[key] == "maint" and key[0].startswith("l4:"):
+            # Most servers of a large cluster. They take no clients, whatever their checks say.
+            continue
         # The rest: two weights, seconds since the last change, then the check's status, result and health.
         since, status, _, health = (columns[7].split(" ", 6) + [""] * 6)[2:6]
         if columns[5] == "0" and status == NEVER_CHECKED:
@@ -85,7 +88,7 @@ def _servers(table: str) -> Servers:
             if columns[5] == "0":
                 growing.add(node)
     # A Redis calls itself master, or has a vote, but not for long enough yet, or its listener has not been checked since.
-    claims = {key: f"{key[0].partition(':rw:')[2]}:{key[1]}" for key in admin if ":rw:" in key[0]}
+    claims = {key: f"{key[0].partition(':rw:')[2]}:{key[1]}" for key in changed if ":rw:" in key[0]}
     waiting = {key for key, claim in claims.items() if key in down and claim in rising and changed[key] >= rising[claim]}
     undecided = {key for key in unchecked | waiting if key[0].startswith("l4:") and admin[key] == "ready"}
     early = frozenset(key for key, claim in claims.items() if key not in down and claim in growing and admin[key] == "ready")
