@@ -12,7 +12,11 @@ import contextlib
 import json
 import os
 import sys
-from typing import Any, Dict, List, Optional, Tuple
+
+# Importing typing would slow down every look.
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import Any, Dict, List, Optional, Tuple
 
 SHOWN = 4
 # What is no data, or is made anew: its links may lead anywhere. The two .conf are judged as settings.

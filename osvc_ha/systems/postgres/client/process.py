@@ -17,7 +17,7 @@ from osvc_ha.planner.errors import ApplyError
 from osvc_ha.planner.types import Step
 from osvc_ha.systems.postgres.config import Config
 from osvc_ha.systems.postgres.plan.status import locale_words, waiting
-from osvc_ha.systems.postgres.state import Actual, Kind
+from osvc_ha.systems.postgres.state import Actual, Answer, Kind
 
 from .account import as_owner, server_environment
 from .asking import ask
@@ -26,6 +26,7 @@ from .machine import command_of, lock_holder
 from .recovery import Recovery
 from .scanning import running
 
+READY_POLL = 0.02
 END_SECONDS = 60.0
 # The postmaster itself kills children that do not end 5 s after an immediate shutdown began (SIGKILL_CHILDREN_AFTER_SECS).
 IMMEDIATE_SECONDS = 15.0
@@ -77,7 +78,10 @@ def _await(config: Config, start: Start, host: Host) -> None:
         # Its own file first: psql costs 20 ms.
         if _phase(config, start.pid, host) not in ("ready", "standby") and not stands:
             return False
-        actual = _look(config, start.pid, host)
+        answer = ask(config, host)
+        if answer.kind is Kind.ANSWERS and not answer.in_recovery:
+            return True
+        actual = _look(config, start.pid, answer, host)
         if not actual.serves and actual.answer.kind is Kind.LOCALE:
             raise ApplyError(locale_words(actual.answer.words, config.database, ""))
         if not actual.serves and stands:
@@ -85,7 +89,7 @@ def _await(config: Config, start: Start, host: Host) -> None:
             raise ApplyError(f"not ready within {config.ready_timeout:g} s: {words}; it goes on, and ready_timeout may be raised")
         return actual.serves
 
-    start.wait(serves, recovery.is_left_alone, POLL)
+    start.wait(serves, recovery.is_left_alone, READY_POLL)
 
 
 def _phase(config: Config, pid: int, host: Host) -> str:
@@ -93,9 +97,9 @@ def _phase(config: Config, pid: int, host: Host) -> str:
     return told.phase if told.pid == pid else ""
 
 
-def _look(config: Config, pid: int, host: Host) -> Actual:
+def _look(config: Config, pid: int, answer: Answer, host: Host) -> Actual:
     found = running(config, host, pid)
-    return Actual("", look(config, host), postmaster=pid, answer=ask(config, host), progress=progress(config, found.children, host))
+    return Actual("", look(config, host), postmaster=pid, answer=answer, progress=progress(config, found.children, host))
 
 
 class ServerLogs(Logs):
