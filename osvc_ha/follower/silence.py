@@ -20,8 +20,10 @@ Why it is right when the silent node lives and is cut off: then it is in a minor
 (min-replicas-to-write), its primary steps down, and HAProxy finds no majority that names it. A node that cannot hear the silent one because
 its own cable is bad finds no majority either.
 
-As soon as another one has the role, this node's server ends its connections to the silent one: a MongoDB secondary would wait for 30 s to
-report to its old primary, and w:majority with it.
+As soon as another one has the role, this node ends its connections to the silent server. For MongoDB that is too late and too little
+(``Neighbours.hangs_up``): a secondary waits for the silent one's oplog and for its vote, connects again, and w:majority waits with it. So
+those connections are ended again and again from ``node_silence`` on, and mongod goes on as after a death. That needs no majority, because
+it gives nobody a role, and nothing passes through these connections anyway.
 
 The followers ask in turn, so that nobody asks twice: the second one begins TURN_SECONDS later, and finds that the silent node has no role
 any more. Should both ask all the same, a failover that runs is left alone.
@@ -53,6 +55,7 @@ LONGEST_GAP = 0.5
 IDLE_SECONDS = 1.0
 TURN_SECONDS = 2.0
 AGAIN_SECONDS = 0.2
+HANG_UP_SECONDS = 0.05
 # For a majority to share the silence. After that the group's own time-outs have decided, or there was nothing to decide.
 AGREE_SECONDS = 10.0
 
@@ -205,6 +208,8 @@ class Listener:
         nodes: Tuple[_Node, ...] = ()
         while not self._ended.wait(min((node.pause for node in nodes), default=IDLE_SECONDS)):
             before, nodes = nodes, tuple(self._nodes.values())
+            # One that has lost its role is still waited for by the servers here.
+            nodes += tuple(node for node in before if node not in nodes and node.is_awaited and node.neighbours.hangs_up)
             for node in before:
                 if node not in nodes:
                     node.close()
@@ -214,6 +219,13 @@ class Listener:
                 if node.is_lost and not node.replacing:
                     node.replacing = True
                     threading.Thread(target=self._replace, args=(node,), name=f"replace {node.name}").start()
+                    if node.neighbours.hangs_up:
+                        threading.Thread(target=self._hang_up, args=(node,), name=f"hang up on {node.name}").start()
+
+    def _hang_up(self, node: _Node) -> None:
+        while node.is_lost and not self._ended.is_set():
+            node.hang_up(self._host)
+            self._ended.wait(HANG_UP_SECONDS)
 
     def _replace(self, node: _Node) -> None:
         """Ask the members that are left until a majority shares the silence."""

@@ -175,13 +175,15 @@ class Neighbours(Generic[ConfigT, ActualT]):
     head: the node that has that role, by a look; "" when that cannot be told. place: (host, port) of a node's member.
     unheard: how many members have heard nothing for ``node_silence`` from that node, if it has the role; and how many there are, its own
     included. elections: waits until this node's member knows of another state of the group than the given one, and returns that; "" when it
-    cannot wait. Only for groups that tell nobody else.
+    cannot wait. Only for groups that tell nobody else. hangs_up: its members wait for a silent node until their connections to it are
+    ended.
     """
 
     head: Callable[[ConfigT, Cluster, ActualT], str]
     place: Callable[[ConfigT, Cluster, str], Tuple[str, int]]
     unheard: Callable[[ConfigT, Cluster, str, Host], Tuple[int, int]]
     elections: Optional[Callable[[ConfigT, Cluster, Host, str], str]] = None
+    hangs_up: bool = False
 
 
 @dataclass(frozen=True, eq=False, repr=False)

@@ -6,13 +6,17 @@ import contextlib
 import json
 import sys
 import time
+from collections.abc import Iterator
 from typing import Any
 
 from cable_lab import CableLab, MongoCableLab
-from mongods import Writer
+from mongods import Writer, ask
 
 from osvc_ha.drill.mongo_lab import SET
 from osvc_ha.drill.processes import Run, wait_until
+from osvc_ha.host import Host
+from osvc_ha.systems.mongo.client.handover import line_up
+from osvc_ha.systems.mongo.client.link import Peer
 
 # Without the followers nothing would happen sooner.
 REDIS = {"down_after": "10000"}
@@ -53,17 +57,29 @@ def _link(lab: CableLab, master: str) -> dict[str, Any]:
 
 def _node(lab: CableLab, master: str) -> dict[str, Any]:
     """It is alive, and cut off from everybody. Long before it is back, writes go on as fast as before."""
-    with contextlib.ExitStack() as load:
-        writer = Writer(lab.run, lab.addresses, lab.port, "cut", SET, PATIENT) if isinstance(lab, MongoCableLab) else None
-        if writer is not None:
-            load.enter_context(writer)
+    with _writing(lab, master) if isinstance(lab, MongoCableLab) else contextlib.nullcontext():
         lab.cut(master)
         seconds = wait_until("another master", lambda: lab.named_master() not in ("", master), 30)
-        if writer is not None:
-            writer.progress(WRITES, WRITE_SECONDS)
-        lab.heal(master)
+    lab.heal(master)
     wait_until("the old one to follow", lambda: _follows(lab, master), 30)
     return {"seconds": seconds, "takeovers": _takeovers(lab), "back": lab.await_master() == master}
+
+
+@contextlib.contextmanager
+def _writing(lab: MongoCableLab, primary: str) -> Iterator[None]:
+    """Both secondaries copy from the primary, so that both wait for it. One election later the writer goes on."""
+    source, others = f"{lab.addresses[primary]}:{lab.port}", [at for node, at in lab.addresses.items() if node != primary]
+
+    def status(address: str) -> Any:
+        return ask(address, lab.port, "replSetGetStatus")
+
+    with Writer(lab.run, lab.addresses, lab.port, "cut", SET, PATIENT) as writer:
+        peers = [Peer(at, lab.port) for at in others]
+        assert line_up(peers, source, time.monotonic() + 30, Host())
+        term = status(others[0])["term"]
+        yield
+        writer.progress(WRITES, WRITE_SECONDS)
+        assert status(others[0])["term"] == term + 1, "more than one election"
 
 
 def _follows(lab: CableLab, node: str) -> bool:

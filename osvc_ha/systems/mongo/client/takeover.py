@@ -22,13 +22,6 @@ ELECTION_SECONDS = 1.0
 FREE_SECONDS = 2.0
 
 
-def release(config: Config, step: Step, host: Host) -> None:
-    """It stops copying from the lost node by standing for election. That only saves time: a refusal is ignored."""
-    peers = _peers(config, step, host)
-    if not _leader(peers):
-        _stand(peers[step.on])
-
-
 def elect(config: Config, step: Step, host: Host) -> None:
     """Ask one after the other until one is elected, whoever asked. ApplyError when the election time-out is over, with their answers."""
     peers = _peers(config, step, host)
@@ -92,4 +85,4 @@ def _wait_no_longer(head: str, peer: Peer, replies: Mapping[str, Mapping[str, An
             talk.ask("replSetAbortPrimaryCatchUp")
 
 
-DO: Mapping[str, Callable[[Config, Step, Host], None]] = {"release": release, "elect": elect}
+DO: Mapping[str, Callable[[Config, Step, Host], None]] = {"elect": elect}

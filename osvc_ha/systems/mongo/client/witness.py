@@ -74,4 +74,4 @@ def is_unheard(status: Mapping[str, Any], silent: str, seconds: float) -> bool:
     return float(status["date"]) - last >= max(seconds, 1.25 * float(status.get("heartbeatIntervalMillis", 2000)) / 1000)
 
 
-NEIGHBOURS: Neighbours[Config, Actual] = Neighbours(head, place, unheard, elections.after)
+NEIGHBOURS: Neighbours[Config, Actual] = Neighbours(head, place, unheard, elections.after, hangs_up=True)

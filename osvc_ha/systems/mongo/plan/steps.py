@@ -19,7 +19,6 @@
                              catch_up
     wait-primary      set    not             waits until a majority sees a writable primary other than ``not`` (host:port)
     drain             node   seconds         waits
-    release           node   order           replSetStepUp on that member, unless one of ``order`` is primary by now; ignores a refusal
     elect             set    order           replSetStepUp on one member of ``order`` (place=host:port) after the other, until one is
                                              primary; then nobody waits for a lost node
     tell              path                   writes the members (payload) for the dns system of this node, and wakes the followers

@@ -1,8 +1,8 @@
 """TAKEOVER: the primary's mongod has died, or its node is silent, and another member is asked to stand for election. Pure.
 
-release   only after the loss of a node: a member that copied from it waits for its answer for eight seconds, and w:majority with it. To
-          stand for election ends that, so this one stands first
 elect     replSetStepUp at the best placed secondary that is in sync, and at the next one when that refuses or is silent
+
+Nobody stands after one has won. A new primary writes a newer configuration at once, so a second candidate may depose it and then lose.
 
 Why this loses nothing. osvc_ha only asks; the members vote, by their own rules:
 
@@ -10,8 +10,7 @@ Why this loses nothing. osvc_ha only asks; the members vote, by their own rules:
   majority has to vote, so one voter at least has the write, and the winner too (Raft's election restriction; MongoDB's manual,
   "Replica Set Elections"). Who is asked, and when, changes nothing in that. A w:1 write that nobody copied is lost with the primary, as
   in every failover.
-- *The follower dies between two steps.* After ``release`` that member is primary, or nobody is and the election time-out ends that. After
-  the vote in ``elect`` all that is left out saves time only.
+- *The follower dies in between.* Before the vote, the election time-out takes its place. All that follows the vote saves time only.
 - *Two followers ask.* From the same state both ask the same member first, and it stands once: the second question finds it primary.
 - *The process is back before the switch is done.* It comes back as a secondary, whatever it was, and the set still needs an election. Once
   it is in sync it may be asked like the others. If it is primary again, the plan is empty.
@@ -25,14 +24,13 @@ When nobody is asked, ``hindrance`` says why, and the set elects by itself after
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from typing import Tuple
 
-from osvc_ha.planner.types import Plan, Step
+from osvc_ha.planner.types import Plan
 from osvc_ha.systems.mongo.state import Actual, Desired, Member, SetConfig
 
 from .steps import group_step
-from .topology import Presence, configuration, host_of, named, of_set, place_of, presence, primary, reports, where
+from .topology import Presence, configuration, host_of, named, of_set, presence, primary, reports, where
 
 YOUNG_SECONDS = 3.0
 """A primary that dies so soon after its election probably dies of what its clients ask, and repeat: the next one would, too."""
@@ -43,17 +41,10 @@ def plan(actual: Actual, desired: Desired) -> Plan:
     config = configuration(actual, desired)
     if config is None or primary(actual, desired) or hindrance(actual, desired):
         return ()
-    return tuple(_steps(config, actual, desired))
-
-
-def _steps(config: SetConfig, actual: Actual, desired: Desired) -> Iterator[Step]:
     order, name = heirs(config, actual, desired), desired.config.replica_set
-    args = (("order", " ".join(f"{place}={_host(place, actual, desired)}" for place in order)),)
-    for place in _waiting(order, config, actual, desired):
-        why = f"{place} copies from {actual.views[place].source}, which is silent: it stands for election first, so that it stops waiting"
-        yield group_step("release", place, why, desired, args)
     others = f", or else {' or '.join(order[1:])}" if order[1:] else ""
-    yield group_step("elect", name, f"{name} has lost its primary: {order[0]} is asked to stand for election{others}", desired, args)
+    why = f"{name} has lost its primary: {order[0]} is asked to stand for election{others}"
+    return (group_step("elect", name, why, desired, (("order", " ".join(f"{at}={_host(at, actual, desired)}" for at in order)),)),)
 
 
 def hindrance(actual: Actual, desired: Desired) -> str:
@@ -130,14 +121,6 @@ def _age(actual: Actual, desired: Desired) -> float:
     """Seconds since the last election, as far as those know it who voted in it."""
     known = [view.clock - view.elected for view in of_set(actual, desired) if view.elected]
     return max(0.0, min(known, default=YOUNG_SECONDS))
-
-
-def _waiting(order: Tuple[str, ...], config: SetConfig, actual: Actual, desired: Desired) -> Tuple[str, ...]:
-    """Members that copy from a lost node and are needed for a majority beside the first of ``order``, whose own election frees it."""
-    views = (actual.views[place] for place in order[1:] if place in actual.views)
-    stuck = [view.node for view in views if view.source and place_of(view.source, actual, desired) in desired.lost]
-    free = len(order) - 1 - len(stuck)
-    return tuple(stuck[: max(0, config.majority - 1 - free)])
 
 
 def _host(place: str, actual: Actual, desired: Desired) -> str:

@@ -76,7 +76,7 @@ class MemberView:
     me: its own name in the set. primary: host:port of the primary that it reports.
     state: PRIMARY, SECONDARY, STARTUP2, RECOVERING, REMOVED ..., "" if unknown.
     optime: its last operation. oldest: the first one in its oplog. clock: its own time when it answered, asked at ``Actual.now``.
-    copied: bytes and operations so far, during an initial sync. source: host:port of the member that it copies from; "" for none.
+    copied: bytes and operations so far, during an initial sync.
     elected: when the last primary that it voted for began its term, by that one's clock.
     config: its configuration. committed: a majority has it, as the primary reports (commitmentStatus). too_stale: it says so itself.
     default_write_concern: defaultWriteConcernSource of a primary: "implicit", "global", or "" (before 5.0, or unknown).
@@ -99,7 +99,6 @@ class MemberView:
     oldest: float = 0.0
     clock: float = 0.0
     copied: float = 0.0
-    source: str = ""
     elected: float = 0.0
     term: int = -1
     config: Optional[SetConfig] = None

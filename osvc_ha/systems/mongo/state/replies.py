@@ -53,7 +53,6 @@ def parse_view(node: str, replies: Mapping[str, Reply], names: Mapping[str, str]
         oldest=float(replies.get("oldest", {}).get("ts", 0)),
         clock=float(hello.get("localTime", 0) or 0),
         copied=_copied(status.get("initialSyncStatus", {})),
-        source=str(status.get("syncSourceHost", "")),
         elected=float(status.get("electionParticipantMetrics", {}).get("newTermStartDate", 0) or 0),
         term=int(status.get("term", -1)),
         config=config,
