@@ -8,6 +8,7 @@ import subprocess
 import pytest
 
 from osvc_ha.machine.hang_up import hang_up
+from osvc_ha.systems.mongo.doctor import examine
 
 
 def connected(address):
@@ -54,3 +55,11 @@ def test_a_machine_without_the_program_leaves_them_open(host, monkeypatch):
     """It only saves time."""
     monkeypatch.setenv("PATH", "/nowhere")
     hang_up("127.0.88.1", "1", host)
+
+
+def test_the_doctor_warns_where_no_connection_ends(able, host, tmp_path, monkeypatch):
+    """Also where the program ends well, as it does on a kernel that cannot."""
+    assert not examine((), "3", host).fix
+    (tmp_path / "ss").symlink_to(shutil.which("true"))
+    monkeypatch.setenv("PATH", str(tmp_path))
+    assert "CONFIG_INET_DIAG_DESTROY" in examine((), "3", host).fix
