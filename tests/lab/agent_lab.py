@@ -43,6 +43,7 @@ interval = 1s
 # takes a file of ours for the same; both agents wait two seconds, too.
 CRASH_FILE = "/etc/crash-node"
 CRASH = "sleep 2\necho c > /run/sysrq-trigger\n"
+# On a busy machine agent 3 looks for a simple app before it runs, and calls the start failed. The trigger waits for it.
 FLEX_CONF = f"""[DEFAULT]
 id = 11111111-0000-0000-0000-000000000001
 nodes = n1 n2 n3
@@ -54,6 +55,7 @@ orchestrate = ha
 [app#1]
 type = simple
 start = /bin/sleep 1000000
+blocking_post_start = /bin/sh -c "until pgrep -fx '/bin/sleep 1000000'; do :; done"
 
 [env]
 osvc.l4.enable = true
