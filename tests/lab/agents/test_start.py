@@ -108,7 +108,11 @@ def knot(started: Lab) -> Iterator[OutsideKnot]:
 def test_the_name_leads_to_all_nodes(started: Lab, knot: OutsideKnot) -> None:
     """redis.ha.example.com, at a provider of one's own."""
     paste(started, "DNS")
-    started.wait("redis.ha.example.com leads to all nodes", lambda: knot.addresses("redis") == sorted(PUBLIC.values()))
+    try:
+        started.wait("redis.ha.example.com leads to all nodes", lambda: knot.addresses("redis") == sorted(PUBLIC.values()))
+    except AssertionError as error:
+        said = [sh(started, name, "om mon; osvc-ha status; tail -n 20 /run/osvc_ha/prod.dns/*.log") for name in NODES]
+        raise AssertionError("\n".join((f"it leads to {knot.addresses('redis')}", *said))) from error
 
 
 def test_servers_in_docker_are_behind_the_same_doors(started: Lab) -> None:
