@@ -53,7 +53,7 @@ class PeerConfigs:
             found = ask()
         except ObserveError as error:
             if path not in self._paused:
-                LOG.info("%s: no peer returns its config, so its labels stay as this node knew them: %s", path, error)
+                LOG.warning("%s: no peer returns its config, so its labels stay as this node knew them: %s", path, error)
             now = self._host.monotonic()
             self._paused[path] = now + PAUSE
             if now - began >= SECONDS:

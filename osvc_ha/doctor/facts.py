@@ -65,7 +65,7 @@ class AgentFacts:
     native: service -> resources with one of osvc_ha's drivers for 2.1 -> type. resources: on 2.1, node -> service -> the resources of its
     instance, for instances that were evaluated with the config of this node.
     datagrams: the UDP ports among ``ports``. idle: every service here with a follower is stopped. podman: services with a Podman container.
-    services: does any service exist?
+    services: does any service exist? withheld: services of other nodes that are alive, whose config this node does not get.
     """
 
     kind: str
@@ -88,6 +88,7 @@ class AgentFacts:
     idle: bool = False
     podman: Tuple[str, ...] = ()
     services: bool = True
+    withheld: Tuple[str, ...] = ()
 
 
 @dataclass(frozen=True)

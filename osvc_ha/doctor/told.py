@@ -63,7 +63,13 @@ def from_cluster(cluster: Cluster, config: Sections, found: Discovery, types: Co
             path for path, one in sorted(cluster.objects_here().items()) if any(_is_podman(one, keys) for keys in one.config.values())
         ),
         services=any(one.config and not path.startswith("system/") for path, one in cluster.objects_here().items()),
+        withheld=tuple(path for path, one in sorted(cluster.objects.items()) if not one.config and _is_elsewhere(one, cluster)),
     )
+
+
+def _is_elsewhere(service: Object, cluster: Cluster) -> bool:
+    """Does another node that is alive have it, and not this one?"""
+    return cluster.local not in service.scope and not set(service.instances).isdisjoint(cluster.alive())
 
 
 def _is_multicast(section: str, keys: Mapping[str, str]) -> bool:

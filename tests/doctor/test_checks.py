@@ -97,6 +97,7 @@ WRONG: list[tuple[str, dict[str, Any], Verdict, str, str]] = [
         "systemctl disable",
     ),
     ("server ports", {"taken": (Taken(6379, "Redis", *UNIT),)}, WARN, "used by redis-server (process 7", "systemctl disable"),
+    ("labels", {"agent": {"withheld": ("prod/svc/far",)}}, FAIL, "config of prod/svc/far", "om daemon restart"),
     ("labels", {"labels": ("service a: osvc.l4.port=x is not a port",)}, FAIL, "osvc.l4.port=x", "osvc-ha labels"),
     (
         "haproxy",

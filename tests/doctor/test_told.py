@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from osvc_ha.cluster.labels import discover
-from osvc_ha.cluster.types import Cluster, Object
+from osvc_ha.cluster.types import Cluster, Instance, Node, Object
 from osvc_ha.cluster.v2 import cluster_from_v2
 from osvc_ha.cluster.v3 import cluster_from_v3
 from osvc_ha.doctor import told
@@ -103,6 +103,15 @@ def test_what_a_service_runs_is_seen_on_both() -> None:
     assert found.systems == ("drbd", "follow", "haproxy", "redis", "volumes")
     assert found.fenced == ("root/svc/c",)
     assert found.secret_files == ("/etc/x",)
+
+
+def test_a_config_is_withheld_only_if_a_living_node_has_it() -> None:
+    """Not that of a dead node's service, nor one that was returned."""
+    nodes = {"n1": Node("n1", True), "n2": Node("n2", True), "n3": Node("n3", False)}
+    made = {"root/svc/far": ("n2", {}), "root/svc/dead": ("n3", {}), "root/svc/read": ("n2", {"DEFAULT": {"nodes": "n2"}})}
+    objects = {path: Object(path, (node,), {node: Instance(node, "up")}, config=config) for path, (node, config) in made.items()}
+    cluster = Cluster("1", "c", "n1", nodes, objects)
+    assert told.from_cluster(cluster, {}, discover(cluster, ()), TYPES).withheld == ("root/svc/far",)
 
 
 def test_what_a_driver_of_2_1_would_make_is_known_by_its_type() -> None:

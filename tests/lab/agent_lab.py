@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import json
 import shlex
+import shutil
 import sys
 import time
 from collections.abc import Callable, Mapping
@@ -108,12 +109,13 @@ SAMPLES = Blueprint(
 class Agent:
     """What one agent needs on a node, and its words for what the tests ask of it (``{path}`` and the like are filled in).
 
-    contents: of a node with this name.
+    contents: of a node with this name. joined: files that the first node makes, and that a join would bring to the others.
     """
 
     version: str
     contents: Callable[[str, Blueprint], Contents]
     words: Mapping[str, str]
+    joined: tuple[str, ...] = ()
 
 
 def cluster_files(name: str, blueprint: Blueprint, node_conf: str) -> dict[str, str]:
@@ -169,7 +171,16 @@ class Lab:
     def boot(self, name: str) -> None:
         """Power a node on, and its agent."""
         self.machines.boot(name, self.agent.contents(name, self.blueprint))
+        first = self.blueprint.nodes[0]
+        if name in self.blueprint.nodes[1:] and self.agent.joined and not self._file(name, self.agent.joined[-1]).exists():
+            self.wait(f"the certificates of {first}", self._file(first, self.agent.joined[-1]).exists)
+            for file in self.agent.joined:
+                self._file(name, file).parent.mkdir(parents=True, exist_ok=True)
+                shutil.copy2(self._file(first, file), self._file(name, file))
         self.order(name, "run")
+
+    def _file(self, name: str, path: str) -> Path:
+        return Path(f"/proc/{self.machines.process(name)}/root{path}")
 
     def order(self, name: str, what: str, seconds: float = 30.0, **values: str) -> str:
         """Have a node's agent do something; its output."""

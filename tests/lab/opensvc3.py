@@ -19,6 +19,8 @@ command = /bin/sh {CRASH_FILE}
 # In the background, holding none of the caller's pipes. After a power cut, a thread of the new daemon may have the number in the old
 # pid file, and the daemon then ends with "already running".
 RUN = "pgrep -fx om.daemon.run >/dev/null || rm -f /var/lib/opensvc/osvcd.pid; setsid om daemon run >/var/log/om.log 2>&1 </dev/null &"
+# Else each daemon makes a CA of its own, and refuses the others' questions. The last is made when the first two are complete.
+JOINED = (*(f"/etc/opensvc/namespaces/system/sec/{name}.conf" for name in ("ca", "cert")), "/var/lib/opensvc/certs/private_key")
 
 
 def alone(binary: str, root: str) -> Contents:
@@ -33,7 +35,7 @@ def agent(binary: str) -> Agent:
     def contents(name: str, blueprint: Blueprint) -> Contents:
         return Contents({}, cluster_files(name, blueprint, NODE_CONF), {"/usr/bin/om": binary})
 
-    return Agent("3", contents, WORDS)
+    return Agent("3", contents, WORDS, JOINED)
 
 
 WORDS = {

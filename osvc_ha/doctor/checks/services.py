@@ -40,6 +40,10 @@ def labels(facts: Facts) -> Finding:
         return unknown(facts.silence)
     if facts.labels:
         return fail("; ".join(facts.labels), "osvc-ha labels")
+    if facts.agent.withheld:
+        said = f"no other node returns the config of {' '.join(facts.agent.withheld)}, so this node has no listener or route for it"
+        # A daemon of agent 3 that did not join keeps the CA that it made at its first start, and the others refuse its questions.
+        return fail(said, "om daemon restart  # on every node, one at a time")
     return ok(f"{len(facts.agent.listeners)} listeners, no mistakes")
 
 
