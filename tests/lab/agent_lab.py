@@ -172,14 +172,15 @@ class Lab:
         """Power a node on, and its agent."""
         self.machines.boot(name, self.agent.contents(name, self.blueprint))
         first = self.blueprint.nodes[0]
-        if name in self.blueprint.nodes[1:] and self.agent.joined and not self._file(name, self.agent.joined[-1]).exists():
-            self.wait(f"the certificates of {first}", self._file(first, self.agent.joined[-1]).exists)
+        if name in self.blueprint.nodes[1:] and self.agent.joined and not self.file(name, self.agent.joined[-1]).exists():
+            self.wait(f"the certificates of {first}", self.file(first, self.agent.joined[-1]).exists)
             for file in self.agent.joined:
-                self._file(name, file).parent.mkdir(parents=True, exist_ok=True)
-                shutil.copy2(self._file(first, file), self._file(name, file))
+                self.file(name, file).parent.mkdir(parents=True, exist_ok=True)
+                shutil.copy2(self.file(first, file), self.file(name, file))
         self.order(name, "run")
 
-    def _file(self, name: str, path: str) -> Path:
+    def file(self, name: str, path: str) -> Path:
+        """A file of a node that has power, as this machine reaches it."""
         return Path(f"/proc/{self.machines.process(name)}/root{path}")
 
     def order(self, name: str, what: str, seconds: float = 30.0, **values: str) -> str:

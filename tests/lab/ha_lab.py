@@ -50,12 +50,6 @@ class HaLab(Lab):
         done = self.osvc_ha(name, "install", seconds=90.0)
         assert done.code == 0, f"{name}: osvc-ha install: {done.words}"
 
-    def share_certificates(self) -> None:
-        """Let agents 3 pass questions on to each other, as after a join. Here each made its own CA, and loads the common one at a start."""
-        for name in self.names if self.agent.version == "3" else ():
-            self.order(name, "daemon_restart", seconds=60.0)
-            self.wait_complete()
-
     def open_ssh(self) -> None:
         """Let root log in from each node to each other. A node that has lost its power needs this again."""
         make = "mkdir -p /root/.ssh; cd /root/.ssh; test -e lab || ssh-keygen -qt ed25519 -N '' -f lab; cat lab.pub"

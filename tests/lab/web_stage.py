@@ -59,7 +59,6 @@ class Web:
     def __init__(self, lab: HaLab, run: Run) -> None:
         self.lab, self.run = lab, run
         self.certificate, key = make_certificate(run.directory)
-        lab.share_certificates()
         for name in lab.names:
             containers.run_docker(lab.machines, name)
             containers.build(lab.machines, name, "docker", WEB)

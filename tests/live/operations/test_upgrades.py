@@ -1,18 +1,18 @@
 """The runbooks of docs/upgrade.md for Redis, MongoDB and osvc_ha, under a writer."""
 
 import os
-from pathlib import Path
 
 import pymongo
 import pytest
 from operated import other_version
+from released import unpack
 
 from osvc_ha.drill.load import start_client, survivors
 from osvc_ha.drill.mongo_program import find_mongod
 from osvc_ha.drill.scenes import run_under
 
 pytestmark = [pytest.mark.live, pytest.mark.timeout(500)]
-FIRST_RELEASE, MIXED_SECONDS = "a3a02ac", int(os.environ.get("MIXED_SECONDS", "0"))
+MIXED_SECONDS = int(os.environ.get("MIXED_SECONDS", "0"))
 
 
 @pytest.mark.parametrize(("name", "major"), [("redis", "8"), ("valkey", "9")])
@@ -58,8 +58,7 @@ def test_mongodb_7_becomes_8_and_no_write_is_lost(mongo):
 def test_nodes_with_the_first_release_of_osvc_ha_work_beside_newer_ones(redis):
     """One node after the other gets this version and new followers, while the master is moved again and again."""
     folder, old = redis.run.directory, set(redis.nodes)
-    if redis.host.run(["sh", "-c", f"git -C {Path(__file__).parents[3]} archive {FIRST_RELEASE} osvc_ha | tar -xC {folder}"], 60).code:
-        pytest.skip("this is no clone with its history")
+    unpack("osvc_ha", folder)
     redis.inside = lambda node: ["env", "-C", str(folder)] if node in old else []
     assert "No such command" in redis.cli("n1", "restart").err
     redis.bring_up("n1")
