@@ -2,9 +2,12 @@
 
 import signal
 import time
+from concurrent.futures import ThreadPoolExecutor, wait
 
 import pytest
 
+from osvc_ha.follower.silence import HANG_UP_SECONDS
+from osvc_ha.machine.hang_up import can_hang_up, hang_up
 from osvc_ha.planner.types import Verb
 
 pytestmark = pytest.mark.live
@@ -58,13 +61,18 @@ def test_nobody_is_asked_without_a_majority_and_the_old_primary_may_be_asked_whe
     assert group.primary() in ("n1", "n3")
 
 
-def test_a_silent_node_is_replaced_and_w_majority_does_not_wait_for_it(group):
-    """Its mongod hangs, so no connection is refused or closed. The cluster says that the node is gone."""
+def test_a_silent_node_is_replaced_and_w_majority_does_not_wait_for_it(group, host):
+    """Its mongod hangs, so it refuses or closes no connection. The cluster says that the node is gone, and its peers hang up."""
+    if not can_hang_up(host):
+        pytest.skip("connections cannot be ended here")
     with group.writer("silent", more="&heartbeatFrequencyMS=500&socketTimeoutMS=2000") as load:
         group.signal("n1", signal.SIGSTOP)
         group.dead = {"n1"}
-        assert taken_over(group, "n3")[0][-1] == "elect grp"
-        load.progress()
+        with ThreadPoolExecutor() as pool:
+            served = pool.submit(lambda: (taken_over(group, "n3")[0], load.progress()))
+            while wait([served], HANG_UP_SECONDS).not_done:
+                hang_up(group.addresses["n1"], str(group.port), host)
+        assert served.result()[0] == ["elect grp"]
         group.signal("n1", signal.SIGCONT)
     group.dead = set()
     group.eventually(group.settled)
