@@ -103,8 +103,10 @@ def run(argv: list[str], seconds: float, sink: int) -> int:
     import signal
     import subprocess
 
-    for number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
-        signal.signal(number, lambda number, _: sys.exit(128 + number))
+    # The command may run before Popen returns its process id, so a signal is only noted until then.
+    endings, noted = (signal.SIGTERM, signal.SIGINT, signal.SIGHUP), []
+    for number in endings:
+        signal.signal(number, lambda number, _: noted.append(number))
     try:
         child = subprocess.Popen(
             argv, stdin=subprocess.DEVNULL, stdout=sink, stderr=sink, env=_environment(), cwd="/", start_new_session=True
@@ -113,6 +115,10 @@ def run(argv: list[str], seconds: float, sink: int) -> int:
         os.write(sink, f"{argv[0]}: {error.strerror}; `osvc-ha install` puts it there, --program names another\n".encode())
         return NOT_FOUND
     try:
+        for number in endings:
+            signal.signal(number, lambda number, _: sys.exit(128 + number))
+        if noted:
+            sys.exit(128 + noted[0])
         code = child.wait(seconds)
     except subprocess.TimeoutExpired:
         _kill(child.pid)

@@ -76,6 +76,26 @@ def test_a_trigger_that_is_ended_ends_its_command(node) -> None:
     assert node.record() == []
 
 
+ENDED_AT_ONCE = """
+import signal, subprocess, waking
+start = subprocess.Popen
+def ended_at_once(*words, **options):
+    child = start(*words, **options)
+    print(child.pid, flush=True)
+    signal.raise_signal(signal.SIGTERM)
+    return child
+subprocess.Popen = ended_at_once
+waking.run(["sleep", "20"], 20, subprocess.DEVNULL)
+"""
+
+
+def test_a_trigger_that_is_ended_while_its_command_starts_ends_it_too(host) -> None:
+    """The signal comes when the command runs, and the trigger does not know its process id yet."""
+    done = subprocess.run([sys.executable, "-c", ENDED_AT_ONCE], cwd=Path(__file__).parents[2] / "hooks", capture_output=True, timeout=10)
+    assert done.returncode == 128 + signal.SIGTERM
+    assert host.wait(lambda: not host.alive(int(done.stdout)), 5)
+
+
 def test_what_a_command_leaves_running_does_not_hold_the_agent_up(node) -> None:
     """Both agents read a trigger's output to its end: a server that was started, and kept it open, would hang the action."""
     node.program.write_text("#!/bin/sh\necho started\nsleep 30 &\necho $! >$0.pid\n")
