@@ -27,6 +27,8 @@ def move_primary(lab: MongoLab) -> None:
 
 def kill_primary(lab: MongoLab) -> None:
     """The primary's process is killed, and nobody asks: the members wait for their time-out. OpenSVC starts it again."""
+    # Else the first node, which wants the role back, would end the wait.
+    lab.await_settled()
     primary = lab.await_master()
     lab.server(primary).kill()
     lab.await_master(other_than=primary)
@@ -39,7 +41,6 @@ def kill_followed(lab: MongoLab) -> None:
     for node in lab.nodes:
         lab.start_member_watch(node)
     lab.await_followed()
-    lab.await_settled()
     kill_primary(lab)
 
 
