@@ -23,7 +23,8 @@ its own cable is bad finds no majority either.
 As soon as another one has the role, this node ends its connections to the silent server. For MongoDB that is too late and too little
 (``Neighbours.hangs_up``): a secondary waits for the silent one's oplog and for its vote, connects again, and w:majority waits with it. So
 those connections are ended again and again from ``node_silence`` on, and mongod goes on as after a death. That needs no majority, because
-it gives nobody a role, and nothing passes through these connections anyway.
+it gives nobody a role, and nothing passes through these connections anyway. A secondary may copy from another secondary, and changes its
+source without an event. So the followers of such a group knock at every other node.
 
 The followers ask in turn, so that nobody asks twice: the second one begins TURN_SECONDS later, and finds that the silent node has no role
 any more. Should both ask all the same, a failover that runs is left alone.
@@ -36,7 +37,7 @@ import threading
 import time
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, replace
-from typing import Any, Optional, Tuple
+from typing import Any, Dict, Optional, Tuple
 
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.follower.knock import Door
@@ -93,7 +94,7 @@ def is_shared(deaf: int, members: int) -> bool:
 
 
 class _Node:
-    """The other node that has a group's role. cluster: of the follower's last look."""
+    """Another node of a group. cluster: of the follower's last look."""
 
     def __init__(self, one: Followed, neighbours: Neighbours[Any, Any], name: str, place: Tuple[str, int], cluster: Cluster) -> None:
         self.one, self.neighbours, self.name, self.place, self.cluster = one, neighbours, name, place, cluster
@@ -116,7 +117,7 @@ class _Node:
 
     @property
     def is_lost(self) -> bool:
-        """Is it silent for so long that it may be replaced?"""
+        """Is it silent for so long that it counts as lost?"""
         return self.hearing.silence >= self.patience and not self.is_over
 
     @property
@@ -136,7 +137,7 @@ class _Node:
         """Hear what it has answered, and ask the next question."""
         before, self.hearing = self.hearing, hear(self.hearing, self._door.answered(), now)
         if self.hearing.known and not before.known:
-            LOG.info("%s: %s answers; it may be replaced when it is silent for %g s", self.one.system.name, self.name, self.patience)
+            LOG.info("%s: %s answers; it counts as lost when it is silent for %g s", self.one.system.name, self.name, self.patience)
         self.replacing = self.replacing and self.hearing.silence > 0
         self._door.knock(now)
 
@@ -146,7 +147,8 @@ class _Node:
         hang_up(str(address), str(port), host)
 
     def close(self) -> None:
-        """Ask no more."""
+        """Ask no more. It no longer counts as lost."""
+        self.hearing = Hearing()
         self._door.close()
 
 
@@ -157,8 +159,10 @@ class Listener:
         self._take_over = take_over
         self._wake = wake
         self._host = host
-        # By system. Always replaced and never changed, because the thread reads it.
-        self._nodes: Mapping[str, _Node] = {}
+        # By system and name. Always replaced and never changed, because the thread reads it.
+        self._nodes: Mapping[Tuple[str, str], _Node] = {}
+        # System -> the node that was last seen with the role.
+        self._heads: Dict[str, str] = {}
         self._ended = threading.Event()
         self._thread = threading.Thread(target=self._listen, name="silence", daemon=True)
 
@@ -188,28 +192,33 @@ class Listener:
         if neighbours is None or not one.config.node_silence:
             return
         head = neighbours.head(one.config, cluster, actual)
-        others = {system: node for system, node in self._nodes.items() if system != name}
-        known = self._nodes.get(name)
-        if head == cluster.local:
-            self._nodes = others
-        elif head:
-            place = neighbours.place(one.config, cluster, head)
-            if known is not None and (known.one, known.name, known.place) == (one, head, place) and not known.is_over:
-                known.cluster = cluster
-                return
-            if known is not None and known.name != head and known.is_awaited:
-                known.hang_up(self._host)
+        if not head:
+            return
+        former = self._nodes.get((name, self._heads.get(name, "")))
+        self._heads[name] = head
+        if former is not None and head not in (former.name, cluster.local) and former.is_awaited:
+            former.hang_up(self._host)
+        nodes = {key: node for key, node in self._nodes.items() if key[0] != name}
+        for other in cluster.own_scope(one.config.path) if neighbours.hangs_up else (head,):
             try:
-                self._nodes = {**others, name: _Node(one, neighbours, head, place, cluster)}
+                if other != cluster.local:
+                    nodes[name, other] = self._node(one, neighbours, other, cluster)
             except OSError as error:
-                LOG.warning("%s: cannot listen to %s: %s", name, head, error)
+                LOG.warning("%s: cannot listen to %s: %s", name, other, error)
+        self._nodes = nodes
+
+    def _node(self, one: Followed, neighbours: Neighbours[Any, Any], name: str, cluster: Cluster) -> _Node:
+        """The one that is listened to already, if it is still the same."""
+        known, place = self._nodes.get((one.system.name, name)), neighbours.place(one.config, cluster, name)
+        if known is None or (known.one, known.place) != (one, place) or known.is_over:
+            return _Node(one, neighbours, name, place, cluster)
+        known.cluster = cluster
+        return known
 
     def _listen(self) -> None:
         nodes: Tuple[_Node, ...] = ()
         while not self._ended.wait(min((node.pause for node in nodes), default=IDLE_SECONDS)):
             before, nodes = nodes, tuple(self._nodes.values())
-            # One that has lost its role is still waited for by the servers here.
-            nodes += tuple(node for node in before if node not in nodes and node.is_awaited and node.neighbours.hangs_up)
             for node in before:
                 if node not in nodes:
                     node.close()
@@ -228,13 +237,13 @@ class Listener:
             self._ended.wait(HANG_UP_SECONDS)
 
     def _replace(self, node: _Node) -> None:
-        """Ask the members that are left until a majority shares the silence."""
+        """While it has the role, ask the members that are left until a majority shares the silence."""
         one, name = node.one, node.one.system.name
         self._ended.wait(TURN_SECONDS * node.turn)
-        while node.is_lost and self._nodes.get(name) is node and not self._ended.is_set():
-            silence = node.hearing.silence
+        while node.is_lost and not self._ended.is_set():
+            silence, leads = node.hearing.silence, self._heads[name] == node.name
             try:
-                shared = is_shared(*node.neighbours.unheard(one.config, node.cluster, node.name, self._host))
+                shared = leads and is_shared(*node.neighbours.unheard(one.config, node.cluster, node.name, self._host))
             except HaError as error:
                 LOG.warning("%s: %s is silent, and the other members cannot be asked: %s", name, node.name, error)
                 return

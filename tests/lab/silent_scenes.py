@@ -1,4 +1,4 @@
-"""A node falls silent: ``silent_scenes.py SYSTEM`` prints as JSON what its followers did, for one link and for the whole node."""
+"""A node falls silent: ``silent_scenes.py SYSTEM SCENE...`` prints as JSON what the followers did in each scene."""
 
 from __future__ import annotations
 
@@ -28,18 +28,19 @@ WRITES, WRITE_SECONDS = 60, 15.0
 PATIENT = "&socketTimeoutMS=2000"
 
 
-def main(system: str) -> int:
-    """Both scenes in one group."""
+def main(system: str, *scenes: str) -> int:
+    """All scenes in one group."""
     with Run("osvc_ha-silence-") as run:
         lab = CableLab(run, redis=REDIS) if system == "redis" else MongoCableLab(run, **MONGO)
         lab.start(*lab.nodes)
         first = lab.await_master()
         for node in lab.nodes:
             lab.start_member_watch(node)
-        others = [node for node in lab.nodes if node != first]
-        wait_until("the followers to hear its node", lambda: all(" answers; " in _log(lab, node) for node in others), 30)
+        heard = lab.nodes if system == "mongo" else [first]
+        pairs = [(node, other) for node in lab.nodes for other in heard if other != node]
+        wait_until("the followers to hear the others", lambda: all(f"{other} answers; " in _log(lab, node) for node, other in pairs), 30)
         try:
-            json.dump({"link": _link(lab, first), "node": _node(lab, first)}, sys.stdout)
+            json.dump({name: SCENES[name](lab, first) for name in scenes}, sys.stdout)
         finally:
             for node in lab.nodes:
                 print(f"{node}:\n{_log(lab, node)}", file=sys.stderr)
@@ -63,6 +64,19 @@ def _node(lab: CableLab, master: str) -> dict[str, Any]:
     lab.heal(master)
     wait_until("the old one to follow", lambda: _follows(lab, master), 30)
     return {"seconds": seconds, "takeovers": _takeovers(lab), "back": lab.await_master() == master}
+
+
+def _source(lab: MongoCableLab, primary: str) -> dict[str, Any]:
+    """One secondary copies from the other, which is cut off. w:majority needs the first one then."""
+    lost, left = (node for node in lab.nodes if node != primary)
+    with Writer(lab.run, lab.addresses, lab.port, "source", SET, PATIENT, through=(lab.addresses[primary], lab.port)) as writer:
+        for node, source in ((lost, primary), (left, lost)):
+            assert line_up([Peer(lab.addresses[node], lab.port)], f"{lab.addresses[source]}:{lab.port}", time.monotonic() + 30, Host())
+        lab.cut(lost)
+        writer.progress(WRITES, WRITE_SECONDS)
+    lab.heal(lost)
+    lab.await_complete()
+    return {"outage": writer.outage(), "takeovers": _takeovers(lab), "replaced": lab.await_master() != primary}
 
 
 @contextlib.contextmanager
@@ -97,5 +111,7 @@ def _log(lab: CableLab, node: str) -> str:
     return log.read_text()
 
 
+SCENES = {"link": _link, "node": _node, "source": _source}
+
 if __name__ == "__main__":
-    sys.exit(main(sys.argv[1]))
+    sys.exit(main(*sys.argv[1:]))
