@@ -5,6 +5,8 @@ docs/cli.md describes the exit codes and all JSON output.
 
 from __future__ import annotations
 
+import atexit
+import gc
 import importlib
 import os
 import sys
@@ -55,6 +57,8 @@ Messages name pages as docs/...; they are in /usr/share/osvc-ha/docs after `osvc
 KINDS = {ConfigError: "config", ObserveError: "observe", UnsafePlan: "unsafe", ApplyError: "apply", NotConverged: "not-converged"}
 USAGE = 2
 STOPPED = 130
+# More objects than the imports of one system make.
+OBJECTS = 100_000
 
 
 class Lazy(click.Group):
@@ -87,6 +91,10 @@ def group() -> None:
 def main() -> None:
     """The entry point. An error is one line (or one JSON object) and an exit code, never a traceback."""
     words = sys.argv[1:]
+    if words[:1] == ["resource"]:
+        # Agent 3 runs this for every status. Nearly all its objects are imported code, in which the collector finds nothing to free.
+        gc.set_threshold(OBJECTS)
+        atexit.register(gc.freeze)
     try:
         code = group(words, prog_name="osvc-ha", standalone_mode=False)
         # A handler that the kernel starts has no standard streams.
