@@ -25,7 +25,8 @@ from osvc_ha.drill.report import Case
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError
 
-LEAST_RUNS = 3
+# With two agents and two settings, that is twenty power cuts for each system.
+LEAST_RUNS = 5
 SET = "prod/svc/mongo"
 RATE = 100.0
 CALM_SECONDS = 10.0
