@@ -12,6 +12,7 @@ import os
 import socket
 import struct
 from collections.abc import Iterator
+from functools import lru_cache
 from typing import Tuple
 
 Listening = Tuple[str, int]
@@ -70,7 +71,9 @@ def parse_sockets(table: str) -> Iterator[Tuple[Listening, str]]:
             yield (_address(raw), int(port, 16)), rest[5] if len(rest) > 5 else ""
 
 
+@lru_cache(maxsize=256)
 def _address(raw: bytes) -> str:
+    """A thousand listeners have few addresses."""
     address = ipaddress.ip_address(raw)
     mapped = getattr(address, "ipv4_mapped", None)
     return "*" if address.is_unspecified else str(mapped or address)

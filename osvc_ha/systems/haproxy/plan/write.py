@@ -151,8 +151,13 @@ def text_of(actual: Actual, fragment: Fragment, most: int) -> str:
         text += f"    # {fragment.cert}: {actual.certificates[fragment.cert]}\n"
     for name in (fragment.auth, f"{fragment.auth}.sentinel", STARTUP + fragment.auth) if fragment.auth else ():
         text = text.replace(f"    @AUTH {name}@\n", actual.credentials.get(name, ""))
+    return _fitted(text, most, actual.ipv6)
+
+
+@lru_cache(maxsize=2048)
+def _fitted(text: str, most: int, ipv6: bool) -> str:
     text = MAXCONN.sub(lambda found: f"    maxconn {min(int(found.group(1)), most)}", text)
-    return BOTH.sub(r"\1*:\2\n\1[::]:\2 v6only\n" if actual.ipv6 else r"\1*:\2\n", text)
+    return BOTH.sub(r"\1*:\2\n\1[::]:\2 v6only\n" if ipv6 else r"\1*:\2\n", text)
 
 
 def _refused(actual: Actual, name: str, login: bool) -> str:

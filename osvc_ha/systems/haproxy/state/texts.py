@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from functools import lru_cache
 from typing import Optional, Tuple
 
 from osvc_ha.planner.diff import diff
@@ -66,6 +67,7 @@ def binds_in(text: Optional[str]) -> frozenset[Tuple[str, int]]:
     return frozenset(_binds(text or ""))
 
 
+@lru_cache(maxsize=2048)
 def addresses_in(text: str) -> Tuple[str, ...]:
     """The addresses on which a listener's fragment listens, in its order."""
     return tuple(address for address, _ in _binds(text))
