@@ -50,6 +50,8 @@ CLOSEST = 0.02
 RECENT = 20
 # The maximum share of time that looking may take in a storm of events.
 SHARE = 0.05
+# A placement change is a few events in a row, and the last one counts. So looks at events may be this many seconds ahead of their share.
+CREDIT = 10.0
 # Seconds after which to look even without an event. If that finds a change, the stream has missed it.
 BACKSTOP = 5.0
 GRACE = 1.0
@@ -92,6 +94,8 @@ class Pace:
         self._last = now - BACKSTOP
         self._close_until = 0.0
         self._least = CLOSEST
+        # When the looks so far are within their share.
+        self._paid = now
         self._costs: Deque[float] = deque(maxlen=RECENT)
         self.at = now
 
@@ -99,7 +103,7 @@ class Pace:
         """Something happened."""
         self._close_until = now + CLOSE_FOR
         self._gap = CLOSEST
-        self.at = min(self.at, max(now, self._last + self._least))
+        self.at = min(self.at, max(now, self._last + CLOSEST, min(self._last + self._least, self._paid - CREDIT)))
 
     def looked(self, now: float, cost: float) -> None:
         """A glance ended."""
@@ -107,6 +111,7 @@ class Pace:
         self._costs.append(cost)
         # One look alone says nothing. The first is slow while a node starts its services, and events would wait twenty times as long.
         self._last, self._least = now, max(CLOSEST, min(self._costs) / SHARE if len(self._costs) > 1 else 0.0)
+        self._paid = min(max(self._paid, now), now + CREDIT) + self._least
         close = now - cost < self._close_until
         self.at = now + (max(self._gap, self._least) if close else BACKSTOP)
         self._gap *= 2

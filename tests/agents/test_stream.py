@@ -224,3 +224,22 @@ def test_one_slow_first_look_does_not_delay_the_next_event() -> None:
     pace.looked(100.5, 0.5)
     pace.heard(101.0)
     assert pace.at == 101.0
+
+
+def waits_of_events(count: int) -> list[float]:
+    """Each event comes 30 ms after the last look, which took 10 ms."""
+    pace, waits, now = Pace(100.0), [], 100.0
+    for _ in range(count):
+        pace.heard(now)
+        waits.append(max(0.0, pace.at - now))
+        now += waits[-1] + 0.01
+        pace.looked(now, 0.01)
+        now += 0.03
+    return waits
+
+
+def test_a_few_events_in_a_row_are_looked_at_at_once_and_a_storm_keeps_to_its_share() -> None:
+    """The last event of a stop is the one that moves the clients."""
+    waits = waits_of_events(1000)
+    assert waits[:20] == [0.0] * 20
+    assert 0.01 * 500 / (sum(waits[500:]) + 0.04 * 500) <= 0.0501
