@@ -51,7 +51,7 @@ RECENT = 20
 # The maximum share of time that looking may take in a storm of events.
 SHARE = 0.05
 # A placement change is a few events in a row, and the last one counts. So looks at events may be this many seconds ahead of their share.
-CREDIT = 10.0
+CREDIT = 20.0
 # Seconds after which to look even without an event. If that finds a change, the stream has missed it.
 BACKSTOP = 5.0
 GRACE = 1.0

@@ -53,7 +53,6 @@ LOG = logging.getLogger("osvc_ha.follower.silence")
 CALM_SECONDS = 0.1
 ANSWER_SECONDS = 0.03
 LONGEST_GAP = 0.5
-IDLE_SECONDS = 1.0
 TURN_SECONDS = 2.0
 AGAIN_SECONDS = 0.2
 HANG_UP_SECONDS = 0.05
@@ -164,6 +163,8 @@ class Listener:
         # System -> the node that was last seen with the role.
         self._heads: Dict[str, str] = {}
         self._ended = threading.Event()
+        # Wakes the thread while it listens to nobody.
+        self._needed = threading.Event()
         self._thread = threading.Thread(target=self._listen, name="silence", daemon=True)
 
     def __enter__(self) -> Listener:
@@ -173,6 +174,7 @@ class Listener:
     def __exit__(self, *_: object) -> None:
         """End the thread. A takeover that has begun goes on to its end."""
         self._ended.set()
+        self._needed.set()
         self._thread.join()
 
     def marking(self, read: Callable[[], Cluster]) -> Callable[[], Cluster]:
@@ -206,6 +208,7 @@ class Listener:
             except OSError as error:
                 LOG.warning("%s: cannot listen to %s: %s", name, other, error)
         self._nodes = nodes
+        self._needed.set()
 
     def _node(self, one: Followed, neighbours: Neighbours[Any, Any], name: str, cluster: Cluster) -> _Node:
         """The one that is listened to already, if it is still the same."""
@@ -217,7 +220,14 @@ class Listener:
 
     def _listen(self) -> None:
         nodes: Tuple[_Node, ...] = ()
-        while not self._ended.wait(min((node.pause for node in nodes), default=IDLE_SECONDS)):
+        while True:
+            if nodes:
+                self._ended.wait(min(node.pause for node in nodes))
+            else:
+                self._needed.wait()
+            self._needed.clear()
+            if self._ended.is_set():
+                return
             before, nodes = nodes, tuple(self._nodes.values())
             for node in before:
                 if node not in nodes:
