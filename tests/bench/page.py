@@ -45,7 +45,8 @@ refusal or a time-out of 1 s; an *outage* or *stall* is the longest time without
 Sentinels and HAProxies run on loopback addresses, each node with its follower. Sentinel's down-after is 1 s and its failover-timeout 5 s;
 HAProxy checks every 100 ms.
 
-**MongoDB's clients** are PyMongo with retryable writes and `w: majority`, with the defaults of osvc_ha's keywords. The server is mongod 8.0.23.
+**MongoDB's clients** are PyMongo with retryable writes and `w: majority`, with the defaults of osvc_ha's keywords. The server is
+mongod 8.0.23.
 """
 
 
