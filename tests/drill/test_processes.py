@@ -211,7 +211,8 @@ def test_terminate_kills_what_does_not_listen(run: Run) -> None:
 
 def test_paused_program_is_asked_before_it_is_killed(run: Run) -> None:
     """A paused server wakes up to end in its own way, without waiting for the deadline."""
-    script = "trap 'touch ended; exit' TERM; touch ready; while :; do sleep 0.01; done"
+    # No command in the foreground: sh starts those by vfork, and a pause before the child's exec leaves it in state D, not T.
+    script = "trap 'touch ended; exit' TERM; sleep 1000 & : >ready; wait"
     paused = run.start("paused", ["sh", "-c", script]).await_ready((run.directory / "ready").exists)
     paused.pause()
     wait_until("its stop", lambda: state(paused.pid) == "T")
