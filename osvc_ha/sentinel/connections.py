@@ -218,10 +218,12 @@ class _Link:
                 self.connected = True
             if not self._secured:
                 self._shake_hands()
+            self.wants_to_write = False
+            if not self._outgoing:
+                self._receive()
+            # No reply is there right after sending, so reading waits for the next call.
             while self._outgoing:
                 self._outgoing = self._outgoing[self._socket.send(self._outgoing) :]
-            self.wants_to_write = False
-            self._receive()
         except OSError as error:
             waits = waits_to(error, self.peer.tls)
             if waits:
