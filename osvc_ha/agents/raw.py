@@ -41,7 +41,7 @@ def mark(host: Host, raw: Path, parse: Parse = parse_json) -> Tuple[object, ...]
     """
     document = ask(host, raw, "daemon_status", NO_OBJECTS, parse=parse)
     nodes = some(some(document, "agent 2.1 status: ", "monitor"), "agent 2.1 status: monitor", "nodes")
-    stamps = tuple((name, entry.get("updated"), str(entry.get("gen"))) for name, entry in nodes.items() if isinstance(entry, Mapping))
+    stamps = tuple((name, entry.get("updated"), str(entry.get("gen"))) for name, entry in nodes.items() if isinstance(entry, dict))
     return stamps, tuple(_heard(document))
 
 
@@ -54,9 +54,9 @@ def tells_nothing(found: Tuple[object, ...]) -> bool:
 def _heard(document: Mapping[str, Any]) -> list[Tuple[object, ...]]:
     """The heartbeat receivers, their states, and the nodes they hear."""
     return [
-        (key, thread.get("state"), *((peer, seen.get("beating")) for peer, seen in peers.items() if isinstance(seen, Mapping)))
+        (key, thread.get("state"), *((peer, seen.get("beating")) for peer, seen in peers.items() if isinstance(seen, dict)))
         for key, thread in document.items()
-        if key.endswith(".rx") and isinstance(thread, Mapping) and isinstance(peers := thread.get("peers") or {}, Mapping)
+        if key.endswith(".rx") and isinstance(thread, dict) and isinstance(peers := thread.get("peers") or {}, dict)
     ]
 
 
