@@ -8,9 +8,8 @@ from __future__ import annotations
 import json
 import logging
 from collections.abc import Container, Mapping
-from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, Dict, Optional, Tuple
+from typing import Any, Dict, NamedTuple, Optional, Tuple
 from urllib.parse import quote, unquote
 
 from osvc_ha.host import Host
@@ -22,8 +21,7 @@ DIRECTORY = Path("/var/lib/osvc_ha/keywords")
 AnySystem = System[Any, Any, Any]
 
 
-@dataclass(frozen=True)
-class Memory:
+class Memory(NamedTuple):
     """The remembered keywords of one resource. service: full path. rid: the section; "" disables the memory (a command by hand)."""
 
     system: AnySystem

@@ -8,9 +8,8 @@ from __future__ import annotations
 
 import contextlib
 import logging
-from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, Tuple
+from typing import Any, NamedTuple, Tuple
 from urllib.parse import quote, unquote
 
 from osvc_ha.host import Host
@@ -22,8 +21,7 @@ LOG = logging.getLogger("osvc_ha.servers")
 DIRECTORY = Path("/run/osvc_ha/servers")
 
 
-@dataclass(frozen=True)
-class Server:
+class Server(NamedTuple):
     """A process of a resource. begun: its ``identity``."""
 
     service: str

@@ -6,8 +6,8 @@ import os
 import re
 import socket
 import stat
-from dataclasses import dataclass
 from pathlib import Path
+from typing import NamedTuple
 
 from osvc_ha.machine.text import decoded
 from osvc_ha.planner.errors import ConfigError, ObserveError
@@ -20,8 +20,7 @@ CONNECT_SECONDS = 1.0
 ONLY_ROOT = "only root can use the agent; use sudo, or --snapshot FILE to read a snapshot"
 
 
-@dataclass(frozen=True)
-class Door:
+class Door(NamedTuple):
     """The agent's socket. ``agent`` is "2.1" or "3"."""
 
     agent: str

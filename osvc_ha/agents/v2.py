@@ -91,7 +91,6 @@ class HaDriver(AgentResource):  # type: ignore[misc]
         if self.system_name in BROKEN:
             raise ex.Error(BROKEN[self.system_name])
         # Not at the top: the daemon imports this module, and needs nothing of it.
-        from osvc_ha.agents.elsewhere import Elsewhere
         from osvc_ha.agents.resource import Resource
         from osvc_ha.host import Host
         from osvc_ha.registry import load_system
@@ -101,7 +100,11 @@ class HaDriver(AgentResource):  # type: ignore[misc]
         read = Source(None, "", host).read
         path = f"{self.svc.namespace or 'root'}/{self.svc.kind}/{self.svc.name}"
         system = load_system(self.system_name)
-        kind = Elsewhere if system.needs else Resource
+        kind = Resource
+        if system.needs:
+            from osvc_ha.agents.elsewhere import Elsewhere
+
+            kind = Elsewhere
         return kind(system, self.given, path, (lambda: self._read(read)) if fresh else lambda: self._glance(read), host, str(self.rid))
 
     def abort_start(self) -> bool:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass, field
 from typing import Dict, List, NamedTuple, Optional, Tuple
 
 from osvc_ha.cluster.alphabets import LONGEST_NAME, NAME, shown
@@ -20,8 +19,7 @@ FAMILY = "osvc."
 MAIN = "main"
 
 
-@dataclass(frozen=True)
-class Labelled:
+class Labelled(NamedTuple):
     """The labels of one source.
 
     who: its name in messages. listener: the name of the listener whose labels name none. group: the default Sentinel group.
@@ -34,7 +32,7 @@ class Labelled:
     listener: str
     group: str
     labels: Mapping[str, str]
-    misspelt: Mapping[str, str] = field(default_factory=dict)
+    misspelt: Mapping[str, str] = {}
 
     def correction(self, label: str) -> str:
         """The message about a misspelt one."""

@@ -10,8 +10,7 @@ The follower makes the Cluster anew at each event. ``Objects`` then keeps the ob
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
-from typing import Any, Dict, FrozenSet, Iterator, Optional, Set, Tuple
+from typing import Any, Dict, FrozenSet, Iterator, NamedTuple, Optional, Set, Tuple
 
 from osvc_ha.cluster.reading import Known, actor_path, instance_of, names_at, preferred, section, sections_by_path, some, strings, text_at
 from osvc_ha.cluster.types import Cluster, Instance, Node, Object, Sections
@@ -81,13 +80,12 @@ def _node(name: str, entry: Any, alive: bool, local: str) -> Node:
     return Node(name, alive, bool(entry.get("frozen")), strings(labels))
 
 
-@dataclass(frozen=True)
-class _Look:
+class _Look(NamedTuple):
     """The input of the objects. nodes: each with its reports on configs and on instances, by path; the local node comes first."""
 
     names: Tuple[str, ...] = ()
     nodes: Tuple[Tuple[str, Report, Report], ...] = ()
-    configs: Mapping[str, Sections] = field(default_factory=dict)
+    configs: Mapping[str, Sections] = {}
 
 
 class Objects:

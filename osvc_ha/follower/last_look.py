@@ -8,21 +8,19 @@ from __future__ import annotations
 
 import json
 from collections.abc import Mapping
-from dataclasses import dataclass, field
-from typing import Any, Optional, Tuple
+from typing import Any, NamedTuple, Optional, Tuple
 
 from osvc_ha.planner.reconcile import Health
 from osvc_ha.planner.types import Status
 
 
-@dataclass(frozen=True)
-class Seen:
+class Seen(NamedTuple):
     """One look. looked_at: seconds since the epoch. problem: why the cluster could not be read, or "". systems: name -> health."""
 
     pid: int = 0
     looked_at: float = 0.0
     problem: str = ""
-    systems: Mapping[str, Health] = field(default_factory=dict)
+    systems: Mapping[str, Health] = {}
 
 
 def troubles(seen: Seen) -> Tuple[str, ...]:

@@ -19,7 +19,7 @@ sooner after a first failure (``Check.hurry``):
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import NamedTuple, Tuple
 
 from osvc_ha.cluster.addresses import address_of
@@ -45,8 +45,7 @@ DOUBT = " observe layer4 error-limit 1 on-error sudden-death"
 Members = Mapping[str, Tuple[str, int]]
 
 
-@dataclass(frozen=True)
-class RedisGroup:
+class RedisGroup(NamedTuple):
     """One Sentinel group behind HAProxy: its name here, Sentinel's name for it, where its parts are, and its single-writer backends.
 
     tls: its servers and Sentinels speak TLS. cert: the file with the certificate and key to show them, if any.
@@ -102,7 +101,7 @@ def groups_of(listeners: Iterable[Listener], addresses: Mapping[str, str]) -> Tu
         before = found.get(group) or RedisGroup(
             group, listener.group, servers, listener.sentinel_port, listener.auth, (), listener.check_tls, listener.check_cert
         )
-        found[group] = replace(before, backends=(*before.backends, backend))
+        found[group] = before._replace(backends=(*before.backends, backend))
     return tuple(found.values())
 
 

@@ -27,8 +27,7 @@ class Server(NamedTuple):
     admin: str = "ready"
 
 
-@dataclass(frozen=True)
-class Fragment:
+class Fragment(NamedTuple):
     """The part of the config for one listener. HAProxy can have it or not, independently of all others.
 
     key: the listener, or ``group <id>`` for the checks that a Redis group's listeners share.
