@@ -36,10 +36,12 @@ class Feed:
     """Reads the cluster repeatedly. A config is only read if it has changed since any process of osvc_ha last read it.
 
     sight: reads the agent's status. A follower that uses it too leaves its last status there for ``read``.
+    status: the document of the last reading.
     """
 
     def __init__(self, host: Host) -> None:
         self.sight = Sight(host)
+        self.status: Mapping[str, Any] = {}
         self._host = host
         self._memory = ConfigMemory(host)
         self._peers = PeerConfigs(host)
@@ -76,7 +78,7 @@ class Feed:
                 raise _both(error, second) from error
 
     def _through(self, door: Door) -> Cluster:
-        status = self.sight.take(door) or self.sight.status(door)
+        self.status = status = self.sight.take(door) or self.sight.status(door)
         marks = self.sight.marks(door, status)
         if marks is not self._marks:
             self._recall(door.agent, status, marks)
@@ -91,6 +93,7 @@ class Feed:
         """Read with ``om``. It also works with an agent in another directory, or with agent 3's network listener."""
         try:
             agent, status, ask = om_reading.reading(self._host)
+            self.status = status
             marks = (raw if agent == "2.1" else rest).marks(status, local_name())
             self._recall(agent, status, marks)
             # om asks for all configs at once, and would fail as a whole for one silent peer.

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator, Mapping
 from datetime import datetime, timezone
-from typing import Any, Dict, Optional, Tuple
+from typing import Any, Dict, Tuple
 
+from osvc_ha.agents.moments import moment
 from osvc_ha.agents.sight import Sight
 from osvc_ha.agents.sockets import find_door
 from osvc_ha.cluster.reading import actor_path
@@ -15,7 +15,6 @@ from osvc_ha.planner.errors import HaError
 
 # Service -> node -> seconds.
 Ages = Dict[str, Dict[str, int]]
-MOMENT = re.compile(r"(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d)(?:\.\d+)?(Z|[+-]\d\d:\d\d)$")
 
 
 def ages(host: Host) -> Ages:
@@ -36,14 +35,6 @@ def ages_in(agent: str, document: Mapping[str, Any], now: float) -> Ages:
         if looked is not None:
             found.setdefault(path, {})[node] = max(0, round(now - looked))
     return found
-
-
-def moment(text: str) -> Optional[float]:
-    """An RFC 3339 time in seconds since the epoch; None if it is invalid, or Go's zero time."""
-    match = MOMENT.match(text.strip())
-    if match is None or match[1].startswith("0001"):
-        return None
-    return datetime.fromisoformat(match[1] + match[2].replace("Z", "+00:00")).timestamp()
 
 
 def spoken(seconds: float) -> str:

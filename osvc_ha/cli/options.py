@@ -139,9 +139,12 @@ def of_system(name: str) -> Callable[[Callable[..., None]], Callable[..., None]]
 def _asked(
     name: str, asked: Verb, path: str, snapshot: Optional[Path], node: str, settings: Optional[Path], pairs: tuple[str, ...], form: str
 ) -> Asked:
+    # Not at the top: a resource's process does not need it.
+    from osvc_ha.agents.settled import SettledFeed
+
     host = Host()
     wanted = Wanted((name,), settings, pairs, path, host, snapshot is not None)
-    reader = Source(snapshot, node, host)
+    reader = Source(snapshot, node, host, SettledFeed(host) if asked is Verb.FOLLOW else None)
     cluster = reader.read()
     [(system, config)] = wanted.of(cluster, reader)
     return Asked(system, config, cluster, asked, host, form)

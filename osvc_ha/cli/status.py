@@ -8,6 +8,7 @@ from typing import Any, List, Optional, Tuple
 
 import click
 
+from osvc_ha.agents import moments
 from osvc_ha.cli import again, ages, listing, options, page
 from osvc_ha.cli.service import from_snapshot
 from osvc_ha.cluster.labels import discover
@@ -136,5 +137,5 @@ def _health(system: System[Any, Any, Any], config: Any, cluster: Cluster, host: 
 def _taken(snapshot: Path, host: Host) -> str:
     """The time and age of a snapshot; "" if the file does not contain it."""
     found = TAKEN.findall(host.read(snapshot) or "")
-    moment = ages.moment(found[-1]) if found else None
+    moment = moments.moment(found[-1]) if found else None
     return "" if moment is None else f"{ages.written(moment)}, {ages.spoken(max(0.0, host.now() - moment))} old"

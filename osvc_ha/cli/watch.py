@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Optional
 
 import click
 
+from osvc_ha.agents.settled import SettledFeed
 from osvc_ha.agents.sight import Sight
 from osvc_ha.cli import options
 from osvc_ha.follower.companions import Companions
@@ -78,7 +79,7 @@ def command(
     home = runtime_dir or next((one.config.runtime_dir for one in followed if one.system.name == "haproxy"), None)
     poke = poke or (home / "watch.sock" if home else None)
     teller = Teller(runtime_dir, service, host) if runtime_dir else None
-    source, companions = options.Source(snapshot, node, host), Companions(host)
+    source, companions = options.Source(snapshot, node, host, SettledFeed(host)), Companions(host)
     siblings = Siblings(service, like, source.evaluated, host)
     meter = Meter(service, metrics_port, metrics_dir, host)
     takeovers, ears, elections = _takeovers(source, snapshot, host, lambda: watch.wake(), meter)
@@ -97,12 +98,11 @@ def _takeovers(
 ) -> tuple[Takeovers, Listener, Elections]:
     """What acts when a server dies, and when a node falls silent; and what learns whose. With a source of its own, since the loop may be
     reading then."""
-    from osvc_ha.agents.feed import Feed
     from osvc_ha.follower.elections import Elections
     from osvc_ha.follower.silence import Listener
     from osvc_ha.follower.takeover import Takeovers
 
-    takeovers = Takeovers(source.read if snapshot else Feed(host).read, host, wake, meter.lost)
+    takeovers = Takeovers(source.read if snapshot else SettledFeed(host).read, host, wake, meter.lost)
     return takeovers, Listener(takeovers.run, wake, host), Elections(wake, host)
 
 

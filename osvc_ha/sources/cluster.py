@@ -26,17 +26,17 @@ class Source:
     """Reads the Cluster from a snapshot file, or from the agent, with the containers and addresses of this node.
 
     problems: errors of the container engines at the last reading. Unchanged configs are cached, and addresses are cached for a minute.
-    sight: reads the agent's status; also used by the thread that follows the agent.
+    sight: reads the agent's status; also used by the thread that follows the agent. feed: reads the agent, if no plain Feed will do.
     """
 
-    def __init__(self, snapshot: Optional[Path], node: str, host: Host) -> None:
+    def __init__(self, snapshot: Optional[Path], node: str, host: Host, feed: Optional[Feed] = None) -> None:
         if node and snapshot is None:
             raise ConfigError(f"--node {node}: requires --snapshot; without it, this node's view is used")
         self.problems: Tuple[Problem, ...] = ()
         self._snapshot = snapshot
         self._node = node
         self._host = host
-        self._feed = Feed(host)
+        self._feed = feed or Feed(host)
         self.sight = self._feed.sight
         self._engines = Engines(host)
         self._resolved: Mapping[str, str] = {}

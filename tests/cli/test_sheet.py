@@ -9,7 +9,8 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from osvc_ha.cli.ages import ages_in, moment, spoken
+from osvc_ha.agents.moments import moment
+from osvc_ha.cli.ages import ages_in, spoken
 from osvc_ha.cli.sheet import Sheet, Table
 
 if TYPE_CHECKING:

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import re
 import time
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 import storm
@@ -69,6 +71,21 @@ def test_a_storm_of_events_ends_right(flapping: HaLab) -> None:
     said = {name: log_of(lab, name)[len(logs[name]) :] for name in lab.names}
     assert not [text for text in said.values() if "broke" in text or "Traceback" in text], said
     assert max(used.values()) < MOST_CPU, used
+
+
+def test_a_restart_of_the_daemon_takes_no_server_from_the_clients(flapping: HaLab) -> None:
+    """The follower looks all the time, also while the new daemon has not heard its peers or read its configs."""
+    lab = flapping
+    said, worker, follower = log_of(lab, "n3"), worker_of(lab, "n3"), follower_of(lab, "n3", INGRESS)
+    waking = f"touch /run/waking; while [ -e /run/waking ]; do kill -HUP {follower}; sleep 0.05; done"
+    with ThreadPoolExecutor() as pool:
+        pool.submit(lab.machines.run, "n3", ["sh", "-c", waking], seconds=200)
+        lab.order("n3", "daemon_restart", seconds=60)
+        lab.wait("a look at the new daemon", lambda: "cluster: ok again" in log_of(lab, "n3")[len(said) :])
+        agree(lab)
+        inside(lab, "n3", "/run/waking").unlink()
+    assert not re.findall(r"haproxy: (?:set|write|reload) .*", log_of(lab, "n3")[len(said) :])
+    assert worker_of(lab, "n3") == worker
 
 
 def worker_of(lab: HaLab, name: str) -> str:
