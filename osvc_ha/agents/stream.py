@@ -23,6 +23,8 @@ ROUTE = "/api/node/name/localhost/daemon/event"
 # The events about parts of a Cluster. An agent that does not know one of them refuses the request, and is then asked for all events.
 KINDS = (
     "ClusterConfigUpdated",
+    # The status shows a lost or returned heartbeat only with this event, which may come seconds after HeartbeatStale and HeartbeatAlive.
+    "DaemonHeartbeatUpdated,changed=true",
     "ForgetPeer",
     "HeartbeatAlive",
     "HeartbeatStale",
