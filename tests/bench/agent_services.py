@@ -38,8 +38,8 @@ TEMPLATE = "/usr/share/osvc-ha/service_templates/2.1/l4-ingress.conf"
 SPACING = 2.0
 IDLE_SECONDS = 30.0
 SECONDS = 30.0
-# 200 services on three nodes are 600 processes of the agent's before it is at rest.
-BOOT_SECONDS = 400.0
+# 200 services on three nodes are 600 processes of the agent before it is at rest, and each takes up to a second of CPU.
+BOOT_SECONDS = 1200.0
 # The agent would evaluate 600 instances every ten minutes, in a process each: more than this machine has to give.
 AT_NIGHT = "03:00-03:10@10"
 CONF = f"""[DEFAULT]
