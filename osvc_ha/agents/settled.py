@@ -26,10 +26,13 @@ class SettledFeed(Feed):
 
     def read(self) -> Cluster:
         """As for any Feed. ObserveError also while the daemon starts."""
+        # The status may be as old as the question: on a busy node the answer takes many seconds.
+        asked = self._host.now()
         cluster = super().read()
         started = _started(self.status, cluster)
-        age = MOST if started is None else self._host.now() - started
-        if 0 <= age < MOST and (age < LEAST or _has_gaps(cluster)):
+        # A start in the future means that the clock was set back.
+        age = MOST if started is None or started > self._host.now() else asked - started
+        if age < LEAST or (age < MOST and _has_gaps(cluster)):
             raise ObserveError(f"OpenSVC's daemon has just started and may not know all nodes and services; that takes {MOST:g} s at most")
         return cluster
 

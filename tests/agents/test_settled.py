@@ -55,6 +55,15 @@ def test_a_whole_cluster_is_followed_after_a_few_seconds(agent, host):
     assert SettledFeed(host).read().alive() == ("n1", "n2", "n3")
 
 
+def test_a_slow_answer_is_as_old_as_its_question(agent, host, monkeypatch):
+    """The daemon starts while the question waits, and the reading ends half a minute later."""
+    unheard(agent.status)
+    started = agent.status["monitor"]["created"] = time.time()
+    monkeypatch.setattr(host, "now", lambda: started + 30 if agent.asked else started - 1)
+    with pytest.raises(ObserveError, match=STARTING):
+        SettledFeed(host).read()
+
+
 def test_agent_3_tells_its_start_in_local_time(agent3, host):
     """Its services come from the peers' reports, before it has read their configs."""
     own = agent3.status["cluster"]["node"]["n1"]
