@@ -1,8 +1,9 @@
 """What drills, metrics and logs cost.
 
-*A known gap*: a Redis master gets SIGSTOP for 0.3 s, under a drill's clients with `--rate 5000`, which connect to it directly. *Metrics and
-logs*: what the follower's loop spends on them, with one line in JSON, as a share of its reconcile of a Redis group that has nothing
-to do. The page is rendered in another thread, when it is read.
+*A known gap*: a Redis master gets SIGSTOP for 0.3 s, under a drill's clients with `--rate 5000`, which connect to it directly. The gap
+ends when Redis runs a `TIME` that has waited for it, by its own clock: after SIGCONT it needs a moment, which is a row of its own.
+*Metrics and logs*: what the follower's loop spends on them, with one line in JSON, as a share of its reconcile of a Redis group that has
+nothing to do. The page is rendered in another thread, when it is read.
 """
 
 from __future__ import annotations
@@ -13,6 +14,7 @@ import signal
 import time
 from dataclasses import replace
 
+import redis
 import yaml
 from stage import Say
 
@@ -34,7 +36,8 @@ from osvc_ha.systems.redis.drill import DRILL
 LEAST_RUNS = 20
 GAP = Case("a drill's client: what it adds to a known gap", "ms", (), 1.0)
 SHARE = Case("metrics and logs: share of a reconcile", "%", (), 3.0)
-FIGURES = (GAP, SHARE)
+WAKING = Case("a known gap: from SIGCONT until Redis runs a command", "ms", ())
+FIGURES = (GAP, WAKING, SHARE)
 
 
 def measure(runs: int, say: Say) -> list[Case]:
@@ -43,22 +46,31 @@ def measure(runs: int, say: Say) -> list[Case]:
         lab = Lab(run, reserved)
         lab.start(*lab.nodes)
         one = Followed(SYSTEM, SYSTEM.parse(yaml.safe_load((lab.directory("n1") / "settings.yaml").read_text())["redis"]))
-        return [replace(case, runs=tuple(how(lab, one) for _ in range(runs))) for case, how in ((GAP, _added), (SHARE, _share))]
+        added, waking = zip(*(_gap(lab, one) for _ in range(runs)))
+        shares = tuple(_share(lab, one) for _ in range(runs))
+    return [replace(case, runs=values) for case, values in zip(FIGURES, (added, waking, shares))]
 
 
-def _added(lab: Lab, one: Followed) -> float:
+def _gap(lab: Lab, one: Followed) -> tuple[float, float]:
     master = lab.await_master()
     pid = lab.server(master).pid
     load = Load("", "", lambda seconds: DRILL.store(one.config, lab.addresses[master], lab.redis_port, seconds, lab.host))
+    clock = redis.Connection(host=lab.addresses[master], port=lab.redis_port)
+    clock.connect()
     with Traffic(load, 5000) as traffic:
         wait_until("the clients", lambda: len(traffic.writes) > 100)
         stopped = time.monotonic()
         os.kill(pid, signal.SIGSTOP)
-        time.sleep(0.3)
-        continued = time.monotonic()
+        time.sleep(0.15)
+        clock.send_command("TIME")
+        time.sleep(0.15)
+        continued, ahead = time.monotonic(), time.time() - time.monotonic()
         os.kill(pid, signal.SIGCONT)
         wait_until("the clients", lambda: traffic.flows(continued))
-    return 1000 * abs(Ledger.of("writer", traffic.writes).outage - (continued - stopped))
+    seconds, micros = map(int, clock.read_response())
+    clock.disconnect()
+    served = seconds + micros / 1e6 - ahead
+    return 1000 * abs(Ledger.of("writer", traffic.writes).outage - (served - stopped)), 1000 * (served - continued)
 
 
 def _share(lab: Lab, one: Followed) -> float:
