@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 import time
 from collections.abc import Iterator
-from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 import storm
@@ -74,16 +73,18 @@ def test_a_storm_of_events_ends_right(flapping: HaLab) -> None:
 
 
 def test_a_restart_of_the_daemon_takes_no_server_from_the_clients(flapping: HaLab) -> None:
-    """The follower looks all the time, also while the new daemon has not heard its peers or read its configs."""
+    """The follower looks while the new daemon has not heard its peers. A cut of the network makes that moment last until it has looked."""
     lab = flapping
-    said, worker, follower = log_of(lab, "n3"), worker_of(lab, "n3"), follower_of(lab, "n3", INGRESS)
-    waking = f"touch /run/waking; while [ -e /run/waking ]; do kill -HUP {follower}; sleep 0.05; done"
-    with ThreadPoolExecutor() as pool:
-        pool.submit(lab.machines.run, "n3", ["sh", "-c", waking], seconds=200)
-        lab.order("n3", "daemon_restart", seconds=60)
-        lab.wait("a look at the new daemon", lambda: "cluster: ok again" in log_of(lab, "n3")[len(said) :])
-        agree(lab)
-        inside(lab, "n3", "/run/waking").unlink()
+    said, worker = log_of(lab, "n3"), worker_of(lab, "n3")
+    lab.order("n3", "daemon_stop")
+    lab.machines.part("n3", "n1", "n2")
+    try:
+        lab.order("n3", "run")
+        lab.wait("a look at the new daemon", lambda: re.search("just started|haproxy: set", log_of(lab, "n3")[len(said) :]))
+    finally:
+        lab.machines.heal("n3")
+    lab.wait("a look at the whole cluster", lambda: not look_now(lab, "n3", INGRESS).problem)
+    agree(lab)
     assert not re.findall(r"haproxy: (?:set|write|reload) .*", log_of(lab, "n3")[len(said) :])
     assert worker_of(lab, "n3") == worker
 
