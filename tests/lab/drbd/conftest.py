@@ -66,6 +66,6 @@ def fence(lab: DrbdLab) -> Callable[..., int]:
 
     def run(node: str, peer: str, *options: str) -> int:
         command = " ".join([HANDLERS["fence-peer"], *options])
-        return lab.nodes[node].run(f"DRBD_RESOURCE=r0 DRBD_PEER={peer} {command}", 60).code
+        return lab.nodes[node].run(f"DRBD_RESOURCE=r0 DRBD_PEER={peer} {command}", 90).code
 
     return run

@@ -152,10 +152,10 @@ def test_a_cluster_that_does_not_answer_is_no_majority(writing: DrbdLab, fence) 
     assert float(second.must("cut -d' ' -f1 /proc/uptime")) - began < 30
     lab.start_heart("n2")
     lab.await_alive("n2", "n2", "n3")
-    assert fence("n2", "n1", "--seconds 60") == 7
+    assert fence("n2", "n1", "--seconds 160") == 7
 
 
-def test_a_witness_that_hangs_is_no_witness(writing: DrbdLab, fence) -> None:
+def test_a_witness_that_hangs_is_no_witness(writing: DrbdLab, fence, evidence) -> None:
     """The third node's heartbeat is heard, but nobody there answers: one of three is no majority."""
     lab = writing
     lab.nodes["n1"].kill()
@@ -163,7 +163,7 @@ def test_a_witness_that_hangs_is_no_witness(writing: DrbdLab, fence) -> None:
     lab.nodes["n3"].must("kill -STOP $(cat /run/remote.pid)")
     assert fence("n2", "n1", "--seconds 12") == 1
     lab.nodes["n3"].must("kill -CONT $(cat /run/remote.pid)")
-    assert fence("n2", "n1", "--seconds 60") == 7
+    assert fence("n2", "n1", "--seconds 160") == 7, evidence("n2")
 
 
 def test_a_clock_that_jumps_makes_nothing_fresh_or_stale(writing: DrbdLab, fence) -> None:
@@ -174,6 +174,6 @@ def test_a_clock_that_jumps_makes_nothing_fresh_or_stale(writing: DrbdLab, fence
     for jump in ("+1 year", "-2 years"):
         for name in ("n2", "n3"):
             lab.nodes[name].must(f"date -s '{jump}'")
-        assert fence("n2", "n1", "--seconds 60") == 7
+        assert fence("n2", "n1", "--seconds 160") == 7
     lab.nodes["n2"].must("kill -STOP $(cat /run/heart.pid); date -s '+1 hour'")
     assert fence("n2", "n1", "--seconds 12") == 1

@@ -125,6 +125,23 @@ def test_a_witness_that_hangs_delays_nothing(machine, host) -> None:
     assert host.now() - began < 5
 
 
+@pytest.mark.parametrize(("node", "alive", "code"), [("n3", ["n3"], 7), ("n1", ["n1", "n3"], 4)], ids=["witness", "peer"])
+def test_a_slow_node_has_all_the_time_of_the_handler(machine, node, alive, code) -> None:
+    """A busy node needs 8 s for a login. Asked anew after a few seconds, it would never be heard, and the Primary would stay frozen."""
+    machine.drbd("n2", role="Primary")
+    machine.testifies()
+    machine.answer("n1", 'exec sh -c "$1"' if node == "n1" else "exit 255")
+    script = machine.here / f"{node}.sh"
+    script.write_text(f"case $1 in *outdate*) ;; *) sleep 8 ;; esac\n{script.read_text()}")
+    assert machine.decide(*alive, seconds=20).code == code
+
+
+def test_a_peer_that_hangs_is_reported_as_unreachable(machine) -> None:
+    """Its question is still open when the time is up."""
+    machine.answer("n1", "sleep 30")
+    assert machine.decide("n1", "n3", seconds=6).why == "n1 is alive; asked to outdate its copy: unreachable"
+
+
 def test_what_python_took_to_start_is_part_of_the_time(machine) -> None:
     """On a busy node the handler still answers, and leaves its evidence, before the hook that waits for it ends it."""
     machine.drbd("n2", role="Primary")

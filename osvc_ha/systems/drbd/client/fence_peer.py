@@ -1,7 +1,8 @@
 """The fence-peer handler: collects what plan/fence_peer.py decides on. DRBD's disk, the cluster, the witnesses, the peer's own answer.
 
-Whatever may hang (a peer that is gone, a witness behind a cut cable) is asked in a thread of its own with its own deadline, and the
-decision does not wait for it. Nothing that was known before the handler began is evidence.
+Whatever may hang (a peer that is gone, a witness behind a cut cable) is asked in a thread of its own, and the decision does not wait
+for it. A question stays open as long as the handler runs: a busy node that is asked anew never gets to answer.
+Nothing that was known before the handler began is evidence.
 """
 
 from __future__ import annotations
@@ -41,7 +42,6 @@ EVERY = 0.1
 # Questions that are open when the time is up may still be answered; after that, hooks/drbd-fence-peer ends the process.
 GRACE = 2.0
 WITNESS_SECONDS = 3.0
-REMOTE_SECONDS = WITNESS_SECONDS + 4.0
 LONGEST_LOG = 200_000
 
 
@@ -96,6 +96,7 @@ class Inquiry:
         self._lineage = lineage_of(case.resource, host, case.drbdadm)
         self._witnesses: Dict[str, Question] = {}
         self._outdating: Optional[Question] = None
+        self._unanswered = Word.NOT_ASKED
         self._local = ""
         self._note = self._noted_here = False
 
@@ -112,6 +113,7 @@ class Inquiry:
                 self._note_here()
                 continue
             if found.ask and self._outdating is not None:
+                self._unanswered = Word.UNREACHABLE
                 self._outdating.run()
             self._host.sleep(EVERY)
 
@@ -152,7 +154,7 @@ class Inquiry:
             alive=cluster.alive() if cluster is not None else (),
             trouble=trouble,
             witnesses=tuple(Witness(name, one.hears_peer, one.hears_us) for name, one in sorted(words.items())),
-            word=word or Word.NOT_ASKED,
+            word=word or self._unanswered,
             fenced=tuple(sorted(names)),
             noted=bool(total) and 2 * len(noted) > total,
         )
@@ -198,8 +200,7 @@ class Inquiry:
         words += ["--lineage", str(self._lineage), "--seconds", f"{WITNESS_SECONDS:g}", *(["--note"] if self._note else [])]
         if case.snapshot is not None:
             words += ["--snapshot", str(case.snapshot)]
-        done = self._host.run(over(case.remote, address, shlex.join(words)), seconds=REMOTE_SECONDS)
-        told = witness.read(done.out)
+        told = witness.read(self._there(address, shlex.join(words)))
         return told if told is not None and told.node == name else None
 
     def _ask_peer(self, address: str) -> Word:
@@ -217,7 +218,10 @@ class Inquiry:
         return Word.OUTDATED if after.role == "Secondary" and after.disks and after.disks <= HARMLESS_DISKS else Word.REFUSED
 
     def _state_there(self, address: str, command: str) -> State:
-        return parse_state(self._host.run(over(self._case.remote, address, command), seconds=REMOTE_SECONDS).out)
+        return parse_state(self._there(address, command))
+
+    def _there(self, address: str, command: str) -> str:
+        return self._host.run(over(self._case.remote, address, command), seconds=self._case.seconds).out
 
 
 @dataclass(frozen=True)
