@@ -136,12 +136,14 @@ def test_a_dead_master_that_a_container_engine_restarts_at_once(settled, writer,
     argv = [config.redis_server, str(settled.directory / "n1" / "server" / "redis.conf"), "--replicaof", "no", "one"]
     with attending(settled), Takeovers(lambda: cluster, settled.host, lambda: None) as takeovers:
         takeovers.look(Followed(SYSTEM, config), cluster, SYSTEM.observe(config, cluster, settled.host), time.monotonic())
-        with writer(settled, replicas=1) as load:
-            settled.kill("n1")
-            time.sleep(pause)
-            with subprocess.Popen(argv) as restarted:
+        with contextlib.ExitStack() as ending:
+            with writer(settled, replicas=1) as load:
+                settled.kill("n1")
+                time.sleep(pause)
+                # It ends after the count: where it is back before the failover, it stays the master.
+                restarted = ending.enter_context(subprocess.Popen(argv))
+                ending.callback(restarted.kill)
                 load.progress(5)
                 settled.eventually(settled.healed, 30)
                 load.progress()
-                restarted.kill()
-    assert load.lost() == set()
+            assert load.lost() == set()
