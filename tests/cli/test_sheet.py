@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+import cProfile
 import json
-import time
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -54,19 +54,18 @@ def test_a_command_to_copy_stays_one_line(columns: int) -> None:
 
 
 def test_many_services_are_shown_as_fast_as_in_json(osvc_ha: Command, tmp_path: Path) -> None:
-    """A cluster of 2000 services: the page for people takes no longer than twice the one for programs."""
+    """A cluster of 2000 services: the page for people costs less than twice the one for programs. In calls, which no load changes."""
     document = json.loads(EXAMPLE.read_text())
     shop = json.dumps(document["objects"]["prod/svc/shop"])
     document["objects"] = {f"prod/svc/s{port}": json.loads(shop.replace("8080", str(port))) for port in range(10000, 12000)}
     (tmp_path / "many.json").write_text(json.dumps(document))
 
-    def seconds(*words: str) -> float:
-        began = time.process_time()
-        osvc_ha("status", "--snapshot", tmp_path / "many.json", *words)
-        return time.process_time() - began
+    def calls(*words: str) -> int:
+        with cProfile.Profile() as profile:
+            osvc_ha("status", "--snapshot", tmp_path / "many.json", *words)
+        return sum(one.callcount for one in profile.getstats())
 
-    seconds()
-    assert seconds() < 2 * seconds("--format", "json")
+    assert calls() < 2 * calls("--format", "json")
 
 
 @pytest.mark.parametrize(
