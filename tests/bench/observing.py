@@ -36,7 +36,7 @@ from osvc_ha.systems.redis.drill import DRILL
 LEAST_RUNS = 20
 GAP = Case("a drill's client: what it adds to a known gap", "ms", (), 1.0)
 SHARE = Case("metrics and logs: share of a reconcile", "%", (), 3.0)
-WAKING = Case("a known gap: from SIGCONT until Redis runs a command", "ms", ())
+WAKING = Case("Redis alone: from SIGCONT until it runs a command", "ms", ())
 FIGURES = (GAP, WAKING, SHARE)
 
 

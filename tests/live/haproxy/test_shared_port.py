@@ -123,7 +123,7 @@ def test_what_haproxy_refuses_takes_only_its_own_name_along(shared) -> None:
         found = SYSTEM.desired(config, cluster, verb)
         bad = "\nbackend l4:prod:svc:b:main\n"
         texts = (one.text.replace(bad, f"{bad}    balance nonsense\n") for one in found.fragments)
-        return dataclasses.replace(found, fragments=tuple(dataclasses.replace(one, text=text) for one, text in zip(found.fragments, texts)))
+        return dataclasses.replace(found, fragments=tuple(one._replace(text=text) for one, text in zip(found.fragments, texts)))
 
     shared.do(Verb.STOP)
     shared.do(Verb.UNPROVISION)
