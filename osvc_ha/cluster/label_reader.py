@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
+from functools import lru_cache
 from types import MappingProxyType
 from typing import Any, Dict, List, Optional, Tuple
 
@@ -133,6 +134,20 @@ def is_closed(source: Labelled) -> bool:
 
 def listeners_of(source: Labelled, placed: Placed, problems: List[Problem]) -> List[Listener]:
     """The listeners of one source, the unnamed one first; problems are appended."""
+    listeners, wrong = _remembered(source, placed)
+    problems.extend(wrong)
+    return list(listeners)
+
+
+@lru_cache(maxsize=2048)
+def _remembered(source: Labelled, placed: Placed) -> Tuple[Tuple[Listener, ...], Tuple[Problem, ...]]:
+    """From one look of a follower to the next, few labels change."""
+    problems: List[Problem] = []
+    listeners = _read(source, placed, problems)
+    return tuple(listeners), tuple(problems)
+
+
+def _read(source: Labelled, placed: Placed, problems: List[Problem]) -> List[Listener]:
     reader = Reader(source, problems)
     enabled = reader.enabled()
     if ENABLE not in source.labels or enabled:

@@ -34,6 +34,10 @@ class Labelled(NamedTuple):
     labels: Mapping[str, str]
     misspelt: Mapping[str, str] = {}
 
+    def __hash__(self) -> int:
+        # The labels are dictionaries, which have no hash; equality still compares them.
+        return hash((self.path, self.source))
+
     def correction(self, label: str) -> str:
         """The message about a misspelt one."""
         right = self.misspelt[label]

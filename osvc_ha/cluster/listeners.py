@@ -22,6 +22,9 @@ class Placement(Enum):
     DRAIN = "drain"
     MAINT = "maint"
 
+    # Enum's own hash is written in Python, and a look takes it for every server.
+    __hash__ = object.__hash__
+
 
 @dataclass(frozen=True)
 class Listener:

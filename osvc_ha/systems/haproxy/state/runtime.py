@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
+from functools import lru_cache
 from typing import FrozenSet, NamedTuple, Tuple
 
 from osvc_ha.planner.errors import ObserveError
@@ -71,10 +72,10 @@ def _servers(table: str) -> Servers:
         if len(columns) < 8 or not columns[6].isdecimal():
             raise ObserveError(f"HAProxy's server state has an unknown line: {line[:80]!r}")
         key = columns[1], columns[3]
-        admin[key] = _admin_word(columns[6])
+        admin[key] = word = _admin_word(columns[6])
         if columns[5] == "0":
             down.add(key)
-        if admin[key] == "maint" and key[0].startswith("l4:"):
+        if word == "maint" and key[0].startswith("l4:"):
             # Most servers of a large cluster. They take no clients, whatever their checks say.
             continue
         # The rest: two weights, seconds since the last change, then the check's status, result and health.
@@ -107,9 +108,8 @@ def _rows(text: str) -> Iterator[list[str]]:
     return (row for row in rows if len(row) > 18 and row[0].isdecimal())
 
 
+@lru_cache(maxsize=256)
 def _admin_word(bits: str) -> str:
-    if bits == "0":
-        return "ready"
     number = int(bits)
     return "maint" if number & FORCED_MAINT else "drain" if number & FORCED_DRAIN else "ready"
 
