@@ -90,8 +90,12 @@ class MongoLab(Lab):
         except Trouble:
             return False
         first = [one for one in status["members"] if one["name"] == f"{self.addresses[self.nodes[0]]}:{self.port}"]
-        ages = [(status["date"] - one["electionDate"]).total_seconds() for one in first if one["stateStr"] == "PRIMARY"]
-        return bool(ages) and ages[0] > YOUNG_SECONDS + 1
+        elected = [one["electionDate"] for one in first if one["stateStr"] == "PRIMARY"]
+        if not elected:
+            return False
+        # The plan counts from the start of the term. That comes after the election, whose date also lacks the fraction of its second.
+        began = max(elected[0], status.get("electionParticipantMetrics", {}).get("newTermStartDate", elected[0]))
+        return bool((status["date"] - began).total_seconds() > YOUNG_SECONDS + 1)
 
     def client(self, name: str, rate: float) -> Client:
         """A client that writes like an application: with the set's names, majority writes, and the driver's retries."""
