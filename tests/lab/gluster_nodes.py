@@ -51,7 +51,12 @@ class Gluster:
             self.until(f"peer {peer}", lambda peer=peer: self.try_("n1", f"gluster peer probe {peer}") == 0)
         bricks = " ".join(f"{name}:{BRICK}" for name in self.machines.names)
         self.until("a volume", lambda: self.try_("n1", f"gluster --mode=script volume create v0 replica 3 {bricks} force") == 0)
-        self.sh("n1", f"gluster volume set v0 network.ping-timeout {PING_TIMEOUT}; gluster volume start v0")
+        self.set(f"network.ping-timeout {PING_TIMEOUT}")
+        self.sh("n1", "gluster volume start v0")
+
+    def set(self, option: str) -> None:
+        """Set an option of the volume. A server that has just joined or come back may refuse it for a moment."""
+        self.until(option, lambda: self.try_("n1", f"gluster --mode=script volume set v0 {option}") == 0)
 
     def serve(self, name: str) -> None:
         """Start the server of a node that has power."""

@@ -96,8 +96,9 @@ def test_files_in_split_brain_are_listed(gluster: Any) -> None:
     """Two servers each took a write that the other missed: the status names the file, whose readers get errors."""
     for name in ("n3",) * (not gluster.machines.running("n3")):
         gluster.reboot(name)
-    gluster.sh("n1", "; ".join(f"gluster --mode=script volume set v0 {option}" for option in _LET_IT_SPLIT))
     gluster.until("all bricks", lambda: gluster.bricks_up() == 3)
+    for option in _LET_IT_SPLIT:
+        gluster.set(option)
     for name in ("n1", "n2"):
         assert gluster.do("start", name=name).status == "up"
     gluster.sh("n1", "echo 0 > /var/shop/torn")
