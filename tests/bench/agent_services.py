@@ -1,9 +1,9 @@
 """What an event costs with 10, 50 and 200 services.
 
-Agent 2.1 on three nodes, services with one resource each, of which five have a listener. For an event, a node's agent is told that an
-instance went down or came up (`POST object_status`, so that no command of the agent runs beside it); it ends when all three HAProxies have
-it. 20 events, 2 s apart. The CPU is that of the process, less what it takes in the same time when nothing happens. The baseline is that of
-10 services. The agent's own evaluations of the services are put off until night.
+Agent 2.1 on three nodes, services with one resource each, of which five have a listener with a server behind it. For an event, a node's
+agent is told that an instance went down or came up (`POST object_status`, so that no command of the agent runs beside it); it ends when
+all three HAProxies have it. 20 events, 2 s apart. The CPU is that of the process, less what it takes in the same time when nothing
+happens. The baseline is that of 10 services. The agent's own evaluations of the services are put off until night.
 
 With more services the idle follower asks less often, so that it takes no more than 3 % of the daemon's time.
 """
@@ -59,6 +59,10 @@ check = /bin/true
 stop = /bin/true
 """
 LABELS = "\n[env]\nosvc.l4.enable = true\nosvc.l4.port = {port}\nosvc.l4.target_port = 8080\n"
+# Without a server each event would also change the ingress service's warning, and the bench would count that report, too.
+SERVER = """setsid python3 -c 'import socket
+server = socket.create_server(("", 8080))
+while True: server.accept()[0].close()' </dev/null >/dev/null 2>&1 &"""
 FLAT = 1.3
 WORDS = (
     ("follower's CPU for an event", "ms"),
@@ -179,6 +183,8 @@ def _bring_up(lab: Lab, count: int) -> None:
             if done.code:
                 raise ApplyError(f"osvc-ha install: {done.words}")
     _until(lambda: _at_rest(lab, count), f"{count} services up on every node", BOOT_SECONDS, 2.0)
+    for name in lab.names:
+        lab.machines.run(name, ["sh", "-c", SERVER], SECONDS)
     lab.order("n1", "create", seconds=200.0, path=INGRESS, file=TEMPLATE, values="")
     _until(lambda: _at_rest(lab, count, INGRESS), f"{INGRESS} on every node", BOOT_SECONDS, 2.0)
     lab.order("n1", "provision", seconds=200.0, path=INGRESS)

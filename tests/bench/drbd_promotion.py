@@ -1,7 +1,8 @@
 """What the checks before a DRBD promotion cost.
 
 Real DRBD 8.4.11 between User-Mode-Linux nodes, on which starting any program takes 50 ms. *What the guard adds*: a START inside a Python
-that runs already, as on agent 2.1, less its `drbdadm primary`. *By a program of its own*: `osvc-ha resource drbd start`, as on agent 3.
+that runs already, as on agent 2.1, less its `drbdadm primary`. It includes one `drbdsetup show`, so it follows the speed of the machine;
+the next row's baseline shows that. *By a program of its own*: `osvc-ha resource drbd start`, as on agent 3.
 *Writer killed*: kill -9 of the writing node; START and `mount` on the other, against `drbdadm primary` and `mount` at the same moment.
 """
 
