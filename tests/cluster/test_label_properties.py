@@ -10,6 +10,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from osvc_ha.cluster import label_reader
 from osvc_ha.cluster.labels import Discovery, Listener, discover
 from osvc_ha.cluster.types import Cluster, Instance, Node, Object
 
@@ -106,6 +107,8 @@ def seconds_of(cluster: Cluster) -> tuple[float, Discovery]:
     """Of the processor, the best of five runs: what the code costs, whoever else wants the machine."""
     times = []
     for _ in range(5):
+        # Otherwise only the first run would read the labels.
+        label_reader._remembered.cache_clear()
         start = time.process_time()
         discovery = discover(cluster)
         times.append(time.process_time() - start)
