@@ -109,8 +109,10 @@ class Process:
         return " | ".join(text.strip().splitlines()[-3:])[-500:]
 
     def pause(self) -> None:
-        """SIGSTOP: its sockets stay open and answer nothing."""
+        """SIGSTOP: its sockets stay open and answer nothing. Returns when it has stopped."""
         self._signal(signal.SIGSTOP)
+        if self.alive:
+            await_stopped(self.pid)
 
     def resume(self) -> None:
         """SIGCONT."""
@@ -160,6 +162,29 @@ class Process:
                 os.killpg(self.pid, number)
             else:
                 signal.pidfd_send_signal(self._fd, number)
+
+
+def await_stopped(pid: int, seconds: float = 10.0) -> bool:
+    """Wait until no thread of a process runs after SIGSTOP. False when one still does after ``seconds``.
+
+    One thread takes the signal and stops the others. While that thread waits for a CPU or a disk, the others go on answering.
+    """
+    give_up = time.monotonic() + seconds
+    while any(state not in "TtZX" for state in _thread_states(pid)):
+        if time.monotonic() >= give_up:
+            return False
+        time.sleep(0.001)
+    return True
+
+
+def _thread_states(pid: int) -> List[str]:
+    states = []
+    # The process or one of its threads may end meanwhile.
+    with contextlib.suppress(OSError):
+        for thread in os.listdir(f"/proc/{pid}/task"):
+            with contextlib.suppress(OSError):
+                states.append(Path(f"/proc/{pid}/task/{thread}/stat").read_text().rpartition(")")[2].split()[0])
+    return states
 
 
 def residents(directory: Path) -> List[int]:

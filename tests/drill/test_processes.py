@@ -190,7 +190,7 @@ def test_adopted_daemon_can_be_paused_and_killed(run: Run, start_redis: Callable
     adopted = run.adopt("theirs", pidfile)
     assert adopted.pid == redis.process.pid
     adopted.pause()
-    wait_until("its stop", lambda: state(adopted.pid) == "T")
+    assert state(adopted.pid) == "T"
     adopted.resume()
     wait_until("its return", redis.serves)
     adopted.kill()
@@ -198,6 +198,18 @@ def test_adopted_daemon_can_be_paused_and_killed(run: Run, start_redis: Callable
     adopted.kill()
     with pytest.raises(ApplyError, match="names no living process"):
         run.adopt("theirs", pidfile)
+
+
+def test_no_thread_of_a_paused_program_runs(run: Run) -> None:
+    """The signal takes a while to reach every thread, and until then the program still answers."""
+    work = "threading.Thread(target=hashlib.pbkdf2_hmac, args=('sha256', b'', b'', 2**30)).start()"
+    script = f"import hashlib, threading\nfor _ in range(4): {work}\nopen('ready', 'w')"
+    busy = run.start("busy", [sys.executable, "-c", script]).await_ready((run.directory / "ready").exists)
+    for _ in range(20):
+        busy.pause()
+        assert {state(int(thread)) for thread in os.listdir(f"/proc/{busy.pid}/task")} == {"T"}
+        busy.resume()
+    busy.kill()
 
 
 def test_terminate_kills_what_does_not_listen(run: Run) -> None:
@@ -215,7 +227,7 @@ def test_paused_program_is_asked_before_it_is_killed(run: Run) -> None:
     script = "trap 'touch ended; exit' TERM; sleep 1000 & : >ready; wait"
     paused = run.start("paused", ["sh", "-c", script]).await_ready((run.directory / "ready").exists)
     paused.pause()
-    wait_until("its stop", lambda: state(paused.pid) == "T")
+    assert state(paused.pid) == "T"
     paused.terminate(seconds=10)
     assert (run.directory / "ended").exists() and not paused.alive
 

@@ -16,6 +16,8 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any
 
+from signals import send
+
 ADDRESS = "127.0.88.1"
 PROGRAMS = ("ceph", "ceph-mon", "ceph-mgr", "ceph-osd", "ceph-mds", "ceph-fuse", "monmaptool")
 CONF = """[global]
@@ -102,8 +104,8 @@ class CephCluster:
     def pause(self, name: str, stop: bool = True) -> None:
         """Stop or continue one of the processes: ``ceph-mds``."""
         for process in self._running:
-            if str(process.args[0]) == name:  # type: ignore[index]
-                process.send_signal(signal.SIGSTOP if stop else signal.SIGCONT)
+            if str(process.args[0]) == name and process.poll() is None:  # type: ignore[index]
+                send(process.pid, signal.SIGSTOP if stop else signal.SIGCONT)
 
     def close(self) -> None:
         """End them all."""

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import signal
 from collections.abc import Callable, Iterable
 from pathlib import Path
@@ -10,6 +9,7 @@ from typing import Any
 
 from mongods import NAME, Writer, ask, primary_of, small_mongod, states
 from placed_group import PlacedGroup
+from signals import send
 
 from osvc_ha.drill.processes import Run, listening, wait_until
 from osvc_ha.planner.types import Verb
@@ -101,7 +101,7 @@ class MongoGroup(PlacedGroup):
     def signal(self, node: str, number: int) -> None:
         """A signal to a node's mongod; for SIGKILL, wait for its end."""
         pid = self.pid(node)
-        os.kill(pid, number)
+        send(pid, number)
         if number == signal.SIGKILL:
             assert self.host.wait(lambda: not self.host.alive(pid) and not listening(self.addresses[node], self.port), 5)
 

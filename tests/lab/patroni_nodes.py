@@ -6,6 +6,7 @@ import os
 import signal
 
 from operated import PATIENCE, Operated
+from signals import send
 
 from osvc_ha.drill.patroni_lab import PatroniLab
 from osvc_ha.drill.postgres_programs import find_programs, server_account
@@ -51,7 +52,7 @@ class Nodes(Operated, PatroniLab):
     def kill(self, *pids, number=signal.SIGKILL):
         assert all(pids)
         for pid in pids:
-            os.kill(pid, number)
+            send(pid, number)
 
     def begin(self, *nodes):
         """A service on these nodes, with one etcd. Returns them, the leader first."""

@@ -9,6 +9,8 @@ import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
+from signals import send
+
 from osvc_ha.cluster.types import Cluster, Instance, Node, Object
 from osvc_ha.drill.processes import Run
 from osvc_ha.host import Host
@@ -117,7 +119,7 @@ class Server:
     def kill(self, number: int = signal.SIGKILL) -> int:
         """A signal to the postmaster alone. Returns its pid."""
         pid = self.pid
-        os.kill(pid, number)
+        send(pid, number)
         return pid
 
     def end(self) -> None:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import os
 import signal
 import stat
 import sys
@@ -11,8 +10,8 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-import psutil
 import pytest
+from signals import send
 
 from osvc_ha.agents.resource import Resource
 from osvc_ha.drill.process import residents
@@ -111,13 +110,11 @@ class Follower:
     def signal(self, number: int) -> None:
         """To the one that runs."""
         (pid,) = self.pids()
-        os.kill(pid, number)
+        send(pid, number)
 
     def hold(self) -> None:
         """SIGSTOP. Returns when it writes no more."""
-        (pid,) = self.pids()
-        os.kill(pid, signal.SIGSTOP)
-        wait_until("it is stopped", lambda: psutil.Process(pid).status() == psutil.STATUS_STOPPED)
+        self.signal(signal.SIGSTOP)
 
     def kill(self) -> None:
         """As a crash would."""

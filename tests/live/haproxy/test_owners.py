@@ -6,6 +6,7 @@ import os
 import signal
 
 import pytest
+from signals import send
 
 from osvc_ha.cluster.types import Instance, Object
 from osvc_ha.drill.processes import wait_until
@@ -118,7 +119,7 @@ def test_a_hung_haproxy_of_the_first_does_not_hold_up_a_purge_of_the_second(pair
     """What the first's sockets do not say is no concern of the second's: there is nothing for it to stop."""
     pair.at(FIRST).start()
     worker = pair.front.worker()
-    os.kill(worker, signal.SIGSTOP)
+    send(worker, signal.SIGSTOP)
     try:
         assert pair.at(SECOND).do(Verb.STOP).steps == pair.at(SECOND).do(Verb.UNPROVISION).steps == ()
         assert pair.at(SECOND).health().status is Status.DOWN

@@ -7,6 +7,7 @@ import signal
 
 import pytest
 from postgres_server import PATIENCE
+from signals import send
 
 from osvc_ha.planner.errors import UnsafePlan
 from osvc_ha.planner.types import Status
@@ -30,7 +31,7 @@ def launch_and_freeze_the_recovery(server) -> int:
     server.host.launch([*as_owner(config), *argv], server.home / "by-hand.log", environment(config))
     assert server.host.wait(lambda: startup_process(server) != 0, PATIENCE, 0.001)
     frozen = startup_process(server)
-    os.kill(frozen, signal.SIGSTOP)
+    send(frozen, signal.SIGSTOP)
     return frozen
 
 

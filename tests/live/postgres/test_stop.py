@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import os
 import signal
 import subprocess
 
 import pytest
 from postgres_server import PATIENCE, PROGRAMS
+from signals import send
 
 from osvc_ha.planner.types import Status, Verb
 from osvc_ha.systems.postgres.client import process
@@ -46,7 +46,7 @@ def test_what_a_fast_stop_does_not_end_an_immediate_one_does(make_server, caplog
     server.ask("create table kept as select 1 as n")
     session = next(server.sessions(1))
     backend = int(server.ask("select pid from pg_stat_activity where backend_type = 'client backend' and pid <> pg_backend_pid()"))
-    os.kill(backend, signal.SIGSTOP)
+    send(backend, signal.SIGSTOP)
     server.stop()
     assert [record.getMessage().partition(" still runs ")[2] for record in caplog.records] == ["1 s after SIGINT; sending SIGQUIT"]
     assert (server.pid, server.orphans()) == (0, ())

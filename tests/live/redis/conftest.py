@@ -12,6 +12,7 @@ from pathlib import Path
 
 import pytest
 from placed_group import PlacedGroup
+from signals import send
 
 from osvc_ha.drill.processes import Run, listening, reserve
 from osvc_ha.planner.errors import HaError, ObserveError
@@ -126,7 +127,7 @@ class Group(PlacedGroup):
     def kill(self, node: str, what: str = "server", number: int = signal.SIGKILL) -> None:
         """A signal to one process; for SIGKILL, wait for its end."""
         pid = self.pid(node, what)
-        os.kill(pid, number)
+        send(pid, number)
         if number == signal.SIGKILL:
             at = f"{self.addresses[node]}:{self.port if what == 'server' else self.sentinel_port}"
             assert self.host.wait(lambda: not self.host.alive(pid) and self.refuses(at), 5)
