@@ -9,7 +9,6 @@ from __future__ import annotations
 import json
 import os
 from collections.abc import Mapping
-from dataclasses import dataclass
 from typing import Tuple
 
 from osvc_ha import PROGRAM
@@ -17,6 +16,7 @@ from osvc_ha.agents.resource import Resource
 from osvc_ha.agents.v3 import EXIT, PREFIX
 from osvc_ha.host import Completed
 from osvc_ha.planner.errors import ApplyError, ConfigError, HaError, ObserveError
+from osvc_ha.planner.frozen import frozen
 from osvc_ha.planner.reconcile import Health, Report, silent
 from osvc_ha.planner.types import Facts, Plan, Status, Step, Verb
 
@@ -27,7 +27,7 @@ STATUS = {code: status for status, code in EXIT.items()}
 NOT_PASSED = ("OPENSVC_", PREFIX, "PYTHON")
 
 
-@dataclass(frozen=True)
+@frozen
 class Elsewhere(Resource):
     """A Resource whose work is done by the installed program. The program's messages are passed on unchanged."""
 

@@ -6,7 +6,7 @@ Keywords in and messages out differ between the agents, and are handled in v2.py
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import Any, Dict, Optional, Tuple
 
 from osvc_ha.agents import servers
@@ -15,11 +15,12 @@ from osvc_ha.agents.sockets import local_name
 from osvc_ha.cluster.types import Cluster, Node
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ConfigError, HaError, NotConverged, ObserveError
+from osvc_ha.planner.frozen import frozen
 from osvc_ha.planner.reconcile import Health, Report, judge, look, reconcile, silent
 from osvc_ha.planner.types import Plan, Status, Step, System, Verb
 
 
-@dataclass(frozen=True)
+@frozen
 class Resource:
     """A system with its keywords, as part of a service.
 

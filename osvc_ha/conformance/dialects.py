@@ -5,16 +5,16 @@ from __future__ import annotations
 import json
 import shlex
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import dataclass
 from typing import Any, Tuple
 
 from osvc_ha.agents import v3
+from osvc_ha.planner.frozen import frozen
 
 Words = Tuple[str, ...]
 NO_OTHER_WORDS = "info and check are verbs of the exec contract; the agent calls status, start and stop"
 
 
-@dataclass(frozen=True)
+@frozen
 class Dialect:
     """rid: the resource. words: verb of a case -> arguments of `om <path>`. section: system, program, keywords -> the options of rid.
 

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from osvc_ha.planner.frozen import frozen
 
 PASS, FAIL, SKIP, NEVER = "pass", "fail", "skip", "n/a"
 
 
-@dataclass(frozen=True)
+@frozen
 class Verdict:
     """One case on one system. text: what a user would notice. expected, seen: when it failed. why: when it was not run.
 

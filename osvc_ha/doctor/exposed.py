@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import importlib
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
 from typing import Tuple
 
 from osvc_ha.cluster.addresses import address_of, is_loopback
@@ -15,6 +14,7 @@ from osvc_ha.cluster.types import Cluster
 from osvc_ha.doctor.used import Keywords
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ConfigError
+from osvc_ha.planner.frozen import frozen
 from osvc_ha.planner.values import joined
 from osvc_ha.registry import find_systems, load_system
 from osvc_ha.sources.surroundings import resolve_addresses
@@ -24,7 +24,7 @@ PART = "strangers"
 SYSTEMS = find_systems(PART)
 
 
-@dataclass(frozen=True)
+@frozen
 class Door:
     """One port to test. server: the program. keyword: the one that enables the login."""
 

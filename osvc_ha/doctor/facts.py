@@ -6,9 +6,11 @@ Durations are in seconds, times in seconds since the epoch.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import field
 from enum import Enum
 from typing import FrozenSet, Optional, Tuple
+
+from osvc_ha.planner.frozen import frozen
 
 # The least and the greatest possible lead of a clock over ours.
 Bounds = Tuple[float, float]
@@ -23,7 +25,7 @@ class Verdict(Enum):
     UNKNOWN = "unknown"
 
 
-@dataclass(frozen=True)
+@frozen
 class Finding:
     """found: one sentence. fix: the command that solves the problem, "" if there is none."""
 
@@ -32,7 +34,7 @@ class Finding:
     fix: str = ""
 
 
-@dataclass(frozen=True)
+@frozen
 class Heartbeat:
     """One ``hb#`` section. timeout: after this silence a peer counts as dead. interval: between two beats."""
 
@@ -40,7 +42,7 @@ class Heartbeat:
     interval: float = 5.0
 
 
-@dataclass(frozen=True)
+@frozen
 class NodeFacts:
     """A node that the local agent hears. label: its osvc_ha version. ready, split: its own settings, if known.
 
@@ -56,7 +58,7 @@ class NodeFacts:
     votes: Optional[Mapping[str, str]] = None
 
 
-@dataclass(frozen=True)
+@frozen
 class AgentFacts:
     """The agent's information. kind: 2.1 or 3. members: all nodes of the cluster; nodes: those that report.
 
@@ -91,7 +93,7 @@ class AgentFacts:
     withheld: Tuple[str, ...] = ()
 
 
-@dataclass(frozen=True)
+@frozen
 class Socket:
     """A listening TCP socket. Its address is ``*`` for all. program: the process name, "" if unknown."""
 
@@ -100,7 +102,7 @@ class Socket:
     program: str
 
 
-@dataclass(frozen=True)
+@frozen
 class Program:
     """name: as the keyword has it. said: its version output, "" if it is missing. launched: does a resource here run it itself?"""
 
@@ -109,7 +111,7 @@ class Program:
     launched: bool = False
 
 
-@dataclass(frozen=True)
+@frozen
 class Kept:
     """A file that contains or names secrets. mode: permission bits. open: can others use it, by the drivers' rule?"""
 
@@ -119,7 +121,7 @@ class Kept:
     secret: bool = True
 
 
-@dataclass(frozen=True)
+@frozen
 class Watcher:
     """A follower's last report. looked_at: 0 before its first look. trouble: problems that it cannot solve."""
 
@@ -130,7 +132,7 @@ class Watcher:
     trouble: Tuple[str, ...] = ()
 
 
-@dataclass(frozen=True)
+@frozen
 class Taken:
     """A port that one of our servers needs. who, way_out: from port_holders.py. service: the one that needs it, "" if there is none yet."""
 
@@ -141,7 +143,7 @@ class Taken:
     service: str = ""
 
 
-@dataclass(frozen=True)
+@frozen
 class Facts:
     """The input of all checks.
 
@@ -183,7 +185,7 @@ class Facts:
     labels: Tuple[str, ...] = ()
 
 
-@dataclass(frozen=True)
+@frozen
 class Check:
     """One line of the table."""
 

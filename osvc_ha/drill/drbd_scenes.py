@@ -8,10 +8,10 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable
-from dataclasses import dataclass
 from typing import Tuple
 
 from osvc_ha.planner.errors import ApplyError
+from osvc_ha.planner.frozen import frozen
 
 from .ledger import Summary
 from .report import SceneResult
@@ -23,7 +23,7 @@ PROMOTION_SECONDS = 60.0
 RESYNC_SECONDS = 60.0
 
 
-@dataclass(frozen=True)
+@frozen
 class DrbdScene:
     """A scene: its name, the fault, and the maximum outage in seconds.
 

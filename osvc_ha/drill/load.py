@@ -10,10 +10,10 @@ import os
 import sys
 import time
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
 from pathlib import Path
 
 from osvc_ha.planner.errors import ApplyError, ConfigError, ObserveError
+from osvc_ha.planner.frozen import frozen
 
 from .client import PASSWORD_VARIABLE, Failure, Wire
 from .ledger import Ledger, parse_ops
@@ -24,7 +24,7 @@ KEY_PREFIX = "osvc_ha:drill:"
 LATELY = 16384  # bytes of a client's file: about two seconds at 200 operations per second
 
 
-@dataclass(frozen=True)
+@frozen
 class Client:
     """A running client. ``key`` is the list a writer appends its numbers to."""
 

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterable, Sequence
-from dataclasses import asdict, dataclass
+from dataclasses import asdict
 from math import isfinite
 from pathlib import Path
 from statistics import median
@@ -15,11 +15,12 @@ from typing import Dict, Optional, TextIO, Tuple
 
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ConfigError
+from osvc_ha.planner.frozen import frozen
 
 from .ledger import Summary
 
 
-@dataclass(frozen=True)
+@frozen
 class SceneResult:
     """One row: the scene, what the clients saw, and whether it passed. ``why``: the reason of a failure."""
 
@@ -74,7 +75,7 @@ def _print_table(columns: Sequence[str], rows: Sequence[Sequence[str]], good: Se
     Console(file=out).print(table)
 
 
-@dataclass(frozen=True)
+@frozen
 class Case:
     """The runs of a measurement. Lower is better.
 
@@ -90,7 +91,7 @@ class Case:
     baseline: Tuple[float, ...] = ()
 
 
-@dataclass(frozen=True)
+@frozen
 class Entry:
     """One figure of bench.json. ``limit`` bounds ``ratio`` when there is a ``baseline``, else ``value``."""
 

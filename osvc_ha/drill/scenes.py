@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass
 from typing import Generic, Optional, Tuple, TypeVar
+
+from osvc_ha.planner.frozen import frozen
 
 from .lab import DOWN_AFTER, Lab
 from .ledger import Ledger, Summary, summarise
@@ -23,7 +24,7 @@ BAD_LABEL = "demo/svc/typo"
 MANY = 1000
 
 
-@dataclass(frozen=True)
+@frozen
 class Limits:
     """The limits of a scene. outage: seconds. failed, failed_reads: failed operations per writer and reader. No scene may lose a write.
 
@@ -35,7 +36,7 @@ class Limits:
     failed_reads: int = 0
 
 
-@dataclass(frozen=True)
+@frozen
 class Scene(Generic[LabT]):
     """A scene: its name, its action, and its limits."""
 

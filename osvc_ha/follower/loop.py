@@ -13,13 +13,14 @@ import select
 import socket
 import time
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import Any, Optional, Tuple
 
 from osvc_ha.cluster.addresses import remembering
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError, HaError
+from osvc_ha.planner.frozen import frozen
 from osvc_ha.planner.reconcile import Health, Report, judge, reconcile
 from osvc_ha.planner.types import Status, Step, System, Verb
 
@@ -33,7 +34,7 @@ UNWELL = 5.0
 ACTIVE_SECONDS = 60.0
 
 
-@dataclass(frozen=True)
+@frozen
 class Followed:
     """A system with its parsed config."""
 

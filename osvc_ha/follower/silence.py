@@ -36,7 +36,7 @@ import logging
 import threading
 import time
 from collections.abc import Callable, Collection, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import Any, Dict, Optional, Tuple
 
 from osvc_ha.cluster.types import Cluster
@@ -45,6 +45,7 @@ from osvc_ha.follower.loop import Followed
 from osvc_ha.host import Host
 from osvc_ha.machine.hang_up import hang_up
 from osvc_ha.planner.errors import HaError
+from osvc_ha.planner.frozen import frozen
 from osvc_ha.planner.types import Neighbours
 from osvc_ha.sentinel.endpoints import resolve
 
@@ -63,7 +64,7 @@ AGREE_SECONDS = 10.0
 TakeOver = Callable[[Followed, str, Collection[str]], bool]
 
 
-@dataclass(frozen=True)
+@frozen
 class Hearing:
     """What this node has heard of another one.
 

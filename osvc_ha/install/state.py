@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import field
 from pathlib import Path
 from typing import Optional, Tuple
 
 from osvc_ha import PROGRAM
+from osvc_ha.planner.frozen import frozen
 
 STABLE = Path(PROGRAM).parents[1]
 HOOK = "hook#osvc_ha"
@@ -24,7 +25,7 @@ EVENTS: Mapping[str, str] = {
 }
 
 
-@dataclass(frozen=True)
+@frozen
 class Places:
     """The distribution's files, and their places on a node.
 
@@ -53,7 +54,7 @@ class Places:
         return self.agent_root / "site_opensvc" / "drivers" if self.agent_root else None
 
 
-@dataclass(frozen=True)
+@frozen
 class Found:
     """What exists at a path. kind: absent, link (``target`` as written), file or directory."""
 
@@ -61,7 +62,7 @@ class Found:
     target: str = ""
 
 
-@dataclass(frozen=True)
+@frozen
 class Agent:
     """The agent's configuration. version: 2.1 or 3. hook: our section, {} if missing. label: this node's label, "" if missing.
 
@@ -74,7 +75,7 @@ class Agent:
     others: Optional[Tuple[str, ...]] = ()
 
 
-@dataclass(frozen=True)
+@frozen
 class Actual:
     """The present state. entries: path -> what exists there. dull: programs that are not executable.
 
@@ -89,7 +90,7 @@ class Actual:
     drivers: Mapping[str, str] = field(default_factory=dict)
 
 
-@dataclass(frozen=True)
+@frozen
 class Desired:
     """The wanted state: links (path -> target), the hook section (without ``events``: none) and the label ("": none).
 

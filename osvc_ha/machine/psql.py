@@ -2,16 +2,17 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from dataclasses import field
 
 from osvc_ha.host import Host
 from osvc_ha.machine.accounts import plain_environment
 from osvc_ha.planner.errors import ApplyError
+from osvc_ha.planner.frozen import frozen
 
 SECONDS = 3.0
 
 
-@dataclass(frozen=True)
+@frozen
 class Login:
     """psql: the program. ca: a file; with it, the server has to show a certificate for its address."""
 

@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
 from typing import Any, Generic, Tuple, TypeVar
+
+from .frozen import frozen
 
 KeyT = TypeVar("KeyT", bound=Any)
 ValueT = TypeVar("ValueT")
 
 
-@dataclass(frozen=True)
+@frozen
 class Diff(Generic[KeyT, ValueT]):
     """What to create, update (key, old, new) and delete; each sorted by key."""
 

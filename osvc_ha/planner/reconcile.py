@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass, field
+from dataclasses import field
 from typing import TYPE_CHECKING, Any, Dict, List, Optional, Tuple
 
 from .errors import ApplyError, HaError, NotConverged, ObserveError
+from .frozen import frozen
 from .guard import refuse_beyond
 from .types import Facts, Follows, Plan, Status, Step, System, Verb
 
@@ -18,7 +19,7 @@ Report = Callable[[Step], None]
 AGAIN_SECONDS = 0.25
 
 
-@dataclass(frozen=True)
+@frozen
 class Outcome:
     """steps: what was done, or would be, in order. notes: warnings for the operator.
 
@@ -31,7 +32,7 @@ class Outcome:
     actual: Any = field(default=None, compare=False, repr=False)
 
 
-@dataclass(frozen=True)
+@frozen
 class Health:
     """A status, the warnings that explain it, and the facts."""
 

@@ -11,6 +11,8 @@ from dataclasses import dataclass, field
 from enum import Enum, IntEnum
 from typing import TYPE_CHECKING, Any, Generic, NamedTuple, Optional, Tuple, TypeVar
 
+from .frozen import frozen
+
 if TYPE_CHECKING:
     from osvc_ha.cluster.types import Cluster
     from osvc_ha.host import Host
@@ -51,7 +53,7 @@ class Status(Enum):
     NA = "n/a"
 
 
-@dataclass(frozen=True)
+@frozen
 class Step:
     """One change. ``why`` is the log line, the status line and the dry-run line.
 
@@ -91,7 +93,7 @@ Plan = Tuple[Step, ...]
 Facts = Tuple[Tuple[str, str], ...]
 
 
-@dataclass(frozen=True)
+@frozen
 class Keyword:
     """One keyword of a resource section. Parsing, the agents' tables, the templates and the docs are made from it.
 

@@ -40,11 +40,12 @@ in groups.py). So after a switch in between, the new name comes with the old epo
 from __future__ import annotations
 
 from collections import Counter
-from dataclasses import dataclass
 from typing import Optional, Tuple
 
+from osvc_ha.planner.frozen import frozen
 
-@dataclass(frozen=True)
+
+@frozen
 class Vote:
     """The answer of one configured Sentinel: the node that it names ("" for none) and its config epoch.
 
@@ -60,7 +61,7 @@ class Vote:
     elected: bool = False
 
 
-@dataclass(frozen=True)
+@frozen
 class Claim:
     """The answer of one redis-server: its role ``master``, ``slave`` or "" (no answer), and the node that it replicates from."""
 
@@ -69,7 +70,7 @@ class Claim:
     follows: str = ""
 
 
-@dataclass(frozen=True)
+@frozen
 class View:
     """One vote for each configured Sentinel and one claim for each server, in any order."""
 
@@ -77,7 +78,7 @@ class View:
     claims: Tuple[Claim, ...]
 
 
-@dataclass(frozen=True)
+@frozen
 class Grant:
     """``node`` may take writes. ``revoked`` must not, although they say master or were named. ``reason`` is a sentence."""
 

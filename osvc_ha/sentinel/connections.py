@@ -13,10 +13,10 @@ import socket
 import threading
 import time
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
 from typing import TYPE_CHECKING, Dict, List, Optional, Tuple, Union
 
 from osvc_ha.planner.errors import ObserveError
+from osvc_ha.planner.frozen import frozen
 from osvc_ha.planner.values import joined
 
 from .endpoints import Tls, resolve, secured, waits_to
@@ -31,7 +31,7 @@ Command = Tuple[str, ...]
 TRIES = 3
 
 
-@dataclass(frozen=True)
+@frozen
 class Peer:
     """One server and how to log in to it. ``secret`` is in no log or error. tls: (ca, cert, key) files or None.
 
@@ -51,7 +51,7 @@ class Peer:
     __str__ = __repr__
 
 
-@dataclass(frozen=True)
+@frozen
 class Silence:
     """No answer. refused: nothing listens there; otherwise the server may be running. closed: it closed an open connection.
 

@@ -6,13 +6,13 @@ The logins are those that the listeners' labels name. ``osvc-ha status`` takes t
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
 from pathlib import Path
 from typing import Dict, Optional, Tuple
 
 from osvc_ha.host import Host
 from osvc_ha.machine.secret_files import one_line
 from osvc_ha.planner.errors import ConfigError, ObserveError
+from osvc_ha.planner.frozen import frozen
 from osvc_ha.sentinel.authority import Claim, View, Vote
 from osvc_ha.sentinel.connections import Answer, Command, Links, Peer
 from osvc_ha.sentinel.protocol import spelled
@@ -21,7 +21,7 @@ from osvc_ha.systems.haproxy.plan import RedisGroup
 Spots = Mapping[Tuple[str, str], str]
 
 
-@dataclass(frozen=True)
+@frozen
 class Group:
     """One Sentinel group: HAProxy's id for it, Sentinel's name, its servers and Sentinels by node, its backends."""
 

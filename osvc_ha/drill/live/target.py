@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass
 from typing import Any, List, Optional, Tuple
 
 from osvc_ha.cluster.addresses import address_of
@@ -13,6 +12,7 @@ from osvc_ha.cluster.types import Cluster
 from osvc_ha.follower.siblings import resources_in
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError, ConfigError, HaError, UnsafePlan
+from osvc_ha.planner.frozen import frozen
 from osvc_ha.planner.reconcile import judge
 from osvc_ha.planner.types import Status, System, Verb
 
@@ -21,7 +21,7 @@ Resource = Tuple[System[Any, Any, Any], Any]
 STEP_SECONDS = 120.0
 
 
-@dataclass(frozen=True)
+@frozen
 class Target:
     """system, config: of its database; None for another service. read: the cluster now. recorded: that is a snapshot.
 

@@ -3,20 +3,21 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from pathlib import Path
 from typing import Tuple
 
 from osvc_ha.cluster.types import short_name
 from osvc_ha.planner import keyword
 from osvc_ha.planner.errors import ConfigError
+from osvc_ha.planner.frozen import frozen
 from osvc_ha.planner.reader import read
 from osvc_ha.planner.values import joined
 
 DATA, SNAPSHOTS, LOG, IDENTITY, CA, MEMBER = "data", "snapshots", "etcd.log", "cluster-id", "ca.pem", "member.pem"
 
 
-@dataclass(frozen=True)
+@frozen
 class Config:
     """How etcd runs on this node."""
 

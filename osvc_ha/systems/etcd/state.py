@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import field
 from typing import Any, NamedTuple, Optional, Tuple
 
 from osvc_ha.cluster.addresses import is_address
+from osvc_ha.planner.frozen import frozen
 from osvc_ha.planner.types import Verb
 
 from .config import DATA, Config
@@ -54,7 +55,7 @@ def parse_answer(told: Mapping[str, Any]) -> Answer:
     return Answer(*who, size, used, tuple(filter(None, alarms)), int(head.get("revision", 0)))
 
 
-@dataclass(frozen=True)
+@frozen
 class Actual:
     """One look.
 
@@ -98,7 +99,7 @@ class Actual:
         return tuple(sorted({alarm for one in self.answers.values() for alarm in one.alarms}))
 
 
-@dataclass(frozen=True)
+@frozen
 class Desired:
     """What OpenSVC wants.
 

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import Optional
 
 from osvc_ha.cluster.seedlist import SEEDLISTS
 from osvc_ha.planner import keyword
 from osvc_ha.planner.errors import ConfigError
+from osvc_ha.planner.frozen import frozen
 from osvc_ha.planner.reader import read
 
 # A name in a connection string, a TXT record and a configuration file, unquoted.
@@ -27,7 +28,7 @@ LONGEST_DIRECTORY = 108 - len("/mongodb-65535.sock") - 1
 WITHDRAW_SECONDS = 90.0
 
 
-@dataclass(frozen=True)
+@frozen
 class Config:
     """The keywords. ``cache_mb`` and ``oplog_mb`` are None for ``auto``. Keyfile and password file are named here, never read here."""
 

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from pathlib import Path
 from typing import Tuple
 
 from osvc_ha.cluster.types import full_path, short_name
 from osvc_ha.planner import keyword
 from osvc_ha.planner.errors import ConfigError
+from osvc_ha.planner.frozen import frozen
 from osvc_ha.planner.keyword import ACCOUNT, CLIENT, LOCALE, shaped
 from osvc_ha.planner.reader import read
 from osvc_ha.planner.values import endpoint
@@ -22,7 +23,7 @@ TLS_CA, TLS_CERT = "ca.pem", "server.pem"
 HOME, DATA = "postgres", "postgres/data"
 
 
-@dataclass(frozen=True)
+@frozen
 class Config:
     """How Patroni runs on this node."""
 

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import field
 from typing import Dict
 
+from osvc_ha.planner.frozen import frozen
 from osvc_ha.planner.types import Verb
 
 from .config import INI, USERS, Config
@@ -18,7 +19,7 @@ LOOKUP = (
 )
 
 
-@dataclass(frozen=True)
+@frozen
 class Actual:
     """unfit: what is wrong with the password's file. silent, no_server: why its console, or the listener, does not answer."""
 
@@ -30,7 +31,7 @@ class Actual:
     no_server: str = ""
 
 
-@dataclass(frozen=True)
+@frozen
 class Desired:
     """address: this node's; "" while no agent answers."""
 

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import Optional, Tuple
 
 from osvc_ha.cluster.our_resources import REDIS_PORT
 from osvc_ha.planner import keyword
 from osvc_ha.planner.errors import ConfigError
+from osvc_ha.planner.frozen import frozen
 from osvc_ha.planner.reader import read
 
 # The alphabet of Sentinel's own master names (sentinel.c, isValidMasterName in spirit): it must
@@ -20,7 +21,7 @@ USUAL_PING_PERIOD = 1000
 AT_START = ("loadmodule", "databases", "io-threads", "io-threads-do-reads", "tcp-backlog")
 
 
-@dataclass(frozen=True)
+@frozen
 class Config:
     """The keywords. Password files are named here, never read here. ``min_replicas`` and ``quorum`` are None for ``auto``."""
 

@@ -7,9 +7,10 @@ from __future__ import annotations
 
 import json
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import field
 from typing import Any, Dict, NamedTuple, Optional, Tuple
 
+from osvc_ha.planner.frozen import frozen
 from osvc_ha.planner.types import Verb
 from osvc_ha.planner.values import joined
 
@@ -31,7 +32,7 @@ class Given(NamedTuple):
     trouble: str = ""
 
 
-@dataclass(frozen=True)
+@frozen
 class Actual:
     """One look at Traefik and its files.
 
@@ -49,7 +50,7 @@ class Actual:
     now: float = 0.0
 
 
-@dataclass(frozen=True)
+@frozen
 class Desired:
     """settings: the text of the static configuration. rank: this node's place among all, by name."""
 

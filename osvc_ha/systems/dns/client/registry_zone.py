@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Dict, List, NamedTuple, Optional, Tuple
 
 from osvc_ha.planner.errors import ConfigError
+from osvc_ha.planner.frozen import frozen
 from osvc_ha.systems.dns.state import Listing, Owner, Record
 from osvc_ha.systems.dns.state.canonical import canonical, txt_text
 from osvc_ha.systems.dns.state.registry import Key, in_registry, owner_of, registered, registry_name
@@ -21,7 +22,7 @@ SOA = "SOA"
 OLDER = range(2**31, 2**32)
 
 
-@dataclass(frozen=True)
+@frozen
 class Line:
     """One transferred record. value: as the server spells it, because a prerequisite has to repeat that."""
 

@@ -16,6 +16,7 @@ from enum import Enum
 from typing import Any, Optional, Tuple
 
 from osvc_ha.cluster.seedlist import Seedlist
+from osvc_ha.planner.frozen import frozen
 from osvc_ha.planner.types import Step
 
 from .canonical import canonical, txt, txt_text
@@ -77,7 +78,7 @@ class Do(Enum):
     DELETE = "delete"
 
 
-@dataclass(frozen=True)
+@frozen
 class Change:
     """One change. ``record``: the new form (DELETE: the present one). ``before``: the old form, for UPDATE."""
 
@@ -86,7 +87,7 @@ class Change:
     before: Optional[Record] = None
 
 
-@dataclass(frozen=True)
+@frozen
 class Listing:
     """The records of a zone.
 
@@ -100,7 +101,7 @@ class Listing:
     notes: Tuple[str, ...] = ()
 
 
-@dataclass(frozen=True)
+@frozen
 class Turn:
     """Since when (seconds since the epoch) a node is alive or silent, or an ingress node in or out."""
 
@@ -108,7 +109,7 @@ class Turn:
     since: float
 
 
-@dataclass(frozen=True)
+@frozen
 class Actual:
     """The present state. listing: None when the provider was not asked, or failed; ``trouble`` then has the reason.
 

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import field
 from enum import Enum
 from typing import Any, List, Tuple
 
 from osvc_ha.cluster.seedlist import Seedlist
+from osvc_ha.planner.frozen import frozen
 from osvc_ha.planner.types import Verb
 from osvc_ha.systems.dns.config import Config
 
@@ -24,7 +25,7 @@ class Kind(Enum):
     BELOW = "below a wildcard"
 
 
-@dataclass(frozen=True)
+@frozen
 class Publics:
     """A node's public addresses. If they are unknown, ``trouble`` is a sentence that says so.
 
@@ -41,7 +42,7 @@ class Publics:
         return bool(self.addresses)
 
 
-@dataclass(frozen=True)
+@frozen
 class Want:
     """One wanted name, and the nodes whose addresses it gets.
 
@@ -65,7 +66,7 @@ class Want:
     asker: str = ""
 
 
-@dataclass(frozen=True)
+@frozen
 class Desired:
     """Everything that is wanted, before the zone is read.
 
@@ -111,7 +112,7 @@ def key_of(record: Record) -> Key:
     return record.name, family(record.type)
 
 
-@dataclass(frozen=True)
+@frozen
 class Entry:
     """The wanted records of one family at one name, each with its reason.
 

@@ -15,7 +15,7 @@ import shlex
 import threading
 import time
 from collections.abc import Callable
-from dataclasses import asdict, dataclass
+from dataclasses import asdict
 from datetime import datetime, timezone
 from pathlib import Path
 from typing import Any, Dict, FrozenSet, Optional, Tuple
@@ -23,6 +23,7 @@ from typing import Any, Dict, FrozenSet, Optional, Tuple
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError, HaError
+from osvc_ha.planner.frozen import frozen
 from osvc_ha.systems.drbd.plan.copies import HARMLESS_DISKS
 from osvc_ha.systems.drbd.plan.fence_peer import REFUSED, Answer, Evidence, Witness, Word, answer
 from osvc_ha.systems.drbd.state import DISKS, ROLES
@@ -45,7 +46,7 @@ WITNESS_SECONDS = 3.0
 LONGEST_LOG = 200_000
 
 
-@dataclass(frozen=True)
+@frozen
 class Case:
     """Which peer to fence from which resource, and by which means. spent: how many of ``seconds`` have passed."""
 
@@ -224,7 +225,7 @@ class Inquiry:
         return self._host.run(over(self._case.remote, address, command), seconds=self._case.seconds).out
 
 
-@dataclass(frozen=True)
+@frozen
 class State:
     """Of the peer, as its drbdadm printed it."""
 

@@ -26,9 +26,10 @@ Theory.
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from enum import Enum
 from typing import Tuple
+
+from osvc_ha.planner.frozen import frozen
 
 OUTDATED = 4
 FENCED = 7
@@ -45,7 +46,7 @@ class Word(Enum):
     UNREACHABLE = "unreachable"
 
 
-@dataclass(frozen=True)
+@frozen
 class Witness:
     """Another node's answer since the handler began: whose heartbeats *it* hears. A node that has not answered is not in the list."""
 
@@ -54,7 +55,7 @@ class Witness:
     hears_us: bool = True
 
 
-@dataclass(frozen=True)
+@frozen
 class Evidence:
     """All that the answer rests on. Every part of it was read since the handler began.
 
@@ -76,7 +77,7 @@ class Evidence:
     noted: bool = False
 
 
-@dataclass(frozen=True)
+@frozen
 class Answer:
     """The exit code, and the reason in one sentence.
 

@@ -8,9 +8,10 @@
 from __future__ import annotations
 
 import re
-from dataclasses import dataclass
 from enum import Enum
 from typing import FrozenSet, Optional
+
+from osvc_ha.planner.frozen import frozen
 
 from . import Metadata
 
@@ -38,7 +39,7 @@ def parse_generations(out: str, err: str, volume: int = 0, code: int = 0) -> Met
     return Metadata(volume, "unreadable" if "open(" in words else "unknown", words)
 
 
-@dataclass(frozen=True)
+@frozen
 class Generations:
     """The identifiers of one volume. bitmap: "" while it does not write alone. text: as DRBD printed them."""
 
@@ -91,7 +92,7 @@ def compare(goes: Generations, stays: Generations) -> Verdict:
     return Verdict.SPLIT if (ours & theirs) - {JUST_CREATED} else Verdict.UNRELATED
 
 
-@dataclass(frozen=True)
+@frozen
 class Lineage:
     """The generations of a node's data over all volumes: the current ones, and those before it began to write alone."""
 
@@ -123,7 +124,7 @@ def parse_lineage(text: str) -> Lineage:
     return Lineage(current, before - {NOTHING})
 
 
-@dataclass(frozen=True)
+@frozen
 class Superblock:
     """kind: "ext", "xfs", "lvm", or "" for any other. written: seconds since the epoch, None when it has no such time."""
 

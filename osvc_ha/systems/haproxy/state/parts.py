@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import field
 from typing import TYPE_CHECKING, NamedTuple, Optional, Tuple
+
+from osvc_ha.planner.frozen import frozen
 
 if TYPE_CHECKING:
     from osvc_ha.systems.haproxy.plan.listeners import RedisGroup
@@ -47,7 +49,7 @@ class Fragment(NamedTuple):
         return digest_of(self.text)
 
 
-@dataclass(frozen=True)
+@frozen
 class Actual:
     """One look at HAProxy.
 
@@ -80,7 +82,7 @@ class Actual:
     deaf: str = ""
 
 
-@dataclass(frozen=True)
+@frozen
 class Desired:
     """What the labels and the placement ask for. running: None leaves the process as it is. gone: remove the files, too.
 

@@ -9,13 +9,14 @@ import re
 import socket
 import time
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import field
 from enum import Enum
 from typing import Any, List, Optional, Tuple
 from urllib.parse import quote
 
 from osvc_ha.cluster.addresses import is_loopback
 from osvc_ha.planner.errors import HaError
+from osvc_ha.planner.frozen import frozen
 
 from .aside import Aside
 
@@ -65,7 +66,7 @@ class Trouble(HaError):
         return self.fault in (Fault.LOGIN, Fault.TLS) or self.code in DENIED
 
 
-@dataclass(frozen=True)
+@frozen
 class Peer:
     """Whom to ask, and as whom. host: also the path of a unix socket, then with port 0.
 

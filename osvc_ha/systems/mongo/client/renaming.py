@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass, field
+from dataclasses import field
 from typing import Any, Optional, Tuple
 
 from osvc_ha.cluster.addresses import is_loopback
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError, UnsafePlan
+from osvc_ha.planner.frozen import frozen
 from osvc_ha.systems.mongo.config import Config
 from osvc_ha.systems.mongo.state.documents import Document, parse_config, renamed
 
@@ -20,7 +21,7 @@ CHANGE_SECONDS = 30.0
 POLL = 0.2
 
 
-@dataclass(frozen=True)
+@frozen
 class Found:
     """What answers at a host:port. last: (term, seconds, counter) of its newest operation. process: tells one mongod from another."""
 
@@ -32,7 +33,7 @@ class Found:
     process: str = ""
 
 
-@dataclass(frozen=True)
+@frozen
 class Renaming:
     """What would be done. on: whom the new configuration is given. force: there is no primary to take it."""
 

@@ -7,11 +7,12 @@ of this service".
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import field
 from enum import Enum
 from typing import Optional, Tuple
 
 from osvc_ha.cluster.seedlist import Seedlist
+from osvc_ha.planner.frozen import frozen
 from osvc_ha.planner.renewal import Renewal
 from osvc_ha.planner.tuning import Tuning
 from osvc_ha.planner.types import Verb
@@ -49,7 +50,7 @@ HEALTH_WORDS = {
 }
 
 
-@dataclass(frozen=True)
+@frozen
 class Peer:
     """A member as another one sees it (replSetGetStatus). ``trouble``: the error of the last heartbeat.
 
@@ -67,7 +68,7 @@ class Peer:
     heard: bool = True
 
 
-@dataclass(frozen=True)
+@frozen
 class MemberView:
     """The mongod of one node of the scope as it reports itself. Times in seconds since the epoch, 0 if unknown.
 
@@ -124,7 +125,7 @@ class MemberView:
         return self.answers and self.state in WELL
 
 
-@dataclass(frozen=True)
+@frozen
 class Disk:
     """What this node's directory has. has_data: data files, so a mongod ran there before.
 
@@ -145,7 +146,7 @@ class Disk:
     taken: str = ""
 
 
-@dataclass(frozen=True)
+@frozen
 class Actual:
     """One look at the whole set, from the node ``local`` at ``now`` (seconds since the epoch). One view for each node of the scope.
 
@@ -175,7 +176,7 @@ class Actual:
         return self.disk.process or (self.here.health is not Health.ABSENT and not self.disk.taken)
 
 
-@dataclass(frozen=True)
+@frozen
 class Desired:
     """What OpenSVC wants of the set. Node names in scope order.
 

@@ -7,10 +7,11 @@ from __future__ import annotations
 
 import copy
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import field
 from typing import Any, Dict, List, Optional, Tuple
 
 from osvc_ha.planner.errors import ObserveError, UnsafePlan
+from osvc_ha.planner.frozen import frozen
 
 from . import HIGHEST
 from .setconfig import ADDED, HALF, MARK, MOST_MEMBERS, MOST_VOTERS, Member, SetConfig, same_host, voting_changes
@@ -24,7 +25,7 @@ HEARTBEAT_INTERVAL = 500
 """MongoDB's own default is 2000."""
 
 
-@dataclass(frozen=True)
+@frozen
 class Change:
     """One reconfig. do: add, vote, unvote, remove of one host:port; or priority of several. priorities: host:port -> priority.
 

@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple, Tuple
 
+from osvc_ha.planner.frozen import frozen
 from osvc_ha.planner.types import Verb
 from osvc_ha.systems.patroni.config import Config
 
@@ -66,7 +67,7 @@ class Given:
         return "/" + "".join(f"{word}/" for word in (str(part).strip("/") for part in parts) if word)
 
 
-@dataclass(frozen=True)
+@frozen
 class Disk:
     """The data directory. All but ``filled`` and ``free`` is read only while Patroni does not run.
 
@@ -82,7 +83,7 @@ class Disk:
     free: float = 1.0
 
 
-@dataclass(frozen=True)
+@frozen
 class Actual:
     """One look.
 
@@ -114,7 +115,7 @@ class Actual:
         return any(one.paused for one in self.answers.values()) if self.no_etcd else bool(self.stored.document(CONFIG).get("pause"))
 
 
-@dataclass(frozen=True)
+@frozen
 class Desired:
     """What OpenSVC wants.
 

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import json
 from collections.abc import Mapping
-from dataclasses import dataclass
 from typing import Any, Dict, NamedTuple, Tuple
+
+from osvc_ha.planner.frozen import frozen
 
 LEADER, INITIALIZE, CONFIG = "leader", "initialize", "config"
 # Until there is a first leader: what each node has, who starts first, and to which time it restores a backup.
@@ -33,7 +34,7 @@ class Position(NamedTuple):
         return json.dumps(self._asdict())
 
 
-@dataclass(frozen=True)
+@frozen
 class Stored:
     """raw: key -> value, without the cluster's prefix."""
 

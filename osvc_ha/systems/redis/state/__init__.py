@@ -7,10 +7,11 @@ means "not one of this service".
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import field
 from enum import Enum
 from typing import Dict, Tuple
 
+from osvc_ha.planner.frozen import frozen
 from osvc_ha.planner.renewal import Renewal
 from osvc_ha.planner.tuning import Tuning
 from osvc_ha.planner.types import Verb
@@ -48,7 +49,7 @@ HEALTH_WORDS = {
 }
 
 
-@dataclass(frozen=True)
+@frozen
 class Server:
     """One redis-server as it reports itself. ``master``: the server that it replicates from. ``offset`` in bytes, ``uptime`` in seconds.
 
@@ -87,7 +88,7 @@ class Server:
         return self.health is Health.ANSWERS
 
 
-@dataclass(frozen=True)
+@frozen
 class Seen:
     """A replica or another Sentinel as one Sentinel sees it. ``down_for``: milliseconds since s_down, 0 when it is up.
 
@@ -107,7 +108,7 @@ class Seen:
         return not self.flags & {"s_down", "o_down", "disconnected"}
 
 
-@dataclass(frozen=True)
+@frozen
 class Sentinel:
     """One Sentinel as it reports itself. ``monitors`` is false when it does not know the group. Times in milliseconds.
 
@@ -148,7 +149,7 @@ class Sentinel:
         return self.health is Health.ANSWERS and self.monitors
 
 
-@dataclass(frozen=True)
+@frozen
 class Disk:
     """What this node's directory has: configurations, the master that its Sentinel remembers, and whether there is any data.
 
@@ -170,7 +171,7 @@ class Disk:
     careless: str = ""
 
 
-@dataclass(frozen=True)
+@frozen
 class Door:
     """The runtime socket of one local HAProxy, and this group's backends in it."""
 
@@ -178,7 +179,7 @@ class Door:
     backends: Tuple[str, ...] = ()
 
 
-@dataclass(frozen=True)
+@frozen
 class Actual:
     """One look at the whole group, from the node ``local``. One Server and one Sentinel for each node of the scope."""
 
@@ -220,7 +221,7 @@ class Actual:
         return View(tuple(votes), tuple(claims))
 
 
-@dataclass(frozen=True)
+@frozen
 class Desired:
     """What OpenSVC wants of the group. Node names in scope order.
 

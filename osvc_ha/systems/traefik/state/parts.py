@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import field
 from typing import Any, Optional, Tuple
+
+from osvc_ha.planner.frozen import frozen
 
 Version = Tuple[int, ...]
 
 
-@dataclass(frozen=True)
+@frozen
 class Route:
     """The way to one router of a service, for requests that arrive on this node and find no instance.
 
@@ -45,7 +47,7 @@ class Route:
     ceiling: int = 0
 
 
-@dataclass(frozen=True)
+@frozen
 class Settings:
     """What the keywords say about the way between the nodes.
 
@@ -60,7 +62,7 @@ class Settings:
     search: str = ""
 
 
-@dataclass(frozen=True)
+@frozen
 class Actual:
     """One look at the file and at Traefik.
 
@@ -80,7 +82,7 @@ class Actual:
     in_directory: bool = True
 
 
-@dataclass(frozen=True)
+@frozen
 class Desired:
     """What the labels and the placement ask for.
 
