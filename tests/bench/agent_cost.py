@@ -1,7 +1,7 @@
 """What osvc_ha costs a node.
 
 *CPU in one status evaluation*: the agent's command on the ingress service (HAProxy and its follower), less the same for a service of as
-many plain apps; on agent 3 each check is a process of its own. *Idle follower*: over 30 s in which nothing happens.
+many plain apps; on agent 3 each check is a process of its own. *Idle follower*: over two minutes in which no service changes.
 """
 
 from __future__ import annotations
@@ -18,7 +18,8 @@ from osvc_ha.drill.report import Case
 from osvc_ha.planner.errors import ApplyError
 
 LEAST_RUNS = 10
-IDLE_SECONDS = 30.0
+# Whole minutes: the agent evaluates each service once a minute, and the follower looks after each evaluation.
+IDLE_SECONDS = 120.0
 PLAIN = "prod/svc/plain"
 PLAIN_CONF = """[DEFAULT]
 nodes = n1 n2 n3

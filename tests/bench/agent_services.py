@@ -63,6 +63,7 @@ LABELS = "\n[env]\nosvc.l4.enable = true\nosvc.l4.port = {port}\nosvc.l4.target_
 SERVER = """setsid python3 -c 'import socket
 server = socket.create_server(("", 8080))
 while True: server.accept()[0].close()' </dev/null >/dev/null 2>&1 &"""
+CLIENT = ("bash", "-c", ": </dev/tcp/127.0.0.1/8080")
 FLAT = 1.3
 WORDS = (
     ("follower's CPU for an event", "ms"),
@@ -185,6 +186,7 @@ def _bring_up(lab: Lab, count: int) -> None:
     _until(lambda: _at_rest(lab, count), f"{count} services up on every node", BOOT_SECONDS, 2.0)
     for name in lab.names:
         lab.machines.run(name, ["sh", "-c", SERVER], SECONDS)
+    _until(lambda: not any(lab.machines.run(name, CLIENT).code for name in lab.names), "a server on every node's port 8080", SECONDS, 0.2)
     lab.order("n1", "create", seconds=200.0, path=INGRESS, file=TEMPLATE, values="")
     _until(lambda: _at_rest(lab, count, INGRESS), f"{INGRESS} on every node", BOOT_SECONDS, 2.0)
     lab.order("n1", "provision", seconds=200.0, path=INGRESS)
