@@ -84,10 +84,11 @@ class Service:
         return time.monotonic() - began
 
     def words(self) -> str:
-        """What the agents say of its resources, for an error message."""
-        return "\n".join(
-            self.lab.nodes[name].run(f"om {self.path} print status || om {self.path} instance status").out for name in ("n1", "n2")
-        )
+        """For an error message: what the agents say of its resources, the errors in their logs, and the fence-peer handler's answers."""
+        status = f"om {self.path} print status || om {self.path} instance status"
+        errors = "grep -rhiE 'err|osvc-ha' /var/log/om.log /var/log/opensvc | tail -30"
+        answers = f"tail -5 /run/osvc_ha/drbd/{self.res}.fence.log"
+        return "\n".join(self.lab.nodes[name].run(f"{status}; {errors}; {answers}").out for name in ("n1", "n2"))
 
     def drbd(self, name: str, what: str) -> str:
         """``drbdadm cstate|dstate|role`` there; "" when it fails."""

@@ -25,7 +25,7 @@ def by_reboot(lab: DrbdLab) -> None:
 
 
 def refused(runs: list[dict[str, Any]], why: str) -> None:
-    """DRBD asks four times, and on a busy machine an answer from another node may come too late for one of them: that is refused, too."""
+    """DRBD asks up to four times, and on a busy machine another node may answer too late for one of them: that is refused, too."""
     assert {run["code"] for run in runs} == {1}
     assert any(why in run["why"] for run in runs), runs
 
@@ -164,6 +164,18 @@ def test_a_witness_that_hangs_is_no_witness(writing: DrbdLab, fence, evidence) -
     assert fence("n2", "n1", "--seconds 12") == 1
     lab.nodes["n3"].must("kill -CONT $(cat /run/remote.pid)")
     assert fence("n2", "n1", "--seconds 160") == 7, evidence("n2")
+
+
+def test_a_promotion_waits_for_a_slow_witness(writing: DrbdLab, evidence) -> None:
+    """A login on the witness takes a quarter of the handler's time. DRBD's first question is answered."""
+    lab, second = writing, writing.nodes["n2"]
+    lab.nodes["n1"].kill()
+    lab.await_alive("n2", "n2", "n3")
+    (second.shared / "login").write_text('sleep 25; exec remote "$@"\n')
+    second.must("""sed -i "/fence-peer/s|--remote 'remote|--seconds 100 --remote 'sh /ctl/login|" /etc/drbd.d/global_common.conf""")
+    assert lab.primary("n2", 150).code == 0, evidence("n2")
+    [run] = evidence("n2")
+    assert run["code"] == 7 and run["took"] > 25
 
 
 def test_a_clock_that_jumps_makes_nothing_fresh_or_stale(writing: DrbdLab, fence) -> None:

@@ -6,6 +6,7 @@ import json
 import os
 import subprocess
 import sys
+from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
@@ -24,6 +25,7 @@ DRBDADM = """#!/bin/sh
 case $1 in
 get-gi) echo {gi} ;;
 role) echo {role}/Unknown ;;
+sh-minor) echo 4711 ;;
 outdate) [ {role} = Secondary ] && echo Outdated >{here}/disk ;;
 dstate) echo $(cat {here}/disk 2>/dev/null || echo UpToDate)/DUnknown ;;
 esac
@@ -134,6 +136,36 @@ def test_a_slow_node_has_all_the_time_of_the_handler(machine, node, alive, code)
     script = machine.here / f"{node}.sh"
     script.write_text(f"case $1 in *outdate*) ;; *) sleep 8 ;; esac\n{script.read_text()}")
     assert machine.decide(*alive, seconds=20).code == code
+
+
+@contextmanager
+def promotion(machine: Machine, minor: str):
+    """A process that looks like `drbdsetup primary MINOR` while it waits for the handler."""
+    (machine.here / "drbdsetup-84").symlink_to("/bin/sh")
+    (machine.here / "primary").write_text("echo; read line\n")
+    with subprocess.Popen(["./drbdsetup-84", "primary", minor], cwd=machine.here, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as waiting:
+        waiting.stdout.readline()
+        yield
+
+
+@pytest.mark.parametrize(("minor", "code"), [("4711", 7), ("4712", 1)], ids=["this resource", "another resource"])
+def test_a_promotion_has_all_the_time_of_the_handler(machine, minor, code) -> None:
+    """The witness needs more than a quarter of it. With a quarter for each of DRBD's four questions, the failover would fail."""
+    machine.testifies()
+    script = machine.here / "n3.sh"
+    script.write_text(f"sleep 5\n{script.read_text()}")
+    with promotion(machine, minor):
+        assert machine.decide("n3", seconds=16).code == code
+
+
+def test_the_runs_for_a_promotion_share_one_deadline(machine) -> None:
+    """So a refused promotion ends within promote_timeout, and the log ends with the reason."""
+    machine.answer("n3", "sleep 30")
+    with promotion(machine, "4711"):
+        first, *others = (machine.decide("n3", seconds=4) for _ in range(4))
+    assert first.code == 1 and "no majority" in first.why
+    assert [(one.code, one.why.partition(";")[0]) for one in others] == [(1, "the 4 s of this promotion are over")] * 3
+    assert [json.loads(line)["why"] for line in (machine.here / "r0.fence.log").read_text().splitlines()] == [first.why]
 
 
 def test_a_peer_that_hangs_is_reported_as_unreachable(machine) -> None:

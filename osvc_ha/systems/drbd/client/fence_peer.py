@@ -22,6 +22,7 @@ from typing import Any, Dict, FrozenSet, Optional, Tuple
 
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
+from osvc_ha.machine import processes
 from osvc_ha.planner.errors import ApplyError, HaError
 from osvc_ha.planner.frozen import frozen
 from osvc_ha.systems.drbd.plan.copies import HARMLESS_DISKS
@@ -39,6 +40,7 @@ DIRECTORY = Path("/run/osvc_ha/drbd")
 SECONDS = 30.0
 # DRBD 8.4 asks four times before it refuses a promotion (drbd_nl.c, drbd_set_role); a Primary that lost its peer, once.
 TRIES = 4
+SETUP = ("drbdsetup", "drbdsetup-84")
 EVERY = 0.1
 # Questions that are open when the time is up may still be answered; after that, hooks/drbd-fence-peer ends the process.
 GRACE = 2.0
@@ -101,9 +103,9 @@ class Inquiry:
         self._local = ""
         self._note = self._noted_here = False
 
-    def decide(self) -> Tuple[Answer, Evidence]:
+    def decide(self, seconds: float) -> Tuple[Answer, Evidence]:
         """Look repeatedly, until nothing can change the answer or the time is up."""
-        give_up = time.monotonic() + self.patience()
+        give_up = time.monotonic() + seconds
         while True:
             evidence = self.evidence()
             found = answer(evidence)
@@ -118,10 +120,24 @@ class Inquiry:
                 self._outdating.run()
             self._host.sleep(EVERY)
 
-    def patience(self) -> float:
-        """All its seconds, or a share of them where DRBD calls the handler again."""
-        role = self._drbd("role").partition("/")[0]
-        return self._case.seconds - self._case.spent if role == "Primary" else self._case.seconds / TRIES
+    def patience(self) -> Optional[float]:
+        """The seconds of this run; None when earlier runs for the same promotion have used them.
+
+        The runs for a promotion share one deadline, so that the first can wait for a slow witness. Equal shares would each be too short.
+        """
+        if self._drbd("role").partition("/")[0] == "Primary":
+            return self._case.seconds - self._case.spent
+        promotion = self._promotion()
+        if not promotion:
+            return self._case.seconds / TRIES
+        left = self._case.seconds - processes.age_of(promotion, self._host)
+        return left if left > EVERY else None
+
+    def _promotion(self) -> int:
+        """The pid of the `drbdsetup primary` that waits for this resource, or 0."""
+        found = processes.search(lambda one: one.argv[1:2] == ("primary",), self._host, SETUP)
+        minors = set(self._drbd("sh-minor").split()) if found else set()
+        return next((one.pid for one in found if minors.intersection(one.argv[2:3])), 0)
 
     def evidence(self) -> Evidence:
         """As it is now."""
@@ -252,7 +268,11 @@ def decide(case: Case, host: Host) -> Answer:
     """The handler's answer: FENCED, OUTDATED or REFUSED. The evidence is logged in ``DIRECTORY/RES.fence.log``, a line of JSON."""
     inquiry = Inquiry(case, host)
     began = time.monotonic()
-    found, evidence = inquiry.decide()
+    seconds = inquiry.patience()
+    if seconds is None:
+        # Not logged, so that the log ends with the reason.
+        return Answer(REFUSED, f"the {case.seconds:g} s of this promotion are over; see {case.directory}/{case.resource}.fence.log")
+    found, evidence = inquiry.decide(seconds)
     log(case, found, evidence, time.monotonic() - began, host)
     return found
 
