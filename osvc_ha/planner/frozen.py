@@ -1,7 +1,7 @@
-"""``@frozen``: a frozen dataclass that takes half the time to define.
+"""``@frozen``: a frozen dataclass that is quicker to define.
 
-An agent starts a new process for each status and each action, and ``dataclass`` compiles six methods for each class in it. That was
-half the time of importing a driver. Here ``==``, ``hash`` and ``repr`` are ordinary functions, which give the same results.
+An agent starts a new process for each status and each action, and ``dataclass`` compiles six methods for each class in it. That is
+much of the time of importing a driver. Here ``==``, ``hash`` and ``repr`` are ordinary functions, which give the same results.
 """
 
 from __future__ import annotations
