@@ -39,12 +39,13 @@ def test_a_persons_reconfigs_and_ours_both_arrive(running, pause):
     thread = threading.Thread(target=person, daemon=True)
     thread.start()
     try:
+        # Before the start, which may be over sooner than two changes.
+        assert running.host.wait(lambda: made[0] > 1, 60), "the person changes nothing"
         running.start("n3")
     finally:
         ended.set()
         thread.join(30)
     config = running.ask("n1", "replSetGetConfig")["config"]
-    assert made[0] > 1
     assert config["members"][0]["tags"]["person"] == str(made[0])
     assert running.votes() == {"n1": 1, "n2": 1, "n3": 1}
 
