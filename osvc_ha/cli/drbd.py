@@ -79,6 +79,7 @@ def fence_peer(
     1: neither, so DRBD allows no writes. Never 3, 5 or 6, which 8.4 would take for a success or act upon.
     """
     from osvc_ha.machine.deadline import TimedHost
+    from osvc_ha.machine.processes import age_of
     from osvc_ha.planner.errors import HaError
     from osvc_ha.systems.drbd.client import fence_peer as handler
 
@@ -90,9 +91,11 @@ def fence_peer(
             raise ConfigError(
                 "no resource and peer given, and DRBD_RESOURCE and DRBD_PEER are not set, as DRBD does when it calls a handler"
             )
-        spent = handler.age()
+        host = TimedHost(seconds + handler.GRACE)
+        # On a busy node Python takes seconds to start, and DRBD has waited for them too.
+        spent = age_of(os.getpid(), host)
         case = handler.Case(name, other, seconds, spent, snapshot, remote, program, directory=directory, notes=notes)
-        found = handler.decide(case, TimedHost(seconds + handler.GRACE))
+        found = handler.decide(case, host)
     except HaError as error:
         click.echo(f"osvc-ha: {error}", err=True)
         return 1

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import contextlib
 import json
-import os
 import re
 import shlex
 import threading
@@ -256,12 +255,6 @@ def parse_state(text: str) -> State:
     gi = "\n".join(line for line in text.splitlines() if IDENTIFIERS.match(line.strip()))
     role = next((word for word in pairs if word in ROLES), "")
     return State(role, frozenset(word for word in pairs if word in DISKS), parse_lineage(gi))
-
-
-def age() -> float:
-    """Seconds since this process began. On a busy node Python takes some of them to start, and DRBD has waited for them too."""
-    ticks = int(Path("/proc/self/stat").read_text().rpartition(")")[2].split()[19])
-    return time.clock_gettime(time.CLOCK_BOOTTIME) - ticks / os.sysconf("SC_CLK_TCK")
 
 
 def decide(case: Case, host: Host) -> Answer:
