@@ -102,7 +102,7 @@ def main() -> None:
             sys.stdout.flush()
         sys.exit(code if isinstance(code, int) else 0)
     except HaError as error:
-        _fail(words, _kind(error), str(error), error.exit_code)
+        _fail(words, _kind(error), str(error), error.exit_code, error.found)
     except click.ClickException as error:
         if type(error).__name__ == "NoArgsIsHelpError":
             # click 8.2 and later raise this error with the help as its message; older versions print the help.
@@ -138,14 +138,14 @@ def _try(error: click.ClickException) -> str:
     return f" (`{ctx.command_path} --help` shows how)" if ctx is not None else ""
 
 
-def _fail(words: Sequence[str], kind: str, message: str, code: int) -> None:
+def _fail(words: Sequence[str], kind: str, message: str, code: int, found: Optional[dict[str, object]] = None) -> None:
     from osvc_ha.agents.words import without_secrets
 
     line = " ".join(without_secrets(message).split())
     if _wants_json(words):
         import json
 
-        click.echo(json.dumps({"error": {"kind": kind, "message": line}}, indent=2, sort_keys=True))
+        click.echo(json.dumps({**(found or {}), "error": {"kind": kind, "message": line}}, indent=2, sort_keys=True))
     else:
         click.echo(f"osvc-ha: {line}", err=True)
     sys.exit(code)

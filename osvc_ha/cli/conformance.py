@@ -7,7 +7,8 @@ import json
 import shutil
 import sys
 from collections.abc import Mapping
-from typing import TYPE_CHECKING
+from functools import partial
+from typing import TYPE_CHECKING, Optional
 
 import click
 
@@ -40,7 +41,7 @@ def command(name: str, pairs: tuple[str, ...], inside: bool, names: tuple[str, .
     The test uses a private directory and free loopback ports, and removes everything afterwards. With --agent the
     service is osvc-ha/svc/conformance-SYSTEM.
 
-    Exit code: 0 all cases that could run have passed, 1 a case failed or none could run.
+    Exit code: 0 all cases that could run have passed, 1 a case failed or none could run, 5 the clean-up failed.
     """
     from osvc_ha.conformance import FAIL, PASS, conform, find_cases, find_subject, name_of, text_of
 
@@ -52,16 +53,25 @@ def command(name: str, pairs: tuple[str, ...], inside: bool, names: tuple[str, .
     system = find_subject(name).system
     given = options.pairs_of((system,), pairs)[system]
     _refuse_without(system, given)
-    verdicts = conform(name, given, _say, cases, inside, kills)
+    verdicts: list[Verdict] = []
+    left: Optional[ApplyError] = None
+    try:
+        conform(name, given, partial(_note, verdicts), cases, inside, kills)
+    except ApplyError as error:
+        if len(verdicts) < len(cases):
+            raise
+        # The verdicts took minutes, and hold whether or not the clean-up worked.
+        left = ApplyError(f"{name}: all cases ran, but the clean-up failed: {error}")
     passed = any(one.result == PASS for one in verdicts) and all(one.result != FAIL for one in verdicts)
-    closing = f"{name}, {'inside the agent' if inside else 'exec contract'}: {_counted(verdicts)}"
-    if form == "json":
-        runner = "agent" if inside else "exec"
-        document = {"system": name, "runner": runner, "passed": passed, "cases": [one.public() for one in verdicts]}
-        click.echo(json.dumps(document, indent=2, sort_keys=True))
-    else:
+    document = {"system": name, "runner": "agent" if inside else "exec", "passed": passed, "cases": [one.public() for one in verdicts]}
+    if form != "json":
         _table(verdicts)
-        click.echo(closing)
+        click.echo(f"{name}, {'inside the agent' if inside else 'exec contract'}: {_counted(verdicts)}")
+    elif left is None:
+        click.echo(json.dumps(document, indent=2, sort_keys=True))
+    if left is not None:
+        left.found = dict(document)
+        raise left
     sys.exit(0 if passed else 1)
 
 
@@ -80,19 +90,20 @@ def _refuse_without(system: str, given: Mapping[str, str]) -> None:
             raise ApplyError(f"{system}: {program} is not installed: apt-get install {one.package}, or --set {one.keyword}=<its path>")
 
 
-def _say(verdict: Verdict) -> None:
-    """Print a line for each finished case, on standard error."""
+def _note(verdicts: list[Verdict], verdict: Verdict) -> None:
+    """Keep the verdict of a finished case, and print a line on standard error."""
+    verdicts.append(verdict)
     click.echo(f"{verdict.seconds:6.1f} s  {verdict.result:4}  {verdict.case}", err=True)
 
 
-def _counted(verdicts: tuple[Verdict, ...]) -> str:
+def _counted(verdicts: list[Verdict]) -> str:
     count = {result: sum(one.result == result for one in verdicts) for result in ("pass", "fail", "skip", "n/a")}
     words = f"{count['pass']} passed, {count['fail']} failed, {count['skip']} skipped, {count['n/a']} not applicable"
     verdict = "CONTRACT BROKEN" if count["fail"] else "contract kept" if count["pass"] else "NOTHING TRIED"
     return f"{verdict}: {words}"
 
 
-def _table(verdicts: tuple[Verdict, ...]) -> None:
+def _table(verdicts: list[Verdict]) -> None:
     from rich.console import Console
     from rich.markup import escape
     from rich.table import Table

@@ -64,7 +64,7 @@ def conform(
     """Run the cases on one subject, in order, and report each. given: keywords that override the subject's own.
 
     inside: run them in the agent on this node, with a temporary service. Everything is removed at the end, also after an
-    interrupt. HaError when the first case cannot begin.
+    interrupt. HaError when the first case cannot begin, or when the clean-up fails after the last one was reported.
     """
     subject = find_subject(name)
     lacking = subject.lacking(given)

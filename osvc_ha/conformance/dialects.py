@@ -11,6 +11,8 @@ from osvc_ha.agents import v3
 from osvc_ha.planner.frozen import frozen
 
 Words = Tuple[str, ...]
+# On agent 3 a purge is several actions in a row, each with a process and a status of its own.
+PURGE_SECONDS = 180
 NO_OTHER_WORDS = "info and check are verbs of the exec contract; the agent calls status, start and stop"
 
 
@@ -100,7 +102,7 @@ def _agent_3(group: str) -> Dialect:
             "standby on": (*update, "--set", f"{rid}.standby=true"),
         },
         status=("instance", "status", "--refresh", "--output", "json"),
-        purge=("purge", "--wait", "--time", "30s"),
+        purge=("purge", "--wait", "--time", f"{PURGE_SECONDS}s"),
         section=_section_3,
         change=lambda options: (*update, *(word for name, value in options.items() for word in ("--set", f"{rid}.{name}={value}"))),
         drop=lambda names: (*update, *(word for name in names for word in ("--unset", f"{rid}.{name}"))),

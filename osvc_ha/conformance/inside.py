@@ -17,7 +17,7 @@ from osvc_ha.agents.sockets import find_door, local_name
 from osvc_ha.cluster.addresses import address_of
 from osvc_ha.conformance.bench import Told
 from osvc_ha.conformance.command import Command, Ended
-from osvc_ha.conformance.dialects import DIALECTS, render_service
+from osvc_ha.conformance.dialects import DIALECTS, PURGE_SECONDS, render_service
 from osvc_ha.conformance.subject import Place, Subject
 from osvc_ha.conformance.verdict import Failed
 from osvc_ha.host import Host
@@ -61,7 +61,7 @@ class Inside:
         self.cannot = self._dialect.cannot
         self._program = PROGRAM if Path(PROGRAM).exists() else str(Path(sys.executable).with_name("osvc-ha"))
         self._options: Mapping[str, str] = {}
-        self._standby = False
+        self._standby = self._created = False
 
     def give(self, keywords: Mapping[str, str]) -> None:
         """Write them as options of the resource. The first call creates the service."""
@@ -106,16 +106,27 @@ class Inside:
         return "an error is a sentence, not a stack trace" if traced else ""
 
     def close(self) -> None:
-        """Purge the service."""
-        if self._options:
-            self._om(*self._dialect.purge)
+        """Purge the service. ApplyError says how to do that by hand."""
+        if not self._created:
+            return
+        try:
+            ended = self._purge()
+            why = str(ended) if ended.code else ""
+        except Failed as failure:
+            why = str(failure)
+        if why:
+            raise ApplyError(f"{self._place.path} may be left; remove it with `om {self._place.path} purge`: {why}")
+
+    def _purge(self) -> Ended:
+        return self._command("purge", *self._dialect.purge).end(PURGE_SECONDS + OM_SECONDS)
 
     def _create(self, options: Mapping[str, str]) -> None:
         file = self._place.home.with_name("service.conf")
         file.write_text(render_service(self._dialect, local_name(), options), encoding="utf-8")
         # A killed run may have left its service behind. Without one the command fails, which does not matter.
-        self._command("purge", *self._dialect.purge).end(OM_SECONDS)
+        self._purge()
         self._om("create", "--config", str(file))
+        self._created = True
         source, change = Source(None, "", Host()), self._dialect.change({"type": options["type"]})
         give_up = time.monotonic() + KNOWN_SECONDS
         while not self._knows(source, change):

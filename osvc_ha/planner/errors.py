@@ -5,11 +5,14 @@
 
 from __future__ import annotations
 
+from typing import Optional
+
 
 class HaError(Exception):
-    """The base of all of them."""
+    """The base of all of them. found: the command's results until then, which ``--format json`` prints beside the error."""
 
     exit_code = 1
+    found: Optional[dict[str, object]] = None
 
 
 class ConfigError(HaError):

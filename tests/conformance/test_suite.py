@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import json
 import os
+import re
+import shutil
 import signal
 import sys
 from collections.abc import Callable, Iterator
@@ -187,3 +189,21 @@ def test_stopped_half_way_it_leaves_nothing(name: str, number: int) -> None:
         assert str(place) not in Path("/proc/self/mountinfo").read_text()
         assert str(place) not in "".join(file.read_text() for file in Path("/sys/block").glob("loop*/loop/backing_file"))
         assert list(place.iterdir()) == []
+
+
+@pytest.mark.live
+def test_a_clean_up_that_fails_loses_no_verdict(tmp_path: Path) -> None:
+    """The loop device is not given back: exit code 5 and the reason, and the verdicts all the same, as a table and in JSON."""
+    if SUBJECTS["volumes-ext4"].lacking({}):
+        pytest.skip(SUBJECTS["volumes-ext4"].lacking({}))
+    losetup = tmp_path / "losetup"
+    losetup.write_text(f'#!/bin/sh\n{shutil.which("losetup")} "$@" || exit\n[ "$1" != --detach ] || {{ echo busy >&2; exit 1; }}\n')
+    losetup.chmod(0o755)
+    argv = ["env", f"PATH={tmp_path}:{os.environ['PATH']}", *CLI, "conformance", "volumes-ext4", "--case", "start"]
+    text, document = (Host().run([*argv, "--format", form], seconds=60) for form in ("text", "json"))
+    assert (text.code, document.code) == (5, 5)
+    assert "contract kept: 1 passed" in text.out
+    found = json.loads(document.out)
+    assert [(one["case"], one["result"]) for one in found["cases"]] == [("start", PASS)]
+    for said in (text.err, found["error"]["message"]):
+        assert re.search(r"all cases ran, but the clean-up failed: losetup --detach /dev/loop\d+: busy", said)

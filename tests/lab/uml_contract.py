@@ -15,7 +15,8 @@ def assert_kept(node: Node, cases: Sequence[str], seconds: float, more: str = ""
     node.must("modprobe loop")
     words = " ".join(f"--case {name}" for name in cases)
     told = node.run(f"{PROGRAM} conformance drbd {more} --kills 1 --format json {words}", seconds)
-    assert told.code in (0, 1), told.words
+    # With --format json an error is on standard output, and standard error has only the progress.
+    assert told.code in (0, 1), f"exit code {told.code}: {told.out}{told.err}{node.run('dmesg | tail').out}"
     found = json.loads(told.out)["cases"]
     assert {one["case"]: (one["result"], one["expected"], one["seen"]) for one in found} == {name: (PASS, "", "") for name in cases}
     assert "osvc-ha-conformance" not in node.must("drbdsetup status || drbdsetup show; losetup --list; ls /tmp")

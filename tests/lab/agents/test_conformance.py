@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import shlex
 
 import pytest
 from agent_lab import OSVC_HA
@@ -41,7 +42,7 @@ def tried(lab: HaLab, name: str) -> Completed:
 def test_the_contract_is_kept_inside_the_agent(installed: HaLab, name: str) -> None:
     """Every case passes that makes sense and that the agent has words for; then neither service, files, processes nor mounts are left."""
     done = tried(installed, name)
-    assert done.code in (0, 1), done.words
+    assert done.code in (0, 1), f"{done.out}{done.err}"
     cases = json.loads(done.out)["cases"]
     assert {one["case"]: f"expected {one['expected']}; seen {one['seen']}" for one in cases if one["result"] == FAIL} == {}
     never, skipped = find_subject(name).never, SKIPPED[installed.agent.version]
@@ -54,6 +55,21 @@ def test_the_contract_is_kept_inside_the_agent(installed: HaLab, name: str) -> N
     assert installed.machines.run(ALONE, ["grep", TMPDIR, "/proc/self/mountinfo"]).out == ""
     left = installed.machines.run(ALONE, ["ls", TMPDIR])
     assert (left.code, left.out) == (0, "")
+
+
+def test_a_service_that_is_not_purged_is_named(installed: HaLab) -> None:
+    """The purge fails: the verdicts are printed all the same, and the command in the error removes the service."""
+    path = "osvc-ha/svc/conformance-traefik"
+    om = '#!/bin/sh\n[ "$2" != purge ] || { echo not now >&2; exit 1; }\nPATH=${PATH#*:} exec om "$@"\n'
+    script = f"mkdir -p /run/no-purge; printf %s {shlex.quote(om)} >/run/no-purge/om; chmod +x /run/no-purge/om; PATH=/run/no-purge:$PATH"
+    done = installed.machines.run(ALONE, ["sh", "-c", f"{script} {OSVC_HA} conformance traefik --agent --case stop --format json"], 300.0)
+    found = json.loads(done.out)
+    assert (done.code, [one["result"] for one in found["cases"]]) == (5, [PASS])
+    _, advice, why = found["error"]["message"].split("`")
+    assert "not now" in why
+    assert not is_gone(installed, path)
+    assert installed.machines.run(ALONE, advice.split(), 90.0).code == 0
+    installed.wait("the service is gone", lambda: is_gone(installed, path))
 
 
 @pytest.mark.parametrize("name", LACKING)
