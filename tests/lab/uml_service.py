@@ -55,10 +55,12 @@ class Service:
         self.await_placed("n1")
 
     def purge(self) -> None:
-        """No service any more, and nothing on its disks."""
+        """No service any more, no .res and no resource in the kernel; then nothing on its disks."""
         self.order("purge")
         self.lab.until("purged", lambda: [self.lab.instances(name, self.path) for name in self.lab.names], [{}, {}, {}].__eq__, SECONDS)
         for name in ("n1", "n2"):
+            left = self.lab.nodes[name].must("ls /etc/drbd.d; drbdsetup show")
+            assert self.res not in left, f"{name} after the purge: {left}"
             self.lab.wipe(name, "/dev/ubda")
 
     def order(self, words: str) -> None:

@@ -113,3 +113,25 @@ def test_the_last_node_is_promoted_by_hand_and_then_started(lab: DrbdLab, resour
     lab.nodes["n2"].must("drbdadm disk-options --fencing=dont-care r0 && drbdadm primary r0")
     assert (done := resource("n2", "start")).code == 0, done.err
     assert "run drbdadm adjust r0" in resource("n2", "status").err
+
+
+def test_a_second_service_on_the_same_device_leaves_the_first_able_to_start(lab: DrbdLab, resource: Callable[..., Completed]) -> None:
+    """Its provisioning is refused and writes no file, which would have made drbdadm reject every command on the node."""
+    words = f"{PROGRAM} resource drbd provision --path root/svc/second --snapshot {SNAPSHOT}"
+    done = lab.nodes["n1"].run(f"{words} --set res=second --set render=true --set disk=/dev/ubdb --set 'nodes=n1 n2'", 120)
+    assert done.code == 5, done.words
+    assert "the resource r0 has the same device /dev/drbd0" in done.err
+    assert (done := resource("n1", "start")).code == 0, done.err
+    assert lab.drbd("n1", "role") == "Primary/Secondary"
+
+
+def test_a_service_of_the_same_name_is_purged_without_harm_to_the_first(lab: DrbdLab, resource: Callable[..., Completed]) -> None:
+    """Its res is the same by default. It is refused; its stop and unprovisioning leave role, connection and file, on both nodes."""
+    assert resource("n1", "start").code == 0
+    keywords = "--set render=true --set disk=/dev/ubda --set 'nodes=n1 n2' --set config_dir=/tmp/rendered"
+    for name in ("n1", "n2"):
+        lab.nodes[name].must("mkdir -p /tmp/rendered; echo '# Written by osvc_ha for prod/svc/data;' >/tmp/rendered/r0.res")
+        codes = [resource(name, verb, keywords).code for verb in ("provision", "stop", "unprovision")]
+        assert codes == [4, 0, 0]
+        lab.nodes[name].must("test -s /tmp/rendered/r0.res")
+    assert (lab.drbd("n1", "role"), lab.drbd("n1", "cstate")) == ("Primary/Secondary", "Connected")

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import tempfile
 from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Tuple
@@ -22,6 +21,7 @@ from .kernel import memory
 from .marks import Marks
 from .programs import message
 from .reading import look
+from .res_file import remove_config, write_config
 
 SECONDS = 30.0
 EVERY = 0.1
@@ -42,25 +42,6 @@ def drbdadm(config: Config, host: Host, *words: str, seconds: float = SECONDS) -
     done = host.run((config.drbdadm, *words, config.res), seconds)
     if done.code:
         raise ApplyError(f"{config.drbdadm} {' '.join(words)} {config.res}: {message(done)}")
-
-
-def write_config(config: Config, step: Step, host: Host) -> None:
-    """The new .res, once drbdadm has read it: an invalid one would break every other resource of the node."""
-    with tempfile.TemporaryDirectory(prefix="osvc_ha-") as folder:
-        candidate = Path(folder) / f"{config.res}.res"
-        host.replace(candidate, step.payload)
-        done = host.run((config.drbdadm, "-c", str(candidate), "dump", config.res), SECONDS)
-    # 10: it has nothing for this host. A mistake in the text is reported with a line number.
-    if done.code and f"{candidate}:" in done.err + done.out:
-        raise ApplyError(f"{config.file} is left as it was, because drbdadm rejects the new text: {message(done)}")
-    host.replace(Path(config.file), step.payload, 0o644)
-    memory(config, host).files = None
-
-
-def remove_config(config: Config, step: Step, host: Host) -> None:
-    """The .res that we wrote."""
-    host.remove(Path(config.file))
-    memory(config, host).files = None
 
 
 def create_metadata(config: Config, step: Step, host: Host) -> None:

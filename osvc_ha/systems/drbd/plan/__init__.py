@@ -38,7 +38,8 @@ Theory.
    resource fails every drbdadm. It fails only if the kernel does not report the role; whatever else cannot be read is a doubt, which
    forbids a promotion but no demotion. It never takes the resource down: a Secondary that stays connected has the data when it is
    needed, while ``down`` with standby=false is how the agents' own driver loses it (opensvc#150). A device that is held open cannot be
-   demoted (State change failed: -12), and the error names who holds it.
+   demoted (State change failed: -12), and the error names who holds it. Only a .res that was rendered for another service holds it back:
+   START has refused that resource, so the role is the other's.
 8. *No clock decides.* No rule compares times of day; every wait uses the monotonic clock.
 """
 

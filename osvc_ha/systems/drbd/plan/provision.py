@@ -12,7 +12,7 @@ from __future__ import annotations
 from osvc_ha.planner.types import Plan, Step
 from osvc_ha.systems.drbd.config import GUARD
 from osvc_ha.systems.drbd.state import NO_DISK, PRIMARY, Actual, Desired, Resource
-from osvc_ha.systems.drbd.state.rendering import is_ours
+from osvc_ha.systems.drbd.state.rendering import is_anothers, is_ours
 
 from .promote import deciding, resolve
 from .requirements import config_refusal, doubt_refusal, module_refusal
@@ -83,9 +83,9 @@ def _peers_empty(resource: Resource, desired: Desired) -> bool:
 
 def plan_unprovision(actual: Actual, desired: Desired) -> Plan:
     """Stop, down, and remove the .res if we wrote it. Data and metadata stay: `drbdadm wipe-md` is left to a person."""
-    if desired.config.mode == GUARD:
-        return ()
     config = desired.config
+    if config.mode == GUARD or is_anothers(actual.file, config):
+        return ()
     steps = list(plan_stop(actual, desired))
     if actual.resource is not None:
         steps.append(Step("down", config.res, f"OpenSVC unprovisions {config.path} on {actual.local}"))

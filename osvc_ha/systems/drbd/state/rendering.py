@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import List, Tuple
+from typing import List, Optional, Tuple
 
 from osvc_ha.planner.errors import ConfigError
 from osvc_ha.planner.values import address as shortest
@@ -17,6 +17,11 @@ MOST_NODES = 16
 def is_ours(text: str, path: str) -> bool:
     """Did we write this file, for this service?"""
     return text.startswith(f"{MARK} {path};")
+
+
+def is_anothers(text: Optional[str], config: Config) -> bool:
+    """Did we write the .res for another service, where this one would render it? Then the resource of that name is the other's."""
+    return config.render and text is not None and text.startswith(f"{MARK} ") and not is_ours(text, config.path)
 
 
 def render(config: Config, nodes: Tuple[str, ...], addresses: Mapping[str, str], nine: bool) -> str:
