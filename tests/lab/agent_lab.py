@@ -133,6 +133,7 @@ class Lab:
 
     def __init__(self, agent: Agent, blueprint: Blueprint = SAMPLES) -> None:
         self.agent = agent
+        self._purged: set[str] = set()
         self.blueprint = blueprint
         self.machines = Machines(len(blueprint.nodes + blueprint.spare))
         self.seen = ""
@@ -185,9 +186,19 @@ class Lab:
 
     def order(self, name: str, what: str, seconds: float = 30.0, **values: str) -> str:
         """Have a node's agent do something; its output."""
+        if what == "purge" and self.agent.version == "2.1":
+            self._purged.add(values["path"])
+        if what == "create" and values["path"] in self._purged:
+            self.wait(f"no node wants {values['path']} purged", lambda: not self._wants_purged(name, values["path"]))
         done = self.machines.run(name, shlex.split(self.agent.words[what].format(**values)), seconds=seconds)
         assert done.code == 0, f"{name}: {what}: {done.words}\n{done.out}"
         return done.out
+
+    def _wants_purged(self, name: str, path: str) -> bool:
+        """An idle daemon of 2.1 keeps that order for a while after the service is gone, and a new service of the name is purged too."""
+        nodes = json.loads(self.order(name, "daemon_status"))["monitor"]["nodes"].values()
+        monitors = [node.get("services", {}).get("status", {}).get(path, {}).get("monitor", {}) for node in nodes]
+        return any(monitor.get("global_expect") == "purged" for monitor in monitors)
 
     def osvc_ha(self, name: str, *words: str, seconds: float = 30.0) -> Completed:
         """Run osvc-ha on a node."""
