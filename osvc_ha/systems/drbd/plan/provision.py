@@ -12,7 +12,7 @@ from __future__ import annotations
 from osvc_ha.planner.types import Plan, Step
 from osvc_ha.systems.drbd.config import GUARD
 from osvc_ha.systems.drbd.state import NO_DISK, PRIMARY, Actual, Desired, Resource
-from osvc_ha.systems.drbd.state.rendering import is_anothers, is_ours
+from osvc_ha.systems.drbd.state.rendering import is_ours
 
 from .promote import deciding, resolve
 from .requirements import config_refusal, doubt_refusal, module_refusal
@@ -84,11 +84,14 @@ def _peers_empty(resource: Resource, desired: Desired) -> bool:
 def plan_unprovision(actual: Actual, desired: Desired) -> Plan:
     """Stop, down, and remove the .res if we wrote it. Data and metadata stay: `drbdadm wipe-md` is left to a person."""
     config = desired.config
-    if config.mode == GUARD or is_anothers(actual.file, config):
+    if config.mode == GUARD:
         return ()
     steps = list(plan_stop(actual, desired))
-    if actual.resource is not None:
+    ours = actual.file is not None and is_ours(actual.file, config.path)
+    # START refuses a resource that should be rendered and that somebody else's file defines: we have not brought it up.
+    foreign = config.render and not ours and actual.configured is not None
+    if actual.resource is not None and not foreign:
         steps.append(Step("down", config.res, f"OpenSVC unprovisions {config.path} on {actual.local}"))
-    if config.render and actual.file is not None and is_ours(actual.file, config.path):
+    if config.render and ours:
         steps.append(Step("remove-config", config.file, f"osvc_ha wrote {config.file} for {config.path}"))
     return tuple(steps)
