@@ -42,6 +42,8 @@ class Inserter:
             outcome = Outcome.TIMEOUT
         except PyMongoError as error:
             outcome, unknown = Outcome.RESET if isinstance(error, AutoReconnect) else Outcome.ERROR, True
+            # For its log. Not the error's text, which may quote the login.
+            print(f"insert {number} at {at:.3f}: {type(error).__name__}, code {getattr(error, 'code', None)}", file=sys.stderr)
         return Op(number, at, time.perf_counter() - began, outcome, unknown)
 
     def close(self) -> None:

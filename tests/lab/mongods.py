@@ -178,6 +178,10 @@ class Writer:
         """How the writes failed that the driver's one retry did not save."""
         return [op.outcome.value for op in self.ledger().failed]
 
+    def words(self) -> str:
+        """The driver's last errors."""
+        return self._process.words()
+
     def lost(self) -> frozenset[int]:
         """Acknowledged, and not there now when read with majority from the primary."""
         import pymongo

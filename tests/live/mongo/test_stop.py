@@ -16,7 +16,7 @@ def test_m7_a_planned_stop_of_the_primary_loses_no_acknowledged_write(running):
         running.stop("n1")
         load.progress()
     assert load.lost() == set()
-    assert load.failed() == []
+    assert load.failed() == [], load.words()
     assert load.outage() < 5
     assert running.primary() in ("n2", "n3")
     assert running.plan("n1", Verb.TAKEOVER) == ()
