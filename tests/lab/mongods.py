@@ -178,9 +178,14 @@ class Writer:
         """How the writes failed that the driver's one retry did not save."""
         return [op.outcome.value for op in self.ledger().failed]
 
-    def words(self) -> str:
-        """The driver's last errors."""
-        return self._process.words()
+    def avoidable(self) -> list[str]:
+        """The failed writes that a handover must not cost, with the driver's last errors.
+
+        mongod may answer the one insert that meets a step-down with PrimarySteppedDown as a write error, which the driver does not retry.
+        """
+        failed, words = self.failed(), self._process.words()
+        stepped_down = failed == ["error"] and words.endswith("WriteError, code 189")
+        return [] if stepped_down else [f"{one}: {words}" for one in failed]
 
     def lost(self) -> frozenset[int]:
         """Acknowledged, and not there now when read with majority from the primary."""

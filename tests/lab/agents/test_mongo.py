@@ -155,7 +155,7 @@ def test_a_replica_set_from_the_template_outlives_a_move_and_a_power_cut(replica
         found.await_well()
         writer.progress()
     kept_all(found, writer)
-    assert moved <= MOVED and not writer.failed(), (moved, second)
+    assert moved <= MOVED and not writer.avoidable(), (moved, second)
 
     leader = found.primary()
     with Writer(found.run, names, PORT, "cut", NAME, more="&socketTimeoutMS=3000") as writer:
@@ -218,7 +218,7 @@ def test_a_node_is_replaced(replica_set: Set) -> None:
         assert found.primary() == "n1"
     kept_all(found, writer)
     print(f"agent {lab.agent.version}: node replaced, outage {writer.outage():.2f} s")
-    assert writer.outage() <= MOVED and not writer.failed()
+    assert writer.outage() <= MOVED and not writer.avoidable()
 
 
 def said(lab: HaLab, name: str) -> str:

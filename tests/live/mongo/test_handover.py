@@ -24,7 +24,7 @@ def test_a_handover_costs_a_driver_less_than_a_search_for_a_source(running):
         running.reconcile("n1", Verb.STOP)
         load.progress()
     assert running.primary() == "n2"
-    assert (load.lost(), load.failed()) == (set(), [])
+    assert (load.lost(), load.avoidable()) == (set(), [])
     assert load.outage() < 0.9
 
 

@@ -16,9 +16,7 @@ def test_m7_a_planned_stop_of_the_primary_loses_no_acknowledged_write(running):
         running.stop("n1")
         load.progress()
     assert load.lost() == set()
-    # mongod may answer the one insert that meets the step-down with PrimarySteppedDown as a write error, which the driver does not retry.
-    stepped_down = load.words().endswith("WriteError, code 189")
-    assert load.failed() == (["error"] if stepped_down else []), load.words()
+    assert load.avoidable() == []
     assert load.outage() < 5
     assert running.primary() in ("n2", "n3")
     assert running.plan("n1", Verb.TAKEOVER) == ()
