@@ -218,7 +218,7 @@ def test_a_node_is_replaced(replica_set: Set) -> None:
         assert found.primary() == "n1"
     kept_all(found, writer)
     print(f"agent {lab.agent.version}: node replaced, outage {writer.outage():.2f} s")
-    assert writer.outage() <= MOVED and not writer.avoidable()
+    assert writer.outage() <= MOVED and not writer.failed()
 
 
 def said(lab: HaLab, name: str) -> str:

@@ -37,7 +37,7 @@ def test_a_killed_primary_is_replaced_at_once_and_no_acknowledged_write_is_lost(
         load.progress()
     assert group.primary() == "n2"
     assert taken_over(group, "n1") == ([], "")
-    assert (load.lost(), load.avoidable()) == (set(), [])
+    assert (load.lost(), load.failed()) == (set(), [])
     assert load.outage() < 5
 
 
