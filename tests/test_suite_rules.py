@@ -9,6 +9,7 @@ import sys
 from pathlib import Path
 
 import pytest
+from hypothesis import settings
 
 TESTS = Path(__file__).parent
 PLUGINS = ("levels", "node_logs", "resume")
@@ -145,3 +146,8 @@ def test_no_test_asserts_a_limit_in_seconds():
     assert list(limits_in("assert 1 < time.monotonic() - began < LIMIT + 1\nassert load.outage() <= 5\nassert took > 2")) == [1, 2]
     found = [f"{file.relative_to(TESTS)}:{line}" for file in TESTS.rglob("test_*.py") for line in limits_in(file.read_text())]
     assert found == []
+
+
+def test_property_tests_are_seeded(request):
+    """With new examples in each run, a rare finding would fail a change that has nothing to do with it."""
+    assert settings(max_examples=1).derandomize or request.config.getoption("hypothesis_profile") == "explore"

@@ -183,3 +183,13 @@ def test_the_properties_look_at_real_plans(make_world) -> None:
     assert {Do(step.do) for step in world.plan(Verb.FOLLOW) if step.do != "remember"} == set(Do)
     assert SYSTEM.name == "dns"
     assert (answering(zone, "n1.example.com"), answering(zone[1:], "n1.example.com")) == ("*.example.com", "")
+
+
+def test_a_copy_of_a_kept_wildcard_gets_the_new_ttl_at_once(make_world) -> None:
+    """The address of n2 is unknown, so the wildcard keeps its records. One of them is wanted too, with another TTL."""
+    nodes = {"n1": {"public": "203.0.113.3"}, "n2": {"public": "10.0.0.1"}, "n3": {"public": "203.0.113.1"}}
+    named = {"up": ["n1"], "env": {"osvc.dns.name": "a.b", "osvc.dns.target": "instance"}}
+    told = {"nodes": nodes, "objects": {"prod/svc/l4": {"up": ["n1", "n2"]}, "prod/svc/a-b": named}}
+    world = made(make_world, told, [Record("*.example.com", "A", "203.0.113.3", 300)], {"global": "*=round-robin"})
+    world.converge()
+    assert [one.ttl for one in world.zone if one.name == "b.example.com"] == [60]

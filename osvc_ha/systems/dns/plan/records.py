@@ -192,7 +192,10 @@ def effective(draft: Draft, key: Key) -> Tuple[Record, ...]:
     if entry is None or entry.withdrawn:
         return ()
     wanted = [record for record, _ in entry.records]
-    return tuple(wanted) + tuple(one for one in draft.held(key) if entry.keep and one not in wanted and not gives_way(one, entry))
+    # A held record with a wanted value is updated, so its old TTL does not stay.
+    values = {(one.type, one.value) for one in wanted}
+    kept = (one for one in draft.held(key) if entry.keep and (one.type, one.value) not in values and not gives_way(one, entry))
+    return (*wanted, *kept)
 
 
 def gives_way(held: Record, entry: Entry) -> bool:
