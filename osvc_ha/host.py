@@ -14,6 +14,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple, Optional, Tuple
 
+from osvc_ha.machine import durable
 from osvc_ha.machine.child import command, launched
 from osvc_ha.machine.connect import connect
 from osvc_ha.machine.output import clean
@@ -84,7 +85,7 @@ class Host:
             raise ObserveError(f"{path}: cannot be read: {error}") from error
 
     def replace(self, path: Path, text: str, mode: int = 0o640, folder: int = 0o755, through: Optional[Path] = None) -> None:
-        """Write a whole file: temporary, fsync, rename. On failure the old file stays as it was; a device is never replaced.
+        """Write a whole file, so that it outlives a power cut. On failure the old file stays as it was; a device is never replaced.
 
         folder: the mode of its directory, where there was none. through: a directory for the temporary file, where a program watches the
         file's own; not used when it is another mount.
@@ -96,7 +97,7 @@ class Host:
 
         temporary = ""
         try:
-            path.parent.mkdir(folder, parents=True, exist_ok=True)
+            durable.make_folders(path.parent, folder)
             handle, temporary = tempfile.mkstemp(prefix=f".{path.name}.", dir=through or path.parent)
             with os.fdopen(handle, "w", encoding="utf-8") as sink:
                 sink.write(text)
@@ -114,6 +115,10 @@ class Host:
             if temporary:
                 with contextlib.suppress(OSError):
                     os.unlink(temporary)
+        try:
+            durable.sync_folder(path.parent)
+        except OSError as error:
+            raise ApplyError(f"{path}: is written, but may not be on the disk: {error.strerror}; check the disk") from error
 
     def names(self, path: Path) -> Tuple[str, ...]:
         """The entries of a directory, sorted; none when there is no such directory. ObserveError when it cannot be read."""
@@ -146,7 +151,7 @@ class Host:
     def move(self, path: Path, to: Path) -> None:
         """Rename a file or a directory. ApplyError when it cannot be; a directory with files in it is never replaced."""
         try:
-            path.rename(to)
+            durable.rename(path, to)
         except OSError as error:
             raise ApplyError(f"{path}: cannot be renamed to {to}: {error.strerror}") from error
 
@@ -154,6 +159,7 @@ class Host:
         """Remove a file if it is there. ApplyError when it cannot be."""
         try:
             path.unlink()
+            durable.sync_folder(path.parent)
         except FileNotFoundError:
             return
         except OSError as error:

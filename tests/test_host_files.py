@@ -131,7 +131,7 @@ def test_a_watched_directory_sees_only_whole_files(host: Host, tmp_path: Path, m
     watched.mkdir()
     monkeypatch.setattr(os, "fsync", lambda _: seen.append(os.listdir(watched)))
     host.replace(watched / "a.yml", "whole", through=tmp_path)
-    assert (seen, os.listdir(watched), os.listdir(tmp_path)) == ([[]], ["a.yml"], ["watched"])
+    assert (seen, os.listdir(watched), os.listdir(tmp_path)) == ([[], ["a.yml"]], ["a.yml"], ["watched"])
 
 
 def test_a_file_on_another_disk_is_written_all_the_same(own_file_system: OwnFileSystem) -> None:

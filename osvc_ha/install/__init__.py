@@ -5,6 +5,7 @@ places.py has the paths, plan.py decides (pure), client.py reads and writes. doc
 
 from __future__ import annotations
 
+import os
 from dataclasses import replace
 from typing import Callable, Dict, Optional, Tuple
 
@@ -91,6 +92,9 @@ def carry_out(node: Node, gone: bool, report: Callable[[Step], None]) -> Answer:
         todo = (*files, *told)
     else:
         _take(todo, node, report)
+    if files:
+        # pip syncs nothing, and a hook that a power cut has emptied would leave the cluster frozen.
+        os.sync()
     after = replace(client.observe(node.places, node.om, node.host), drivers=actual.drivers)
     left = plan(after, wanted, node.places)
     if left:

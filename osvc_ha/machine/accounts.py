@@ -7,6 +7,7 @@ import pwd
 from pathlib import Path
 from typing import Any, Dict, Tuple
 
+from osvc_ha.machine.durable import sync_folder
 from osvc_ha.planner.errors import ApplyError
 
 PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
@@ -58,6 +59,7 @@ def own_folder(path: Path, user: str, mode: int = 0o700) -> None:
                 folder.mkdir(exist_ok=True)
                 # Whatever the agent's umask is.
                 folder.chmod(mode if folder == path else 0o755)
+                sync_folder(folder.parent)
     except OSError as error:
         raise ApplyError(f"{path}: cannot be made: {error.strerror}") from error
     if user:

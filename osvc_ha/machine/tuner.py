@@ -25,6 +25,8 @@ class Tuner:
 
     def __init__(self, folder: Path, host: Host) -> None:
         self._file, self._host = folder / FILE, host
+        # Settings that keywords give. The same setting in [env] wins.
+        self.by_keywords: Dict[str, str] = {}
 
     def read(self, names: Collection[str]) -> Tuple[str, Mapping[str, str]]:
         """The id of its process, and the values of those that it knows. HaError when it does not answer."""
@@ -36,7 +38,7 @@ class Tuner:
 
     def observe(self, service: Object) -> Tuning:
         """Without settings the server is not asked. Nothing is planned for one that does not answer."""
-        said = {self.prefix + name: value for name, value in settings_of(service, self.prefix).items()}
+        said = {self.prefix + name: value for name, value in {**self.by_keywords, **settings_of(service, self.prefix)}.items()}
         reserved = frozenset(key for key in said if re.search(self.reserved, key.removeprefix(self.prefix)))
         asked = {key: value for key, value in sorted(said.items()) if key not in reserved}
         try:

@@ -9,6 +9,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Tuple
 
+from osvc_ha.machine import durable
 from osvc_ha.planner.errors import ApplyError
 
 CHUNK = 1 << 20
@@ -22,7 +23,7 @@ def save(device: str, kib: int, target: Path, tell: Tell) -> int:
     """
     part = target.with_name(f".{target.name}.part")
     try:
-        target.parent.mkdir(0o700, parents=True, exist_ok=True)
+        durable.make_folders(target.parent, 0o700)
         if target.exists():
             raise ApplyError(f"{target} already exists; choose another directory")
         source = _opened(device)
@@ -34,7 +35,7 @@ def save(device: str, kib: int, target: Path, tell: Tell) -> int:
                 os.fsync(sink.fileno())
         finally:
             os.close(source)
-        os.replace(part, target)
+        durable.rename(part, target)
         return kept
     except OSError as error:
         raise ApplyError(f"cannot save {device} to {target}: {error.strerror}; nothing was discarded") from error

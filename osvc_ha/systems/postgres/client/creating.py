@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Tuple
 
 from osvc_ha.host import Host
+from osvc_ha.machine import durable
 from osvc_ha.machine.accounts import give
 from osvc_ha.machine.secret_files import read_password
 from osvc_ha.planner.errors import ApplyError
@@ -81,12 +82,7 @@ def _let_in(config: Config, file: Path) -> None:
 def _rename(half: Path, place: Path) -> None:
     try:
         # Over an empty directory it works; over one that is not, which we never remove, it fails.
-        os.rename(half, place)
-        parent = os.open(place.parent, os.O_RDONLY)
-        try:
-            os.fsync(parent)
-        finally:
-            os.close(parent)
+        durable.rename(half, place)
     except OSError as error:
         raise ApplyError(f"{half}: cannot be renamed to {place}: {error.strerror}") from error
 

@@ -12,6 +12,7 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from osvc_ha.host import Host
+from osvc_ha.machine import durable
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.planner.types import Step
 from osvc_ha.systems.redis.config import Config
@@ -62,7 +63,7 @@ def load_dump(config: Config, step: Step, host: Host) -> None:
         shutil.copyfile(dump, part)
         with open(part, "rb+") as copied:
             os.fsync(copied.fileno())
-        os.replace(part, target)
+        durable.rename(part, target)
     except OSError as error:
         host.remove(part)
         raise ApplyError(f"{dump}: cannot be copied to {target}: {error.strerror}; the dump is untouched") from error
