@@ -7,8 +7,11 @@ PYTHONPATH, and what is installed beside Python, are none of their business, and
 from __future__ import annotations
 
 import os
+import select
 import socket
+import stat
 import sys
+import time
 
 DIRECTORY = "/run/osvc_ha"
 PROGRAM = "/usr/share/osvc-ha/bin/osvc-ha"
@@ -16,6 +19,7 @@ PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 USAGE = 2
 NOT_FOUND = 127
 TOO_LONG = 124
+WAIT = 0.2
 
 
 class Mistake(Exception):
@@ -64,6 +68,21 @@ def asks_for_help(text: str | None) -> bool:
         return False
     print((text or "").strip())
     return True
+
+
+def drain() -> None:
+    """Take what agent 2.1 writes: its daemon's thread would hang on a pipe that is full and never read."""
+    try:
+        mode = os.fstat(0).st_mode
+        if not (stat.S_ISFIFO(mode) or stat.S_ISSOCK(mode)):
+            return
+        end = time.monotonic() + WAIT
+        while True:
+            ready, _, _ = select.select([0], [], [], max(0.0, end - time.monotonic()))
+            if not ready or not os.read(0, 65536):
+                return
+    except (OSError, ValueError):
+        return
 
 
 def poke_watchers(directory: str) -> bool:

@@ -60,14 +60,14 @@ class Om:
         self._host = host
         self._words = WORDS[version]
 
-    def status(self) -> Mapping[str, Any]:
-        """The cluster's status document, in this agent's format (cluster/v2.py, cluster/v3.py)."""
-        return parse_json(self._ask("status"), f"agent {self.version} status")
+    def status(self, server: str = "") -> Mapping[str, Any]:
+        """The cluster's status document, in this agent's format (cluster/v2.py, cluster/v3.py). server: a peer of 2.1 to ask instead."""
+        return parse_json(self._ask("status", *(("--server", server) if server else ())), f"agent {self.version} status")
 
     def cluster_config(self) -> Dict[str, Dict[str, str]]:
         """Section -> keyword -> value as written, without the cluster's secrets."""
         text = self._ask("cluster_config")
-        found = _from_ini(text) if self.version == "3" else _from_json(text)
+        found = sections_in(text, "agent 3 cluster config") if self.version == "3" else _from_json(text)
         return {section: {key: value for key, value in keys.items() if not SECRET.search(key)} for section, keys in found.items()}
 
     def node_value(self, keyword: str, evaluated: bool = False) -> str:
@@ -95,6 +95,14 @@ class Om:
         """Unset a keyword of this node's config."""
         self._do("node_unset", ["--unset" if self.version == "3" else "--kw", keyword])
 
+    def thaw(self, path: str) -> None:
+        """Unfreeze this node's instance of a service, or with "" the node itself."""
+        self._do("thaw_instance" if path else "thaw_node", [], path.removeprefix("root/"))
+
+    def freeze_node(self) -> None:
+        """Freeze this node alone."""
+        self._do("freeze_node", [])
+
     def _write(self, what: str, values: Mapping[str, str]) -> None:
         option = "--set" if self.version == "3" else "--kw"
         self._do(what, [word for key, value in values.items() for word in (option, f"{key}={value}")])
@@ -109,8 +117,8 @@ class Om:
             raise ObserveError(f"{' '.join(argv)}: {done.words}")
         return done.out
 
-    def _do(self, what: str, more: Sequence[str]) -> None:
-        argv = [self._program, *self._words[what], *more]
+    def _do(self, what: str, more: Sequence[str], path: str = "") -> None:
+        argv = [self._program, *filter(None, (path,)), *self._words[what], *more]
         done = self._host.run(argv, WRITE_SECONDS)
         if done.code:
             raise ApplyError(f"{' '.join(argv)}: {done.words}")
@@ -122,12 +130,13 @@ def _from_json(text: str) -> Dict[str, Dict[str, str]]:
     return {str(name): strings(keys) for name, keys in found.items() if isinstance(keys, Mapping) and name != "metadata"}
 
 
-def _from_ini(text: str) -> Dict[str, Dict[str, str]]:
+def sections_in(text: str, what: str) -> Dict[str, Dict[str, str]]:
+    """A config file of the agents. ObserveError names ``what`` it is."""
     # Treat DEFAULT as a normal section that the others do not inherit from.
     parser = configparser.RawConfigParser(default_section="", strict=False, delimiters=("=",), inline_comment_prefixes=None)
     parser.optionxform = str  # type: ignore[assignment,method-assign]
     try:
         parser.read_string(text)
     except configparser.Error as error:
-        raise ObserveError(f"agent 3 cluster config: {' '.join(str(error).split())}") from error
+        raise ObserveError(f"{what}: {' '.join(str(error).split())}") from error
     return {section: dict(parser.items(section)) for section in parser.sections()}

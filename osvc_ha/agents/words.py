@@ -12,6 +12,9 @@ NAMED = r"(?i)\b([\w.]*(?:pass|pwd|secret|token|credential|keyfile|_key)[\w.]*)"
 SECRET = re.compile(NAMED + r"=(?![/\s:;,)]|$|<not shown>)(?:'[^']*'|\"[^\"]*\"|[^\s;,)]+)")
 
 DAEMON_PIDS = ("/var/lib/opensvc/osvcd.pid", "/usr/share/opensvc/var/osvcd.pid")
+# The name of a fact in a resource's status, by which the reason reaches the other nodes.
+FAILED_START = "last start failed"
+UNITS = {"2.1": "opensvc-agent", "3": "opensvc-server"}
 WORDS: Mapping[str, Mapping[str, Tuple[str, ...]]] = {
     "2.1": {
         "status": ("daemon", "status", "--format", "json"),
@@ -23,9 +26,14 @@ WORDS: Mapping[str, Mapping[str, Tuple[str, ...]]] = {
         "node_set": ("node", "set"),
         "node_unset": ("node", "unset"),
         "thaw_node": ("node", "thaw", "--local"),
+        "freeze_node": ("node", "freeze", "--local"),
+        "service_set": ("set",),
+        "instance_status": ("print", "status", "--refresh"),
+        "trust_ssh": ("node", "update", "ssh", "authorized", "keys", "--node", "*"),
         "stop_instance": ("stop", "--local"),
         "start_instance": ("start", "--local"),
         "thaw_instance": ("thaw", "--local"),
+        "freeze_instance": ("freeze", "--local"),
         "restart": ("daemon", "restart"),
     },
     "3": {
@@ -38,19 +46,24 @@ WORDS: Mapping[str, Mapping[str, Tuple[str, ...]]] = {
         "node_set": ("node", "config", "update"),
         "node_unset": ("node", "config", "update"),
         "thaw_node": ("node", "unfreeze"),
+        "freeze_node": ("node", "freeze"),
+        "service_set": ("config", "update"),
+        "instance_status": ("instance", "status", "--refresh"),
+        "trust_ssh": ("cluster", "ssh", "trust"),
         "stop_instance": ("instance", "stop"),
         "start_instance": ("instance", "start"),
         "thaw_instance": ("instance", "unfreeze"),
+        "freeze_instance": ("instance", "freeze"),
         "restart": ("daemon", "restart"),
     },
 }
 
 
-def spelled(version: str, what: str, *values: str) -> str:
-    """A command for the operator to type: ``spelled("3", "cluster_set", "cluster.quorum=true")``."""
-    option = ("--set" if version == "3" else "--kw") if what.endswith("_set") else ""
+def spelled(version: str, what: str, *values: str, path: str = "") -> str:
+    """A command for the operator to type: ``spelled("3", "cluster_set", "cluster.quorum=true")``. path: the service that it is for."""
+    option = ("--kw" if version == "2.1" else "--set") if what.endswith("_set") else ""
     words = [word for value in values for word in ((option, value) if option else (value,))]
-    return shlex.join(["om", *WORDS[version or "3"][what], *words])
+    return shlex.join(["om", *filter(None, (path.removeprefix("root/"),)), *WORDS.get(version, WORDS["3"])[what], *words])
 
 
 def without_secrets(text: str) -> str:

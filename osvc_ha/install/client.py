@@ -12,7 +12,7 @@ from osvc_ha.agents.feed import Feed, local_name
 from osvc_ha.agents.om import Om
 from osvc_ha.host import Host
 from osvc_ha.install.plan import wanted_links
-from osvc_ha.install.state import HOOK, LABEL, Actual, Agent, Found, Places
+from osvc_ha.install.state import HOOK, LABEL, REJOIN, Actual, Agent, Found, Places
 from osvc_ha.planner.errors import ApplyError, HaError, ObserveError
 from osvc_ha.planner.types import Step
 
@@ -61,7 +61,8 @@ def _entries(folder: Path) -> Tuple[Path, ...]:
 
 
 def _agent(om: Om, host: Host) -> Agent:
-    return Agent(om.version, om.cluster_config().get(HOOK, {}), om.node_value(f"labels.{LABEL}"), _others(host))
+    config = om.cluster_config()
+    return Agent(om.version, config.get(HOOK, {}), om.node_value(f"labels.{LABEL}"), _others(host), config.get(REJOIN, {}))
 
 
 def _others(host: Host) -> Optional[Tuple[str, ...]]:
@@ -85,11 +86,11 @@ def apply(step: Step, places: Places, om: Optional[Om]) -> None:
 
 
 def _tell(om: Om, step: Step) -> None:
-    section = {f"{HOOK}.{key}": value for key, value in step.args}
-    if step.do == "hook":
-        om.set_cluster(section)
+    section = step.on.strip("[]")
+    if step.do in ("hook", "hook-rejoin"):
+        om.set_cluster({f"{section}.{key}": value for key, value in step.args})
     elif step.do == "unhook":
-        om.remove_cluster_section(HOOK, ("events", "command"))
+        om.remove_cluster_section(section, ("events", "command"))
     elif step.do == "label":
         om.set_node({f"labels.{LABEL}": step.arg("value")})
     elif step.do == "unlabel":

@@ -7,10 +7,10 @@ if it differs, and removed with the last node that has osvc_ha, which the nodes'
 from __future__ import annotations
 
 from collections.abc import Iterator
-from pathlib import PurePath
+from pathlib import Path, PurePath
 from typing import Dict, Tuple
 
-from osvc_ha.install.state import BROKEN, EVENTS, HOOK, LABEL, Actual, Desired, Found, Places
+from osvc_ha.install.state import BROKEN, EVENTS, HOOK, LABEL, REJOIN, Actual, Desired, Found, Places, rejoin_section
 from osvc_ha.planner.types import Plan, Step
 
 ABSENT = Found("absent")
@@ -115,6 +115,12 @@ def _tell(actual: Actual, wanted: Desired) -> Iterator[Step]:
     agent = actual.agent
     if agent is None:
         return
+    # Only for a new cluster. One that has had osvc_ha keeps its behaviour, and the doctor tells of this hook.
+    if wanted.events and not agent.hook and not agent.rejoin:
+        why = "missing in the cluster's config; with it a majority of the nodes comes back by itself after a blackout"
+        yield Step("hook-rejoin", f"[{REJOIN}]", why, rejoin_section(agent.version, Path(wanted.command).parent))
+    if wanted.gone and agent.rejoin and agent.others == ():
+        yield Step("unhook", f"[{REJOIN}]", "no other node has osvc_ha")
     if wanted.events:
         section = {"events": wanted.events, "command": wanted.command}
         for key, value in section.items():

@@ -23,6 +23,14 @@ EVENTS: Mapping[str, str] = {
     # The events in om3's list (daemon/hook/main.go) that change where services run.
     "3": "ForgetPeer InstanceMonitorAction NodeAlive NodeSplitAction NodeStale",
 }
+# The hook that undoes the agent's own freeze (docs/boot.md). Its events: the daemon starts, hears a peer, or freezes its node.
+REJOIN = "hook#osvc_ha_rejoin"
+REJOIN_EVENTS: Mapping[str, str] = {"2.1": "hb_beating monitor_started node_freeze", "3": "NodeAlive NodeFrozen"}
+
+
+def rejoin_section(agent: str, hooks: Path = STABLE / "hooks") -> Tuple[Tuple[str, str], ...]:
+    """Its keywords."""
+    return ("events", REJOIN_EVENTS[agent]), ("command", str(hooks / "rejoin"))
 
 
 @frozen
@@ -66,13 +74,14 @@ class Found:
 class Agent:
     """The agent's configuration. version: 2.1 or 3. hook: our section, {} if missing. label: this node's label, "" if missing.
 
-    others: the other nodes with the label; None if unknown.
+    others: the other nodes with the label; None if unknown. rejoin: the section of that hook, {} if missing.
     """
 
     version: str
     hook: Mapping[str, str] = field(default_factory=dict)
     label: str = ""
     others: Optional[Tuple[str, ...]] = ()
+    rejoin: Mapping[str, str] = field(default_factory=dict)
 
 
 @frozen

@@ -12,6 +12,7 @@ from osvc_ha.planner.types import Plan, Step
 DONE = {"link": "linked", "unlink": "removed"}
 TOLD: Dict[str, str] = {
     "hook": "wrote {on} in the cluster's config; with it the agents wake the followers",
+    "hook-rejoin": "wrote {on} in the cluster's config; with it a majority comes back by itself after a blackout",
     "unhook": "removed {on} from the cluster's config",
     "label": "set {on}={value}, which tells the other nodes the version here",
     "unlabel": "removed {on}",

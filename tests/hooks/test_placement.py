@@ -147,3 +147,9 @@ def test_a_mistake_in_the_hook_section_is_said(node, words: list[str]) -> None:
     """Agent 3 logs a hook that fails."""
     done = node.run("placement", *words)
     assert done.returncode == 2 and words[0] in done.stderr and len(done.stderr.splitlines()) == 1
+
+
+def test_the_rejoin_hook_runs_the_thaw_although_a_watcher_hears(node, ear) -> None:
+    """No follower does this."""
+    assert node.run("rejoin", stdin=None, input='{"kind": "event"}').returncode == 0
+    node.await_record(["thaw --within 86400"])

@@ -10,17 +10,17 @@ import pytest
 
 HOOKS = Path(__file__).parents[2] / "hooks"
 NAMES = ("placement", "pre_start", "post_start", "pre_stop", "post_stop", "sentinel-reconfig")
-# These poke nobody: DRBD calls them (test_drbd.py).
-DRBD = ("drbd-fence-peer", "drbd-split-brain", "drbd-before-resync-target", "drbd-after-resync-target")
+# These poke nobody: DRBD calls them (test_drbd.py), and rejoin needs no follower.
+OTHERS = ("rejoin", "drbd-fence-peer", "drbd-split-brain", "drbd-before-resync-target", "drbd-after-resync-target")
 
 
 def test_there_is_one_executable_for_each_hook_point() -> None:
     """And what they share is beside them, none of it executable, no folder among them that an installer would trip over."""
-    assert sorted(file.name for file in HOOKS.iterdir() if file.stat().st_mode & 0o111) == sorted(NAMES + DRBD)
+    assert sorted(file.name for file in HOOKS.iterdir() if file.stat().st_mode & 0o111) == sorted(NAMES + OTHERS)
     assert all(file.is_file() and not file.is_symlink() for file in HOOKS.iterdir())
 
 
-@pytest.mark.parametrize("name", NAMES + DRBD)
+@pytest.mark.parametrize("name", NAMES + OTHERS)
 def test_help_shows_the_section_to_paste(name: str) -> None:
     """Under the path that `osvc-ha install` makes."""
     done = subprocess.run([HOOKS / name, "--help"], capture_output=True, text=True, timeout=10, env={})
@@ -48,3 +48,9 @@ def test_no_module_of_the_daemons_is_imported(node, ear, tmp_path: Path, name: s
         (tmp_path / f"{module}.py").write_text("raise SystemExit(3)")
     done = node.run(name, cwd=tmp_path, env={"PYTHONPATH": str(tmp_path), "PYTHONHOME": "/nowhere"})
     assert done.returncode == 0 and ear.heard()
+
+
+def test_rejoin_runs_the_thaw_without_a_follower(node) -> None:
+    """None runs after a blackout."""
+    assert node.run("rejoin", "--seconds", 30).returncode == 0
+    node.await_record(["thaw --within 30"])

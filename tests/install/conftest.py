@@ -23,13 +23,16 @@ store=@STORE@
 [ ! -e "$store/mute" ] || { echo "no daemon" >&2; exit 1; }
 echo "$*" >>"$store/calls"
 case "$*" in
-"cluster config show") cat "$store/cluster" ;;
+"cluster config show") cat "$store/cluster" "$store/rejoin" ;;
 "node config get --kw labels.osvc_ha") cat "$store/label" ;;
 "node config update --set labels.osvc_ha="*) echo "${5#*=}" >"$store/label" ;;
 "node config update --unset labels.osvc_ha") : >"$store/label" ;;
 "cluster config update --set hook#osvc_ha.events="*)
     printf '[hook#osvc_ha]\\nevents = %s\\ncommand = %s\\n' "${5#*=}" "${7#*=}" >"$store/cluster" ;;
 "cluster config update --delete hook#osvc_ha") : >"$store/cluster" ;;
+"cluster config update --set hook#osvc_ha_rejoin.events="*)
+    printf '[hook#osvc_ha_rejoin]\\nevents = %s\\ncommand = %s\\n' "${5#*=}" "${7#*=}" >"$store/rejoin" ;;
+"cluster config update --delete hook#osvc_ha_rejoin") : >"$store/rejoin" ;;
 *) echo "unknown: $*" >&2; exit 2 ;;
 esac
 """
@@ -56,7 +59,7 @@ def store(tmp_path: Path) -> Path:
     """What the agent was told: cluster, label, and every call."""
     folder = tmp_path / "store"
     folder.mkdir()
-    for name in ("cluster", "label", "calls"):
+    for name in ("cluster", "rejoin", "label", "calls"):
         (folder / name).touch()
     return folder
 

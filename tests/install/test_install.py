@@ -26,7 +26,7 @@ def tree(*tops: Path) -> list[str]:
 def test_everything_is_where_the_agent_looks_for_it(run: Run, places: Places) -> None:
     """The program, hooks, templates, the package and the drivers are links; what is above them are real directories."""
     answer = run()
-    assert len(answer.steps) == 1 + 4 + 1 + 2 + 2
+    assert len(answer.steps) == 1 + 4 + 1 + 2 + 3
     assert (places.stable / "bin" / "osvc-ha").readlink() == places.program
     assert (places.stable / "hooks" / "placement").readlink() == places.share / "hooks" / "placement"
     assert (places.stable / "service_templates" / "2.1" / "l4.conf").exists()
@@ -193,3 +193,11 @@ def test_a_step_that_fails_is_named(run: Run, places: Places) -> None:
     with pytest.raises(ApplyError, match="hooks.*(exists|directory)"):
         run()
     assert (places.stable / "bin" / "osvc-ha").is_symlink()
+
+
+def test_only_a_new_cluster_gets_the_hook_that_thaws(run: Run, store: Path, places: Places) -> None:
+    """An upgrade leaves a cluster's behaviour as it is."""
+    run()
+    assert f"command = {places.stable}/hooks/rejoin" in (store / "rejoin").read_text()
+    (store / "rejoin").write_text("")
+    assert run().steps == ()

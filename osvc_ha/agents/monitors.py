@@ -1,0 +1,70 @@
+"""What each node's agent says beside the placement, from the status document of either agent: ``freezes.Report``."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from typing import Any, Dict, Tuple
+
+from osvc_ha.agents.moments import moment
+from osvc_ha.cluster.freezes import NODE, Flag, Report
+from osvc_ha.cluster.reading import actor_path
+
+Entry = Mapping[str, Any]
+
+
+def reports_in(agent: str, document: Entry, origin: str) -> Dict[str, Report]:
+    """Node -> its report. origin: the node whose agent has made the document. What a node has not told is left empty."""
+    entries = at(document, "monitor", "nodes") if agent == "2.1" else at(document, "cluster", "node")
+    if agent != "2.1":
+        return {name: _of_3(at(entries, name)) for name in entries}
+    reports = {name: _of_2(at(entries, name)) for name in entries}
+    return {name: one if name == origin else one._replace(sees=None) for name, one in reports.items()}
+
+
+def at(document: Any, *keys: str) -> Entry:
+    """The JSON object below these keys; empty where there is none."""
+    for key in keys:
+        document = document.get(key) if isinstance(document, Mapping) else None
+    return document if isinstance(document, Mapping) else {}
+
+
+def _of_2(entry: Entry) -> Report:
+    statuses = at(entry, "services", "status")
+    instances = {actor_path(short): (at(statuses, short), at(statuses, short, "monitor")) for short in statuses}
+    return _report(entry, at(entry, "monitor"), instances, "status", "")
+
+
+def _of_3(entry: Entry) -> Report:
+    told = at(entry, "instance")
+    instances = {actor_path(short): (at(told, short, "status"), at(told, short, "monitor")) for short in told}
+    return _report(at(entry, "status"), at(entry, "monitor"), instances, "state", "_at")
+
+
+def _report(status: Entry, monitor: Entry, instances: Mapping[str, Tuple[Entry, Entry]], state: str, suffix: str) -> Report:
+    """state, suffix: the agent's word for a monitor's state, and what it appends to the names of times."""
+    services = {path: one for path, one in instances.items() if path}
+
+    def time(entry: Entry, name: str) -> float:
+        told = entry.get(name + suffix)
+        return float(told) if isinstance(told, (int, float)) else moment(str(told), exact=True) or 0.0
+
+    flags = {path: Flag(time(told, "frozen"), time(own, "global_expect_updated")) for path, (told, own) in services.items()}
+    flags[NODE] = Flag(time(status, "frozen"), max(time(monitor, "global_expect_updated"), time(monitor, "local_expect_updated")))
+    arbitrators = [at(status, "arbitrators", name) for name in at(status, "arbitrators")]
+    weights = [(one.get("weight") or 1, one.get("status") == "up") for one in arbitrators]
+    return Report(
+        str(monitor.get(state, "")),
+        time(monitor, f"{state}_updated"),
+        frozenset(node for node, generation in at(status, "gen").items() if generation),
+        {key: flag for key, flag in flags.items() if flag.at},
+        (sum(weight for weight, up in weights if up), sum(weight for weight, _ in weights)),
+        {path: tuple(_lines(at(told, "resources"))) for path, (told, _) in services.items()},
+    )
+
+
+def _lines(resources: Entry) -> Iterator[Tuple[str, str]]:
+    """(level, text). Agent 2.1 writes both into one string."""
+    for rid in resources:
+        for line in at(resources, rid).get("log") or ():
+            level, _, text = str(line).partition(": ")
+            yield (str(line.get("level")), str(line.get("message"))) if isinstance(line, Mapping) else (level, text)

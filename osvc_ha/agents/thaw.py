@@ -1,0 +1,144 @@
+"""Undoes the freeze that this node's agent has made at its rejoin, when cluster/freezes.py allows it."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Callable
+from dataclasses import replace
+from pathlib import Path
+from typing import Dict, FrozenSet, NamedTuple, Tuple
+
+from osvc_ha.agents.feed import Feed
+from osvc_ha.agents.monitors import reports_in
+from osvc_ha.agents.om import Om
+from osvc_ha.agents.sockets import find_door
+from osvc_ha.cluster.freezes import AFTER, LABEL, NODE, Flag, Report, by_the_agent, hindrance, is_ordered, label_of
+from osvc_ha.cluster.types import Cluster
+from osvc_ha.host import Host
+from osvc_ha.planner.errors import HaError
+
+POLL = 0.3
+# A hook may run before its daemon answers, and the daemon reports a thaw a moment after `om` has ended.
+SILENT_SECONDS, REPORT_SECONDS = 60.0, 4.0
+JOINING = ("", "init", "rejoin")
+
+
+class Look(NamedTuple):
+    """The cluster, the agents' reports, and the flags that this node's agent has made."""
+
+    cluster: Cluster
+    reports: Dict[str, Report]
+    own: FrozenSet[str]
+
+    @property
+    def here(self) -> Report:
+        """This node's report."""
+        return self.reports[self.cluster.local]
+
+
+class Thaw:
+    """timeout: after this silence a node without quorum begins to crash itself. say: gets a sentence for each change and each wait."""
+
+    def __init__(self, om: Om, timeout: float, host: Host, say: Callable[[str], None]) -> None:
+        self._om, self._timeout, self._host, self._say = om, timeout, host, say
+        self._feed = Feed(host)
+        self._steady: Tuple[Tuple[str, ...], float] = ((), 0.0)
+        # The label as it should be. The agent reports it later, and a full disk may refuse it.
+        self._label: Dict[str, str] = {}
+        self._waits = ""
+
+    def look(self) -> Look:
+        """HaError when the agent does not answer."""
+        cluster = self._feed.read()
+        reports = reports_in(cluster.agent, self._feed.status, cluster.local)
+        here, node = reports.get(cluster.local, Report()), cluster.node(cluster.local)
+        # The files count: agent 3 calls its node frozen until it has looked, and reports a change late.
+        times = {key: _frozen_at(key) for key in (NODE, *cluster.objects_here())}
+        reports[node.name] = here._replace(flags={key: Flag(at, here.flags.get(key, Flag(at)).ordered) for key, at in times.items() if at})
+        cluster = replace(cluster, nodes={**cluster.nodes, node.name: replace(node, labels={**node.labels, **self._label})})
+        return Look(cluster, reports, by_the_agent(cluster, reports, node.name))
+
+    def run(self, seconds: float) -> str:
+        """Until the rejoin is over and no such freeze is left. Returns why one is left after these seconds, else ""."""
+        host = self._host
+        give_up, heard, joined = host.monotonic() + seconds, host.monotonic(), host.monotonic()
+        while True:
+            try:
+                look = self.look()
+                heard = host.monotonic()
+                joined = heard if look.here.state in JOINING else joined
+                why = self._act(look)
+                if not look.own and heard - joined > AFTER:
+                    return ""
+            except HaError as error:
+                why = str(error)
+                if host.monotonic() - heard > SILENT_SECONDS:
+                    raise
+            if why and why != self._waits:
+                self._say(f"this node stays frozen: {why}")
+            self._waits = why
+            if host.monotonic() > give_up:
+                return why
+            host.sleep(POLL)
+
+    def _act(self, look: Look) -> str:
+        why = self._why_wait(look)
+        due = [] if why else sorted(key for key in look.own if not is_ordered(look.cluster, look.reports, key))
+        # The node comes last, because its thaw lets the agent start services.
+        for key in reversed(due):
+            self._thaw(key, look)
+        if not due:
+            self._mark(look, label_of(look.here, look.own))
+        return (why or "a person has frozen the same on all other living nodes") if look.own and not due else ""
+
+    def _why_wait(self, look: Look) -> str:
+        cluster, now = look.cluster, self._host.monotonic()
+        why = hindrance(cluster, look.reports)
+        if look.own and not why:
+            why = hindrance(
+                cluster, {**look.reports, **{node: self._ask(node) for node in cluster.alive() if look.reports[node].sees is None}}
+            )
+        together = () if why else cluster.alive()
+        if together != self._steady[0]:
+            self._steady = together, now
+        missing = " and ".join(sorted(set(cluster.nodes) - set(together)))
+        if not why and missing and now - self._steady[1] < self._timeout:
+            return f"{missing} may be cut off, and needs {self._timeout:g} s to notice that"
+        return why or ("the agent has not joined yet" if look.here.state in JOINING else "")
+
+    def _ask(self, node: str) -> Report:
+        """A peer of agent 2.1. One that does not answer hears nobody."""
+        try:
+            return reports_in("2.1", self._om.status(node), node).get(node, Report())
+        except HaError:
+            return Report()
+
+    def _thaw(self, key: str, look: Look) -> None:
+        if _frozen_at(key) != look.here.flags[key].at:
+            return
+        self._om.thaw(key)
+        self._say(f"unfroze {key or 'this node'}, which the agent had frozen at its rejoin; {' '.join(look.cluster.alive())} are up")
+        if key == NODE:
+            self._host.wait(lambda: not self._feed.read().node(look.cluster.local).frozen, REPORT_SECONDS, POLL)
+            # A frozen node does not crash when it loses its majority, and the agent asks that question only once.
+            if not self._feed.read().has_majority():
+                self._om.freeze_node()
+                self._mark(look, Flag(_frozen_at(NODE)).mark)
+                self._say("froze this node again, because the majority was lost at that moment")
+
+    def _mark(self, look: Look, label: str) -> None:
+        if label == look.cluster.node(look.cluster.local).labels.get(LABEL, ""):
+            return
+        self._label = {LABEL: label}
+        with contextlib.suppress(HaError):
+            self._om.set_node({f"labels.{LABEL}": label}) if label else self._om.unset_node(f"labels.{LABEL}")
+            self._host.run(["sync", "--file-system", "/etc"])
+
+
+def _frozen_at(key: str) -> float:
+    """The time of a flag file; 0 without one. Both agents keep them in the same places."""
+    folder = "node" if key == NODE else key.removeprefix("root/") if key.startswith("root/") else f"namespaces/{key}"
+    try:
+        return Path(find_door().socket.parents[1], folder, "frozen").stat().st_mtime
+    except FileNotFoundError:
+        return 0.0

@@ -1,0 +1,41 @@
+"""osvc-ha thaw: what the hook `rejoin` runs."""
+
+from __future__ import annotations
+
+import syslog
+
+import click
+
+from osvc_ha.agents.om import find_om
+from osvc_ha.agents.sockets import local_name
+from osvc_ha.agents.thaw import Thaw
+from osvc_ha.doctor.told import longest_timeout
+from osvc_ha.host import Host
+from osvc_ha.install.places import agent_python
+from osvc_ha.planner.errors import ConfigError, NotConverged
+
+
+@click.command()
+@click.option("--within", type=click.FloatRange(0), default=60.0, show_default=True, help="Seconds to wait for a majority.")
+def command(within: float) -> None:
+    """Undo the freeze that this node's agent has made at its start, as soon as a majority of the nodes sees each other.
+
+    \b
+    osvc-ha thaw
+
+    The agent runs this by itself, through a hook. A freeze by a person or a drain stays. docs/boot.md has the rules.
+    Exit code 6: the node stays frozen.
+    """
+    host = Host()
+    om = find_om(host, agent_python(host).root)
+    if om is None:
+        raise ConfigError("this node has no OpenSVC agent; run this on a node of the cluster")
+    syslog.openlog("osvc_ha")
+    why = Thaw(om, longest_timeout(om.cluster_config(), local_name()), host, _say).run(within)
+    if why:
+        raise NotConverged(f"this node is still frozen after {within:g} s: {why}")
+
+
+def _say(sentence: str) -> None:
+    click.echo(sentence)
+    syslog.syslog(sentence)

@@ -1,0 +1,85 @@
+"""Which freezes the agent has made by itself, and when they may be undone. Pure. docs/boot.md says why this is safe.
+
+A starting agent waits for all its peers. At the end of that wait, the rejoin, it freezes its node if a peer is missing, or if a peer
+was frozen in its absence. It does the same with instances. A flag file has no author, but it has a time, and so has the end of the rejoin.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import FrozenSet, NamedTuple, Optional, Tuple
+
+from osvc_ha.cluster.types import Cluster
+
+# The times of a node's own flags. The label keeps them over a reboot, after which the end of the rejoin is another.
+LABEL = "osvc_ha_rejoin_freeze"
+# The key of the node's own flag, beside the paths of services.
+NODE = ""
+# Seconds by which a flag may be older and younger than the end of the rejoin.
+BEFORE, AFTER = 0.5, 1.0
+
+
+class Flag(NamedTuple):
+    """A freeze. at: when it was made. ordered: when a drain, or an order to the cluster or service, last reached it."""
+
+    at: float
+    ordered: float = 0.0
+
+    @property
+    def mark(self) -> str:
+        """Its name in the label."""
+        return f"{self.at:.2f}"
+
+
+class Report(NamedTuple):
+    """What one node's agent says of itself. state, since: of its monitor. sees: the nodes whose heartbeat it hears, and itself.
+
+    sees is None for a peer of agent 2.1 that has not been asked: its heartbeats do not tell that.
+    flags: by NODE or service. votes: of the arbitrators that are up, and of all. lines: service -> the log of its resources.
+    """
+
+    state: str = ""
+    since: float = 0.0
+    sees: Optional[FrozenSet[str]] = frozenset()
+    flags: Mapping[str, Flag] = {}
+    votes: Tuple[int, int] = (0, 0)
+    lines: Mapping[str, Tuple[Tuple[str, str], ...]] = {}
+
+
+Reports = Mapping[str, Report]
+
+
+def by_the_agent(cluster: Cluster, reports: Reports, node: str) -> FrozenSet[str]:
+    """The flags of a node that its agent has made at a rejoin, and that no order has confirmed since."""
+    report, marks = reports.get(node, Report()), cluster.node(node).labels.get(LABEL, "").split("_")
+
+    def is_own(flag: Flag) -> bool:
+        just_made = report.state == "idle" and -BEFORE <= flag.at - report.since <= AFTER
+        return (just_made or flag.mark in marks) and flag.ordered < flag.at - BEFORE
+
+    return frozenset(key for key, flag in report.flags.items() if is_own(flag) and report.state != "draining")
+
+
+def label_of(report: Report, own: FrozenSet[str]) -> str:
+    """The label's value for these flags."""
+    return "_".join(sorted(report.flags[key].mark for key in own))
+
+
+def hindrance(cluster: Cluster, reports: Reports) -> str:
+    """Why this node may undo no freeze now; "" when a majority sees each other, and nobody else."""
+    if not cluster.quorum_enabled:
+        return "cluster.quorum is off, so a missing node may still run services"
+    alive, (up, arbitrators) = cluster.alive(), reports.get(cluster.local, Report()).votes
+    if not cluster.has_majority():
+        return f"only {len(alive)} of {len(cluster.nodes)} nodes are up"
+    if 2 * (len(alive) + up) <= len(cluster.nodes) + arbitrators:
+        return "too few arbitrators are up for a quorum"
+    others = [node for node in alive if reports.get(node, Report()).sees not in (None, set(alive))]
+    return f"{' and '.join(others)} may hear other nodes than {' and '.join(alive)}" if others else ""
+
+
+def is_ordered(cluster: Cluster, reports: Reports, key: str) -> bool:
+    """Has a person frozen this on all other living nodes? That looks like an order to all, which this node has missed."""
+    scope = cluster.object(key).scope if key != NODE else cluster.nodes
+    peers = [node for node in cluster.alive() if node != cluster.local and node in scope]
+    return bool(peers) and all(key in reports.get(one, Report()).flags and key not in by_the_agent(cluster, reports, one) for one in peers)
