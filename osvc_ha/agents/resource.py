@@ -11,7 +11,9 @@ from typing import Any, Dict, Optional, Tuple
 
 from osvc_ha.agents import servers
 from osvc_ha.agents.last_keywords import Memory, without_mistakes
+from osvc_ha.agents.last_start import LastStart
 from osvc_ha.agents.sockets import local_name
+from osvc_ha.agents.words import FAILED_START, without_secrets
 from osvc_ha.backups import history
 from osvc_ha.cluster.types import Cluster, Node
 from osvc_ha.host import Host
@@ -51,11 +53,26 @@ class Resource:
     def _memory(self) -> Memory:
         return Memory(self.system, self.path, self.rid, self.host)
 
-    def do(self, verb: Verb, report: Report = silent) -> None:
-        """Run START, STOP, PROVISION or UNPROVISION. HaError when it fails.
+    @property
+    def last_start(self) -> LastStart:
+        """How its last START has ended."""
+        return LastStart(self.path, self.rid, self.host)
 
-        A START that has not converged runs once more: the state in a server's own files can only be read after the server has started.
-        """
+    def do(self, verb: Verb, report: Report = silent) -> None:
+        """Run START, STOP, PROVISION or UNPROVISION. HaError when it fails."""
+        try:
+            self._do(verb, report)
+        except HaError as error:
+            if verb is Verb.START:
+                self.last_start.note(" ".join(without_secrets(clean(str(error))).split()))
+            raise
+        if verb is Verb.START:
+            self.last_start.note("")
+        if verb is Verb.UNPROVISION:
+            self.last_start.forget()
+
+    def _do(self, verb: Verb, report: Report) -> None:
+        """A START that has not converged runs once more: the state in a server's own files can only be read after its start."""
         config, mistake = self._in_force(verb)
         if mistake:
             report(Step("keep", "keywords", mistake))
@@ -143,7 +160,9 @@ class Resource:
 
     def health(self) -> Health:
         """The status; never raises an HaError. undef with the reason when it cannot be read, n/a when this node is not in the scope."""
-        return self._health().through(clean)
+        health = self._health()
+        error = "" if health.status is Status.UP else self.last_start.error()
+        return (replace(health, facts=(*health.facts, (FAILED_START, error))) if error else health).through(clean)
 
     def _health(self) -> Health:
         try:

@@ -142,7 +142,9 @@ def _status(resource: Resource, warnings: tuple[str, ...]) -> None:
         click.echo(v3.line(f"{name}: {value}", os.environ))
     for sentence in (*warnings, *health.lines):
         click.echo(v3.line(sentence, os.environ), err=True)
-    click.get_current_context().exit(v3.EXIT[health.status])
+    # Agent 3 calls a start failed unless it ends as up. A START that has ended well has done its part, and the warnings say what is left.
+    started = health.status is Status.WARN and "OPENSVC_RID" in os.environ and resource.last_start.is_of_this_action()
+    click.get_current_context().exit(v3.EXIT[Status.UP if started else health.status])
 
 
 def _info(resource: Resource, warnings: tuple[str, ...]) -> None:

@@ -132,6 +132,12 @@ def folder(text: str, default: str = "", **more: Any) -> str:
     return value(text, lambda written: read(written).rstrip("/"), default, type="file", **more)
 
 
+def folder_or_auto(text: str, default: str) -> str:
+    """The same, or the word ``auto``."""
+    read = shaped(FILE, f"auto or {A_FILE}")
+    return value(text, lambda written: written if written == AUTO else read(written).rstrip("/"), default, type="file")
+
+
 def files(text: str, **more: Any) -> Tuple[str, ...]:
     """Paths, separated by spaces."""
     return many(text, shaped(FILE, A_FILE), **more)

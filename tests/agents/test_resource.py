@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from osvc_ha.agents import last_keywords
+from osvc_ha.agents import last_keywords, last_start
 from osvc_ha.agents.resource import Resource
 from osvc_ha.cluster.types import Cluster, Instance, Node, Object
 from osvc_ha.host import Host
@@ -229,3 +229,17 @@ def test_only_an_agent_can_say_that_another_service_is_gone(sectioned: Callable[
     replace(resource, read=lambda: replace(resource.read(), agent=agent)).health()
     after_a_typo = replace(sectioned(real, colour="black"), path="prod/svc/other")
     assert after_a_typo.health().status is (Status.UP if kept else Status.UNDEF)
+
+
+def test_the_status_says_why_the_last_start_failed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Until a start ends well. The agents keep only that it has failed."""
+    monkeypatch.setattr(last_start, "DIRECTORY", tmp_path / "starts")
+    monkeypatch.setattr(last_keywords, "DIRECTORY", tmp_path / "keywords")
+    lamp = Lamp(hidden=3)
+    resource = replace(lamp.resource(), rid="app#1")
+    with pytest.raises(NotConverged):
+        resource.do(Verb.START)
+    assert resource.health().facts == (("last start failed", "lamp start: still to do: it is dark"),)
+    resource.do(Verb.START)
+    lamp.on = False
+    assert resource.health().facts == ()

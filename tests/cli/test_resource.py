@@ -13,8 +13,10 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from osvc_ha.agents import last_keywords, v3
+from osvc_ha.agents import last_keywords, last_start, v3
 from osvc_ha.cli import options, resource
+from osvc_ha.planner.reconcile import Health
+from osvc_ha.planner.types import Status
 from osvc_ha.registry import load_system
 
 if TYPE_CHECKING:
@@ -131,3 +133,18 @@ def test_help_lists_the_verbs_and_the_keywords_of_the_system(osvc_ha: Command) -
     assert "Keywords of redis" in words and "The port of redis-server, the same on every node. [1 to 65535; default: 6379]" in words
     assert all(f" {verb} " in words for verb in resource.WITHIN) and set(resource.VERBS) == set(resource.WITHIN)
     assert "Keywords of" not in osvc_ha("resource", "--help").out
+
+
+def test_agent_3_hears_up_at_the_end_of_a_start_that_ended_well(
+    osvc_ha: Command, follower: list[str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """With the warnings, for it would call the start failed. Before that start, and in any later action, it hears warn."""
+    monkeypatch.setattr(last_start, "DIRECTORY", tmp_path / "starts")
+    monkeypatch.setenv("OPENSVC_RID", "app#1")
+    monkeypatch.setattr(v3, "health", lambda _: Health(Status.WARN, ("no majority yet",)))
+    assert osvc_ha("resource", "follow", "status", *follower).code == 2
+    assert osvc_ha("resource", "follow", "start", *follower).code == 0
+    done = osvc_ha("resource", "follow", "status", *follower)
+    assert (done.code, done.err) == (0, "no majority yet\n")
+    monkeypatch.setattr(os, "getppid", lambda: 1)
+    assert osvc_ha("resource", "follow", "status", *follower).code == 2

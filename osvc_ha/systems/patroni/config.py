@@ -36,7 +36,10 @@ class Config:
     )
     launch: bool = keyword.flag("true: Patroni is a process of the node. false: a container runs and configures it, as Spilo does.", True)
     patroni: str = keyword.program("The program. A name is looked for beside osvc-ha first.", "patroni")
-    programs: str = keyword.folder("The directory of PostgreSQL's programs, psql among them.", "/usr/lib/postgresql/15/bin")
+    programs: str = keyword.folder_or_auto(
+        "The directory of PostgreSQL's programs, psql among them. auto: those of the data's version, else the newest.",
+        "/usr/lib/postgresql/15/bin",
+    )
     socket_dir: str = keyword.folder("Where PostgreSQL's socket is.", "/var/run/postgresql")
     user: str = keyword.account("The account that runs Patroni and PostgreSQL.", "postgres")
     role: str = keyword.text("PostgreSQL's superuser.", ACCOUNT, "a role", "postgres")

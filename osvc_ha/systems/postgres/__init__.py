@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from osvc_ha.planner.types import Follows, PortKeyword, System
 
-from .client import apply, observe
-from .config import KEYWORDS, Config, parse
+from .client import apply, observe, parse_here
+from .config import KEYWORDS, Config
 from .plan import desired, facts, guard, notes, plan
 from .state import Actual, Desired
 
@@ -13,7 +13,7 @@ SYSTEM: System[Config, Actual, Desired] = System(
     name="postgres",
     follows=Follows.NOTHING,
     keywords=KEYWORDS,
-    parse=parse,
+    parse=parse_here,
     observe=observe,
     desired=desired,
     plan=plan,

@@ -47,7 +47,9 @@ class Config:
     password_file: str = keyword.file(
         "A file (mode 0600) with the role's password: set by provisioning, used where pg_hba.conf asks for one."
     )
-    programs: str = keyword.folder("The directory of postgres, initdb and psql.", "/usr/lib/postgresql/15/bin")
+    programs: str = keyword.folder_or_auto(
+        "The directory of postgres, initdb and psql. auto: those of the data's version, else the newest.", "/usr/lib/postgresql/15/bin"
+    )
     log: str = keyword.file("What the server prints.", "/var/log/osvc_ha/postgres/<namespace>.<service>.log", derived=True)
     ready_timeout: float = keyword.seconds(
         "Seconds a start waits for a server that does not get on. A crash recovery that does may take longer.", 300, 1, 86_400

@@ -61,6 +61,11 @@ class Config:
         "How many replicas must be in sync for a write to be taken; auto: 1 from 3 nodes on.", 0, 100, name="min_replicas_to_write"
     )
     min_replicas_max_lag: int = keyword.number("Seconds after which a silent replica no longer counts as in sync.", 3, 1, 3600, unit="s")
+    appendfsync: str = keyword.text(
+        "When redis-server syncs its append-only file: always, everysec or no. Empty: as redis.conf says, which is everysec at first.",
+        re.compile(r"(always|everysec|no)\Z"),
+        "always, everysec or no",
+    )
     down_after: int = keyword.number(
         "Milliseconds of silence after which a Sentinel takes a server for down. Below 1500, a master that was just "
         "promoted may be taken for down too, since Sentinel reconnects only once a second.",

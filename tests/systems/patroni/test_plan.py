@@ -30,6 +30,7 @@ PAUSED = {"config": '{"pause": true}'}
         (Verb.START, dead({"members/other": "{}"}), "resolve", "another cluster"),
         (Verb.START, dead(files={"patroni.yml": "scope: theirs"}), "resolve", "not written by osvc_ha"),
         (Verb.START, Actual(stored=Stored({"initialize": "", FIRST: "n1"})), "delete", "interrupted"),
+        (Verb.START, dead({"leader": "n2"}, major=17, answers={"n2": LEADER._replace(major=15)}), "resolve", "install PostgreSQL 15 here"),
         (Verb.TAKEOVER, seen(postmaster=0), "wake", ""),
         (Verb.TAKEOVER, dead(postmaster=6), "launch", ""),
         (Verb.TAKEOVER, dead(), "delete await launch", "both died"),

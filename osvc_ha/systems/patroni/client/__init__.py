@@ -2,16 +2,18 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import replace
 
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.machine import logs
 from osvc_ha.machine.contained import pid_at
+from osvc_ha.machine.postgres_programs import major_of, programs_for
 from osvc_ha.machine.processes import age_of
 from osvc_ha.planner.errors import ObserveError
 from osvc_ha.planner.types import Step, Verb
-from osvc_ha.systems.patroni.config import LOG, Config
+from osvc_ha.systems.patroni.config import DATA, LOG, Config, parse
 from osvc_ha.systems.patroni.plan import desired
 from osvc_ha.systems.patroni.state import Actual
 from osvc_ha.systems.patroni.state.keys import Stored
@@ -20,6 +22,12 @@ from . import disk, handover, members, process, repository, store
 from .given import read_given
 
 DO = {**disk.DO, **handover.DO, **members.DO, **process.DO, **repository.DO, **store.DO}
+
+
+def parse_here(keywords: Mapping[str, str]) -> Config:
+    """``parse``, with this node's directory for `programs = auto`."""
+    config = parse(keywords)
+    return replace(config, programs=programs_for(config.programs, config.file(DATA)))
 
 
 def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
@@ -44,6 +52,7 @@ def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
         actual,
         pid=pid,
         age=age_of(pid, host),
+        major=major_of(config.programs, host) if answers.keys() - {wanted.local} and actual.server.trouble else 0,
         postmaster=process.postmaster(config, host),
         files={name: text for name in disk.WRITTEN if (text := host.read(config.file(name), lossy=True)) is not None},
         last_error=process.last_error(config),

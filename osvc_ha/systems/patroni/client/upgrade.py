@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import json
-import re
 from pathlib import Path
 from typing import Tuple
 
 from osvc_ha.host import Host
 from osvc_ha.machine.accounts import plain_environment, run_as
+from osvc_ha.machine.postgres_programs import major_of
 from osvc_ha.planner.errors import ApplyError, ConfigError, UnsafePlan
 from osvc_ha.systems.patroni.config import DATA, HOME, Config
 from osvc_ha.systems.patroni.state import Actual, Desired
@@ -26,7 +26,7 @@ SETTINGS = ("postgresql.base.conf", "postgresql.auto.conf", "patroni.dynamic.jso
 def versions(config: Config, old: Config, host: Host) -> Tuple[int, int]:
     """Of the data, and of ``programs``. ConfigError unless that is an upgrade. old: with the programs of the data."""
     data = (host.read(config.file(DATA) / "PG_VERSION") or "").strip()
-    before, after = (_major(one, host) for one in (old, config))
+    before, after = (major_of(one.programs, host) for one in (old, config))
     if data != str(before):
         raise ConfigError(
             f"{config.file(DATA)} has {f'version {data}' if data else 'no data'}, and --from has {before}; nothing is to upgrade"
@@ -36,11 +36,6 @@ def versions(config: Config, old: Config, host: Host) -> Tuple[int, int]:
     if host.names(config.file(DATA) / "pg_tblspc"):
         raise ConfigError(f"{config.file(DATA)} has tablespaces, which the replicas could not copy anew; upgrade by hand")
     return before, after
-
-
-def _major(config: Config, host: Host) -> int:
-    found = re.search(r"\) (\d+)", host.run([f"{config.programs}/postgres", "--version"]).out)
-    return int(found[1]) if found else 0
 
 
 def led_last(actual: Actual, wanted: Desired, old: Config, host: Host) -> bool:

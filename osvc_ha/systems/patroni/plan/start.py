@@ -25,6 +25,8 @@ def start(actual: Actual, desired: Desired) -> Plan:
         return _before_launch(actual, desired) or (() if actual.given.trouble else write(actual, desired)) + mark + launch
     if desired.local not in actual.answers:
         return step("wait", "patroni", f"Patroni does not answer on port {config.rest_port}{error}", desired, patience=config.ready_timeout)
+    if other := _other_version(actual, desired):
+        return resolve(other, desired)
     why = _unready(actual, desired)
     if not why:
         return mark + upkeep(actual, desired)
@@ -44,11 +46,25 @@ def _before_launch(actual: Actual, desired: Desired) -> Plan:
     if actual.no_etcd:
         why = f"no majority of etcd answers ({actual.no_etcd}); start etcd first"
         return step("wait", "etcd", why, desired, patience=config.ready_timeout)
+    if other := _other_version(actual, desired):
+        return resolve(other, desired)
     if disk.unfinished:
         return step("set-aside", DATA, "an earlier copy from the leader was interrupted", desired)
     interrupted = keys.get(FIRST) == desired.local and keys.get(INITIALIZE) == ""
     found = resolve("" if interrupted else disk.obstacle or stranger(actual, desired), desired) or first(actual, desired)
     return found or (step("keep", "pg_hba.conf", "Patroni writes its own rules, so a copy is kept", desired) if disk.own_rules else ())
+
+
+def _other_version(actual: Actual, desired: Desired) -> str:
+    """A replica can neither copy nor replay the data of another major version."""
+    name = actual.stored.leader
+    theirs = actual.answers[name].major if name in actual.answers else 0
+    if not (theirs and actual.major) or theirs == actual.major:
+        return ""
+    return (
+        f"the leader {name} runs PostgreSQL {theirs}, but programs={desired.config.programs} on {desired.local} has {actual.major}; "
+        f"all members need one major version: install PostgreSQL {theirs} here, and name its directory in the keyword programs"
+    )
 
 
 def _has_last_good(actual: Actual) -> bool:

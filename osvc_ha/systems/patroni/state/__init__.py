@@ -17,7 +17,7 @@ from .parameters import InForce
 class Answer(NamedTuple):
     """What a member's REST API says. lsn: written by a primary, replayed by a replica. streaming: its replicas -> their sync_state.
 
-    bystander: its tags keep it from ever taking over.
+    bystander: its tags keep it from ever taking over. major: PostgreSQL's version, 0 while that does not run.
     """
 
     state: str
@@ -28,6 +28,7 @@ class Answer(NamedTuple):
     paused: bool = False
     pending_restart: bool = False
     bystander: bool = False
+    major: int = 0
 
 
 def parse_answer(told: Mapping[str, Any]) -> Answer:
@@ -42,6 +43,7 @@ def parse_answer(told: Mapping[str, Any]) -> Answer:
         bool(told.get("pause")),
         bool(told.get("pending_restart")),
         bool(tags.get("nofailover") or tags.get("nosync") or tags.get("replicatefrom")) or tags.get("failover_priority") == 0,
+        (told.get("server_version") or 0) // 10000,
     )
 
 
@@ -102,7 +104,7 @@ class Actual:
     answers: by node. closed: nodes where nothing listens on the REST port. last_error: in this node's log.
     etcd_heir: where etcd's leader shares this node with ours: a node that leads no database.
     strays: as the leader finds: living nodes whose Patroni does not answer, and whose PostgreSQL runs as a primary. now: the time.
-    others: as the leader finds: what the other members run with.
+    others: as the leader finds: what the other members run with. major: of this node's programs, read while it does not serve.
     """
 
     pid: int = 0
@@ -122,6 +124,7 @@ class Actual:
     strays: Tuple[str, ...] = ()
     now: float = 0.0
     others: Mapping[str, InForce] = field(default_factory=dict, repr=False)
+    major: int = 0
 
     @property
     def paused(self) -> bool:

@@ -4,14 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from dataclasses import replace
+from pathlib import Path
 
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
+from osvc_ha.machine.postgres_programs import programs_for
 from osvc_ha.machine.processes import age_of
 from osvc_ha.machine.secret_files import trouble
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.planner.types import Step
-from osvc_ha.systems.postgres.config import Config
+from osvc_ha.systems.postgres.config import Config, parse
 from osvc_ha.systems.postgres.plan import asks_machine
 from osvc_ha.systems.postgres.state import Actual, Answer, Machine
 from osvc_ha.systems.postgres.state.processes import Found, sort_out
@@ -23,6 +25,12 @@ from .machine import machine, other_directory
 from .scanning import HUNG, processes, served_instead, unit_of
 
 __all__ = ["apply", "observe"]
+
+
+def parse_here(keywords: Mapping[str, str]) -> Config:
+    """``parse``, with this node's directory for `programs = auto`."""
+    config = parse(keywords)
+    return replace(config, programs=programs_for(config.programs, Path(config.directory)))
 
 
 def observe(config: Config, cluster: Cluster, host: Host) -> Actual:

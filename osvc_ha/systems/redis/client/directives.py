@@ -29,6 +29,7 @@ class Directives(Tuner):
     def __init__(self, wanted: Desired, host: Host) -> None:
         super().__init__(server_directory(wanted.config), host)
         self._peer = server_peer(wanted.config, wanted.server_at(wanted.local), host)
+        self.by_keywords = {"appendfsync": wanted.config.appendfsync} if wanted.config.appendfsync else {}
         self._restart = f"`osvc-ha restart {wanted.config.path} --yes`"
 
     def read(self, names: Collection[str]) -> Tuple[str, Mapping[str, str]]:

@@ -26,6 +26,7 @@ def render_server(config: Config, host: str, directory: str, password: str, sett
             f"pidfile {directory}/redis.pid",
             f"logfile {directory}/redis.log",
             "appendonly yes",
+            *((f"appendfsync {config.appendfsync}",) if config.appendfsync else ()),
             "repl-diskless-sync-delay 0",
             f"replica-announce-port {config.port}",
             *(f"{key} {value}" for key, value in settings),

@@ -17,6 +17,7 @@ class Disk:
     logs_in, logs_in_to_sentinels: the Sentinel's file has the servers' and the Sentinels' password of the keywords.
     sentinels: ids of the Sentinels that this node's remembers.
     dump: an RDB file that Redis would ignore, because it loads only its append-only file and has none.
+    torn: an append-only file that a power cut has left with zeros at its end.
     obstacle: why neither server can start here. careless: a secret that other accounts can read; no new server is started with it.
     logged: the errors in redis.log since replication last worked; read only while a replica is not in sync.
     former: ("server" or "sentinel", address) for each configuration that has another address than the node.
@@ -34,6 +35,7 @@ class Disk:
     careless: str = ""
     logged: Tuple[str, ...] = ()
     former: Tuple[Tuple[str, str], ...] = ()
+    torn: str = ""
 
 
 @frozen

@@ -1,0 +1,43 @@
+"""Finds PostgreSQL's programs where the distributions put them: a directory for each major version."""
+
+from __future__ import annotations
+
+import glob
+import os
+import re
+import shutil
+from contextlib import suppress
+from pathlib import Path
+
+from osvc_ha.host import Host
+from osvc_ha.planner.errors import HaError
+from osvc_ha.planner.keyword import AUTO
+
+# Debian and Ubuntu; the PostgreSQL project's packages for Red Hat; SUSE.
+PLACES = ("/usr/lib/postgresql/{}/bin", "/usr/pgsql-{}/bin", "/usr/lib/postgresql{}/bin")
+
+
+def programs_for(said: str, data: Path) -> str:
+    """The directory that the keyword names. For `auto`: that of the data's version, without data the newest, else the one on PATH.
+
+    Where none is installed, the result is a directory that does not exist, for the caller's message.
+    """
+    if said != AUTO:
+        return said
+    version = "*"
+    with suppress(OSError, ValueError):
+        version = str(int((data / "PG_VERSION").read_text(encoding="utf-8")))
+    # Debian's client packages make these directories, too.
+    found = [os.path.dirname(file) for place in PLACES for file in glob.glob(f"{place.format(version)}/postgres")]
+    if found:
+        return max(found, key=lambda folder: int("0" + "".join(re.findall(r"\d+", folder)[-1:])))
+    on_path = shutil.which("postgres")
+    return os.path.dirname(os.path.realpath(on_path)) if on_path else PLACES[0].format(version.replace("*", "VERSION"))
+
+
+def major_of(programs: str, host: Host) -> int:
+    """The major version in that directory; 0 when it has no server."""
+    with suppress(HaError):
+        found = re.search(r"\) (\d+)", host.run([f"{programs}/postgres", "--version"]).out)
+        return int(found[1]) if found else 0
+    return 0
