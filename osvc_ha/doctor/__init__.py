@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Tuple
 
-from osvc_ha.doctor.checks import cluster, machine, ours, services, systems
+from osvc_ha.doctor.checks import boot, cluster, machine, ours, services, systems
 from osvc_ha.doctor.facts import Check, Facts, Finding, Verdict
 from osvc_ha.registry import SYSTEMS, find_systems, load_system
 
@@ -28,6 +28,11 @@ FIRST: Tuple[Check, ...] = (
     Check("stonith", cluster.stonith),
     Check("heartbeat", cluster.heartbeat),
     Check("frozen nodes", cluster.frozen),
+    Check("blackout", boot.blackout),
+    Check("flex_min", boot.flex_min),
+    Check("vpn", boot.vpn),
+    Check("ssh", boot.ssh),
+    Check("certificate", boot.certificate),
     Check("clocks", cluster.clocks),
     Check("own name", services.own_name),
     Check("agent ports", machine.agent_ports),
@@ -37,6 +42,7 @@ FIRST: Tuple[Check, ...] = (
     Check("open files", machine.files),
 )
 LAST: Tuple[Check, ...] = (
+    Check("other programs", systems.others),
     Check("backups", services.backups),
     Check("podman", services.podman),
     Check("strangers", services.strangers),
@@ -62,9 +68,10 @@ def _of_systems() -> Iterator[Check]:
             yield systems.of_system(name)
 
 
-def examine(facts: Facts) -> Tuple[Tuple[str, Finding], ...]:
-    """Every check's name and finding, in the order of the table."""
-    return tuple((check.name, check.judge(facts)) for check in find_checks())
+def examine(facts: Facts, programs_only: bool = False) -> Tuple[Tuple[str, Finding], ...]:
+    """Every check's name and finding, in the order of the table. programs_only: only whether programs and packages are there."""
+    names = {"packages", "other programs", *(one.name for one in _of_systems())}
+    return tuple((check.name, check.judge(facts)) for check in find_checks() if check.name in names or not programs_only)
 
 
 def exit_code(findings: Tuple[Tuple[str, Finding], ...]) -> int:

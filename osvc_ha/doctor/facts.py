@@ -5,6 +5,7 @@ Durations are in seconds, times in seconds since the epoch.
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Callable, Mapping
 from dataclasses import field
 from enum import Enum
@@ -27,12 +28,29 @@ class Verdict(Enum):
 
 
 @frozen
+class Change:
+    """What `doctor --fix` does: write ``text`` to ``file``, if there is one, and run a shell command. shared: it reaches all nodes."""
+
+    command: str
+    file: str = ""
+    text: str = ""
+    shared: bool = False
+
+    def __str__(self) -> str:
+        """As a person would type it."""
+        folder = self.file.rpartition("/")[0]
+        written = f"mkdir -p {folder} && printf '%s\\n' {shlex.join(self.text.splitlines())} >{self.file} && " if self.file else ""
+        return written + self.command
+
+
+@frozen
 class Finding:
-    """found: one sentence. fix: the command that solves the problem, "" if there is none."""
+    """found: one sentence. fix: the command that solves the problem, "" if there is none. changes: the same for `doctor --fix`."""
 
     verdict: Verdict
     found: str
     fix: str = ""
+    changes: Tuple[Change, ...] = ()
 
 
 @frozen
@@ -45,7 +63,7 @@ class Heartbeat:
 
 @frozen
 class NodeFacts:
-    """A node that the local agent hears. label: its osvc_ha version. ready, split: its own settings, if known.
+    """A node that the local agent hears. label: its osvc_ha version. ready, grace, split: its own settings, if known.
 
     votes: arbitrator -> up or down, as the node last saw it, without those that it ignores; None if it does not report them.
     """
@@ -57,6 +75,7 @@ class NodeFacts:
     split: str = ""
     clock: Optional[Bounds] = None
     votes: Optional[Mapping[str, str]] = None
+    grace: Optional[float] = None
 
 
 @frozen
@@ -69,6 +88,7 @@ class AgentFacts:
     instance, for instances that were evaluated with the config of this node.
     datagrams: the UDP ports among ``ports``. idle: every service here with a follower is stopped. podman: services with a Podman container.
     services: does any service exist? withheld: services of other nodes that are alive, whose config this node does not get.
+    rejoin: the section of that hook. majorities: service -> the flex_min that it should have, where it has another.
     """
 
     kind: str
@@ -92,6 +112,23 @@ class AgentFacts:
     podman: Tuple[str, ...] = ()
     services: bool = True
     withheld: Tuple[str, ...] = ()
+    rejoin: Mapping[str, str] = field(default_factory=dict)
+    majorities: Mapping[str, int] = field(default_factory=dict)
+
+
+@frozen
+class Boot:
+    """after: the units that the agent's unit follows; None without one. vpns: units of VPNs that run.
+
+    ssh: living node -> why root does not reach it. stored_names, served_names: in agent 3's certificate, and in the one that it serves.
+    """
+
+    after: Optional[Tuple[str, ...]] = None
+    vpns: Tuple[str, ...] = ()
+    ssh: Mapping[str, str] = field(default_factory=dict)
+    has_ssh: bool = True
+    stored_names: Optional[FrozenSet[str]] = None
+    served_names: Optional[FrozenSet[str]] = None
 
 
 @frozen
@@ -158,6 +195,7 @@ class Facts:
     own: the findings of the systems' own doctor.py.
     open_doors, unused, labels: sentences about servers without a login, unused values in [env], and labels.
     shared_ports: sentences about listeners on a port that their own service needs. backups: of the services that run here.
+    rowless: the usual names of the programs that have no check of their own.
     """
 
     agent: Optional[AgentFacts] = None
@@ -187,6 +225,8 @@ class Facts:
     labels: Tuple[str, ...] = ()
     shared_ports: Tuple[str, ...] = ()
     backups: Tuple[verdict.Verdict, ...] = ()
+    boot: Optional[Boot] = None
+    rowless: Tuple[str, ...] = ()
 
 
 @frozen
@@ -202,14 +242,24 @@ def ok(found: str) -> Finding:
     return Finding(Verdict.OK, found)
 
 
-def warn(found: str, fix: str) -> Finding:
+def warn(found: str, fix: str, *changes: Change) -> Finding:
     """It works today, but a failover may not."""
-    return Finding(Verdict.WARN, found, fix)
+    return Finding(Verdict.WARN, found, fix, changes)
 
 
-def fail(found: str, fix: str) -> Finding:
+def advise(found: str, *changes: Change) -> Finding:
+    """A warning whose fix is these changes."""
+    return warn(found, " && ".join(map(str, changes)), *changes)
+
+
+def fail(found: str, fix: str, *changes: Change) -> Finding:
     """It does not work, or will lose data."""
-    return Finding(Verdict.FAIL, found, fix)
+    return Finding(Verdict.FAIL, found, fix, changes)
+
+
+def drop_in(unit: str, name: str, text: str) -> Change:
+    """Settings for a unit of systemd, in a file of our own."""
+    return Change("systemctl daemon-reload", f"/etc/systemd/system/{unit}.service.d/osvc-ha-{name}.conf", text)
 
 
 def unknown(found: str, fix: str = "") -> Finding:

@@ -20,6 +20,7 @@ from osvc_ha.cluster.labels import discover
 from osvc_ha.cluster.needed_ports import clashes
 from osvc_ha.doctor import PART, dates, node, sockets, told
 from osvc_ha.doctor.backups import verdicts
+from osvc_ha.doctor.boot import read_boot
 from osvc_ha.doctor.checks.machine import HUGE_PAGES, OVERCOMMIT, SOMAXCONN
 from osvc_ha.doctor.exposed import open_to_strangers
 from osvc_ha.doctor.facts import AgentFacts, Bounds, Facts, Finding, Kept, NodeFacts, Program, Watcher
@@ -40,10 +41,15 @@ KERNEL = {
 }
 LISTENER = "listener"
 TYPES = frozenset(f"ha{name}" for name in SYSTEMS)
+# Agent 2.1 evaluates no default while the config has no [node] section (core/node/nodedict.py has these).
+DEFAULTS_2 = {"ready_period": "5", "rejoin_grace_period": "90", "split_action": "crash"}
 
 
-def gather(host: Host, settings: Settings) -> Facts:
-    """Read everything, within a few seconds. settings: keywords by system, as in settings.yaml. ConfigError for a broken install."""
+def gather(host: Host, settings: Settings, planned: Optional[Used] = None) -> Facts:
+    """Read everything, within a few seconds. ConfigError for a broken install.
+
+    settings: keywords by system, as in settings.yaml. planned: resources that do not exist yet; their programs are checked too.
+    """
     found = install.find_node(host)
     facts = Facts(
         version=__version__,
@@ -70,6 +76,11 @@ def gather(host: Host, settings: Settings) -> Facts:
             facts, used = _agent(facts, found.om, settings, host)
         except HaError as error:
             facts = replace(facts, silence=str(error))
+    if planned is not None:
+        used = replace(used, resources={name: (*used.resources.get(name, ()), *planned.resources.get(name, ())) for name in SYSTEMS})
+        # No follower has to run yet.
+        more = set(planned.resources) - {"follow"}
+        facts = replace(facts, agent=facts.agent and replace(facts.agent, systems=tuple(sorted(more.union(facts.agent.systems)))))
     return _of_used(facts, used, host)
 
 
@@ -81,6 +92,7 @@ def _of_used(facts: Facts, used: Used, host: Host) -> Facts:
         facts,
         bind=tuple(dict.fromkeys(part.strip() for one in haproxies for part in one["bind"].split(","))),
         programs=_programs(used, host),
+        rowless=tuple(one.usual for name in SYSTEMS for one in load_system(name).programs if not one.row),
         kept=tuple(_kept([Path(one["credentials_dir"]) for one in haproxies], (*used.secret_files(), *named))),
         untold=used.untold,
         taken=node.taken(used, host),
@@ -99,13 +111,14 @@ def _agent(facts: Facts, om: Om, settings: Settings, host: Host) -> Tuple[Facts,
     if om.version == "3":
         agent = told.from_v3(agent, status, config)
     else:
-        own = NodeFacts(ready=told.seconds(om.node_value("node.ready_period", True)), split=om.node_value("node.split_action", True))
-        agent = told.from_v2(agent, status, own)
+        ready, grace, split = (om.node_value(f"node.{name}", True) or default for name, default in DEFAULTS_2.items())
+        agent = told.from_v2(agent, status, NodeFacts(ready=told.seconds(ready), grace=told.seconds(grace), split=split))
     used = used_here(cluster, feed.evaluated, settings)
     problems = (*(one for one in listeners.problems if one.closes), *clashes(cluster, listeners.listeners))
     return replace(
         facts,
         agent=told.with_clocks(agent, _clocks(agent, host)),
+        boot=read_boot(agent, host),
         open_doors=open_to_strangers(cluster, used.services, host),
         backups=tuple(verdicts(cluster, used.services, host)),
         unused=unused_values(cluster),

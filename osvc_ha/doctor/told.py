@@ -11,7 +11,7 @@ from osvc_ha.cluster.listeners import Discovery
 from osvc_ha.cluster.reading import actor_path, some
 from osvc_ha.cluster.types import Cluster, Object, Sections
 from osvc_ha.doctor.facts import AgentFacts, Bounds, Heartbeat, NodeFacts
-from osvc_ha.install.state import HOOK, LABEL
+from osvc_ha.install.state import HOOK, LABEL, REJOIN
 from osvc_ha.planner.values import TRUE
 
 DURATION = re.compile(r"(\d+(?:\.\d+)?)(ms|[smhdw]?)")
@@ -64,7 +64,23 @@ def from_cluster(cluster: Cluster, config: Sections, found: Discovery, types: Co
         ),
         services=any(one.config and not path.startswith("system/") for path, one in cluster.objects_here().items()),
         withheld=tuple(path for path, one in sorted(cluster.objects.items()) if not one.config and _is_elsewhere(one, cluster)),
+        rejoin=config.get(REJOIN, {}),
+        majorities={path: least for path, one in sorted(cluster.objects_here().items()) if (least := _other_flex_min(one))},
     )
+
+
+def longest_timeout(config: Sections, local: str) -> float:
+    """The seconds after which a silent peer counts as dead. config: the cluster's."""
+    return max((_beat(keys, local).timeout for name, keys in config.items() if name.startswith("hb#")), default=Heartbeat().timeout)
+
+
+def _other_flex_min(service: Object) -> int:
+    """The majority, for a service of ours that runs on all its nodes and has another flex_min; else 0."""
+    keys, majority = service.config.get("DEFAULT", {}), len(service.scope) // 2 + 1
+    least = keys.get("flex_min", "")
+    if keys.get("flex_target", least) != "{#nodes}" or len(service.scope) < 3 or not any(_systems_in(service.config)):
+        return 0
+    return 0 if least == str(majority) else majority
 
 
 def _is_elsewhere(service: Object, cluster: Cluster) -> bool:
@@ -132,12 +148,12 @@ def _systems_in(config: Sections) -> Iterator[str]:
 
 
 def from_v2(facts: AgentFacts, status: Mapping[str, Any], own: NodeFacts) -> AgentFacts:
-    """Add what only 2.1's status contains. own: ready and split of this node; 2.1 does not report the others'. May raise ObserveError."""
+    """Add what only 2.1's status contains. own: this node's timers and split action, as 2.1 reports none. May raise ObserveError."""
     where = "agent 2.1 status: monitor"
     entries = some(some(status, "agent 2.1 status: ", "monitor"), where, "nodes")
     nodes = {name: _node_of_v2(node, some(entries, f"{where}.nodes", name)) for name, node in facts.nodes.items()}
     if facts.local in nodes:
-        nodes[facts.local] = replace(nodes[facts.local], ready=own.ready, split=own.split)
+        nodes[facts.local] = replace(nodes[facts.local], ready=own.ready, grace=own.grace, split=own.split)
     ports = {}
     for name, thread in status.items():
         about = thread.get("config") if isinstance(thread, Mapping) else None
@@ -201,11 +217,12 @@ def from_v3(facts: AgentFacts, status: Mapping[str, Any], config: Sections) -> A
 
 def _node_of_v3(node: NodeFacts, entry: Mapping[str, Any], where: str) -> NodeFacts:
     config, status = some(entry, where, "config"), some(entry, where, "status")
-    ready = config.get("ready_period")
+    ready, grace = config.get("ready_period"), config.get("rejoin_grace_period")
     return replace(
         node,
         version=str(status.get("agent", "")),
         ready=ready * NANOSECOND if isinstance(ready, (int, float)) else None,
+        grace=grace * NANOSECOND if isinstance(grace, (int, float)) else None,
         split=str(config.get("split_action", "")),
         votes=_votes(status.get("arbitrators")),
     )

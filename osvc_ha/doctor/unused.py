@@ -16,6 +16,8 @@ from osvc_ha.follower.siblings import resources_in
 COMMENT = "comment"
 # What osvc_ha reads there itself.
 READ = (MAX_AGE, "metrics_dir")
+# System -> the beginning of the names of its server's settings.
+SETTINGS = {"redis": "redis.", "mongo": "mongod."}
 REFERENCE = re.compile(r"\{(?:#)?env\.([^{}@]+)(?:@[^{}]*)?\}")
 
 
@@ -27,8 +29,10 @@ def unused_values(cluster: Cluster) -> Tuple[str, ...]:
 def _unused(owner: Object) -> Iterator[str]:
     names = {key.partition("@")[0]: value for key, value in owner.env.items()}
     used = {name for keys in owner.config.values() for value in keys.values() for name in REFERENCE.findall(value)}
+    # Such as redis.maxmemory. The system itself reports one that its server does not know.
+    settings = [SETTINGS[system] for system in resources_in(owner.config).values() if system in SETTINGS]
     for name, value in names.items():
-        if name not in used and name not in (COMMENT, *READ) and not name.lower().startswith(FAMILY):
+        if name not in used and name not in (COMMENT, *READ) and not name.lower().startswith((FAMILY, *settings)):
             # The correct name usually exists too, because the template has it.
             near = difflib.get_close_matches(name, sorted(used), 1)
             hint = f"; did you mean {near[0]}?" if near else ""

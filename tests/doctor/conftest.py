@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 
 from osvc_ha.doctor import examine
-from osvc_ha.doctor.facts import AgentFacts, Facts, Finding, Heartbeat, NodeFacts, Program, Socket, Watcher
-from osvc_ha.install.state import EVENTS
+from osvc_ha.doctor.facts import AgentFacts, Boot, Facts, Finding, Heartbeat, NodeFacts, Program, Socket, Watcher
+from osvc_ha.install.state import EVENTS, rejoin_section
 
 NODE = NodeFacts(version="v3.0.0", label="1.0", ready=10.0, split="crash", clock=(-0.5, 0.5))
 AGENT = AgentFacts(
@@ -21,6 +21,7 @@ AGENT = AgentFacts(
     quorum=True,
     heartbeats={"hb#1": Heartbeat()},
     hook={"events": EVENTS["3"], "command": "/usr/share/osvc-ha/hooks/placement"},
+    rejoin=dict(rejoin_section("3")),
     ports={"hb#1": 10000, "listener": 1215},
     listeners={"prod/svc/redis:main": 6379},
     systems=("follow", "haproxy", "redis"),
@@ -31,6 +32,7 @@ WELL = Facts(
     now=1000.0,
     sockets=(Socket("*", 10000, "om"), Socket("*", 1215, "om"), Socket("*", 6379, "haproxy")),
     files=65536,
+    boot=Boot(after=(), stored_names=frozenset(AGENT.members), served_names=frozenset(AGENT.members)),
     programs={
         "etcd": (Program("etcd", "etcd Version: 3.4.23", True),),
         "haproxy": (Program("haproxy", "HAProxy version 2.6.12-1", True),),

@@ -10,7 +10,7 @@ import pytest
 from osvc_ha.backups.verdict import Task
 from osvc_ha.backups.verdict import Verdict as Backups
 from osvc_ha.doctor import examine, exit_code, find_checks
-from osvc_ha.doctor.facts import Facts, Finding, Heartbeat, Kept, NodeFacts, Program, Socket, Taken, Verdict, Watcher
+from osvc_ha.doctor.facts import Boot, Facts, Finding, Heartbeat, Kept, NodeFacts, Program, Socket, Taken, Verdict, Watcher
 
 OK, WARN, FAIL, UNKNOWN = Verdict.OK, Verdict.WARN, Verdict.FAIL, Verdict.UNKNOWN
 V2 = {"kind": "2.1"}
@@ -34,6 +34,7 @@ UNIT = ("redis-server (process 7, unit redis-server.service)", "free it: systemc
 MONGO_8 = programs("mongod", ("mongod", "db version v8.0.4"))
 MONGO_7 = programs("mongod", ("mongod", "db version v7.0.5"))
 
+FIRST = frozenset({"n1"})
 DEAF = Finding(WARN, "HAProxy runs without `-S /run/x`", "systemctl edit haproxy")
 NO_MODULE = Finding(FAIL, "the kernel of n1 has no module drbd", "modprobe drbd")
 
@@ -54,6 +55,13 @@ WRONG: list[tuple[str, dict[str, Any], Verdict, str, str]] = [
     ("versions", {"node": {"label": ""}}, FAIL, "not installed on n2", "on n2"),
     ("versions", {"node": {"label": "0.9"}}, WARN, "n2 0.9", "osvc-ha install"),
     ("versions", {"agent": {"nodes": {"n1": NODE, "n2": NODE}}}, UNKNOWN, "no heartbeat from n3", ""),
+    ("blackout", {"agent": {"rejoin": {}}}, WARN, "stay frozen after a blackout", "hook#osvc_ha_rejoin"),
+    ("flex_min", {"agent": {"majorities": {"prod/svc/db": 2}}}, WARN, "prod/svc/db is not the majority", "flex_min=2"),
+    ("vpn", {"boot": Boot(after=(), vpns=("tailscaled.service",))}, WARN, "not ordered after tailscaled", "After=tailscaled"),
+    ("ssh", {"boot": Boot(ssh={"n2": "Permission denied"})}, WARN, "does not reach n2: Permission denied", "ssh trust"),
+    ("ssh", {"boot": Boot(ssh={"n2": "no such program"}, has_ssh=False)}, WARN, "does not reach n2", "apt-get install openssh"),
+    ("certificate", {"boot": Boot(stored_names=FIRST, served_names=FIRST)}, WARN, "lacks n2, n3", "alt_names=n1 n2 n3"),
+    ("other programs", {**programs("mongod", ("mongod", "")), "rowless": ("mongod",)}, FAIL, "mongod", ""),
     ("hook", {"agent": {"hook": {}}}, WARN, "missing", "osvc-ha install"),
     ("hook", {"agent": {"hook": {"events": "NodeStale,ForgetPeer"}}}, WARN, "NodeStale,ForgetPeer", "osvc-ha install"),
     ("follower", {"watchers": (Watcher("/w", 7, False, 990.0),)}, FAIL, "process 7 has died", "om"),

@@ -6,7 +6,7 @@ import math
 from typing import Tuple
 
 from osvc_ha.agents.words import spelled
-from osvc_ha.doctor.facts import AgentFacts, Facts, Finding, fail, ok, unknown, warn
+from osvc_ha.doctor.facts import AgentFacts, Change, Facts, Finding, fail, ok, unknown, warn
 
 # 2.1 waits this long before it crashes its own node (daemon/shared.py, NODE.suicide(delay=2)).
 SUICIDE_2 = 2.0
@@ -107,11 +107,12 @@ def ready_period(facts: Facts) -> Finding:
     least = delay + max((beat.interval for beat in agent.heartbeats.values()), default=5.0)
     name, ready = min(told.items(), key=lambda one: one[1])
     said = f"{ready:g} s on {name}; a side without quorum crashes {delay:.3g} s after it notices the split"
-    fix = spelled(agent.kind, "node_set", f"node.ready_period={math.ceil(least)}s") + f"  # on {name}"
+    command = spelled(agent.kind, "node_set", f"node.ready_period={math.ceil(least)}s")
+    fix, own = f"{command}  # on {name}", [Change(command)] * (told.get(agent.local, least) < least)
     if ready <= delay:
-        return fail(f"{said}: until then both sides run the services", fix)
+        return fail(f"{said}: until then both sides run the services", fix, *own)
     if ready < least:
-        return warn(f"{said}, and may notice it up to a heartbeat interval later: {least:.3g} s is safe", fix)
+        return warn(f"{said}, and may notice it up to a heartbeat interval later: {least:.3g} s is safe", fix, *own)
     return ok(f"{ready:g} s, {least:.3g} s needed")
 
 
@@ -161,9 +162,9 @@ def heartbeat(facts: Facts) -> Finding:
         fix = spelled(agent.kind, "cluster_set", f"{name}.timeout={max(LEAST_BEATS * beat.interval, 1):g}s")
         said = f"{name}: timeout {beat.timeout:g} s, interval {beat.interval:g} s"
         if beat.timeout <= beat.interval:
-            return fail(f"{said}: a healthy peer looks dead", fix)
+            return fail(f"{said}: a healthy peer looks dead", fix, Change(fix, shared=True))
         if beat.timeout < LEAST_BEATS * beat.interval:
-            return warn(f"{said}: fewer than {LEAST_BEATS} lost beats make a peer look dead", fix)
+            return warn(f"{said}: fewer than {LEAST_BEATS} lost beats make a peer look dead", fix, Change(fix, shared=True))
     return ok(", ".join(f"{name} {beat.timeout:g} s / {beat.interval:g} s" for name, beat in sorted(agent.heartbeats.items())))
 
 

@@ -2,16 +2,18 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from pathlib import PurePath
 from typing import Optional
 
+from osvc_ha.agents.words import UNITS
 from osvc_ha.doctor.checks.systems import NUMBER
-from osvc_ha.doctor.facts import Facts, Finding, Socket, fail, ok, unknown, warn
+from osvc_ha.doctor.facts import Change, Facts, Finding, Socket, drop_in, fail, ok, unknown, warn
 
 # MongoDB's manual, "TCMalloc Performance Optimization".
 HUGE_PAGES_FROM = (8, 0)
 # Redis needs 10000 clients and 32 files for itself (redis.conf, maxclients). HAProxy needs two for each of up to 20000 connections.
-FEWEST_FILES, MANY_FILES = 10032, 40100
+FEWEST_FILES, MANY_FILES, ENOUGH_FILES = 10032, 40100, 65536
 # redis.conf, tcp-backlog.
 BACKLOG = 511
 SOMAXCONN = "net/core/somaxconn"
@@ -58,12 +60,16 @@ def files(facts: Facts) -> Finding:
     """Resources inherit the limits of the agent's daemon. Redis needs 10032 files, and HAProxy lowers maxconn to what is possible."""
     if facts.files is None:
         return unknown("the agent's daemon is not running, or its limits cannot be read")
-    unit = "opensvc-agent" if facts.agent is not None and facts.agent.kind == "2.1" else "opensvc-server"
-    fix = f"systemctl edit {unit}  # [Service] LimitNOFILE=65536, then restart it"
+    unit = UNITS[facts.agent.kind if facts.agent else "3"]
+    fix = f"systemctl edit {unit}  # [Service] LimitNOFILE={ENOUGH_FILES}, then restart it"
+    changes = []
+    if facts.boot and facts.boot.after is not None:
+        now = Change(f"prlimit --pid $(systemctl show --property=MainPID --value {unit}) --nofile={ENOUGH_FILES}")
+        changes = [drop_in(unit, "files", f"[Service]\nLimitNOFILE={ENOUGH_FILES}\n"), now]
     if facts.files < FEWEST_FILES:
-        return fail(f"limit of {facts.files} open files: not enough for Redis' 10000 clients", fix)
+        return fail(f"limit of {facts.files} open files: not enough for Redis' 10000 clients", fix, *changes)
     if facts.files < MANY_FILES:
-        return warn(f"limit of {facts.files} open files: HAProxy accepts {facts.files // 2} connections, not 20000", fix)
+        return warn(f"limit of {facts.files} open files: HAProxy accepts {facts.files // 2} connections, not 20000", fix, *changes)
     return ok(f"limit of {facts.files} open files")
 
 
@@ -83,27 +89,37 @@ def kernel(facts: Facts) -> Finding:
     backlog, overcommit, pages = (facts.sysctls.get(name) for name in (SOMAXCONN, OVERCOMMIT, HUGE_PAGES))
     if backlog is None and overcommit is None and pages is None:
         return unknown("/proc/sys cannot be read")
+    found = []
     if overcommit is not None and overcommit != "1":
-        return warn(
-            f"vm.overcommit_memory={overcommit}: Redis may fail to save, or to synchronise a replica", "sysctl -w vm.overcommit_memory=1"
-        )
+        found.append(_sysctl("vm.overcommit_memory", overcommit, "1", "Redis may fail to save, or to synchronise a replica"))
     if backlog is not None and backlog.isdecimal() and int(backlog) < BACKLOG:
-        return warn(f"net.core.somaxconn={backlog}: bursts of new clients are refused", "sysctl -w net.core.somaxconn=4096")
-    return _huge_pages(facts, pages) if pages is not None else ok("somaxconn and overcommit_memory suit Redis")
+        found.append(_sysctl("net.core.somaxconn", backlog, "4096", "bursts of new clients are refused"))
+    found.append(_huge_pages(facts, pages) if pages is not None else ok("somaxconn and overcommit_memory suit Redis"))
+    return replace(found[0], changes=tuple(change for one in found for change in one.changes))
+
+
+def _sysctl(name: str, value: str, wanted: str, harm: str) -> Finding:
+    command = f"sysctl -w {name}={wanted}"
+    return warn(f"{name}={value}: {harm}", command, Change(command, f"/etc/sysctl.d/60-osvc-ha-{name}.conf", f"{name} = {wanted}\n"))
+
+
+def _pages(found: str, wanted: str) -> Finding:
+    file = "/sys/kernel/mm/transparent_hugepage/enabled"
+    command = f"echo {wanted} > {file}"
+    return warn(found, command, Change(command, "/etc/tmpfiles.d/osvc-ha-huge-pages.conf", f"w {file} - - - - {wanted}\n"))
 
 
 def _huge_pages(facts: Facts, pages: str) -> Finding:
     """MongoDB 8.0 and later needs huge pages, earlier versions need them off (its manual). Redis disables them for itself if it can."""
-    file = "/sys/kernel/mm/transparent_hugepage/enabled"
     found = [NUMBER.search(one.said) for one in facts.programs.get("mongod", ()) if one.launched]
     versions = [(int(one[1]), int(one[2])) for one in found if one]
     if versions and min(versions) >= HUGE_PAGES_FROM:
         if "[always]" in pages:
             return ok("somaxconn, overcommit_memory and huge pages suit MongoDB and Redis")
-        return warn(f"transparent huge pages are off, which slows MongoDB {versions[0][0]} down", f"echo always > {file}")
+        return _pages(f"transparent huge pages are off, which slows MongoDB {versions[0][0]} down", "always")
     if "[always]" in pages:
         who = "MongoDB before 8.0 and Redis" if versions else "Redis"
-        return warn(f"transparent huge pages are always on, which costs {who} latency and memory at each save", f"echo madvise > {file}")
+        return _pages(f"transparent huge pages are always on, which costs {who} latency and memory at each save", "madvise")
     return ok("somaxconn, overcommit_memory and huge pages suit Redis" + (" and MongoDB" if versions else ""))
 
 

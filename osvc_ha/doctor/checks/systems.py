@@ -32,6 +32,14 @@ def of_system(system: str) -> Check:
     return Check(system, judge)
 
 
+def others(facts: Facts) -> Finding:
+    """The programs without a row of their own. Any version will do."""
+    missing = sorted({one.name for usual in facts.rowless for one in facts.programs.get(usual, ()) if one.launched and not one.said})
+    if missing:
+        return fail(f"not installed, but a service here needs it: {', '.join(missing)}", f"type {missing[0]}  # after its installation")
+    return ok("none is missing")
+
+
 def _versions(facts: Facts, system: str, program: ProgramKeyword) -> Finding:
     """The worst finding of the programs in use, or their versions if all are right."""
     if system in facts.untold:

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from typing import Optional
 
-from osvc_ha.doctor.facts import Finding, warn
+from osvc_ha.doctor.facts import Finding, ok
 from osvc_ha.host import Host
 from osvc_ha.machine.etcd_api import server_environment
 from osvc_ha.planner.errors import ApplyError
@@ -21,8 +21,7 @@ def examine(resources: Iterable[Mapping[str, str]], agent: str, host: Host) -> O
         with suppress(ApplyError):
             version = re.search(r"etcd Version: ((\d+)\.(\d+)\.(\d+))", host.run([program, "--version"], env=server_environment("")).out)
             if version and tuple(map(int, version.groups()[1:])) < FIXED:
-                return warn(
-                    f"etcd {version[1]} cannot be upgraded to 3.6, which would not start with its data (too many learner members)",
-                    "before 3.6, run 3.5.24 or a later 3.5 on every member: docs/upgrade.md",
-                )
+                # No warning: it spoils no failover, and Debian has no later version.
+                why = "3.6 would not start with its data (too many learner members)"
+                return ok(f"etcd {version[1]}; {why}, so run 3.5.24 or a later 3.5 on every member first: docs/upgrade.md")
     return None

@@ -11,9 +11,13 @@ from osvc_ha.doctor.facts import Finding, fail, ok, warn
 from osvc_ha.host import Host
 from osvc_ha.machine import extras
 from osvc_ha.machine.accounts import run_as
+from osvc_ha.machine.postgres_programs import major_of
 from osvc_ha.planner.errors import ApplyError, ConfigError
+from osvc_ha.systems.patroni.client import parse_here
 from osvc_ha.systems.patroni.client.process import program
-from osvc_ha.systems.patroni.config import Config, parse
+from osvc_ha.systems.patroni.config import Config
+
+NEEDED = ("patroni", "user", "launch", "password_file", "programs")
 
 
 def examine(resources: Iterable[Mapping[str, str]], agent: str, host: Host) -> Optional[Finding]:
@@ -22,12 +26,14 @@ def examine(resources: Iterable[Mapping[str, str]], agent: str, host: Host) -> O
     for keywords in resources:
         # The resource's own status reports a wrong keyword.
         with suppress(ConfigError):
-            config = parse({**{name: keywords.get(name, "") for name in ("patroni", "user", "launch", "password_file")}, "path": "any"})
+            config = parse_here({**{name: keywords.get(name, "") for name in NEEDED}, "path": "any"})
             found.append(_version(config, host) if config.launch else ok("runs in a container"))
     return max(found, key=lambda one: bool(one.fix), default=None)
 
 
 def _version(config: Config, host: Host) -> Finding:
+    if not major_of(config.programs, host):
+        return fail(f"programs={config.programs}: PostgreSQL is not there", "apt-get install postgresql  # or set programs=auto")
     try:
         told = host.run([*run_as(config.user), program(config) or config.patroni, "--version"]).words
     except ApplyError as error:

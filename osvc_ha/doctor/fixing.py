@@ -1,0 +1,59 @@
+"""Makes the changes that the checks advise, on this node."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from contextlib import suppress
+from pathlib import Path
+from typing import List, NamedTuple, Tuple
+
+from osvc_ha.agents.feed import Feed
+from osvc_ha.doctor.facts import Change, Finding
+from osvc_ha.host import Host
+from osvc_ha.planner.errors import ApplyError, HaError
+
+SECONDS = 120.0
+Findings = Iterable[Tuple[str, Finding]]
+
+
+class Fix(NamedTuple):
+    """The changes of one check. error: why they were not made."""
+
+    check: str
+    changes: Tuple[Change, ...]
+    error: str = ""
+
+
+def fixes_in(findings: Findings, shared: bool) -> List[Fix]:
+    """shared: with the changes that the agents copy to all nodes."""
+    found = (Fix(name, tuple(one for one in finding.changes if shared or not one.shared)) for name, finding in findings)
+    return [one for one in found if one.changes]
+
+
+def make(fix: Fix, host: Host, say: Callable[[Change], None]) -> Fix:
+    """Up to the first change that fails. It returns when the agent hears the same nodes as before, because a change may restart it."""
+    feed = Feed(host)
+    before = set(feed.read().alive())
+
+    def is_back() -> bool:
+        with suppress(HaError):
+            return before <= set(feed.read().alive())
+        return False
+
+    try:
+        for change in fix.changes:
+            say(change)
+            _make(change, host)
+            if not host.wait(is_back, SECONDS, 0.5):
+                raise ApplyError(f"the agent does not hear {' '.join(sorted(before))} after `{change.command}`; see `om mon`")
+    except HaError as error:
+        return fix._replace(error=str(error))
+    return fix
+
+
+def _make(change: Change, host: Host) -> None:
+    if change.file:
+        host.replace(Path(change.file), change.text, 0o644)
+    done = host.run(["sh", "-c", change.command], SECONDS)
+    if done.code:
+        raise ApplyError(f"{change.command}: {done.words}")

@@ -1,0 +1,84 @@
+"""The checks of boots and lost nodes, and the changes that `doctor --fix` takes from them."""
+
+import subprocess
+from dataclasses import replace
+
+import pytest
+
+from osvc_ha.cluster.listeners import Discovery
+from osvc_ha.cluster.types import Cluster, Node, Object
+from osvc_ha.doctor import examine, told
+from osvc_ha.doctor.facts import Boot, Change, Verdict
+from osvc_ha.doctor.fixing import fixes_in
+from osvc_ha.doctor.unused import unused_values
+
+ALL = frozenset({"n1", "n2", "n3"})
+BOOT = Boot(after=(), stored_names=ALL, served_names=ALL)
+
+
+def commands(facts, shared=True):
+    return {one.check: [change.command for change in one.changes] for one in fixes_in(examine(facts), shared)}
+
+
+def test_an_older_cluster_is_told_of_the_hook_and_the_wait(spoilt, well):
+    """The other nodes change only what is their own."""
+    nodes = {name: replace(one, grace=90.0) for name, one in well.agent.nodes.items()}
+    facts = spoilt({"rejoin": {}, "nodes": nodes})
+    hook, grace = commands(facts)["blackout"]
+    assert "hook#osvc_ha_rejoin.command=/usr/share/osvc-ha/hooks/rejoin" in hook
+    assert commands(facts, shared=False) == {"blackout": [grace]} and grace.endswith("node.rejoin_grace_period=15s")
+    assert commands(spoilt({"nodes": nodes, "quorum": False})) == {}
+
+
+def test_the_agent_is_ordered_after_a_vpn_that_runs(spoilt, finding):
+    """By a file of our own."""
+    vpns = ("tailscaled.service",)
+    [change] = finding("vpn", spoilt(boot=replace(BOOT, vpns=vpns))).changes
+    assert (change.file, change.text) == (
+        "/etc/systemd/system/opensvc-server.service.d/osvc-ha-order.conf",
+        "[Unit]\nAfter=tailscaled.service\n",
+    )
+    assert finding("vpn", spoilt(boot=replace(BOOT, vpns=vpns, after=vpns))).verdict is Verdict.OK
+
+
+def test_a_certificate_keeps_its_other_names(spoilt):
+    """A node that only serves an older one restarts its agent, and makes none."""
+    first = frozenset({"n1", "vip"})
+    made = commands(spoilt(boot=replace(BOOT, stored_names=first, served_names=first)))["certificate"]
+    assert made[0].endswith("'alt_names=n1 n2 n3 vip'") and made[-1] == "om daemon restart"
+    assert commands(spoilt(boot=replace(BOOT, served_names=first))) == {"certificate": ["om daemon restart"]}
+
+
+def test_a_change_as_it_is_shown_does_the_same(tmp_path):
+    """People paste it."""
+    change = Change("true", f"{tmp_path}/new/file.conf", "[Unit]\nAfter=a b\n")
+    subprocess.run(str(change), shell=True, check=True)
+    assert (tmp_path / "new/file.conf").read_text() == change.text
+
+
+def service_on(count, default, env=None):
+    names = tuple(f"n{number}" for number in range(1, count + 1))
+    config = {"DEFAULT": default, "app#1": {"type": "haredis"}, "env": env or {}}
+    return Cluster(
+        "1", "lab", "n1", {name: Node(name, True) for name in names}, {"prod/svc/db": Object("prod/svc/db", names, {}, config=config)}
+    )
+
+
+@pytest.mark.parametrize(
+    ("count", "default", "wanted"),
+    [
+        (3, {"flex_min": "{#nodes}"}, {"prod/svc/db": 2}),
+        (3, {"flex_min": "2", "flex_target": "{#nodes}"}, {}),
+        (5, {"flex_min": "2", "flex_target": "{#nodes}"}, {"prod/svc/db": 3}),
+        (3, {"flex_min": "1"}, {}),
+    ],
+)
+def test_flex_min_should_be_the_majority(count, default, wanted):
+    """Only for a service that runs on all its nodes."""
+    assert told.from_cluster(service_on(count, default), {}, Discovery(()), ()).majorities == wanted
+
+
+def test_a_setting_of_the_server_is_no_unused_value():
+    """That of another system is."""
+    [said] = unused_values(service_on(3, {}, {"redis.maxmemory": "1gb", "mongod.quiet": "true"}))
+    assert "mongod.quiet" in said
