@@ -9,10 +9,12 @@ from datetime import datetime, timezone
 from pathlib import Path
 from typing import Any, Dict, List
 
+from osvc_ha.agents.words import spelled
 from osvc_ha.cluster.types import Cluster, short_name
 from osvc_ha.host import Host
+from osvc_ha.machine import durable
 from osvc_ha.machine.output import note
-from osvc_ha.planner.errors import ApplyError
+from osvc_ha.planner.errors import ApplyError, ConfigError, UnsafePlan
 from osvc_ha.planner.secrecy import embedded
 from osvc_ha.planner.types import System, Verb
 
@@ -43,7 +45,7 @@ def in_files(
     def take(config: Any, cluster: Cluster, storage: Storage, host: Host) -> str:
         note(*embedded(storage.command))
         wanted, name, to = system.desired(config, cluster, Verb.START), short_name(config.path), storage.folder
-        to.mkdir(0o700, parents=True, exist_ok=True)
+        durable.make_folders(to, 0o700)
         with host.lock(to / f".{name}.lock", 1.0):
             older = _numbered(to, name, suffix, host)
             file = to / f"{name}-{max(older, default=0) + 1:06}-{datetime.now(timezone.utc):{TIME}}Z.{suffix}"
@@ -62,6 +64,30 @@ def in_files(
     return Backup(source, take, saved, lambda config, name, folder, host: verify(config, Path(name), folder, host))
 
 
+def take_cold(system: System[Any, Any, Any], config: Any, cluster: Cluster, to: Path, host: Host) -> Path:
+    """The keyword `directory` of a stopped instance, as a tar file. It is not among the numbered backups, and is never removed."""
+    folder, name = Path(config.directory), short_name(config.path)
+    if system.servers and any(system.servers(system.observe(config, cluster, host))):
+        stop = spelled(cluster.agent, "stop_instance", path=config.path)
+        raise UnsafePlan(f"{config.path} runs on {cluster.local}, so its files are changing; stop it first: {stop}")
+    if not host.names(folder):
+        raise ConfigError(f"{folder}: is missing or empty on {cluster.local}; run this on a node that has the data")
+
+    def pack(part: Path) -> None:
+        # tar ends with 1 when a file has changed meanwhile.
+        done = host.run(
+            ["tar", "--create", "--dereference", "--sparse", f"--file={part}", f"--directory={folder.parent}", folder.name], SECONDS
+        )
+        if done.code:
+            raise ApplyError(f"{folder}: cannot be packed: {done.words}")
+
+    durable.make_folders(to, 0o700)
+    file = to / f"{name}-cold-{datetime.now(timezone.utc):{TIME}}Z.tar"
+    with host.lock(to / f".{name}.lock", 1.0):
+        _whole(to / f".{name}.part", file, pack)
+    return file
+
+
 def _numbered(folder: Path, name: str, suffix: str, host: Host) -> Dict[int, Path]:
     """The backups have numbers, because after a jump of the clock their times would not say which is the oldest."""
     found = (re.fullmatch(rf"{re.escape(name)}-(\d{{6,}})-\d{{8}}T\d{{6}}Z\.{suffix}", one) for one in host.names(folder))
@@ -76,7 +102,7 @@ def _whole(part: Path, file: Path, write: Callable[[Path], None]) -> None:
         write(part)
         with open(part, "rb") as written:
             os.fsync(written.fileno())
-        part.rename(file)
+        durable.rename(part, file)
     except OSError as error:
         raise ApplyError(f"{file}: cannot be written: {error.strerror}; the older backups stay") from error
     finally:

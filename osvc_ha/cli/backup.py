@@ -5,7 +5,6 @@ The work is done by the same command with --here, on the node that has the data 
 
 from __future__ import annotations
 
-import json
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from pathlib import Path
@@ -14,6 +13,7 @@ from typing import Any, Dict, List, NamedTuple, Optional
 import click
 
 from osvc_ha.backups import history
+from osvc_ha.backups.files import take_cold
 from osvc_ha.backups.kinds import PART, Storage, backup_of
 from osvc_ha.backups.verdict import BACKUP, VERIFICATION
 from osvc_ha.cli import KINDS, ages, backups, options
@@ -44,6 +44,7 @@ class Request(NamedTuple):
 @click.command("backup")
 @click.option("--list", "lists", is_flag=True, help="Show the backups of all nodes, the newest last.")
 @click.option("--verify", is_flag=True, help="Restore the newest backup into a scratch server, read all of it, and remove that.")
+@click.option("--cold", is_flag=True, help="Pack this node's data files, while its instance is stopped. That needs no other node.")
 @click.option("--to", type=FOLDER, help=f"The directory of the files. Default: the service's backup_dir, else {Storage().folder}.")
 @click.option("--keep", type=click.IntRange(1), help=f"How many stay there. Default: its backup_keep, else {Storage().keep}.")
 @click.option("--command", help="A shell command that gets the file as its last argument. Default: its backup_command.")
@@ -52,7 +53,7 @@ class Request(NamedTuple):
 @click.option("--here", is_flag=True, help="For a schedule on every node: ask no other node, and do nothing when it is another's turn.")
 @click.option("--name", hidden=True)
 @of_any_node(PART)
-def command(target: Target, lists: bool, verify: bool, here: bool, form: str, **said: Any) -> None:
+def command(target: Target, lists: bool, verify: bool, cold: bool, here: bool, form: str, **said: Any) -> None:
     """Take a backup of SERVICE on the node whose turn it is. For Redis, MongoDB, etcd and PostgreSQL.
 
     \b
@@ -63,9 +64,9 @@ def command(target: Target, lists: bool, verify: bool, here: bool, form: str, **
     docs/backups.md says how to restore one.
     """
     request = Request(**said)
-    if lists and verify:
-        raise ConfigError("--list and --verify: give only one of them")
-    if not target.system and (here or target.read().local in target.read().object(target.path).scope):
+    if lists + verify + cold > 1:
+        raise ConfigError("--cold, --list and --verify: give only one of them")
+    if not target.system and (here or cold or target.read().local in target.read().object(target.path).scope):
         raise ConfigError(f"{target.path}: has no resource of {', '.join(find_systems(PART))} on this node; name another service")
     if lists:
         found = _list_here(target, request) if here else _list(target, request)
@@ -78,6 +79,10 @@ def command(target: Target, lists: bool, verify: bool, here: bool, form: str, **
             if found["backup"]
             else "this node did not take the last backup"
         ]
+    elif cold:
+        asked = _asked(target)
+        file = take_cold(asked.system, asked.config, asked.cluster, _storage(asked, request).folder, asked.host)
+        found, lines = {"node": asked.cluster.local, "backup": str(file)}, [f"{file} on {asked.cluster.local} is complete"]
     else:
         found = _take_here(target, request) if here else _take(target, request)
         lines = [f"{found['backup']} on {found['node']} is complete" if found["backup"] else backups.left_to(found["node"], target.path)]
@@ -143,11 +148,9 @@ def _ask(target: Target, node: str, words: Sequence[str], request: Request, here
     given = [f"--{name}={value}" for name, value in request._asdict().items() if value is not None]
     argv = target.command(node, ("backup", target.path, *words, *given, "--here", "--format=json"))
     done = target.host.run(argv, request.seconds + STEP_SECONDS)
-    try:
-        # ssh and login scripts print lines, too.
-        found: Document = json.loads(done.out[f"\n{done.out}".rindex("\n{") :])
-    except ValueError:
-        raise Unreached(f"{node}: {done.words}; see --via") from None
+    found = options.document_in(done.out)
+    if found is None:
+        raise Unreached(f"{node}: {done.words}; see --via")
     if "error" in found:
         kind = next((kind for kind, word in KINDS.items() if word == found["error"]["kind"]), ApplyError)
         raise kind(f"{node}: {found['error']['message']}")

@@ -72,7 +72,8 @@ def take_here(asked: options.Asked, take: Callable[[], str], seconds: int = SECO
         nonlocal node
         node = backup_of(asked.system.name).source(config, asked.cluster, host)
         if not node:
-            raise ApplyError(f"{config.path}: no member has current data, so no backup is taken; see `osvc-ha status {asked.system.name}`")
+            then = f"see `osvc-ha status {config.path}`, or pack a stopped member's files: `osvc-ha backup {config.path} --cold`"
+            raise ApplyError(f"{config.path}: no member has current data, so no backup is taken; {then}")
         return take() if node == asked.cluster.local else None
 
     name = recorded(asked, BACKUP, work, seconds)

@@ -17,10 +17,10 @@ from osvc_ha.cluster.types import full_path
 from osvc_ha.drill.live.target import Resource, Target
 from osvc_ha.follower.siblings import resources_in
 from osvc_ha.host import Host
+from osvc_ha.machine.ssh import ssh_to
 from osvc_ha.planner.errors import ConfigError
 from osvc_ha.registry import find_systems
 
-SSH = f"ssh -o BatchMode=yes -o ConnectTimeout=5 -o ServerAliveInterval=5 {{node}} {PROGRAM}"
 PATIENCE = click.option(
     "--seconds", type=click.IntRange(20, 3600), default=180, show_default=True, help="How long to wait for each recovery."
 )
@@ -49,7 +49,7 @@ def of_service(function: Callable[..., None], part: str = "drill", anywhere: boo
 def _target(path: str, via: str, settings: Optional[Path], snapshot: Optional[Path], node: str, part: str, anywhere: bool) -> Target:
     host, known = Host(), find_systems(part)
     try:
-        remote = shlex.split(via.strip() or SSH)
+        remote = shlex.split(via) or [*ssh_to("{node}"), PROGRAM]
     except ValueError as error:
         raise ConfigError(f"--via {via}: {error}; quote it as in a shell") from error
     reader = options.Source(snapshot, node, host)

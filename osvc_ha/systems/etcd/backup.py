@@ -10,6 +10,7 @@ from osvc_ha.host import Host
 from . import SYSTEM
 from .client import copies, snapshots
 from .config import Config
+from .state import Actual, Desired
 
 
 def verify(config: Config, file: Path, folder: Path, host: Host) -> str:
@@ -19,4 +20,9 @@ def verify(config: Config, file: Path, folder: Path, host: Host) -> str:
         return f"{len(copy.names())} keys"
 
 
-BACKUP = in_files(SYSTEM, "db", by_look(SYSTEM, lambda actual, desired: actual.leader), snapshots.save, verify)
+def _source(actual: Actual, desired: Desired) -> str:
+    """The leader; without a majority, the survivor with the highest revision."""
+    return actual.leader or max(actual.answers, key=lambda node: actual.answers[node].revision, default="")
+
+
+BACKUP = in_files(SYSTEM, "db", by_look(SYSTEM, _source), snapshots.save, verify)

@@ -27,7 +27,8 @@ def source(config: Config, cluster: Cluster, host: Host) -> str:
     """The leader."""
     actual = observe(config, cluster, host)
     if actual.no_etcd:
-        raise ObserveError(f"no majority of etcd answers ({actual.no_etcd}); start etcd first")
+        cold = f"stop this instance, and pack its files: `osvc-ha backup {config.path} --cold`"
+        raise ObserveError(f"no majority of etcd answers ({actual.no_etcd}); start etcd first, or {cold}")
     if foreign := stranger(actual, desired(config, cluster, Verb.START)):
         raise UnsafePlan(foreign)
     if not actual.stored.leader:

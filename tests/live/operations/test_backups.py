@@ -3,6 +3,7 @@
 import json
 import os
 import shutil
+import tarfile
 from pathlib import Path
 
 import pymongo
@@ -133,3 +134,19 @@ def test_mongo_is_restored_into_a_new_service_with_another_password(mongo):
     with pymongo.MongoClient(mongo.uri, username="shop", password="own", authSource="shop") as client:
         assert list(client.shop.orders.find()) == [{"_id": 7}]
     mongo.must("n3", "apply mongo start")
+
+
+def test_the_survivor_of_a_lost_majority_is_backed_up(redis):
+    """By the usual command while its server runs, and as a tar file when that is stopped."""
+    redis.start(*redis.nodes)
+    redis.at("n1").set("order", "7")
+    wait_until("the key on n3", lambda: redis.at("n3").get("order"), 30)
+    for node, port in ((node, port) for port in (redis.sentinel_port, redis.redis_port) for node in ("n2", "n1")):
+        redis.at(node, port).shutdown(nosave=port == redis.redis_port)
+    words = f"backup {redis.path} --to {redis.run.directory}/saved --format json"
+    assert b"order" in Path(json.loads(redis.must("n3", words))["backup"]).read_bytes()
+    assert "stop it first" in redis.cli("n3", words, "--cold").out
+    redis.give("redis", allow_stop_without_handover=True)
+    redis.stop("n3")
+    with tarfile.open(json.loads(redis.must("n3", words, "--cold"))["backup"]) as packed:
+        assert any(b"order" in packed.extractfile(one).read() for one in packed if one.name.endswith(".aof"))

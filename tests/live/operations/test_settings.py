@@ -69,3 +69,15 @@ def test_mongod_gets_its_parameters_again_after_a_restart(mongo):
     mongo.set_env({})
     mongo.must("n1", "apply mongo follow")
     assert parameters() == [600000, False]
+
+
+def test_appendfsync_holds_from_the_first_start_and_can_be_changed(redis):
+    """The new value outlives a restart."""
+    redis.nodes = ("n1",)
+    redis.give("redis", appendfsync="always")
+    redis.start("n1")
+    assert redis.at("n1").config_get("appendfsync") == {"appendfsync": "always"}
+    redis.give("redis", appendfsync="no")
+    redis.must("n1", "apply redis follow")
+    assert "appendfsync no" in (redis.directory("n1") / "redis/server/redis.conf").read_text()
+    assert "is not always, everysec or no" in redis.cli("n1", "plan redis --set appendfsync=often").err

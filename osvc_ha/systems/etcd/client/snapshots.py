@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Dict, Tuple
 
 from osvc_ha.host import Host
+from osvc_ha.machine import scratch
 from osvc_ha.machine.accounts import give, own_folder, plain_environment
 from osvc_ha.planner.errors import ApplyError, ConfigError
 from osvc_ha.planner.types import Step
@@ -89,6 +90,12 @@ def describe(config: Config, file: Path, host: Host) -> Tuple[int, int]:
     return told["revision"], told["totalSize"]
 
 
+def own_revision(config: Config, host: Host) -> int:
+    """Of this node's database. A copy is read, because a member that runs has locked the file."""
+    with scratch.folder(host) as folder:
+        return describe(config, Path(shutil.copy(own_database(config), folder)), host)[0]
+
+
 def unpack(config: Config, file: Path, folder: Path, host: Host, *options: str) -> None:
     """Make a data directory from a snapshot."""
     unchecked = f"--skip-hash-check={file == own_database(config)}"
@@ -105,6 +112,7 @@ def restore(desired: Desired, file: Path, host: Host) -> None:
     unpack(config, file, new, host, *who)
     for path in (new, *new.rglob("*")) if config.user else ():
         give(str(path), config.user)
+    run(host, "sync", "--file-system", str(new))
     if host.names(config.file(DATA)):
         host.move(config.file(DATA), aside)
     host.replace(config.file(IDENTITY), "")

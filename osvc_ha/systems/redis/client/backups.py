@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Optional
 
 from osvc_ha.host import Host
+from osvc_ha.machine import durable
 from osvc_ha.planner.errors import ApplyError, ConfigError
 from osvc_ha.systems.redis.config import Config
 from osvc_ha.systems.redis.plan.roles import named_master
@@ -25,10 +26,15 @@ END = b"\xff"
 
 
 def source(actual: Actual, desired: Desired) -> str:
-    """The last replica that is in sync, else the master. A replica that still copies has old data, or none."""
+    """The last replica that is in sync, else the master. A replica that still copies has old data, or none.
+
+    Where only a minority answers, no master can come, so it is the survivor with the highest offset.
+    """
     master = named_master(actual, desired)
     if master not in actual.masters():
-        return ""
+        answering = [one for one in actual.servers.values() if one.answers]
+        holders = [one for one in answering if one.keys and 2 * len(answering) <= len(desired.scope)]
+        return max(holders, key=lambda one: one.offset).node if holders else ""
     servers = (actual.servers[node] for node in reversed(desired.members))
     return next((one.node for one in servers if one.answers and one.master == master and one.link_up), master)
 
@@ -71,8 +77,11 @@ def restore(config: Config, file: Optional[Path], aside: Path, host: Host) -> No
         if (server / "redis.conf").exists():
             shutil.copy(server / "redis.conf", new)
         if file:
-            with open(shutil.copyfile(file, new / dump_file(server, host).name), "rb") as copied:
+            shutil.copyfile(file, new / dump_file(server, host).name)
+        for path in new.iterdir():
+            with open(path, "rb") as copied:
                 os.fsync(copied.fileno())
+        durable.sync_folder(new)
         for folder in filter(Path.exists, (server, sentinel_directory(config))):
             aside.mkdir(0o700, exist_ok=True)
             host.move(folder, aside / folder.name)
