@@ -32,7 +32,7 @@ PURE = sorted(
 # A part that outgrows LONGEST_FILE becomes a folder of the same name: the imports, and where to look, stay the same.
 FIVE_PARTS = {"__init__", "config", "state", "plan", "client"}
 # What a command finds in a system's folder, and no driver imports.
-FOR_COMMANDS = {"conformance", "doctor", "strangers", "drill", "backup"}
+FOR_COMMANDS = {"conformance", "doctor", "strangers", "drill", "backup", "recover"}
 # What a pure file may import beside its own kind: no clock, no chance, no file, no network.
 PURE_MODULES = """
     __future__ ast base64 bisect collections collections.abc copy dataclasses enum fnmatch functools graphlib hashlib heapq

@@ -17,7 +17,7 @@ from osvc_ha.agents.v3 import EXIT, PREFIX
 from osvc_ha.host import Completed
 from osvc_ha.planner.errors import ApplyError, ConfigError, HaError, ObserveError
 from osvc_ha.planner.frozen import frozen
-from osvc_ha.planner.reconcile import Health, Report, silent
+from osvc_ha.planner.reconcile import Health, Report
 from osvc_ha.planner.types import Facts, Plan, Status, Step, Verb
 
 LONGEST_ACTION = 600.0
@@ -33,7 +33,7 @@ class Elsewhere(Resource):
 
     program: str = PROGRAM
 
-    def do(self, verb: Verb, report: Report = silent) -> None:
+    def _do(self, verb: Verb, report: Report) -> None:
         """Run the verb. The steps are reported when it has ended. ApplyError contains the program's message."""
         done = self._run(("resource", self.system.name, verb.value, "--path", self.path), LONGEST_ACTION)
         for line in done.out.splitlines():
@@ -67,7 +67,7 @@ class Elsewhere(Resource):
             return str(error)
         return done.words if done.code else ""
 
-    def health(self) -> Health:
+    def _health(self) -> Health:
         """The status. It is undef when the program does not answer."""
         try:
             done = self._run(("resource", self.system.name, "status", "--path", self.path), LONGEST_QUESTION)

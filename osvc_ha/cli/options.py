@@ -265,6 +265,15 @@ def refuse_pipe(name: str, file: Optional[Path]) -> None:
         raise ConfigError(f"{name} {file}: is a pipe, and this command reads it more than once; save it to a file, and name that file")
 
 
+def document_in(output: str) -> Optional[dict[str, Any]]:
+    """What `--format json` has printed on another node; None without a document. ssh and login scripts print lines, too."""
+    try:
+        found: dict[str, Any] = json.loads(output[f"\n{output}".rindex("\n{") :])
+    except ValueError:
+        return None
+    return found
+
+
 def show(form: str, document: Mapping[str, Any], lines: Sequence[str]) -> None:
     """Print a result in the requested format."""
     if form == "json":

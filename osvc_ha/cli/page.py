@@ -6,8 +6,9 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, Optional
 
-from osvc_ha.cli import listing
+from osvc_ha.cli import listing, serving
 from osvc_ha.cli.ages import Ages
+from osvc_ha.cluster.reasons import SERVING
 from osvc_ha.cluster.seedlist import SEEDLISTS, seedlist_file, told_seedlist
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.follower.siblings import Evaluated
@@ -88,23 +89,44 @@ def set_rows(cluster: Cluster, host: Host, directory: Path = SEEDLISTS) -> list[
     return [{"service": path, "replica_set": found.replica_set, "uri": found.uri} for path, found in told if found is not None]
 
 
+def only(document: dict[str, Any], paths: Sequence[str]) -> dict[str, Any]:
+    """The part that is about these services."""
+    groups = tuple(f"{path.replace('/', ':')}:" for path in paths)
+    return {
+        **document,
+        "services": {path: document["services"][path] for path in paths},
+        "listeners": [one for one in document["listeners"] if one["listener"].rpartition(":")[0] in paths],
+        "groups": [one for one in document["groups"] if one["group"].startswith(groups)],
+        "sets": [one for one in document["sets"] if one["service"] in paths],
+        "problems": [one for one in document["problems"] if one["path"] in paths],
+        "mistaken": [path for path in document["mistaken"] if path in paths],
+    }
+
+
 def fill_page(console: Any, document: dict[str, Any], taken: str = "") -> None:
     """Print the document for people. taken: the time of the snapshot, "" for the present state."""
     names = sorted(document["nodes"])
     console.print(f"seen from {document['node']}{_when(document, taken)}")
     for line in _losses(document):
         console.print(line)
-    table = listing.new_table(("service", *names))
+    table = listing.new_table(("service", *names, ""))
     table.add_row("", *(_node(document["nodes"][name]) for name in names))
     for path, service in sorted(document["services"].items()):
-        table.add_row(path, *(_instance(service, name) for name in names))
+        table.add_row(path, *(_instance(service, name) for name in names), document["states"][path])
     console.print(table)
+    if document["stores"]:
+        console.print(serving.store_table(document["stores"]))
     if document["listeners"]:
         console.print(listing.listener_table(document["listeners"]))
-    if document["groups"]:
-        _print_groups(console, document["groups"], names)
-    for row in document["sets"]:
+    # The table of the data services says enough about those that serve.
+    shown = [row["service"] for row in document["stores"] if document["states"][row["service"]] == SERVING]
+    groups = [row for row in document["groups"] if "/".join(row["group"].split(":")[:3]) not in shown]
+    if groups:
+        _print_groups(console, groups, names)
+    for row in (one for one in document["sets"] if one["service"] not in shown):
         console.print(f"{row['service']}: replica set {row['replica_set']}: {row['uri']}")
+    for line in serving.reason_lines(document["reasons"]):
+        console.print(line)
     _print_systems(console, document)
     for sentence in (line for _, service in sorted(document["services"].items()) for line in service.get("warnings", ())):
         console.print(f"! {sentence}")

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
+
 import click
 
 from osvc_ha.agents import service_login
@@ -9,7 +11,7 @@ from osvc_ha.cli import options
 from osvc_ha.cluster.types import full_path
 from osvc_ha.host import Host
 from osvc_ha.machine.output import unfiltered_stdout
-from osvc_ha.planner.errors import ConfigError
+from osvc_ha.planner.errors import ConfigError, ObserveError
 
 
 @click.command()
@@ -42,4 +44,14 @@ def command(service: str, task: str, allowed: bool) -> None:
         if options.Source(None, "", host).read().is_last(path):
             service_login.release(path, host)
     else:
-        click.echo(service_login.show(path, host), file=unfiltered_stdout())
+        click.echo(_shown(path, host), file=unfiltered_stdout())
+
+
+def _shown(path: str, host: Host) -> str:
+    try:
+        return service_login.show(path, host)
+    except ConfigError:
+        # A mistyped name is the likelier mistake, and its error lists the services.
+        with suppress(ObserveError):
+            options.Source(None, "", host).read().object(path)
+        raise

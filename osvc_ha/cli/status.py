@@ -9,12 +9,13 @@ from typing import Any, List, Optional, Tuple
 import click
 
 from osvc_ha.agents import moments
+from osvc_ha.agents.monitors import reports_in
 from osvc_ha.backups.history import with_backups
-from osvc_ha.cli import again, ages, listing, options, page
+from osvc_ha.cli import again, ages, listing, options, page, serving, stores
 from osvc_ha.cli.service import from_snapshot
 from osvc_ha.cluster.labels import discover
 from osvc_ha.cluster.needed_ports import clashes
-from osvc_ha.cluster.types import Cluster
+from osvc_ha.cluster.types import Cluster, full_path
 from osvc_ha.follower.siblings import Evaluated
 from osvc_ha.host import Host
 from osvc_ha.machine.extras import missing
@@ -29,7 +30,7 @@ Systems = List[Tuple[System[Any, Any, Any], Any]]
 
 
 @click.command()
-@click.argument("system_names", metavar="[SYSTEM]...", nargs=-1)
+@click.argument("names", metavar="[SERVICE|SYSTEM]...", nargs=-1)
 @options.service
 @options.source
 @options.keywords
@@ -38,7 +39,7 @@ Systems = List[Tuple[System[Any, Any, Any], Any]]
 @click.pass_context
 def command(
     ctx: click.Context,
-    system_names: tuple[str, ...],
+    names: tuple[str, ...],
     path: str,
     snapshot: Optional[Path],
     node: str,
@@ -47,41 +48,41 @@ def command(
     form: str,
     watch: bool,
 ) -> None:
-    """Show nodes, services, listeners, Redis groups and replica sets. With SYSTEMS, also show their state on this node.
+    """Show whether each service is serving, and if not, why. With a SERVICE, only that one. With a SYSTEM, its state on this node.
 
     \b
     osvc-ha status
-    osvc-ha status --watch
+    osvc-ha status prod/svc/pg --watch
     osvc-ha status haproxy redis --format json
 
-    Exit code: the highest of 0 up, 1 down, 2 a label is wrong, 3 unknown state, 6 something to do.
+    Exit code: 0 everything that should run is serving, 1 something is down, 2 a label is wrong, 3 unknown state, 6 something is degraded.
+    With SYSTEMS, only these and the labels count.
     """
     host = Host()
+    system_names, services = [name for name in names if name in options.SYSTEMS], [name for name in names if name not in options.SYSTEMS]
     if path and not system_names:
-        raise ConfigError("--service: name a system too, for example: osvc-ha status redis --service prod/svc/redis")
+        services, path = [*services, path], ""
     wanted = options.Wanted(system_names, settings, pairs, path, host, snapshot is not None)
     logins = options.Wanted(("haproxy",), settings, (), "", host, snapshot is not None)
     reader = options.Source(snapshot, node, host)
 
     def look() -> Page:
         cluster = reader.read()
+        paths = [_service(name, cluster) for name in services] or list(cluster.objects)
         systems = wanted.of(cluster, reader)
         # A snapshot may come from another time and other machines, so this node's agent is not asked.
         evaluated = from_snapshot(cluster) if snapshot else reader.evaluated
-        live = () if snapshot else (ages.ages(host), page.warnings(cluster, evaluated, host))
-        rows = page.cluster_rows(cluster, *live)
-        return _page(reader, cluster, systems, _credentials(cluster, systems, logins, reader), rows, evaluated, host)
+        document = _page(reader, cluster, paths, _credentials(cluster, systems, logins, reader), evaluated, not snapshot, host)
+        document = page.only(document, paths) if services else document
+        return document, _with_systems(document, systems, cluster, host)
 
-    def fill(console: Any, document: dict[str, Any]) -> None:
-        page.fill_page(console, document, _taken(reader.taken, host))
+    def text(document: dict[str, Any]) -> str:
+        return listing.page_text(lambda console: page.fill_page(console, document, _taken(reader.taken, host)))
 
     if watch:
-        again.watch_page(lambda: look()[0], lambda document: listing.page_text(lambda console: fill(console, document)), form)
+        again.watch_page(lambda: look()[0], text, form)
     document, worst = look()
-    if form == "json":
-        options.show(form, document, [])
-    else:
-        listing.print_page(lambda console: fill(console, document))
+    options.show(form, document, [] if form == "json" else [text(document)])
     ctx.exit(worst)
 
 
@@ -95,33 +96,55 @@ def _credentials(cluster: Cluster, systems: Systems, haproxy: options.Wanted, re
         return Path(options.load_system("haproxy").parse({}).credentials_dir)
 
 
+def _service(name: str, cluster: Cluster) -> str:
+    """Its path. A bare name will do where only one service has it."""
+    if full_path(name) in cluster.objects:
+        return full_path(name)
+    same = [path for path, one in cluster.objects.items() if one.name == name]
+    if len(same) != 1:
+        raise ConfigError(
+            f"{name}: no such system, and no service of this cluster; {cluster.services_in_words()}; "
+            f"the systems are {', '.join(options.SYSTEMS)}"
+        )
+    return same[0]
+
+
 def _page(
-    reader: options.Source,
-    cluster: Cluster,
-    wanted: Systems,
-    credentials: Path,
-    rows: dict[str, Any],
-    evaluated: Evaluated,
-    host: Host,
-) -> Page:
-    found = discover(cluster, cluster.containers)
-    clashing = clashes(cluster, found.listeners)
-    document = {
-        **rows,
+    reader: options.Source, cluster: Cluster, paths: List[str], credentials: Path, evaluated: Evaluated, live: bool, host: Host
+) -> dict[str, Any]:
+    """live: the cluster is this node's, so its servers are asked."""
+    reports = reports_in(cluster.agent, reader.status, cluster.local)
+    closed = stores.listeners_here(cluster, evaluated, host) if live else {}
+    found = discover(cluster, cluster.containers, (key for key, why in closed.items() if why not in ("labels", "config")))
+    data = stores.store_rows(cluster, paths, found.listeners, reports, evaluated, host) if live else []
+    # A listener for replicas closes when none is left, and the service still serves.
+    for_replicas = {one.key for one in found.listeners if one.check.replicas}
+    states, reasons = serving.judge(cluster, paths, reports, data, {key: closed[key] for key in closed.keys() - for_replicas})
+    told = (ages.ages_in(cluster.agent, reader.status, host.now()), page.warnings(cluster, evaluated, host)) if live else ()
+    return {
+        **page.cluster_rows(cluster, *told),
+        "states": states,
+        "reasons": [one._asdict() for one in reasons],
+        "stores": data,
         "listeners": listing.listener_rows(found),
         "groups": page.group_rows(cluster, evaluated, credentials, host),
         "sets": page.set_rows(cluster, host),
-        "problems": listing.problem_rows(found.problems + reader.problems + clashing),
-        "systems": {},
+        "problems": listing.problem_rows(found.problems + reader.problems + clashes(cluster, found.listeners)),
+        # A listener on a port that its service or Traefik needs is only a warning.
+        "mistaken": sorted({one.path for one in found.problems + reader.problems}),
     }
-    # A listener on a port that its service or Traefik needs is a warning.
-    worst = ConfigError.exit_code if found.problems or reader.problems else 0
+
+
+def _with_systems(document: dict[str, Any], wanted: Systems, cluster: Cluster, host: Host) -> int:
+    """Add the systems' states. Returns the exit code."""
+    worst = max(ConfigError.exit_code if document.pop("mistaken") else 0, 0 if wanted else serving.exit_code(document["states"]))
+    document["systems"] = {}
     for system, config in wanted:
         health = _health(system, config, cluster, host)
         facts = [list(fact) for fact in health.facts]
         document["systems"][system.name] = {"status": health.status.value, "messages": list(health.lines), "facts": facts}
         worst = max(worst, EXIT[health.status])
-    return document, worst
+    return worst
 
 
 def _health(system: System[Any, Any, Any], config: Any, cluster: Cluster, host: Host) -> Health:

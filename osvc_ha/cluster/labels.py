@@ -32,11 +32,12 @@ CANNOT_TELL = frozenset({"undef", "n/a", ""})
 Placed = Tuple[Tuple[str, Placement], ...]
 
 
-def discover(cluster: Cluster, containers: Iterable[Mapping[str, Any]] = ()) -> Discovery:
+def discover(cluster: Cluster, containers: Iterable[Mapping[str, Any]] = (), held: Iterable[str] = ()) -> Discovery:
     """Every listener that services and the containers of this node ask for, and every mistake.
 
     containers: entries of the Docker API's container list on ``cluster.local``. When two ask for one port, the first path gets it, and
-    services come before containers, because only this node knows the containers.
+    services come before containers, because only this node knows the containers. held: the listeners that HAProxy has already,
+    which keep their ports.
     """
     problems: List[Problem] = []
     found: List[Listener] = []
@@ -57,7 +58,7 @@ def discover(cluster: Cluster, containers: Iterable[Mapping[str, Any]] = ()) -> 
     resources = names_of_resources(cluster) if seen else {}
     for container in seen:
         found.extend(_of_container(container, owner_of(container, resources), labelled, cluster.local, problems))
-    listeners = _without_clashes(found, problems, {one.path: -one.made for one in seen if not one.running})
+    listeners = _without_clashes(found, problems, {one.path: -one.made for one in seen if not one.running}, frozenset(held))
     problems.extend(_plain_redis(cluster, listeners))
     problems.extend(unbound(cluster, listeners))
     return Discovery(tuple(listeners), tuple(sorted(set(problems), key=lambda one: (one.path, one.label, one.message))))
@@ -126,7 +127,9 @@ def _of_container(container: Container, owner: str, labelled: Set[str], local: s
     return listeners_of(source, placed, problems if container.running else [])
 
 
-def _without_clashes(found: Iterable[Listener], problems: List[Problem], stopped: Mapping[str, int]) -> List[Listener]:
+def _without_clashes(
+    found: Iterable[Listener], problems: List[Problem], stopped: Mapping[str, int], held: frozenset[str]
+) -> List[Listener]:
     """One listener for each port, or for each TLS name on it, and for each key: the first one.
 
     A second that is equal, of the same service, is no mistake.
@@ -136,7 +139,11 @@ def _without_clashes(found: Iterable[Listener], problems: List[Problem], stopped
     """
     claims = Claims()
     listeners = list(found)
-    for listener in sorted(listeners, key=lambda one: (one.path in stopped, stopped.get(one.path, 0))) if stopped else listeners:
+    for listener in (
+        sorted(listeners, key=lambda one: (one.path in stopped, stopped.get(one.path, 0), one.key not in held))
+        if stopped or held
+        else listeners
+    ):
         first, what = claims.rival(listener)
         if first is None:
             claims.add(listener)

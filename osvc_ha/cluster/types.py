@@ -21,6 +21,7 @@ Sections = Mapping[str, Mapping[str, str]]
 _NONE: Mapping[str, str] = MappingProxyType({})
 _NO_SECTIONS: Sections = MappingProxyType({})
 
+MOST_NAMED = 30
 UP_WORDS = frozenset({"up", "warn"})
 # The states of an instance that is being purged, on both agents.
 GOING = ("unprovision", "delet", "purg", "wait non-leader")
@@ -158,8 +159,14 @@ class Cluster:
         """An object by full or short path; ConfigError when there is none."""
         found = self.objects.get(full_path(path))
         if found is None:
-            raise ConfigError(f"service {full_path(path)}: not in this cluster; `om ls` lists the services")
+            raise ConfigError(f"service {full_path(path)}: not in this cluster; {self.services_in_words()}")
         return found
+
+    def services_in_words(self) -> str:
+        """The names that exist, as the end of a message."""
+        names = sorted(self.objects)
+        more = f", and {len(names) - MOST_NAMED} more that `om ls` lists" if len(names) > MOST_NAMED else ""
+        return f"its services are {', '.join(names[:MOST_NAMED])}{more}" if names else "it has no service"
 
     def alive(self) -> Tuple[str, ...]:
         """Nodes whose heartbeat is heard here, this one included, sorted."""

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from typing import Dict, List, NamedTuple, Optional, Tuple
+from typing import Dict, List, NamedTuple, Tuple
 
 PREFIX = "osvc_ha_"
+UNITS = {"days": 86400, "h": 3600, "min": 60}
 MEANINGS = {
     "up": "1 while the resource is up on this node.",
     "warnings": "The number of warnings in its status.",
@@ -40,15 +41,32 @@ class Measure(NamedTuple):
 Measures = Tuple[Measure, ...]
 
 
-def of_group(local: str, leader: str, quorum: bool, expected: int, healthy: int, **lag: Optional[float]) -> Measures:
-    """What every group with a leader has. A lag that is unknown is left out."""
-    found = {"leader": leader == local, "has_leader": bool(leader), "quorum": quorum, "members_expected": expected, **lag}
-    return tuple(Measure(name, max(0, value)) for name, value in {**found, "members_healthy": healthy}.items() if value is not None)
+class Group(NamedTuple):
+    """What every group with a leader has. leader: its node, "" for none. quorum: a majority could elect another.
+
+    healthy: the members that lead, or follow the leader. lags: node -> how far it is behind, in ``unit``. url: for clients that need no
+    listener. takes_writes: false while the leader refuses them.
+    """
+
+    leader: str
+    quorum: bool
+    expected: int
+    healthy: int
+    lags: Mapping[str, float] = {}
+    unit: str = "bytes"
+    url: str = ""
+    takes_writes: bool = True
+
+    def measures(self, local: str) -> Measures:
+        """As the follower on that node exports it. A lag that is unknown is left out."""
+        found = {"leader": self.leader == local, "has_leader": bool(self.leader), "quorum": self.quorum, "members_expected": self.expected}
+        numbers = {**found, f"lag_{self.unit}": self.lags.get(local), "members_healthy": self.healthy}
+        return tuple(Measure(name, max(0, value)) for name, value in numbers.items() if value is not None)
 
 
 def spoken(seconds: float) -> str:
     """``40 s``, ``12 min``, ``3 h``, ``9 days``."""
-    for unit, length in (("days", 86400), ("h", 3600), ("min", 60)):
+    for unit, length in UNITS.items():
         if seconds >= 2 * length:
             return f"{seconds // length:.0f} {unit}"
     return f"{seconds:.0f} s"

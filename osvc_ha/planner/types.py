@@ -16,7 +16,7 @@ from .frozen import frozen
 if TYPE_CHECKING:
     from osvc_ha.cluster.types import Cluster
     from osvc_ha.host import Host
-    from osvc_ha.planner.measures import Measures
+    from osvc_ha.planner.measures import Group, Measures
 
 ConfigT = TypeVar("ConfigT")
 ActualT = TypeVar("ActualT")
@@ -209,7 +209,7 @@ class System(Generic[ConfigT, ActualT, DesiredT]):
     neighbours: for a system that takes over also when a node loses its power.
     programs, ports: which keywords name programs and ports of its own; `osvc-ha doctor` checks them.
     stepwise: a plan has only the next steps, because the later ones depend on what other members do. It is made anew until it is empty.
-    measures: numbers for the follower's metrics. Pure.
+    measures: numbers for the follower's metrics. group: for a system with a leader, its row in `osvc-ha status`. Both are pure.
     """
 
     name: str
@@ -235,3 +235,4 @@ class System(Generic[ConfigT, ActualT, DesiredT]):
     ports: Tuple[PortKeyword, ...] = ()
     stepwise: bool = False
     measures: Optional[Callable[[ActualT, DesiredT], Measures]] = None
+    group: Optional[Callable[[ActualT, DesiredT], Group]] = None

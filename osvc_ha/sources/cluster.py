@@ -8,7 +8,7 @@ import time
 from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import Path
-from typing import Optional, Tuple
+from typing import Any, Optional, Tuple
 
 from osvc_ha.agents.feed import Feed
 from osvc_ha.cluster.listeners import Problem
@@ -84,6 +84,11 @@ class Source:
             self._resolved, self._resolved_for = addresses_recalled(cluster, found, names, self._host), names
             self._resolve_at = time.monotonic() + RESOLVE_AGAIN
         return self._resolved
+
+    @property
+    def status(self) -> Mapping[str, Any]:
+        """The agent's document of the last reading; empty for a snapshot."""
+        return self._feed.status
 
     def evaluated(self, path: str, section: str) -> Mapping[str, str]:
         """The keywords of a service's section, evaluated by the agent for this node."""

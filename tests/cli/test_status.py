@@ -71,3 +71,16 @@ def test_status_watch_prints_what_changed(watching: tuple[Path, subprocess.Popen
     assert host.wait(lambda: len(pages()) == 3, 20)
     assert pages()[0] == pages()[2]
     assert child.poll() is None
+
+
+def test_status_ends_with_0_only_while_the_services_serve(osvc_ha: Command, document: dict[str, Any], snapshot: Callable[[], Path]) -> None:
+    """A service's name shows that one alone, and a mistyped name gets those that exist."""
+    failed = {"n1": {"avail": "down", "state": "start failed"}, "n2": {"avail": "down"}}
+    document["objects"]["prod/svc/db"] = {"scope": ["n1", "n2"], "orchestrate": "ha", "instances": failed}
+    done = osvc_ha("status", "--snapshot", snapshot())
+    assert done.code == 1 and "! prod/svc/db on n1: start failed" in done.out and "> osvc-ha retry prod/svc/db" in done.out
+    for name in ("prod/svc/web", "web"):
+        done = osvc_ha("status", name, "--snapshot", snapshot())
+        assert done.code == 0 and "prod/svc/db" not in done.out
+    done = osvc_ha("status", "prod/svc/wbe", "--snapshot", snapshot())
+    assert done.code == 2 and "prod/svc/db, prod/svc/web" in done.err

@@ -5,7 +5,7 @@ from osvc_ha.planner.types import Follows, PortKeyword, ProgramKeyword, System
 from .client import apply, observe
 from .config import KEYWORDS, parse
 from .plan import desired, facts, guard, notes, plan
-from .plan.status import measures
+from .plan.status import group, measures
 
 SYSTEM = System(
     "etcd",
@@ -21,8 +21,12 @@ SYSTEM = System(
     notes=notes,
     facts=facts,
     measures=measures,
+    group=group,
     stops_alone=True,
     servers=lambda actual: (actual.pid,) if actual.pid else (),
-    programs=(ProgramKeyword("etcd", "etcd", "etcd-server", "etcd", (3, 4)), ProgramKeyword("etcdctl", "etcdctl", "etcd-client")),
+    programs=(
+        ProgramKeyword("etcd", "etcd", "etcd-server", "etcd", (3, 4)),
+        ProgramKeyword("etcdctl", "etcdctl", "etcd-client", option="version"),
+    ),
     ports=(PortKeyword("port", "etcd", "password_file"),),
 )

@@ -2,17 +2,17 @@
 
 from osvc_ha.planner.types import Follows, PortKeyword, System
 
-from .client import apply, observe
+from .client import apply, observe, parse_here
 from .client.witness import NEIGHBOURS
-from .config import KEYWORDS, parse
+from .config import KEYWORDS
 from .plan import desired, facts, guard, notes, plan
-from .plan.status import measures
+from .plan.status import group, measures
 
 SYSTEM = System(
     "patroni",
     Follows.MEMBERSHIP,
     KEYWORDS,
-    parse,
+    parse_here,
     observe,
     desired,
     plan,
@@ -23,6 +23,7 @@ SYSTEM = System(
     notes=notes,
     facts=facts,
     measures=measures,
+    group=group,
     servers=lambda actual: (actual.pid, actual.postmaster),
     takes_over=True,
     # Patroni and PostgreSQL may die together, and each death counts.

@@ -8,7 +8,7 @@ from .client import apply, observe
 from .client.witness import NEIGHBOURS
 from .config import KEYWORDS, Config, parse
 from .plan import desired, facts, guard, notes, plan
-from .plan.status import measures
+from .plan.status import group, measures
 from .state import Actual, Desired, servers
 
 SYSTEM: System[Config, Actual, Desired] = System(
@@ -24,6 +24,7 @@ SYSTEM: System[Config, Actual, Desired] = System(
     notes=notes,
     facts=facts,
     measures=measures,
+    group=group,
     servers=servers,
     takes_over=True,
     takeover_pause=lambda config: config.failover_timeout / 1000,

@@ -33,13 +33,23 @@ def test_a_damaged_append_only_file_ends_the_wait_and_is_repaired_by_the_advice(
         alone.server("n1", "SET", f"order{number}", "1")
     alone.reconcile("n1", Verb.STOP)
     append(alone.conf, "key-load-delay 30000\n")
-    append(next(file for file in alone.conf.parent.rglob("*.aof") if "base" not in file.name), "\0" * 4096)
+    append(next(file for file in alone.conf.parent.rglob("*.aof") if "base" not in file.name), "?" * 4096)
     with pytest.raises(ApplyError, match="ended during its start: exit code 1: Bad file format reading the append only file") as error:
         alone.start()
     assert alone.status("n1").status is Status.DOWN
     assert alone.host.run(["sh", "-c", str(error.value).split("`")[1]]).code == 0
     alone.start()
     assert (alone.status("n1").status, alone.look().here.keys) == (Status.UP, 20)
+
+
+def test_zeros_that_a_power_cut_left_are_cut_off(alone):
+    """Also behind half a command, and when they are longer than one read."""
+    alone.start()
+    alone.server("n1", "SET", "order", "1")
+    alone.reconcile("n1", Verb.STOP)
+    append(next(alone.conf.parent.rglob("*.incr.aof")), "*3\r\n$3\r\nSE" + "\0" * 100_000)
+    alone.start()
+    assert (alone.status("n1").status, alone.look().here.keys) == (Status.UP, 1)
 
 
 def test_a_renamed_command_is_refused_and_nothing_is_left_running(alone):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Tuple
 
-from osvc_ha.planner.measures import Measures, of_group
+from osvc_ha.planner.measures import Group, Measures
 from osvc_ha.planner.types import Facts
 from osvc_ha.systems.etcd.state import MB, Actual, Desired, options
 
@@ -43,7 +43,12 @@ def facts(actual: Actual, desired: Desired) -> Facts:
     )
 
 
+def group(actual: Actual, desired: Desired) -> Group:
+    """Who leads, and who follows."""
+    healthy = sum(bool(one.leader) for one in actual.answers.values())
+    return Group(actual.leader, bool(actual.leader), len(desired.scope), healthy, url=",".join(map(desired.url, desired.addresses)))
+
+
 def measures(actual: Actual, desired: Desired) -> Measures:
     """The group in numbers."""
-    healthy = sum(bool(one.leader) for one in actual.answers.values())
-    return of_group(desired.local, actual.leader, bool(actual.leader), len(desired.scope), healthy)
+    return group(actual, desired).measures(desired.local)

@@ -113,7 +113,8 @@ def _error(line: str) -> Optional[str]:
     """A line of severity E or F in words, and never another of the log, which is JSON since 4.4. What is printed is plain text."""
     if not line.startswith("{"):
         return ""
-    if '"s":"E"' not in line and '"s":"F"' not in line:
+    # The report of an abort follows its cause, and would push that out of the message.
+    if ('"s":"E"' not in line and '"s":"F"' not in line) or "Writing fatal message" in line or "***aborting after" in line:
         return None
     try:
         said = json.loads(line)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Optional, Tuple
 
-from osvc_ha.planner.measures import Measures, of_group
+from osvc_ha.planner.measures import Group, Measures
 from osvc_ha.planner.renewal import renewal_notes
 from osvc_ha.planner.types import Facts, Verb
 from osvc_ha.systems.mongo.state import Actual, Desired, Health, Member, SetConfig
@@ -163,8 +163,14 @@ def uri(config: SetConfig, desired: Desired) -> str:
     return f"mongodb://{seeds}/?{'&'.join(options)}"
 
 
+def group(actual: Actual, desired: Desired) -> Group:
+    """Who leads, and who follows."""
+    head, healthy = primary(actual, desired), sum(view.serves for view in actual.views.values())
+    quorum, config = bool(head or electing(actual, desired)), newest(actual, desired)
+    lags = {node: behind for node in desired.scope if (behind := lag(node, actual, desired)) is not None}
+    return Group(head, quorum, len(desired.scope), healthy, lags, "seconds", uri(config, desired) if config else "")
+
+
 def measures(actual: Actual, desired: Desired) -> Measures:
     """The group in numbers."""
-    head, healthy = primary(actual, desired), sum(view.serves for view in actual.views.values())
-    quorum = bool(head or electing(actual, desired))
-    return of_group(desired.local, head, quorum, len(desired.scope), healthy, lag_seconds=lag(desired.local, actual, desired))
+    return group(actual, desired).measures(desired.local)

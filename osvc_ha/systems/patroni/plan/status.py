@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Tuple
 
-from osvc_ha.planner.measures import Measures, of_group
+from osvc_ha.planner.measures import Group, Measures
 from osvc_ha.planner.secrecy import in_document
 from osvc_ha.planner.types import Facts
 from osvc_ha.systems.patroni.config import BACKUP_LOG, LOG
@@ -93,10 +93,15 @@ def facts(actual: Actual, desired: Desired) -> Facts:
     )
 
 
+def group(actual: Actual, desired: Desired) -> Group:
+    """Who leads, and who follows."""
+    name = next((node for node, one in actual.answers.items() if one.primary and actual.stored.leader in (node, "")), "")
+    leader = actual.answers.get(name)
+    healthy = 1 + len(leader.streaming.keys() & actual.answers.keys()) if leader else 0
+    lags = {node: max(0, leader.lsn - one.lsn) for node, one in actual.answers.items() if leader and one.lsn}
+    return Group(name, not actual.no_etcd and not actual.paused, len(desired.scope), healthy, lags)
+
+
 def measures(actual: Actual, desired: Desired) -> Measures:
     """The group in numbers."""
-    name = next((node for node, one in actual.answers.items() if one.primary and actual.stored.leader in (node, "")), "")
-    leader, here = actual.answers.get(name), actual.answers.get(desired.local)
-    healthy = 1 + len(leader.streaming.keys() & actual.answers.keys()) if leader else 0
-    lag = leader.lsn - here.lsn if leader and here and here.lsn else None
-    return of_group(desired.local, name, not actual.no_etcd and not actual.paused, len(desired.scope), healthy, lag_bytes=lag)
+    return group(actual, desired).measures(desired.local)

@@ -37,13 +37,13 @@ def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
     disk = replace(folders.disk(config, host), logged=logged, former=tuple(readdress.former_addresses(wanted, host)))
     found = replace(actual, disk=disk, doors=doors(config, host))
     at = wanted.addresses[wanted.local]
-    refuse_unheard(config, found, at, host)
+    refuse_unheard(config, found, at, cluster, host)
     if found.here.answers and not found.strangers(config):
         tuning = directives.Directives(wanted, host).observe(cluster.object(config.path))
         found = replace(found, tuning=tuning, renewals=tuple(renewal.renewals(wanted, host)))
         # While a node is silent, a takeover may wait for this look.
         found = found if wanted.silent else replace(found, read_back=read_back(found, wanted, host))
-    return known_strangers(config, found, at, host) if config.launch else _with_pids(config, found, at, host)
+    return known_strangers(config, found, at, cluster, host) if config.launch else _with_pids(config, found, at, host)
 
 
 def _with_pids(config: Config, actual: Actual, at: str, host: Host) -> Actual:

@@ -17,6 +17,7 @@ from osvc_ha.systems.redis.state.firstconfig import render_sentinel, render_serv
 
 from .dumps import dump_of_another, ignored_dump, load_dump
 from .obstacles import careless, logs_in, logs_in_to_sentinels, obstacle
+from .torn import torn_file, trim
 
 
 def server_directory(config: Config) -> Path:
@@ -44,6 +45,7 @@ def disk(config: Config, host: Host) -> Disk:
         remembers=remembers,
         sentinels=frozenset(re.findall(r"^sentinel known-sentinel \S+ \S+ \d+ (\w+)", sentinel, re.MULTILINE)),
         dump=dump,
+        torn=torn_file(server),
         has_data=any(name.endswith((".rdb", ".aof")) or name.startswith("appendonly") for name in entries),
         logs_in=logs_in(config, sentinel, host),
         logs_in_to_sentinels=logs_in_to_sentinels(config, sentinel, host),
@@ -93,5 +95,6 @@ DO: Mapping[str, Callable[[Config, Step, Host], None]] = {
     "write-server-config": write_server_config,
     "write-sentinel-config": write_sentinel_config,
     "load-dump": load_dump,
+    "trim-aof": trim,
     "remove-directory": remove_directory,
 }

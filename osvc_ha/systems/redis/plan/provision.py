@@ -55,6 +55,9 @@ def _first_configurations(actual: Actual, desired: Desired) -> Plan:
     if disk.dump and actual.here.health is Health.ABSENT:
         why = f"redis-server loads only its append-only file, so that is made from {disk.dump} first"
         steps.append(Step("load-dump", node, why, (("dump", disk.dump),)))
+    if disk.torn and actual.here.health is Health.ABSENT:
+        why = f"{disk.torn} ends in zeros, as after a power cut; they are cut off, so that redis-server loads the writes before them"
+        steps.append(Step("trim-aof", node, why, (("file", disk.torn),)))
     return tuple(steps)
 
 

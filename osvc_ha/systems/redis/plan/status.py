@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from typing import Tuple
 
 from osvc_ha.cluster.our_resources import DOWN_AFTER
-from osvc_ha.planner.measures import Measures, of_group
+from osvc_ha.planner.measures import Group, Measures
 from osvc_ha.planner.renewal import renewal_notes
 from osvc_ha.planner.types import Facts
 from osvc_ha.systems.redis.state import Actual, Desired, Health, Sentinel, Server
@@ -182,13 +182,19 @@ def _sentinel_fact(sentinel: Sentinel, members: int) -> str:
     return f"sees {replicas} of {wanted} replicas and {others} of {wanted} Sentinels, quorum {sentinel.quorum}"
 
 
-def measures(actual: Actual, desired: Desired) -> Measures:
-    """The group in numbers."""
-    master, here = named_master(actual, desired), actual.here
+def group(actual: Actual, desired: Desired) -> Group:
+    """Who leads, and who follows."""
+    master = named_master(actual, desired)
     master = master if master in actual.masters() else ""
     healthy = [
         node for node in _present(actual, desired) if master and (node == master or not any(_loose_ends(actual.servers[node], master)))
     ]
     quorum = 2 * sum(one.speaks and not one.tilt for one in actual.sentinels.values()) > len(desired.scope)
-    lag = actual.servers[master].offset - here.offset if here.node in healthy else None
-    return of_group(desired.local, master, quorum, len(desired.scope), len(healthy), lag_bytes=lag)
+    lags = {node: max(0, actual.servers[master].offset - actual.servers[node].offset) for node in healthy}
+    takes_writes = bool(master) and actual.servers[master].good >= actual.servers[master].min_replicas
+    return Group(master, quorum, len(desired.scope), len(healthy), lags, takes_writes=takes_writes)
+
+
+def measures(actual: Actual, desired: Desired) -> Measures:
+    """The group in numbers."""
+    return group(actual, desired).measures(desired.local)

@@ -1,0 +1,40 @@
+"""osvc-ha retry: let the agents try a failed start again."""
+
+from __future__ import annotations
+
+import click
+
+from osvc_ha.cli import options
+from osvc_ha.host import Host
+from osvc_ha.planner.errors import ApplyError, ConfigError
+
+OM_SECONDS, ACCEPT_SECONDS = 60.0, 60.0
+
+
+@click.command()
+@click.argument("service")
+@options.output
+def command(service: str, form: str) -> None:
+    """End the order that has failed for SERVICE, clear the failure, and order the start again.
+
+    \b
+    osvc-ha retry prod/svc/redis
+
+    It runs `om SERVICE abort`, `clear`, and `provision` or `start`. The agents refuse each for some seconds after the one before, so it
+    repeats them. `osvc-ha status SERVICE` shows how the start goes.
+    """
+    host = Host()
+    found = options.Source(None, "", host).read().object(service)
+    if not any(one.state.endswith("failed") for one in found.instances.values()):
+        raise ConfigError(f"{found.path}: no instance has failed; `osvc-ha status {found.path}` shows their state")
+    # Agent 3 calls an instance provisioned that has nothing to provision, but only that order unfreezes a new one.
+    new = any(one.provisioned is not True or one.state.startswith("provision") for one in found.instances.values())
+    orders = [["om", found.path.removeprefix("root/"), word] for word in ("abort", "clear", "provision" if new else "start")]
+    for argv in orders:
+        give_up = host.monotonic() + ACCEPT_SECONDS
+        while (done := host.run(argv, OM_SECONDS)).code and "already" not in done.words.replace("already in progress", ""):
+            if host.monotonic() > give_up:
+                raise ApplyError(f"{' '.join(argv)}: still refused after {ACCEPT_SECONDS:g} s: {done.words}; see `om mon`")
+            host.sleep(1.0)
+    lines = [" ".join(argv) for argv in orders]
+    options.show(form, {"commands": lines}, [*lines, f"the agents start it now; see `osvc-ha status {found.path}`"])
