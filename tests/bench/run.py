@@ -24,6 +24,7 @@ import agent_power
 import agent_restarts
 import agent_services
 import asked_failover
+import blackouts
 import cut_off_master
 import dns_cloudflare
 import dns_knot
@@ -74,6 +75,7 @@ MODULES = (
     silent_node,
     stalls,
     agent_power,
+    blackouts,
     agent_placement,
     agent_restarts,
     reloads,

@@ -3,7 +3,7 @@
 A comment before each block says where it is run, and what else there is to know:
 
 <!-- n1; agent 3 -->                         on n1, by those who have that agent
-<!-- every node; not in a namespace: … -->   cannot be run by a test, and why
+<!-- every node; not in a namespace: … -->   runs only on nodes that boot, and why
 <!-- n1; the file /root/web.conf -->         no commands, but what is in that file
 <!-- instead of token_file -->               options, in place of `--env token_file=…`: what stands there cannot be run by a test
 """
@@ -16,7 +16,8 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Tuple
 
-PAGE = (Path(__file__).resolve().parents[2] / "docs" / "start.md").read_text(encoding="utf-8")
+DOCS = Path(__file__).resolve().parents[2] / "docs"
+PAGE = (DOCS / "start.md").read_text(encoding="utf-8")
 PART = re.compile(r"^## (?P<section>.+)$|^<!-- (?P<about>.+?) -->\n```\w+\n(?P<text>(?:.*\n)+?)```$", re.MULTILINE)
 NODES = ("n1", "n2", "n3")
 
@@ -41,7 +42,7 @@ class Block:
 def blocks(version: str) -> Tuple[Block, ...]:
     """Those that somebody with this agent pastes. What is for one agent alone stands in that agent's own section."""
     options, found = "", []
-    for block in _all():
+    for block in _all(PAGE):
         if block.nodes[0] == "instead":
             options = block.text.strip()
         else:
@@ -53,9 +54,14 @@ def blocks(version: str) -> Tuple[Block, ...]:
     return tuple(replace(next(own), section=one.section) if one.agent else one for one in others)
 
 
-def _all() -> Iterator[Block]:
+def runbooks(version: str) -> Tuple[Block, ...]:
+    """Those of docs/runbooks.md, where the blocks of both agents stand side by side."""
+    return tuple(one for one in _all((DOCS / "runbooks.md").read_text(encoding="utf-8")) if one.agent in ("", version))
+
+
+def _all(page: str) -> Iterator[Block]:
     section = ""
-    for part in PART.finditer(PAGE):
+    for part in PART.finditer(page):
         if part["section"]:
             section = part["section"]
             continue

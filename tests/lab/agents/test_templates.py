@@ -142,7 +142,7 @@ def test_a_template_is_valid_and_as_wide_as_its_nodes(tried: tuple[HaLab, str]) 
         # Agent 3 prints the head of a table that has no rows.
         complaints = [line for line in told.splitlines() if line.strip() and not line.startswith(("LEVEL", "@"))]
         assert complaints == [], f"{name} {values}"
-        for key in ("flex_min", "flex_max") if name not in FAILOVER else ():
+        for key in ("flex_target", "flex_max") if name not in FAILOVER else ():
             width_told = said(lab, "n1", EVALUATE[lab.agent.version].format(path=path, key=key)).strip()
             assert width_told == str(width), f"{name} {values}: {key}"
 

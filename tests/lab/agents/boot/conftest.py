@@ -1,0 +1,35 @@
+"""A cluster on nodes that boot, for each agent and each version of Debian."""
+
+import boot_image
+import pytest
+from boot_lab import BootLab
+
+from osvc_ha.drill.mongo_program import why_no_mongod
+
+
+@pytest.fixture(scope="session", params=boot_image.SUITES, ids=lambda version: f"debian{version}")
+def debian(request):
+    """Its version."""
+    if why := boot_image.why_not() or why_no_mongod():
+        pytest.skip(why)
+    return request.param
+
+
+@pytest.fixture
+def cluster(agent, debian, bench):
+    """docs/start.md with Redis, MongoDB and PostgreSQL, all serving. A test that leaves it otherwise costs the next one a new cluster."""
+
+    def make():
+        lab = BootLab(agent, debian)
+        try:
+            lab.start()
+            lab.add_databases()
+        except BaseException:
+            lab.close()
+            raise
+        return lab
+
+    lab = bench.take(f"boot {agent.version} {debian}", make)
+    yield lab
+    if lab.alive() != ("n1", "n2", "n3") or any(map(lab.frozen, lab.alive())) or lab.status("n1")[0]:
+        bench.clear()

@@ -1,0 +1,57 @@
+"""The firmware of a node that boots: mounts its disk over the image, and hands over to systemd-nspawn.
+
+Called by booting.py as node_init.py is by namespaces.py. A second line on standard input says that the network is plugged in.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+from node_init import furnish, mount
+
+# Room for Redis, MongoDB, etcd and PostgreSQL.
+SIZE = "3G"
+# mongod locks memory.
+CAPABILITIES = "--capability=CAP_NET_ADMIN,CAP_IPC_LOCK"
+NSPAWN = "systemd-nspawn --quiet --boot --register=no --keep-unit --resolv-conf=off --timezone=off --link-journal=no --console=read-only"
+
+
+def main() -> None:
+    wanted = json.loads(sys.stdin.readline())
+    for group in wanted["cgroups"]:
+        Path(group).mkdir(parents=True, exist_ok=True)
+        Path(group, "cgroup.procs").write_text("0")
+    mount("-t", "proc", "proc", "/proc")
+    disk, mounted, root = (Path(f"{wanted['disk']}{suffix}") for suffix in ("", ".mounted", ".root"))
+    new = not disk.exists()
+    if new:
+        subprocess.run(["mkfs.ext4", "-q", disk, SIZE], check=True, stdout=subprocess.DEVNULL)
+    for folder in (mounted, root):
+        folder.mkdir(exist_ok=True)
+    mount("-o", "loop", str(disk), str(mounted))
+    for name in ("upper", "work"):
+        (mounted / name).mkdir(exist_ok=True)
+    mount("-t", "overlay", "overlay", "-o", f"lowerdir={wanted['image']},upperdir={mounted}/upper,workdir={mounted}/work", str(root))
+    if new:
+        if not os.fork():
+            os.chroot(root)
+            furnish(wanted)
+            os._exit(0)
+        assert os.wait()[1] == 0
+        subprocess.run(["sync", "--file-system", mounted], check=True)
+    print("ready", flush=True)
+    sys.stdin.readline()
+    with open(f"{disk}.log", "ab") as console:
+        os.dup2(console.fileno(), 1)
+        os.dup2(console.fileno(), 2)
+    binds = [f"--bind-ro={source}:{target}" for target, source in wanted["mounts"].items()]
+    argv = [*NSPAWN.split(), CAPABILITIES, f"--machine={wanted['name']}", f"--directory={root}", *binds]
+    os.execvpe(argv[0], argv, {"PATH": os.environ["PATH"], "SYSTEMD_NSPAWN_UNIFIED_HIERARCHY": "1"})
+
+
+if __name__ == "__main__":
+    main()

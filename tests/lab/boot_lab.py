@@ -1,0 +1,195 @@
+"""A cluster on nodes that boot, made by pasting docs/start.md. The agents keep their own timers, and run in units of systemd."""
+
+from __future__ import annotations
+
+import json
+import resource
+import time
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import boot_image
+import opensvc2
+from agent_lab import CRASH, CRASH_FILE, Agent, Blueprint
+from booting import UNITS, BootingMachines
+from ha_lab import TEMPLATES, HaLab
+from namespaces import Contents
+from pasted import NODES, Block, blocks, runbooks
+
+from osvc_ha.agents.words import spelled
+from osvc_ha.drill.mongo_program import find_mongod
+from osvc_ha.host import Completed
+
+PATIENCE = 300.0
+# What the vendor's package of agent 3 has in its unit, and a cluster notices: the order, the watchdog, and servers that outlive a stop.
+UNIT_3 = """[Unit]
+After=network-online.target multi-user.target
+[Service]
+Type=notify
+ExecStart=/usr/bin/om daemon run
+ExecStop=/usr/bin/om daemon stop
+User=root
+Slice=opensvc.slice
+Delegate=yes
+KillMode=process
+Restart=on-failure
+WatchdogSec=5s
+TimeoutStopSec=5m
+[Install]
+WantedBy=multi-user.target
+"""
+READY = {"2.1": "om daemon running", "3": "om cluster config show && om cluster ls"}
+# Not every kernel has /proc/sysrq-trigger, by which the agents crash a node without quorum. So a hook tells booting.py as well.
+CRASH_EVENTS = {"2.1": "crash", "3": "NodeSplitAction"}
+FIX = "osvc-ha doctor --fix --yes"
+# The doctor's checks that no node on this machine can pass.
+BEYOND = ("open files",) if resource.getrlimit(resource.RLIMIT_NOFILE)[1] < 65536 else ()
+# The image has these packages.
+INSTALLED = ("curl ", "echo 'deb ", "apt-get ")
+
+
+def packaged(agent: Agent) -> Contents:
+    """A node as the agent's package leaves it, and MongoDB's."""
+    own = agent.contents("n1", Blueprint(nodes=()))
+    mongod = Path(find_mongod()).resolve()
+    mounts, links = {"/opt/mongodb": str(mongod.parents[1])}, {"/usr/bin/mongod": "/opt/mongodb/bin/mongod"}
+    if agent.version == "3":
+        return Contents(
+            {**mounts, "/usr/bin/om": own.links["/usr/bin/om"]}, {f"{UNITS}/opensvc-server.service": UNIT_3, CRASH_FILE: CRASH}, links
+        )
+    checkout = own.mounts["/usr/share/opensvc"]
+    files = {f"{folder}/.keep": "" for folder in (*opensvc2.DIRECTORIES, "/etc/opensvc")} | {
+        "/etc/default/opensvc": opensvc2.DEFAULTS,
+        CRASH_FILE: CRASH,
+    }
+    for unit in ("opensvc-agent.service", "opensvc-services.service"):
+        files[f"{UNITS}/{unit}"] = Path(checkout, "bin/init", f"systemd.{unit}").read_text()
+    mounts |= {f"/usr/share/opensvc/{name}": f"{checkout}/{name}" for name in ("bin", "opensvc")}
+    return Contents(mounts, files, {**links, **own.links})
+
+
+class BootLab(HaLab):
+    """n1, n2 and n3 with the Redis of docs/start.md. n4 has no power yet."""
+
+    def __init__(self, agent: Agent, debian: str) -> None:
+        self.agent, self.names, self.seen, self._purged = agent, NODES, "", set()
+        self.machines: BootingMachines = BootingMachines(len(NODES) + 1, boot_image.image(debian))
+        self._contents = packaged(agent)
+        self._told = ""
+
+    def start(self) -> None:
+        """The page, up to its first write and its doctor."""
+        for name in NODES:
+            self.unpack(name)
+        self.paste(blocks(self.agent.version), "1. The agent", "2. osvc_ha", "3. Redis")
+        hook = f"hook#crash.events={CRASH_EVENTS[self.agent.version]}", f"hook#crash.command=/bin/sh {CRASH_FILE}"
+        self.shell("n1", spelled(self.agent.version, "cluster_set", *hook))
+
+    def add_databases(self) -> None:
+        """MongoDB and PostgreSQL by the same page, with small caches."""
+        small = "mongodb.conf --env cache_mb=256 --env oplog_mb=990"
+        page = [replace(one, text=one.text.replace("mongodb.conf", small)) for one in blocks(self.agent.version)]
+        self.paste(page, "MongoDB", "PostgreSQL")
+        self.await_serving()
+
+    def unpack(self, name: str) -> None:
+        """A new machine, with a clone in /root/osvc_ha."""
+        self.boot(name)
+        self.machines.run(name, ["systemctl", "is-system-running", "--wait"], PATIENCE)
+        # The image has the packages of a later section already.
+        self.shell(name, "systemctl disable --now postgresql etcd")
+        boot_image.copy_tree(self.file(name, "/root/osvc_ha"))
+
+    def boot(self, name: str, plugged: bool = True) -> None:
+        """Power a node on. systemd starts its agent."""
+        self.machines.boot(name, self._contents, plugged)
+
+    def cut_power(self, *names: str) -> None:
+        """All of them lose their network before any loses its disk."""
+        for name in names:
+            self.machines.cut(name)
+        for name in names:
+            self.machines.kill(name)
+
+    def shut_down(self, name: str, line: str = "reboot") -> None:
+        """Until the node is off. A container ends at a reboot too, so the caller boots it again."""
+        self.machines.run(name, ["sh", "-c", line])
+        self.wait(f"{name} is off", lambda: not self.machines.running(name))
+
+    def osvc_ha(self, name: str, *words: str, seconds: float = PATIENCE) -> Completed:
+        """The program that the page has installed."""
+        return self.machines.run(name, ["/opt/osvc-ha/bin/osvc-ha", *words], seconds)
+
+    def status(self, name: str, *words: str) -> tuple[int, dict[str, Any]]:
+        """The exit code and the document of `osvc-ha status`."""
+        done = self.osvc_ha(name, "status", *words, "--format", "json")
+        document = json.loads(done.out)
+        self.seen = f"{name}: {done.code}: {document.get('error') or (document['reasons'], document['stores'])}"
+        return done.code, document
+
+    def await_serving(self, name: str = "") -> None:
+        """Until `osvc-ha status` ends with 0."""
+        self.wait("everything serves", lambda: self.status(name or self.alive()[0])[0] == 0)
+
+    def frozen(self, name: str) -> bool:
+        """Has the node its agent's flag?"""
+        return self.file(name, "/var/lib/opensvc/node/frozen").exists()
+
+    def has_noted_freeze(self, name: str) -> bool:
+        """Has its agent frozen it, and does the label say so on its disk?"""
+        return self.frozen(name) and "stays frozen" in self.machines.run(name, ["journalctl", "-b", "-t", "osvc_ha"]).out
+
+    def wait(self, what: str, condition: Callable[[], bool]) -> None:
+        """The agents' own timers need more patience than those of the other labs."""
+        give_up = time.monotonic() + PATIENCE
+        while not condition():
+            assert time.monotonic() < give_up, f"not in time: {what}; seen last: {self.seen}"
+            time.sleep(1.0)
+
+    def template(self, name: str) -> str:
+        """The installed file."""
+        return f"{TEMPLATES}/{self.agent.version}/{name}.conf"
+
+    def follow(self, section: str, node: str = "") -> str:
+        """A runbook. node: in place of the one that it has as its example."""
+        return self.paste([replace(one, nodes=(node,)) if node else one for one in runbooks(self.agent.version)], section)
+
+    def paste(self, page: Any, *sections: str) -> str:
+        """The blocks of these sections; what the last command printed."""
+        for block in (one for one in page if one.section in sections):
+            for command in (one for one in block.commands if not one.startswith(INSTALLED)):
+                began = time.monotonic()
+                self._told = self._on_each(block, command.replace("TOKEN", self._told.strip()))
+                print(f"{time.monotonic() - began:5.1f} s: {' '.join(block.nodes)}: {command}", flush=True)
+        return self._told
+
+    def _fix(self, name: str) -> str:
+        """No node can have more open files than this machine allows."""
+        done = self.machines.run(name, [*FIX.split(), "--format=json"], PATIENCE)
+        failed = [one for one in json.loads(done.out)["fixes"] if one["error"] and one["check"] not in BEYOND]
+        assert failed == [] and (done.code == 0 or BEYOND), done
+        return done.out
+
+    def _on_each(self, block: Block, command: str) -> str:
+        if command == "reboot":
+            # Not in the pool: a node ends with the thread that has booted it.
+            (name,) = block.nodes
+            self.shut_down(name)
+            self.boot(name)
+            self.wait(f"the agent of {name}", lambda: self.serves(name))
+            return ""
+
+        def run(name: str) -> str:
+            if command.endswith("set hello world"):
+                # The page says to repeat it.
+                self.wait("the first write", lambda: "OK" in self.machines.run(name, ["sh", "-c", command]).out)
+            if command.startswith(("om ", "/opt/osvc-ha/bin/osvc-ha ")):
+                # Nobody types as quickly as this: a daemon may just have started.
+                self.wait(f"the agent of {name}", lambda: self.machines.run(name, ["sh", "-c", READY[self.agent.version]]).code == 0)
+            return self._fix(name) if command == FIX else self.shell(name, command)
+
+        with ThreadPoolExecutor(1 if " join " in command else len(block.nodes)) as pool:
+            return list(pool.map(run, block.nodes))[-1]
