@@ -59,7 +59,7 @@ def test_a_thaw_needs_quorum_and_a_majority_that_hears_nobody_else():
     assert hindrance(cluster_of(two), reports_of(two)) == hindrance(cluster_of(), reports_of()) == ""
     assert "cluster.quorum is off" in hindrance(cluster_of(quorum_enabled=False), reports_of())
     assert hindrance(cluster_of(("n1",)), reports_of(("n1",))) == "only 1 of 3 nodes are up"
-    assert "n2 and n1 do not hear the same" in hindrance(cluster_of(two), {**reports_of(two), "n2": reports_of()["n2"]})
+    assert "n2 may hear other nodes than n1 and n2" in hindrance(cluster_of(two), {**reports_of(two), "n2": reports_of()["n2"]})
     assert "arbitrators" in hindrance(cluster_of(two), {name: one._replace(votes=(0, 2)) for name, one in reports_of(two).items()})
 
 
