@@ -19,6 +19,7 @@ from osvc_ha.planner.errors import ApplyError, HaError, NotConverged, ObserveErr
 
 Row = Dict[str, Any]
 NODE_SECONDS = 600.0
+TRIES = 2
 
 
 def fix(read: Callable[[], Facts], yes: bool, here: bool, form: str, host: Host) -> int:
@@ -40,12 +41,18 @@ def fix(read: Callable[[], Facts], yes: bool, here: bool, form: str, host: Host)
 
 
 def _made(fixes: List[Fix], read: Callable[[], Facts], node: str, shared: bool, host: Host) -> List[Fix]:
-    """A fix counts when its check no longer advises it."""
-    fixes = [make(one, host, lambda change: click.echo(f"{node}: {change}", err=True)) for one in fixes]
-    os.sync()
-    findings = examine(read()) if fixes else ()
-    left = {one.check: dict(findings)[one.check].found for one in fixes_in(findings, shared)}
-    return [one._replace(error=one.error or left.get(one.check, "")) for one in fixes]
+    """A fix counts when its check no longer advises it. What is left gets a second try: the agents copy a change in their own time."""
+    errors = dict.fromkeys((one.check for one in fixes), "")
+    left, findings = fixes, {}
+    for _ in range(TRIES):
+        if not left:
+            break
+        errors.update({one.check: make(one, host, lambda change: click.echo(f"{node}: {change}", err=True)).error for one in left})
+        os.sync()
+        findings = dict(examine(read()))
+        left = [one for one in fixes_in(findings.items(), shared) if errors.get(one.check) == ""]
+    errors.update({one.check: findings[one.check].found for one in left})
+    return [one._replace(error=errors[one.check]) for one in fixes]
 
 
 def _of_peer(node: str, yes: bool, host: Host) -> List[Row]:
