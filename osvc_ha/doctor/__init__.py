@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Tuple
 
-from osvc_ha.doctor.checks import boot, cluster, machine, ours, services, systems
+from osvc_ha.doctor.checks import boot, cluster, links, machine, ours, services, systems
 from osvc_ha.doctor.facts import Check, Facts, Finding, Verdict
 from osvc_ha.registry import SYSTEMS, find_systems, load_system
 
@@ -27,10 +27,12 @@ FIRST: Tuple[Check, ...] = (
     Check("split action", cluster.split_action),
     Check("stonith", cluster.stonith),
     Check("heartbeat", cluster.heartbeat),
+    Check("links", links.links),
     Check("frozen nodes", cluster.frozen),
     Check("blackout", boot.blackout),
     Check("flex_min", boot.flex_min),
     Check("vpn", boot.vpn),
+    Check("pid file", boot.pid_file),
     Check("ssh", boot.ssh),
     Check("certificate", boot.certificate),
     Check("clocks", cluster.clocks),

@@ -24,12 +24,13 @@ def read_boot(agent: AgentFacts, host: Host) -> Boot:
     peers = [name for name in agent.nodes if name != agent.local]
     with ThreadPoolExecutor() as pool:
         refusals = dict(zip(peers, pool.map(lambda name: _refusal(name, host), peers)))
-    shown = _said(("systemctl", "show", "--property=LoadState,After", UNITS[agent.kind]), host)
+    shown = _said(("systemctl", "show", "--property=LoadState,After,ExecStartPre", UNITS[agent.kind]), host)
     unit: Dict[str, str] = dict(line.partition("=")[::2] for line in shown.splitlines())
     active = _said(("systemctl", "list-units", "--plain", "--no-legend", "--state=active", *(f"{one}.service" for one in VPNS)), host)
     stored = _said(("om", "system/sec/cert", "key", "decode", "--name", "certificate"), host) if agent.kind == "3" else ""
     return Boot(
         after=tuple(unit.get("After", "").split()) if unit.get("LoadState") == "loaded" else None,
+        first=" ".join(line for line in shown.splitlines() if line.startswith("ExecStartPre=")),
         vpns=tuple(line.split()[0] for line in active.splitlines() if line.strip()),
         ssh={name: why for name, why in refusals.items() if why},
         has_ssh=shutil.which("ssh") is not None,

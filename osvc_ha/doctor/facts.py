@@ -12,6 +12,7 @@ from enum import Enum
 from typing import FrozenSet, Optional, Tuple
 
 from osvc_ha.backups import verdict
+from osvc_ha.cluster.links import Link
 from osvc_ha.planner.frozen import frozen
 
 # The least and the greatest possible lead of a clock over ours.
@@ -118,7 +119,7 @@ class AgentFacts:
 
 @frozen
 class Boot:
-    """after: the units that the agent's unit follows; None without one. vpns: units of VPNs that run.
+    """after: the units that the agent's unit follows; None without one. first: its ExecStartPre. vpns: units of VPNs that run.
 
     ssh: living node -> why root does not reach it. stored_names, served_names: in agent 3's certificate, and in the one that it serves.
     """
@@ -129,6 +130,7 @@ class Boot:
     has_ssh: bool = True
     stored_names: Optional[FrozenSet[str]] = None
     served_names: Optional[FrozenSet[str]] = None
+    first: str = ""
 
 
 @frozen
@@ -182,6 +184,14 @@ class Taken:
 
 
 @frozen
+class Links:
+    """From this node to the living ones. too_large: node -> the MTU of the route there, if packets of that size vanish."""
+
+    measured: Tuple[Link, ...] = ()
+    too_large: Mapping[str, int] = field(default_factory=dict)
+
+
+@frozen
 class Facts:
     """The input of all checks.
 
@@ -226,6 +236,7 @@ class Facts:
     shared_ports: Tuple[str, ...] = ()
     backups: Tuple[verdict.Verdict, ...] = ()
     boot: Optional[Boot] = None
+    links: Optional[Links] = None
     rowless: Tuple[str, ...] = ()
 
 

@@ -24,6 +24,7 @@ from osvc_ha.doctor.boot import read_boot
 from osvc_ha.doctor.checks.machine import HUGE_PAGES, OVERCOMMIT, SOMAXCONN
 from osvc_ha.doctor.exposed import open_to_strangers
 from osvc_ha.doctor.facts import AgentFacts, Bounds, Facts, Finding, Kept, NodeFacts, Program, Watcher
+from osvc_ha.doctor.links import read_links
 from osvc_ha.doctor.unused import unused_values
 from osvc_ha.doctor.used import Settings, Used, used_here
 from osvc_ha.follower.last_look import parse_seen, troubles
@@ -118,6 +119,7 @@ def _agent(facts: Facts, om: Om, settings: Settings, host: Host) -> Tuple[Facts,
     return replace(
         facts,
         agent=told.with_clocks(agent, _clocks(agent, host)),
+        links=read_links(cluster, host),
         boot=read_boot(agent, host),
         open_doors=open_to_strangers(cluster, used.services, host),
         backups=tuple(verdicts(cluster, used.services, host)),

@@ -8,8 +8,9 @@ from typing import Any
 
 import pytest
 
+from osvc_ha.agents.words import DAEMON_PIDS
 from osvc_ha.doctor import examine
-from osvc_ha.doctor.facts import AgentFacts, Boot, Facts, Finding, Heartbeat, NodeFacts, Program, Socket, Watcher
+from osvc_ha.doctor.facts import AgentFacts, Boot, Facts, Finding, Heartbeat, Links, NodeFacts, Program, Socket, Watcher
 from osvc_ha.install.state import EVENTS, rejoin_section
 
 NODE = NodeFacts(version="v3.0.0", label="1.0", ready=10.0, split="crash", clock=(-0.5, 0.5))
@@ -32,7 +33,8 @@ WELL = Facts(
     now=1000.0,
     sockets=(Socket("*", 10000, "om"), Socket("*", 1215, "om"), Socket("*", 6379, "haproxy")),
     files=65536,
-    boot=Boot(after=(), stored_names=frozenset(AGENT.members), served_names=frozenset(AGENT.members)),
+    boot=Boot(after=(), stored_names=frozenset(AGENT.members), served_names=frozenset(AGENT.members), first=DAEMON_PIDS[0]),
+    links=Links(),
     programs={
         "etcd": (Program("etcd", "etcd Version: 3.4.23", True),),
         "haproxy": (Program("haproxy", "HAProxy version 2.6.12-1", True),),

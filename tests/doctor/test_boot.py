@@ -13,7 +13,7 @@ from osvc_ha.doctor.fixing import fixes_in
 from osvc_ha.doctor.unused import unused_values
 
 ALL = frozenset({"n1", "n2", "n3"})
-BOOT = Boot(after=(), stored_names=ALL, served_names=ALL)
+BOOT = Boot(after=(), stored_names=ALL, served_names=ALL, first="find /var/lib/opensvc/osvcd.pid")
 
 
 def commands(facts, shared=True):
@@ -39,6 +39,15 @@ def test_the_agent_is_ordered_after_a_vpn_that_runs(spoilt, finding):
         "[Unit]\nAfter=tailscaled.service\n",
     )
     assert finding("vpn", spoilt(boot=replace(BOOT, vpns=vpns, after=vpns))).verdict is Verdict.OK
+
+
+@pytest.mark.parametrize(("text", "stays"), [("", False), ("45\n", True)])
+def test_only_an_empty_pid_file_is_removed_before_the_agent_starts(spoilt, finding, tmp_path, text, stays):
+    """Agent 3 fails on an empty one."""
+    [change] = finding("pid file", spoilt(boot=replace(BOOT, first=""))).changes
+    (tmp_path / "osvcd.pid").write_text(text)
+    subprocess.run(change.text.partition("=-")[2].replace("/var/lib/opensvc", str(tmp_path)).split(), check=True)
+    assert (tmp_path / "osvcd.pid").exists() is stays
 
 
 def test_a_certificate_keeps_its_other_names(spoilt):

@@ -9,8 +9,9 @@ import pytest
 
 from osvc_ha.backups.verdict import Task
 from osvc_ha.backups.verdict import Verdict as Backups
+from osvc_ha.cluster.links import Link
 from osvc_ha.doctor import examine, exit_code, find_checks
-from osvc_ha.doctor.facts import Boot, Facts, Finding, Heartbeat, Kept, NodeFacts, Program, Socket, Taken, Verdict, Watcher
+from osvc_ha.doctor.facts import Boot, Facts, Finding, Heartbeat, Kept, Links, NodeFacts, Program, Socket, Taken, Verdict, Watcher
 
 OK, WARN, FAIL, UNKNOWN = Verdict.OK, Verdict.WARN, Verdict.FAIL, Verdict.UNKNOWN
 V2 = {"kind": "2.1"}
@@ -57,6 +58,8 @@ WRONG: list[tuple[str, dict[str, Any], Verdict, str, str]] = [
     ("versions", {"agent": {"nodes": {"n1": NODE, "n2": NODE}}}, UNKNOWN, "no heartbeat from n3", ""),
     ("blackout", {"agent": {"rejoin": {}}}, WARN, "stay frozen after a blackout", "hook#osvc_ha_rejoin"),
     ("flex_min", {"agent": {"majorities": {"prod/svc/db": 2}}}, WARN, "prod/svc/db is not the majority", "flex_min=2"),
+    ("pid file", {"boot": Boot(after=())}, WARN, "osvcd.pid empty", "ExecStartPre"),
+    ("links", {"links": Links((Link("n2", None, 20, 20),))}, WARN, "n2 no answer", "osvc-ha status"),
     ("vpn", {"boot": Boot(after=(), vpns=("tailscaled.service",))}, WARN, "not ordered after tailscaled", "After=tailscaled"),
     ("ssh", {"boot": Boot(ssh={"n2": "Permission denied"})}, WARN, "does not reach n2: Permission denied", "ssh trust"),
     ("ssh", {"boot": Boot(ssh={"n2": "no such program"}, has_ssh=False)}, WARN, "does not reach n2", "apt-get install openssh"),

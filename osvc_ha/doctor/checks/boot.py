@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import shlex
 
-from osvc_ha.agents.words import UNITS, spelled
+from osvc_ha.agents.words import DAEMON_PIDS, UNITS, spelled
 from osvc_ha.doctor.facts import Change, Facts, Finding, advise, drop_in, ok, unknown, warn
 from osvc_ha.install.state import REJOIN, rejoin_section
 
@@ -61,6 +61,22 @@ def vpn(facts: Facts) -> Finding:
         said = f"{unit} is not ordered after {', '.join(early)}, so the agent may start before the VPN, and stop after it"
         return advise(said, drop_in(unit, "order", f"[Unit]\nAfter={' '.join(facts.boot.vpns)}\n"))
     return ok(f"the agent starts after {', '.join(facts.boot.vpns)}" if facts.boot.vpns else "no known VPN runs here")
+
+
+def pid_file(facts: Facts) -> Finding:
+    """Agent 3 does not sync its pid file, and does not start while that file is empty (daemoncmd, extractPidFromPidFile)."""
+    if facts.agent is not None and facts.agent.kind != "3":
+        return ok("not needed: agent 2.1 starts with an empty one")
+    if facts.agent is None or facts.boot is None or facts.boot.after is None:
+        return unknown(facts.silence or "the agent is no unit of systemd")
+    if DAEMON_PIDS[0] in facts.boot.first:
+        return ok("an empty one is removed before the agent starts")
+    folder, _, name = DAEMON_PIDS[0].rpartition("/")
+    text = f"[Service]\nExecStartPre=-/usr/bin/find {folder} -maxdepth 1 -path {DAEMON_PIDS[0]} -empty -delete\n"
+    return advise(
+        f"a power cut soon after the agent's start can leave {name} empty, and the agent then fails at every boot",
+        drop_in(UNITS["3"], "pid", text),
+    )
 
 
 def ssh(facts: Facts) -> Finding:
