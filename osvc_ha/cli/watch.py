@@ -79,7 +79,7 @@ def command(
     home = runtime_dir or next((one.config.runtime_dir for one in followed if one.system.name == "haproxy"), None)
     poke = poke or (home / "watch.sock" if home else None)
     teller = Teller(runtime_dir, service, host) if runtime_dir else None
-    source, companions = options.Source(snapshot, node, host, SettledFeed(host)), Companions(host)
+    source, companions = options.Source(snapshot, node, host, SettledFeed(host)), Companions(host, lambda: watch.wake())
     siblings = Siblings(service, like, source.evaluated, host)
     meter = Meter(service, metrics_port, metrics_dir, host)
     takeovers, ears, elections = _takeovers(source, snapshot, host, lambda: watch.wake(), meter)

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Optional, Protocol, Tuple
 
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.follower.loop import Followed
 from osvc_ha.follower.old_workers import OldWorkers
+from osvc_ha.follower.survey import Surveyor
 from osvc_ha.follower.unfollowed import Unfollowed
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import HaError
@@ -29,10 +30,10 @@ class Companion(Protocol):
 
 
 class Companions:
-    """All companions of one follower, as one."""
+    """All companions of one follower, as one. wake: makes the follower look."""
 
-    def __init__(self, host: Host) -> None:
-        self._all: Tuple[Companion, ...] = (Doors(host), OldWorkers(host), Masters(host), Unfollowed(host))
+    def __init__(self, host: Host, wake: Callable[[], None] = lambda: None) -> None:
+        self._all: Tuple[Companion, ...] = (Surveyor(wake), Doors(host), OldWorkers(host), Masters(host), Unfollowed(host))
 
     def follow(self, cluster: Cluster, followed: Sequence[Followed]) -> None:
         """Every companion follows, and the first HaError is raised afterwards."""

@@ -22,9 +22,10 @@ one because its own cable is bad finds no majority either.
 
 As soon as another one has the role, this node ends its connections to the silent server. For MongoDB that is too late and too little
 (``Neighbours.hangs_up``): a secondary waits for the silent one's oplog and for its vote, connects again, and w:majority waits with it. So
-those connections are ended again and again from ``node_silence`` on, and mongod goes on as after a death. That needs no majority, because
-it gives nobody a role, and nothing passes through these connections anyway. A secondary may copy from another secondary, and changes its
-source without an event. So the followers of such a group knock at every other node.
+those connections are ended again and again once a majority shares the silence, and mongod goes on as after a death. A secondary may copy
+from another secondary, and changes its source without an event. So the followers of such a group knock at every other node.
+
+Without a majority nothing is ended, and no node is left out of a look: the link to it may be broken, or lose packets.
 
 The followers ask in turn, so that nobody asks twice: the second one begins TURN_SECONDS later, and finds that the silent node has no role
 any more. Should both ask all the same, a failover that runs is left alone.
@@ -101,7 +102,8 @@ class _Node:
         self.patience: float = one.config.node_silence
         self.hearing = Hearing()
         # Until it is heard again.
-        self.replacing = False
+        self.replacing = self.shared = False
+        self._missed = False
         self._where = resolve(*place)
         self._door = Door(self._where)
 
@@ -130,15 +132,17 @@ class _Node:
 
     @property
     def is_awaited(self) -> bool:
-        """Has it answered before, and does it not now?"""
-        return self.hearing.known and self.hearing.since != self.hearing.asked and not self.is_over
+        """Has it answered before, and does it not now? A far node always owes its last answers, but others arrive meanwhile."""
+        return self.hearing.known and self._missed and not self.is_over
 
     def beat(self, now: float) -> None:
         """Hear what it has answered, and ask the next question."""
-        before, self.hearing = self.hearing, hear(self.hearing, self._door.answered(), now)
+        answered = self._door.answered()
+        before, self.hearing, self._missed = self.hearing, hear(self.hearing, answered, now), answered is None
         if self.hearing.known and not before.known:
             LOG.info("%s: %s answers; it counts as lost when it is silent for %g s", self.one.system.name, self.name, self.patience)
         self.replacing = self.replacing and self.hearing.silence > 0
+        self.shared = self.shared and self.replacing
         self._door.knock(now)
 
     def hang_up(self, host: Host) -> None:
@@ -179,10 +183,10 @@ class Listener:
         self._thread.join()
 
     def marking(self, read: Callable[[], Cluster]) -> Callable[[], Cluster]:
-        """Reads the cluster, and says which nodes are silent: no look waits for their answers."""
+        """Reads the cluster, and says which nodes are silent for a majority: no look waits for their answers."""
 
         def marked() -> Cluster:
-            cluster, silent = read(), [node.name for node in self._nodes.values() if node.is_lost]
+            cluster, silent = read(), [node.name for node in self._nodes.values() if node.is_lost and node.shared]
             if not silent:
                 return cluster
             return replace(cluster, nodes={**cluster.nodes, **{name: replace(cluster.node(name), silent=True) for name in silent}})
@@ -239,8 +243,6 @@ class Listener:
                 if node.is_lost and not node.replacing:
                     node.replacing = True
                     threading.Thread(target=self._replace, args=(node,), name=f"replace {node.name}").start()
-                    if node.neighbours.hangs_up:
-                        threading.Thread(target=self._hang_up, args=(node,), name=f"hang up on {node.name}").start()
 
     def _hang_up(self, node: _Node) -> None:
         while node.is_lost and not self._ended.is_set():
@@ -248,18 +250,22 @@ class Listener:
             self._ended.wait(HANG_UP_SECONDS)
 
     def _replace(self, node: _Node) -> None:
-        """While it has the role, ask the members that are left until a majority shares the silence."""
-        one, name = node.one, node.one.system.name
-        self._ended.wait(TURN_SECONDS * node.turn)
+        """Ask the members that are left until a majority shares the silence. Then, in this node's turn, have a leader replaced."""
+        one, name, due = node.one, node.one.system.name, time.monotonic() + TURN_SECONDS * node.turn
         while node.is_lost and not self._ended.is_set():
-            silence, leads = node.hearing.silence, self._heads[name] == node.name
+            silence, acts = node.hearing.silence, self._heads[name] == node.name and time.monotonic() >= due
             try:
-                shared = leads and is_shared(*node.neighbours.unheard(one.config, node.cluster, node.name, self._host))
+                asks = acts or not node.shared
+                shared = asks and is_shared(*node.neighbours.unheard(one.config, node.cluster, node.name, self._host))
             except HaError as error:
                 LOG.warning("%s: %s is silent, and the other members cannot be asked: %s", name, node.name, error)
                 return
             # It may have come back while the others were asked.
-            if shared and node.is_lost:
+            if shared and node.is_lost and not node.shared:
+                node.shared = True
+                if node.neighbours.hangs_up:
+                    threading.Thread(target=self._hang_up, args=(node,), name=f"hang up on {node.name}").start()
+            if shared and node.is_lost and acts:
                 self._take_over(one, f"{node.name} has been silent for {silence:.1f} s, also for a majority of the members", (node.name,))
                 # To learn who has the role now.
                 self._wake()

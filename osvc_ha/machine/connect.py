@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import socket
 
+from osvc_ha.machine import distance
+
 
 def connect(address: str, seconds: float) -> socket.socket:
     """To the path of a unix socket, or to host:port. OSError when that fails. ``seconds``: of this and of each wait after it."""
@@ -17,4 +19,11 @@ def connect(address: str, seconds: float) -> socket.socket:
             raise
         return peer
     name, _, port = address.rpartition(":")
-    return socket.create_connection((name, int(port)), timeout=seconds)
+    return reach(name, int(port), seconds)
+
+
+def reach(host: str, port: int, seconds: float) -> socket.socket:
+    """A TCP connection, which also measures the host's distance."""
+    made = socket.create_connection((host, port), timeout=seconds)
+    distance.note(host, distance.of_connection(made))
+    return made

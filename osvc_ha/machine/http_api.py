@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import IO, Any, Dict, NamedTuple, Optional, Tuple, TypeVar
 from urllib.parse import urlsplit
 
+from osvc_ha.machine import distance
 from osvc_ha.machine.tls import client_context
 from osvc_ha.planner.errors import ObserveError
 
@@ -29,7 +30,7 @@ class Closed(ObserveError):
 
 
 class Api(NamedTuple):
-    """One server. url: without a path. seconds: for each wait."""
+    """One server. url: without a path. seconds: for each wait, beside the time on the network."""
 
     url: str
     tls: Tls = Tls()
@@ -52,11 +53,16 @@ class Api(NamedTuple):
         import http.client
 
         place = urlsplit(self.url)
+        host = place.hostname or ""
+        # An answer of etcd needs a round trip among its members, too.
+        seconds = distance.allow(self.seconds, 3, host)
         try:
-            peer = http.client.HTTPConnection(place.netloc, timeout=self.seconds)
+            peer = http.client.HTTPConnection(place.netloc, timeout=seconds)
             if place.scheme == "https":
-                peer = http.client.HTTPSConnection(place.netloc, timeout=self.seconds, context=client_context(*self.tls))
+                peer = http.client.HTTPSConnection(place.netloc, timeout=seconds, context=client_context(*self.tls))
             with contextlib.closing(peer):
+                peer.connect()
+                distance.note(host, distance.of_connection(peer.sock))
                 peer.request(method, route, None if body is None else json.dumps(body).encode(), dict(headers or {}))
                 with peer.getresponse() as answer:
                     yield answer.status, answer
@@ -65,6 +71,7 @@ class Api(NamedTuple):
         except FileNotFoundError as error:
             raise ObserveError(f"{self.url}: a file for TLS is missing: {' '.join(dict.fromkeys(filter(None, self.tls)))}") from error
         except (OSError, http.client.HTTPException) as error:
+            distance.note_silence(host)
             raise ObserveError(f"{self.url}: {error}") from error
 
 

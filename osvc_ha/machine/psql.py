@@ -5,12 +5,15 @@ from __future__ import annotations
 from dataclasses import field
 
 from osvc_ha.host import Host
+from osvc_ha.machine import distance
 from osvc_ha.machine.accounts import plain_environment
 from osvc_ha.machine.tls import readable
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.planner.frozen import frozen
 
 SECONDS = 3.0
+# The connection, TLS, the login, and two statements.
+ROUND_TRIPS = 9
 
 
 @frozen
@@ -29,7 +32,9 @@ class Login:
         variables = {**plain_environment(""), **where, "PGUSER": self.role, "PGPASSWORD": self.password}
         with readable(self.ca) as ca:
             variables.update({"PGSSLMODE": "verify-full", "PGSSLROOTCERT": ca} if ca else {})
-            done = host.run([self.psql, "-XqAtw", "-v", "ON_ERROR_STOP=1"], seconds, statement, variables)
+            done = host.run(
+                [self.psql, "-XqAtw", "-v", "ON_ERROR_STOP=1"], distance.allow(seconds, ROUND_TRIPS, address), statement, variables
+            )
         if done.code:
             raise ApplyError(done.words.splitlines()[0].removeprefix("psql: error: "))
         return done.out.strip()

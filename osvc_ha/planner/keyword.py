@@ -44,7 +44,7 @@ def keywords_of(config: Any) -> Tuple[Keyword, ...]:
 
 def declared(config: Any) -> Tuple[Tuple[str, Keyword], ...]:
     """(field, keyword) of a Config."""
-    found = ((one.name, one.metadata["keyword"]) for one in fields(config))
+    found = ((one.name, one.metadata["keyword"]) for one in fields(config) if "keyword" in one.metadata)
     return tuple((name, replace(keyword, name=keyword.name or name)) for name, keyword in found)
 
 

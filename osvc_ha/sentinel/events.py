@@ -9,6 +9,7 @@ import time
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, List, Optional
 
+from osvc_ha.machine import distance
 from osvc_ha.planner.errors import ObserveError
 from osvc_ha.sentinel.connections import Peer
 from osvc_ha.sentinel.endpoints import Tls, resolve, secured, waits_to
@@ -130,7 +131,7 @@ class Subscription:
     def _send(self, command: Sequence[str]) -> None:
         if self._socket is None:
             return
-        self._answer_by = time.monotonic() + ANSWER_WITHIN
+        self._answer_by = time.monotonic() + distance.allow(ANSWER_WITHIN, 4, self._sentinel.host)
         text = encode(command)
         try:
             # These few bytes always fit, unless the Sentinel has stopped reading.

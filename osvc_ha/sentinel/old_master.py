@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Dict, Set, Tuple
 
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
+from osvc_ha.machine import distance
 from osvc_ha.planner.reconcile import one_by_one
 from osvc_ha.planner.types import Step, Verb
 from osvc_ha.sentinel.attendant import Attendant, Attendants, Heard
@@ -74,7 +75,7 @@ class OldMaster(Attendant):
         """Look, and do what is next. True when it is over."""
         began = time.monotonic()
         answers = self.ask(only)
-        stale = time.monotonic() - began > LONGEST_LOOK
+        stale = time.monotonic() - began > distance.allow(LONGEST_LOOK, 2.5, *(peer.host for peer in answers))
         here = answers.get(self._here)
         if (isinstance(here, Silence) and here.refused) or _is_handed_over(here):
             return True

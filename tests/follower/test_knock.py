@@ -64,7 +64,7 @@ def test_silence_is_no_answer_and_costs_few_sockets(server: socket.socket) -> No
     with contextlib.ExitStack() as guests, door_to(port) as door:
         guests.enter_context(socket.create_connection((ADDRESS, port)))
         for number in range(3 * MOST):
-            door.knock(float(number))
+            door.knock(number / 100)
             assert door.answered() is None
         assert len(door._open) == MOST
         server.accept()[0].close()

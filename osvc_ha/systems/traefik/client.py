@@ -11,8 +11,10 @@ from typing import Any, Dict, List, Optional, Tuple
 
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
+from osvc_ha.machine import distance
 from osvc_ha.machine.http_json import get_json
 from osvc_ha.planner.errors import ApplyError, ConfigError
+from osvc_ha.planner.round_trips import noted_in
 from osvc_ha.planner.types import Step
 from osvc_ha.planner.values import is_address
 from osvc_ha.systems.traefik.config import Config, Version, version_of
@@ -36,6 +38,7 @@ def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
     text = host.read(config.target)
     version = _version(config, host)
     seen = Actual(text, _is_settled(config.target, host), version is not None, version, sources=dict(_sources(config, cluster)))
+    seen = replace(seen, round_trip=distance.planned(noted_in(text)))
     if version is None:
         return seen
     view = view_of(get_json(config.api, "/api/entrypoints", host), get_json(config.api, "/api/rawdata", host))

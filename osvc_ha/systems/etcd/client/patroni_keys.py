@@ -8,13 +8,14 @@ them stopped.
 from __future__ import annotations
 
 import json
-import socket
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import List
 from urllib.parse import urlsplit
 
 from osvc_ha.cluster.types import Cluster, short_name
+from osvc_ha.machine import distance
+from osvc_ha.machine.connect import reach
 from osvc_ha.planner.errors import UnsafePlan
 
 from .copies import Copy
@@ -55,6 +56,6 @@ def _members(keys: Mapping[str, str]) -> Iterator[tuple[str, str]]:
 def _listens(url: str) -> bool:
     with suppress(OSError, ValueError):
         place = urlsplit(url)
-        socket.create_connection((place.hostname, place.port or 0), SECONDS).close()
+        reach(place.hostname or "", place.port or 0, distance.allow(SECONDS, 1.5, place.hostname or "")).close()
         return True
     return False

@@ -7,6 +7,7 @@ from dataclasses import replace
 from typing import Dict, List, Optional, Tuple
 
 from osvc_ha.host import Host
+from osvc_ha.machine import distance
 from osvc_ha.planner.values import is_address, joined
 from osvc_ha.sentinel.authority import Claim, View, Vote
 from osvc_ha.sentinel.connections import Answer, Command, Peer, Silence, links
@@ -47,6 +48,7 @@ def observe_group(
         local=local,
         servers={node: _server(node, answers[peer], names, peer) for node, peer in servers.items()},
         sentinels={node: _sentinel(node, answers[peer], names) for node, peer in sentinels.items()},
+        round_trips=distance.measured(addresses),
     )
 
 

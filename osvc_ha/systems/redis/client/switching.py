@@ -7,6 +7,7 @@ from dataclasses import replace
 from typing import Dict, Tuple
 
 from osvc_ha.host import Host
+from osvc_ha.machine import distance
 from osvc_ha.planner.errors import ApplyError, HaError
 from osvc_ha.planner.types import Step
 from osvc_ha.planner.values import same_host
@@ -111,7 +112,7 @@ def promoted(config: Config, step: Step, host: Host) -> None:
 def demote(config: Config, step: Step, host: Host) -> None:
     """REPLICAOF the one other master, if Sentinel is behind it: some Sentinel leads a failover from here, or names it."""
     wanted: Desired = step.context
-    give_up = host.monotonic() + RISEN_SECONDS
+    give_up = host.monotonic() + distance.allow(RISEN_SECONDS, 6, *wanted.addresses.values())
     while True:
         try:
             risen = _risen(observe_authority(config, wanted.addresses, host, ASK_SECONDS_TLS if config.tls else ASK_SECONDS), wanted.local)
@@ -141,7 +142,7 @@ def door(config: Config, step: Step, host: Host) -> None:
     peer = server_peer(config, wanted.server_at(wanted.local), host)
     half = float(step.arg("seconds")) / 2
     # Before the new master has a replica it could only answer -NOREPLICAS.
-    host.wait(lambda: "connected" in _roles((peer,))[peer], min(LINK_SECONDS, half), POLL)
+    host.wait(lambda: "connected" in _roles((peer,))[peer], min(distance.allow(LINK_SECONDS, 6, *wanted.addresses.values()), half), POLL)
     role = _roles((peer,))[peer]
     risen = next((node for node, at in wanted.addresses.items() if role[0] == "slave" and same_host(at, role[1])), "")
     if not risen:

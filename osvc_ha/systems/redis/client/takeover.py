@@ -6,6 +6,7 @@ from collections.abc import Callable, Mapping
 from typing import List
 
 from osvc_ha.host import Host
+from osvc_ha.machine import distance
 from osvc_ha.planner.errors import ApplyError, ObserveError
 from osvc_ha.planner.types import Step
 from osvc_ha.sentinel.authority import View
@@ -36,7 +37,7 @@ def level(config: Config, step: Step, host: Host) -> None:
         found[:] = [_look(config, wanted, host)]
         return not takeover.is_reading(found[0], wanted)
 
-    host.wait(drained, DRAIN_SECONDS, POLL)
+    host.wait(drained, distance.allow(DRAIN_SECONDS, 1, *wanted.addresses.values()), POLL)
     actual = found[0]
     if takeover.hindrance(actual, wanted):
         raise ApplyError(takeover.hindrance(actual, wanted))

@@ -25,6 +25,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Tuple
 
+from osvc_ha.planner.round_trips import far_ones
 from osvc_ha.planner.types import Plan, Step
 from osvc_ha.systems.redis.state import Actual, Desired, Health, Seen, Sentinel
 
@@ -63,7 +64,7 @@ def _hand_over(actual: Actual, desired: Desired) -> Plan:
 
 
 def handover_plan(actual: Actual, desired: Desired, to: str = "") -> Plan:
-    """Move the master away from this node, to ``to`` if given, while its processes keep running.
+    """Move the master away from this node, to ``to`` if given and else not to a far node, while its processes keep running.
 
     Also finishes a switch that an earlier run left unfinished. One ``resolve`` step when no replica can take over.
     """
@@ -73,6 +74,9 @@ def handover_plan(actual: Actual, desired: Desired, to: str = "") -> Plan:
     if refusal:
         return (resolve(desired, refusal, OVERRIDE),)
     heirs = takers(actual, desired)
+    far = far_ones(heirs, actual.round_trips)
+    if not to and heirs[0] in far:
+        to = next(node for node in heirs if node not in far)
     heir = to or heirs[0]
     switch = (*_switch(heir, heirs, actual, desired), *_finish(actual, desired, heir))
     return (*_prefer(to, heirs, desired), *switch, *_restore(to, heirs, desired))

@@ -160,7 +160,10 @@ class Sentinel:
 
 @frozen
 class Actual:
-    """One look at the whole group, from the node ``local``. One Server and one Sentinel for each node of the scope."""
+    """One look at the whole group, from the node ``local``. One Server and one Sentinel for each node of the scope.
+
+    round_trips: node -> milliseconds from here.
+    """
 
     local: str
     servers: Mapping[str, Server]
@@ -170,6 +173,7 @@ class Actual:
     tuning: Tuning = field(default_factory=Tuning)
     renewals: Tuple[Renewal, ...] = ()
     read_back: ReadBack = field(default_factory=ReadBack)
+    round_trips: Mapping[str, int] = field(default_factory=dict)
 
     @property
     def here(self) -> Server:

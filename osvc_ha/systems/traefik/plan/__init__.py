@@ -102,7 +102,8 @@ def candidate(actual: Actual, desired: Desired) -> Optional[str]:
     if version is None:
         return None
     found = content(actual, desired, version)
-    return render(desired.local, desired.settings, desired.addresses, found.routes, version, desired.service, found.refusals, found.known)
+    settings = replace(desired.settings, round_trip=actual.round_trip)
+    return render(desired.local, settings, desired.addresses, found.routes, version, desired.service, found.refusals, found.known)
 
 
 def version_for(actual: Actual, desired: Desired) -> Optional[Version]:

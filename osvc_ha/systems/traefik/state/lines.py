@@ -16,7 +16,7 @@ from .parts import Route
 
 PLACED = ("nodes", "absent", "leaving", "here", "passed", "via")
 # A silent node fails its check within 1.5 s. The third try of a request begins later, so it goes to another node.
-CHECK_EVERY, DIAL = "500ms", "800ms"
+CHECK_EVERY = "500ms"
 
 Entry = Mapping[str, Any]
 Entries = Dict[str, Entry]
@@ -70,3 +70,8 @@ def as_json(value: Any) -> str:
     """On one line."""
     # Between two braces of JSON there is a quote, so two together stand in a text.
     return json.dumps(value, ensure_ascii=False).replace("{{", "{\\u007b")
+
+
+def time_outs(round_trip: int) -> Tuple[str, str]:
+    """How long a connection to another node may take, and a check. Far apart both cover a lost request, which TCP repeats after 1 s."""
+    return (f"{1200 + 2 * round_trip}ms", f"{1400 + 5 * round_trip}ms") if round_trip else ("800ms", "1s")

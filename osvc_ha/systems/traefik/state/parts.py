@@ -120,6 +120,7 @@ class Settings:
     """What the keywords say about the way between the nodes.
 
     hop: the name under which they reach each other. search: the domain below which every name is tried on all nodes, "" for none.
+    round_trip: the milliseconds that the time-outs allow for one.
     """
 
     hop: str
@@ -128,6 +129,7 @@ class Settings:
     tls: bool = True
     ca: str = ""
     search: str = ""
+    round_trip: int = 0
 
 
 @frozen
@@ -138,7 +140,7 @@ class Actual:
     answers: does the API answer? version: what it says. loaded: the digest of the file that is in force, "" for none of ours.
     refused: router -> why Traefik does not build it. silent: the nodes whose Traefik does not answer this one.
     in_directory: False when the keyword for the directory names a file. view: None when the API has not shown it.
-    sources: other node -> the address from which this one connects to it.
+    sources: other node -> the address from which this one connects to it. round_trip: as in Settings, by the file and the survey.
     """
 
     text: Optional[str] = None
@@ -151,6 +153,7 @@ class Actual:
     in_directory: bool = True
     view: Optional[View] = None
     sources: Mapping[str, str] = field(default_factory=dict)
+    round_trip: int = 0
 
 
 @frozen

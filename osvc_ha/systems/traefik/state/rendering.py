@@ -9,9 +9,10 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, Dict, Optional, Set, Tuple
 
+from osvc_ha.planner import round_trips
 from osvc_ha.planner.values import joined
 
-from .lines import CHECK_EVERY, DIAL, Entries, Entry, allow_list, line, name_of, options_of, remark, section, short
+from .lines import CHECK_EVERY, Entries, Entry, allow_list, line, name_of, options_of, remark, section, short, time_outs
 from .middlewares import proof_of
 from .parts import EntryPoint, Known, Refusal, Route, Settings, Version
 from .rules import any_of, by_pattern, hosts_in
@@ -62,7 +63,8 @@ def render(
     file.add_search()
     body = "".join((*file.lines(), *tcp_lines(routes, settings, addresses, version)))
     sign = line(f"{SIGN}{hashlib.sha256(body.encode()).hexdigest()[:16]}", {"headers": {"customRequestHeaders": {HEADER: local}}})
-    head = HEAD.format(dotted(version), service or BY_HAND) + (f"{KNOWN}{json.dumps(known)}\n" if known and any(known) else "")
+    head = HEAD.format(dotted(version), service or BY_HAND) + round_trips.remark(settings.round_trip)
+    head += f"{KNOWN}{json.dumps(known)}\n" if known and any(known) else ""
     return head.replace("{{", "{\\u007b") + body.replace("  middlewares:\n", f"  middlewares:\n{sign}", 1)
 
 
@@ -82,6 +84,7 @@ class _File:
 
     def __init__(self, local: str, settings: Settings, addresses: Mapping[str, str], version: Version) -> None:
         self._local, self._settings, self._addresses, self._version = local, settings, addresses, version
+        self._dial, self._answer = time_outs(settings.round_trip)
         self._remarks: Dict[str, str] = {}
         self._marked = _mark_like(".", version < MATCHERS_OF_3)
         # Where nothing turns 418 into 503, the node that does not have the service does it.
@@ -227,9 +230,9 @@ class _File:
         transport = f"osvc{'-grpc' if grpc else ''}{f'-{short(sni)}' if sni else ''}"
         if transport not in self.transports:
             # A connection of HTTP/2 whose other end has gone silent stays in use until a ping finds that out.
-            timeouts = {"dialTimeout": DIAL, "readIdleTimeout": "1s", "pingTimeout": "1s"}
+            timeouts = {"dialTimeout": self._dial, "readIdleTimeout": "1s", "pingTimeout": self._answer}
             self.transports[transport] = self._transport({"forwardingTimeouts": timeouts} if grpc else {"disableHTTP2": True}, sni)
-        check: Dict[str, Any] = {"path": "/", "hostname": self._settings.hop, "interval": CHECK_EVERY, "timeout": "1s"}
+        check: Dict[str, Any] = {"path": "/", "hostname": self._settings.hop, "interval": CHECK_EVERY, "timeout": self._answer}
         check.update({"status": TEAPOT} if self._version >= MATCHERS_OF_3 else {"followRedirects": False})
         return {
             "loadBalancer": {
@@ -241,7 +244,7 @@ class _File:
         }
 
     def _transport(self, more: Entry, sni: str = "") -> Entry:
-        entry: Dict[str, Any] = {"forwardingTimeouts": {"dialTimeout": DIAL}, **more}
+        entry: Dict[str, Any] = {"forwardingTimeouts": {"dialTimeout": self._dial}, **more}
         entry["serverName"] = sni or self._settings.hop
         if self._settings.ca:
             entry["rootCAs"] = [self._settings.ca]

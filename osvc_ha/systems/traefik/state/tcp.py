@@ -7,7 +7,7 @@ from typing import Any, Dict
 
 from osvc_ha.planner.values import joined
 
-from .lines import CHECK_EVERY, DIAL, Entries, Entry, allow_list, name_of, options_of, remark, section
+from .lines import CHECK_EVERY, Entries, Entry, allow_list, name_of, options_of, remark, section, time_outs
 from .parts import Route, Settings, Version
 from .rules import any_of
 
@@ -38,10 +38,10 @@ def _add_listener(parts: Mapping[str, Entries], route: Route) -> None:
 
 def _add_pass(parts: Mapping[str, Entries], route: Route, settings: Settings, addresses: Mapping[str, str], version: Version) -> None:
     entry_point, port = (route.via.name, route.via.port) if route.via else (settings.entry_point, settings.port)
-    checks = version >= CHECKS_TCP
+    checks, (dial, answer) = version >= CHECKS_TCP, time_outs(settings.round_trip)
     # With a transport of its own, Traefik ignores the load balancer's proxyProtocol and sends no header.
-    balancer: Dict[str, Any] = {"serversTransport": PASS, "healthCheck": {"interval": CHECK_EVERY, "timeout": "1s"}}
-    parts["serversTransports"].update({PASS: {"dialTimeout": DIAL, **PROXY_HEADER}} if checks else {})
+    balancer: Dict[str, Any] = {"serversTransport": PASS, "healthCheck": {"interval": CHECK_EVERY, "timeout": answer}}
+    parts["serversTransports"].update({PASS: {"dialTimeout": dial, **PROXY_HEADER}} if checks else {})
     nodes = {f"{PASS}-{node}:{port}": [{"address": joined(addresses[node], port)}] for node in route.nodes}
     parts["services"].update(
         {name: {"loadBalancer": {"servers": at, **(balancer if checks else PROXY_HEADER)}} for name, at in nodes.items()}
