@@ -100,6 +100,11 @@ class Config:
     election_timeout: int = keyword.number(
         "Milliseconds without a primary after which an election begins. Written when the set begins.", 5200, 500, 600_000, unit="ms"
     )
+    prefer_first: bool = keyword.flag(
+        "true: priorities follow the order of the scope, so the first node takes the primary's role back when it returns. "
+        "false: all are equal, and a primary stays where it is.",
+        True,
+    )
     node_silence: float = keyword.seconds(
         "Seconds for which the primary's node may be silent. After that, and if a majority has not heard from it either, the others are "
         "asked to replace it at once. 0: never.",

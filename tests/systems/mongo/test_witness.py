@@ -24,14 +24,14 @@ def status(state: str, *heard: float, interval: int = 2000, n2: str = "SECONDARY
         # It may hear all heartbeats, and the next is due.
         (status("PRIMARY", 2.1, 2.2), False),
         (status("PRIMARY", 2.1, 2.2, interval=1000), True),
-        (status("SECONDARY", 9.0, 9.0), False),
+        (status("SECONDARY", 9.0, 9.0), True),
         # Given up: the last heartbeat is one that failed.
         (status(DOWN, 0.1, 2.6), True),
         (status(DOWN, 0.1, 0.3), False),
-        (status(DOWN, 0.1, 9.0, n2="PRIMARY"), False),
+        (status(DOWN, 0.1, 9.0, n2="PRIMARY"), True),
         ({}, False),
     ],
 )
-def test_a_member_has_heard_nothing_from_the_primary(said: dict[str, object], unheard: bool) -> None:
-    """For 2 s, and for longer than between two heartbeats."""
+def test_a_member_has_heard_nothing_from_another(said: dict[str, object], unheard: bool) -> None:
+    """For 2 s, and for longer than between two heartbeats. Connections to a silent secondary are ended, too."""
     assert is_unheard(said, "n1:27017", 2.0) is unheard

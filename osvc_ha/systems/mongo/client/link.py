@@ -3,112 +3,82 @@
 from __future__ import annotations
 
 import contextlib
-import errno
 import os
 import re
-import socket
 import time
-from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import field
-from enum import Enum
-from typing import Any, List, Optional, Tuple
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from typing import Any
 from urllib.parse import quote
 
-from osvc_ha.cluster.addresses import is_loopback
+from osvc_ha.machine import distance
 from osvc_ha.machine.extras import preload
-from osvc_ha.planner.errors import HaError
-from osvc_ha.planner.frozen import frozen
+from osvc_ha.planner.round_trips import NEAR
 
+from . import kept
 from .aside import Aside
+from .parts import AUTHENTICATION_FAILED, Fault, Peer, Trouble
+from .reaching import knock, listens, unreached
+
+__all__ = ["Fault", "Peer", "Session", "Trouble", "is_writable", "listens", "options_of", "session", "unreached"]
 
 LOOK_SECONDS = 2.0
+# Round trips until a new client has logged in, with TLS; and for one command, which may wait for another member.
+TO_BEGIN, TO_ASK = 11, 2
+# Connections of a kept client.
+AT_ONCE = 6
 # pymongo says why (TLS that fails, one that hangs up) only when it gives up the selection of a server, which it notices up to half a
 # second late (MIN_HEARTBEAT_INTERVAL).
 LAST_WORDS_SECONDS = 0.7
 
 # https://github.com/mongodb/mongo/blob/master/src/mongo/base/error_codes.yml
-UNAUTHORIZED, AUTHENTICATION_FAILED = 13, 18
-DENIED = frozenset({UNAUTHORIZED, AUTHENTICATION_FAILED})
 NOT_YET_INITIALIZED = 94
 NO_REPLICATION = 76
 COMMAND_NOT_FOUND = 59
 HANDLES = "/proc/self/fd/"
 SHORT = re.compile(HANDLES + r"\d+/[\w.-]+")
-# pymongo's words.
-HUNG_UP = "connection closed"
-
-
-class Fault(Enum):
-    """Why there is no answer. REFUSED alone means that nothing runs there."""
-
-    REFUSED = "refused"
-    UNRESOLVED = "unresolved"
-    SILENT = "silent"
-    TLS = "tls"
-    LOGIN = "login"
-    COMMAND = "command"
-
-
-class Trouble(HaError):
-    """What went wrong in a conversation. words: the server's own. code: the server's number for it, 0 when it said none."""
-
-    def __init__(self, fault: Fault, words: str, code: int = 0) -> None:
-        super().__init__(words)
-        self.fault, self.words, self.code = fault, words, code
-
-    @property
-    def hung_up(self) -> bool:
-        """It accepted the connection and ended it without a word: a mongod that ends, or one with TLS that was asked without."""
-        return self.fault is Fault.SILENT and HUNG_UP in self.words
-
-    @property
-    def denied(self) -> bool:
-        """It is there, and does not let us in."""
-        return self.fault in (Fault.LOGIN, Fault.TLS) or self.code in DENIED
-
-
-@frozen
-class Peer:
-    """Whom to ask, and as whom. host: also the path of a unix socket, then with port 0.
-
-    tls: (file with the CA, file with our certificate and key), both may be empty; None for no TLS.
-    no_login: why there is no password to log in with, or "".
-    """
-
-    host: str
-    port: int
-    username: str = ""
-    password: str = field(default="", repr=False)
-    auth_source: str = "admin"
-    tls: Optional[Tuple[str, str]] = None
-    no_login: str = ""
-
-    @property
-    def local(self) -> bool:
-        """Does mongod take us for somebody at its own machine?"""
-        return self.host.startswith("/") or is_loopback(self.host)
-
-    def __str__(self) -> str:
-        if self.host.startswith("/"):
-            return self.host
-        return f"[{self.host}]:{self.port}" if ":" in self.host else f"{self.host}:{self.port}"
 
 
 class Session:
-    """Commands to one mongod until a deadline. Each raises Trouble."""
+    """Commands to one mongod until a deadline. Each raises Trouble. reused: its client was kept. broken: a connection has failed."""
 
-    def __init__(self, peer: Peer, client: Any, aside: Aside, seconds: float, give_up: float) -> None:
+    def __init__(self, peer: Peer, client: Any, aside: Aside, seconds: float, give_up: float, reused: bool = False) -> None:
         self.peer, self._client, self._aside, self._seconds, self._give_up = peer, client, aside, seconds, give_up
+        self._reused, self.broken = reused, False
 
     def ask(self, command: str, argument: object = 1, database: str = "admin", **more: Any) -> Mapping[str, Any]:
         """A command and its reply."""
+        self._give_up = distance.allow(self._give_up, TO_ASK, self.peer.host)
         left = self._give_up - time.monotonic()
         if left <= 0:
             raise Trouble(Fault.SILENT, f"{self.peer}: {command}: no time left to ask")
         try:
             return self._aside.do(lambda: self._command(command, argument, database, more), left + LAST_WORDS_SECONDS)
         except TimeoutError as late:
+            self.broken = True
             raise Trouble(Fault.SILENT, f"{self.peer}: {command}: no answer within {self._seconds:g} s") from late
+        except Trouble as trouble:
+            self.broken |= trouble.fault is not Fault.COMMAND
+            raise
+
+    def together(self, jobs: Sequence[Callable[[Session], None]]) -> None:
+        """Questions whose order does not matter. A kept client has a connection for each, so all take one round trip."""
+
+        def beside(job: Callable[[Session], None]) -> None:
+            aside = Aside()
+            talk = Session(self.peer, self._client, aside, self._seconds, self._give_up)
+            try:
+                job(talk)
+            finally:
+                self.broken |= talk.broken
+                aside.end()
+
+        if self._reused:
+            with ThreadPoolExecutor(AT_ONCE) as pool:
+                list(pool.map(beside, jobs))
+        else:
+            for job in jobs:
+                job(self)
 
     def hello(self) -> Mapping[str, Any]:
         """Its reply to the one question that needs no login."""
@@ -140,7 +110,7 @@ def is_writable(hello: Mapping[str, Any]) -> bool:
 
 @contextlib.contextmanager
 def session(peer: Peer, seconds: float = LOOK_SECONDS, login: bool = True) -> Iterator[Session]:
-    """A conversation that is over after so many seconds, for every command in it together, but for the last words of one that failed.
+    """A conversation that is over after so many seconds and its round trips, but for the last words of a command that failed.
 
     Trouble when it cannot begin.
 
@@ -151,18 +121,28 @@ def session(peer: Peer, seconds: float = LOOK_SECONDS, login: bool = True) -> It
     give_up, aside, ends = time.monotonic() + seconds, Aside(), contextlib.ExitStack()
     try:
         # pymongo tries a refused port again and again until its deadline: one member down would make each look as long as that.
-        _knock(peer, aside, give_up)
+        knock(peer, aside, give_up)
         if login and peer.username and peer.no_login:
             raise Trouble(Fault.LOGIN, f"{peer}: {peer.no_login}")
-        client = _client(peer, ends.enter_context(_place(peer)), max(0.05, give_up - time.monotonic()), login)
+        give_up = distance.allow(give_up, TO_BEGIN, peer.host)
+        keeps = seconds <= LOOK_SECONDS and distance.round_trip(peer.host) > NEAR
+        old = kept.take(peer) if keeps else None
+        keeps = keeps and (login or old is not None or not peer.username)
+        patience = distance.allow(LOOK_SECONDS, TO_BEGIN, peer.host) if keeps else max(0.05, give_up - time.monotonic())
+        one = old or kept.Kept(peer, _client(peer, ends.enter_context(_place(peer)), patience, login, keeps), time.monotonic())
     except Trouble:
+        distance.note_silence(peer.host)
         aside.end(ends.close)
         raise
-    # That asks the server to forget our sessions, and waits for it.
-    ends.callback(client.close)
+    talk = Session(peer, one.client, aside, seconds, give_up, old is not None)
     try:
-        yield Session(peer, client, aside, seconds, give_up)
+        yield talk
     finally:
+        if keeps and not talk.broken:
+            kept.give_back(one)
+        else:
+            # That asks the server to forget our sessions, and waits for it.
+            ends.callback(one.client.close)
         aside.end(ends.close)
 
 
@@ -183,12 +163,13 @@ def _place(peer: Peer) -> Iterator[str]:
         os.close(handle)
 
 
-def _client(peer: Peer, place: str, seconds: float, login: bool) -> Any:
+def _client(peer: Peer, place: str, seconds: float, login: bool, keeps: bool) -> Any:
     import pymongo
     from pymongo.errors import ConfigurationError, PyMongoError
 
+    more = {"maxPoolSize": AT_ONCE, **({"maxConnecting": AT_ONCE} if pymongo.version_tuple >= (4, 0) else {})} if keeps else {}
     try:
-        return pymongo.MongoClient(f"mongodb://{place}/", **options_of(peer, seconds, login))
+        return pymongo.MongoClient(f"mongodb://{place}/", **{**options_of(peer, seconds, login), **more})
     except (ConfigurationError, PyMongoError, OSError, ValueError) as error:
         raise Trouble(Fault.TLS if peer.tls else Fault.COMMAND, f"{peer}: {error}") from error
 
@@ -220,66 +201,6 @@ def options_of(peer: Peer, seconds: float, login: bool) -> Mapping[str, Any]:
         # No certificate names a socket, and only mongod's own account could have made another.
         options["tlsAllowInvalidHostnames"] = peer.host.startswith("/")
     return options
-
-
-def listens(peer: Peer, seconds: float = 0.5) -> bool:
-    """Does anything accept connections there?"""
-    trouble = unreached(peer, seconds)
-    return trouble is None or trouble.fault not in (Fault.REFUSED, Fault.UNRESOLVED)
-
-
-def unreached(peer: Peer, seconds: float = 0.5) -> Optional[Trouble]:
-    """Why no connection gets there; None when one does."""
-    aside = Aside()
-    try:
-        _knock(peer, aside, time.monotonic() + seconds)
-    except Trouble as trouble:
-        return trouble
-    finally:
-        aside.end()
-    return None
-
-
-def _knock(peer: Peer, aside: Aside, give_up: float) -> None:
-    """A connection, and its end; of several addresses the first that takes one. Trouble when there is none by then."""
-    began = time.monotonic()
-    try:
-        places = aside.do(lambda: _addresses(peer), give_up - began)
-    except TimeoutError as late:
-        words = f"{peer}: no answer within {give_up - began:.3g} s: the name {peer.host} does not resolve here"
-        raise Trouble(Fault.UNRESOLVED, words) from late
-    try:
-        aside.do(lambda: _connect(peer, places, give_up), give_up - time.monotonic())
-    except TimeoutError as late:
-        raise Trouble(Fault.SILENT, f"{peer}: timed out") from late
-
-
-def _addresses(peer: Peer) -> List[Tuple[int, Any]]:
-    """(family, where) for a socket."""
-    if peer.host.startswith("/"):
-        return [(socket.AF_UNIX, peer.host)]
-    try:
-        return [(family, where) for family, _, _, _, where in socket.getaddrinfo(peer.host, peer.port, type=socket.SOCK_STREAM)]
-    except (socket.gaierror, UnicodeError) as error:
-        words = error.strerror if isinstance(error, OSError) else error
-        raise Trouble(Fault.UNRESOLVED, f"{peer}: {words}: the name {peer.host} does not resolve here") from error
-
-
-def _connect(peer: Peer, places: Sequence[Tuple[int, Any]], give_up: float) -> None:
-    refused: Optional[OSError] = None
-    for number, (family, where) in enumerate(places):
-        try:
-            with socket.socket(family) as probe:
-                # So that one which leads nowhere leaves time for the next.
-                probe.settimeout(max(0.01, (give_up - time.monotonic()) / (len(places) - number)))
-                probe.connect(where)
-                return
-        except OSError as error:
-            refused = error
-    assert refused is not None
-    # A host without the port refuses; a host that is gone, or a firewall, says nothing or that there is no way.
-    fault = Fault.REFUSED if refused.errno in (errno.ECONNREFUSED, errno.ENOENT) else Fault.SILENT
-    raise Trouble(fault, f"{peer}: {refused.strerror or refused}") from refused
 
 
 def _trouble(peer: Peer, command: str, error: Exception) -> Trouble:

@@ -5,13 +5,15 @@ from __future__ import annotations
 import calendar
 import threading
 import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from datetime import datetime
+from functools import partial
 from pathlib import Path
-from typing import Any, Dict, NamedTuple, Optional, Tuple
+from typing import Any, Dict, List, NamedTuple, Optional, Tuple
 
 from osvc_ha.host import Host
+from osvc_ha.machine import distance
 from osvc_ha.machine.extras import preload
 from osvc_ha.machine.port_holders import who_listens
 from osvc_ha.systems.mongo.config import Config
@@ -27,6 +29,8 @@ Replies = Dict[str, Mapping[str, Any]]
 
 # Beyond the conversation's own deadline: a resolver that hangs cannot be told to stop.
 LATE_SECONDS = 0.5
+# Three conversations, while there is no user yet.
+ROUND_TRIPS = 60
 # A node that the cluster does not hear is asked all the same, and not waited for: every look while it is gone would take that long.
 LOST_SECONDS = 0.25
 NO_ANSWER = f"{{}}: no answer within {LOOK_SECONDS + LATE_SECONDS:g} s"
@@ -67,6 +71,9 @@ def look(config: Config, wanted: Desired, host: Host, parameters: bool = False) 
     for node, thread in threads.items():
         patience = LOST_SECONDS if node in wanted.lost else LOOK_SECONDS + LATE_SECONDS
         thread.join(max(0.0, began + patience - time.monotonic()))
+        if node not in wanted.lost:
+            # Only now is it known how far that node is.
+            thread.join(max(0.0, distance.allow(began + patience, ROUND_TRIPS, peers[node].host) - time.monotonic()))
     for node in hosts:
         found.setdefault(node, Found(MemberView(node, Health.SILENT, NO_ANSWER.format(peers[node]))))
     own_name = found[wanted.local]
@@ -83,6 +90,7 @@ def look(config: Config, wanted: Desired, host: Host, parameters: bool = False) 
         unreached={hosts[node]: found[node].misled for node in hosts if found[node].misled},
         late=own_name.late,
         pid=pid,
+        round_trips=distance.measured({node: peer.host for node, peer in peers.items() if node != wanted.local}),
     )
 
 
@@ -196,12 +204,14 @@ def _ask_all(talk: Session, replies: Replies, parameters: bool = False) -> Optio
         ("getDefaultRWConcern", "admin", {}),
         ("getParameter", "admin", {"quiet": 1, CONNECTION_LINES: 1}),
     )
-    for command, database, more in questions:
-        if command != "getDefaultRWConcern" or primary:
-            _try(talk, replies, command, database, more, "*" if parameters and command == "getParameter" else 1)
-    if replies["hello"].get("setName"):
-        _oldest(talk, replies)
-    elif "replSetGetConfig" not in replies:
+    jobs: List[Callable[[Session], None]] = [
+        partial(_try, replies, command, database, more, "*" if parameters and command == "getParameter" else 1)
+        for command, database, more in questions
+        if command != "getDefaultRWConcern" or primary
+    ]
+    in_set = replies["hello"].get("setName")
+    talk.together([*jobs, partial(_oldest, replies)] if in_set else jobs)
+    if not in_set and "replSetGetConfig" not in replies:
         # The last of all: what was counted before it is then known to be of no set.
         _saved(talk, replies)
     return None
@@ -212,7 +222,7 @@ def _between(trouble: Trouble) -> bool:
     return trouble.fault is Fault.COMMAND and not trouble.denied
 
 
-def _try(talk: Session, replies: Replies, command: str, database: str, more: Mapping[str, object], argument: object = 1) -> None:
+def _try(replies: Replies, command: str, database: str, more: Mapping[str, object], argument: object, talk: Session) -> None:
     """What is refused (by an older version, in this state, to this user) is left out."""
     try:
         replies[command] = mapping(talk.ask(command, argument, database, **more))
@@ -221,7 +231,7 @@ def _try(talk: Session, replies: Replies, command: str, database: str, more: Map
             raise
 
 
-def _oldest(talk: Session, replies: Replies) -> None:
+def _oldest(replies: Replies, talk: Session) -> None:
     first = _first(talk, "oplog.rs", sort={"$natural": 1}, projection={"ts": 1})
     if first:
         replies["oldest"] = {"ts": first["ts"]}

@@ -7,6 +7,7 @@ from collections.abc import Callable, Mapping
 from typing import Any, Dict
 
 from osvc_ha.host import Host
+from osvc_ha.machine import distance
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.planner.types import Step
 from osvc_ha.systems.mongo.config import Config
@@ -72,8 +73,9 @@ def _free(head: str, peers: Mapping[str, Peer], host: Host) -> None:
             _wait_no_longer(head, peers[head], replies)
         return is_writable(replies[head])
 
-    give_up = host.monotonic() + FREE_SECONDS
-    if host.wait(takes_writes, FREE_SECONDS):
+    seconds = distance.allow(FREE_SECONDS, 8, *(peer.host for peer in peers.values()))
+    give_up = host.monotonic() + seconds
+    if host.wait(takes_writes, seconds):
         line_up([peer for place, peer in peers.items() if place != head], str(peers[head]), give_up, host)
 
 

@@ -35,7 +35,7 @@ def place(config: Config, cluster: Cluster, node: str) -> Tuple[str, int]:
 
 
 def unheard(config: Config, cluster: Cluster, node: str, host: Host) -> Tuple[int, int]:
-    """How many members have heard nothing from ``node``, the primary, for ``node_silence``; and how many there are.
+    """How many members have heard nothing from ``node`` for ``node_silence``; and how many there are.
 
     This node's is one of them: its own follower asks.
     """
@@ -58,18 +58,16 @@ def _status(peer: Peer) -> Mapping[str, Any]:
 
 
 def is_unheard(status: Mapping[str, Any], silent: str, seconds: float) -> bool:
-    """Is that member the primary, as far as this one knows, and has this one heard nothing from it for so long?
+    """Has this member heard nothing from that one for so long?
 
     Both send heartbeats every ``heartbeatIntervalMillis``, so a member that hears all may be without one for that long. We ask for a
     quarter more. Of a member that it takes for down, mongod knows no state, and its ``lastHeartbeat`` is the last one that failed.
     """
     members: Sequence[Mapping[str, Any]] = status.get("members", ())
     found = next((one for one in members if same_host(str(one.get("name", "")), silent)), None)
-    heads = [one for one in members if one.get("stateStr") == "PRIMARY"]
-    up = found is not None and bool(found.get("health"))
-    if found is None or any(head is not found for head in heads) or (up and not heads):
+    if found is None:
         return False
-    told = ("lastHeartbeat", "lastHeartbeatRecv") if up else ("lastHeartbeatRecv",)
+    told = ("lastHeartbeat", "lastHeartbeatRecv") if found.get("health") else ("lastHeartbeatRecv",)
     last = max(float(found.get(name, 0.0)) for name in told)
     return float(status["date"]) - last >= max(seconds, 1.25 * float(status.get("heartbeatIntervalMillis", 2000)) / 1000)
 

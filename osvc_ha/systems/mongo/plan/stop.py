@@ -16,6 +16,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import Tuple
 
+from osvc_ha.planner.round_trips import far_ones
 from osvc_ha.planner.types import Plan, Step
 from osvc_ha.systems.mongo.state import Actual, Desired, Health
 
@@ -92,11 +93,15 @@ def hand_over(actual: Actual, desired: Desired) -> Plan:
 
 
 def _line_up(actual: Actual, desired: Desired) -> Iterator[Step]:
-    """mongod hands over to the caught-up secondary with the highest priority, among equals the first (chooseElectionHandoffCandidate)."""
+    """mongod hands over to the caught-up secondary with the highest priority, among equals the first (chooseElectionHandoffCandidate).
+
+    While clients write, only the heir has caught up, because the others copy from it.
+    """
     config, fit = configuration(actual, desired), takers(actual, desired)
     if config is None or sum(one.visible for one in config.members) < 3:
         return
-    heir = max((one for one in config.members if where(one, actual, desired) in fit), key=lambda one: one.priority)
+    far, able = far_ones(fit, actual.round_trips), (one for one in config.members if where(one, actual, desired) in fit)
+    heir = max(able, key=lambda one: (one.priority, where(one, actual, desired) not in far))
     yield group_step(
         "sync-from",
         desired.config.replica_set,

@@ -26,6 +26,7 @@ from __future__ import annotations
 
 from typing import Tuple
 
+from osvc_ha.planner.round_trips import far_ones
 from osvc_ha.planner.types import Plan
 from osvc_ha.systems.mongo.state import Actual, Desired, Member, SetConfig
 
@@ -76,12 +77,15 @@ def _reason(config: SetConfig, actual: Actual, desired: Desired) -> str:
 
 
 def heirs(config: SetConfig, actual: Actual, desired: Desired) -> Tuple[str, ...]:
-    """Whom to ask, in this order: secondaries in sync whose instances stay, by priority, then by their order in the set.
+    """Whom to ask, in this order: secondaries in sync whose instances stay, by priority, near ones first, then by their order in the set.
 
     The members compare their oplogs to the last operation when they vote; this only finds the one that is likely to win.
     """
     fit = [member for member in config.members if not _unfit(member, actual, desired)]
-    return tuple(where(member, actual, desired) for member in sorted(fit, key=lambda member: -member.priority))
+    priorities = {where(member, actual, desired): member.priority for member in fit}
+    # When the old primary's node is lost, nobody knows how far the others were from it.
+    far = () if desired.lost else far_ones(priorities, actual.round_trips)
+    return tuple(sorted(priorities, key=lambda place: (-priorities[place], place in far)))
 
 
 def _unfit(member: Member, actual: Actual, desired: Desired) -> str:

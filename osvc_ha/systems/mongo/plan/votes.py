@@ -110,6 +110,5 @@ def priorities(config: SetConfig, nodes: Tuple[str, ...], actual: Actual, desire
         return None
     told = ", ".join(f"{host} {priority}" for host, priority in wrong)
     change = Change("priority", wrong[0][0], tuple(wrong))
-    return reconfig(
-        "priority", desired.config.replica_set, f"priorities follow the order of the scope: {told}", change, desired, config, config, actual
-    )
+    why = f"priorities {'follow the order of the scope' if desired.config.prefer_first else 'are equal'}: {told}"
+    return reconfig("priority", desired.config.replica_set, why, change, desired, config, config, actual)

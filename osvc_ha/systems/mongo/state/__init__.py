@@ -157,7 +157,7 @@ class Actual:
     unreached: host -> error, for members' names that this node cannot resolve, and for its own name if that leads to another mongod.
     late: its own mongod has not answered by that name in time, so it is not known yet where it leads; the error, or "".
     pid: its own mongod's process as this node counts, whether or not it listens; 0 when there is none, or it cannot be told.
-    in_force: keyword -> the value with which its own mongod runs, where that tells.
+    in_force: keyword -> the value with which its own mongod runs, where that tells. round_trips: other node -> milliseconds from here.
     """
 
     local: str
@@ -170,6 +170,7 @@ class Actual:
     tuning: Tuning = field(default_factory=Tuning)
     renewals: Tuple[Renewal, ...] = ()
     in_force: Mapping[str, str] = field(default_factory=dict)
+    round_trips: Mapping[str, int] = field(default_factory=dict)
 
     @property
     def here(self) -> MemberView:
@@ -217,8 +218,10 @@ class Desired:
         return at_port(self.hosts[node], self.config.port)
 
     def priority(self, node: str) -> int:
-        """By scope order, highest first. A node appended to the scope changes no other priority. Never 0, which means "never primary"."""
-        return max(1, HIGHEST - self.scope.index(node)) if node in self.scope else 1
+        """Equal, or by scope order. A node appended to the scope changes no other priority. Never 0, which means "never primary"."""
+        if node not in self.scope:
+            return 1
+        return max(1, HIGHEST - self.scope.index(node)) if self.config.prefer_first else HIGHEST
 
 
 HIGHEST = 100
