@@ -6,7 +6,7 @@ import re
 from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import Path
-from typing import Tuple
+from typing import Any, Tuple
 
 from osvc_ha.cluster.types import full_path, short_name
 from osvc_ha.planner import keyword
@@ -21,6 +21,14 @@ YML, LOG, STARTED, ETCD_CA, ETCD_CERT = "patroni.yml", "patroni.log", "started",
 TLS_CA, TLS_CERT, BACKUP_LOG = "ca.pem", "server.pem", "backup.log"
 # The account owns HOME, because Patroni renames and removes the data directory itself.
 HOME, DATA = "postgres", "postgres/data"
+# Seconds. A replica asks the leader for a word after half of them, so an idle one hears nothing for two seconds.
+SILENCE = 4.0
+
+
+def _silence(written: str, others: Mapping[str, Any]) -> float:
+    if written != keyword.AUTO:
+        return float(keyword.whole(written, 0, 3600))
+    return SILENCE if others.get("synchronous", Config.synchronous) else 0.0
 
 
 @frozen
@@ -68,8 +76,16 @@ class Config:
     ttl: int = keyword.number("Seconds after which a silent leader is replaced.", 20, 20, 3600, unit="s")
     loop_wait: int = keyword.number("Seconds between two looks of Patroni.", 2, 1, 600, unit="s")
     retry_timeout: int = keyword.number("Seconds for which Patroni tries etcd before it gives up.", 5, 3, 600, unit="s")
-    node_silence: float = keyword.seconds(
-        "Seconds after which a majority frees the key of a leader whose node is silent, such as 4. 0: wait for `ttl`.", 0, 0, 3600
+    node_silence: float = keyword.dependent(
+        "Seconds after which a majority frees the key of a leader whose node is silent. 0 or empty: wait for `ttl`. "
+        f"auto: {SILENCE:g} with synchronous=true, else 0.",
+        _silence,
+        0.0,
+        "number",
+        least=0,
+        most=3600,
+        unit="s",
+        choices=(keyword.AUTO,),
     )
     grace: int = keyword.number("Seconds for which WAL is kept for a member that is gone (Patroni 4).", 1800, 0, 2_592_000, unit="s")
     wal_keep_mb: int = keyword.number("The most WAL that is kept for one replica.", 10240, 1, 10_000_000, unit="MB")

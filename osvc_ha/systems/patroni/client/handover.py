@@ -7,6 +7,7 @@ from contextlib import suppress
 from dataclasses import replace
 
 from osvc_ha.host import Host
+from osvc_ha.machine import distance
 from osvc_ha.machine.daemon import POLL
 from osvc_ha.machine.http_api import of_each
 from osvc_ha.planner.errors import ApplyError, HaError
@@ -22,6 +23,8 @@ LOG = logging.getLogger("osvc_ha.patroni")
 CHECKPOINT_SECONDS = 30.0
 # For open transactions to end; longer ones are cut by the shutdown. And for a listener to find the new leader.
 POOLER_SECONDS = 5.0
+# The candidates read etcd, ask each other, and write the leader key.
+ELECTION_TRIPS = 15
 
 
 def _checkpoint(desired: Desired, step: Step, host: Host) -> None:
@@ -31,6 +34,7 @@ def _checkpoint(desired: Desired, step: Step, host: Host) -> None:
 
 def _await(desired: Desired, step: Step, host: Host) -> None:
     given, seconds = read_given(desired.config, host), float(dict(step.args).get("seconds", desired.config.handover_timeout))
+    seconds = distance.allow(seconds, ELECTION_TRIPS, *desired.addresses.values())
     if not host.wait(lambda: any(one.primary for one in ask_all(desired, given)[0].values()), seconds, 2 * POLL):
         LOG.warning("no member has taken over within %g s", seconds)
 

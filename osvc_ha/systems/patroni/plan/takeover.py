@@ -4,7 +4,7 @@
 - *Patroni has died.* Nobody renews its key or answers the listeners' checks, so it is started again. It finds its role in etcd.
 - *Both have died on the leader.* This node takes no more writes, which is what the ttl would prove 20 s later. So its key is freed, as
   after a clean stop. Only in synchronous mode: otherwise its disk may have acknowledged commits that no replica has.
-- *The leader's node is silent for a majority* (node_silence, off by default). It may live, cut off. Its commits wait for a replica that
+- *The leader's node is silent for a majority* (node_silence). It may live, cut off. Its commits wait for a replica that
   it cannot reach, and it must write to etcd before it stops waiting, which it cannot do either. So it acknowledges nothing, and its
   key can be freed. The price: until it demotes itself, clients on its side read old data while the new leader takes writes.
 
