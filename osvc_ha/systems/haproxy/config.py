@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
+from dataclasses import replace
 from pathlib import Path
 from typing import Optional, Tuple
 
@@ -18,6 +19,7 @@ ACCOUNT = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.-]*\Z")
 DIRECTORY = re.compile(r"/[^\s\"'\\#]*\Z")
 # HAProxy takes 97 characters: it binds under a longer, temporary name first.
 LONGEST_RUNTIME_DIR = 97 - len("/authority.sock")
+LONGER = ("check_timeout", "connect_timeout")
 
 
 def _binds(written: str) -> Tuple[str, ...]:
@@ -90,6 +92,12 @@ class Config:
     )
     lease: int = keyword.number("Seconds a pushed change of authority lasts before HAProxy's own checks decide alone.", 3, 1, 60, unit="s")
     connect_timeout: int = keyword.number("Milliseconds to connect to a server.", 2000, 10, 60_000, unit="ms")
+    leader_wait: int = keyword.number(
+        "Seconds for which a new connection waits while its listener has no leader. 0: it is refused at once.", 0, 0, 300, unit="s"
+    )
+    relay_port: int = keyword.number(
+        "The port on which the nodes pass clients to each other while a link is broken, the same on all nodes. 0: none.", 0, 0, 65535
+    )
     idle_timeout: int = keyword.number("Seconds an established session may be silent.", 86400, 1, 2_000_000, unit="s")
     hard_stop_after: int = keyword.number("Seconds an old worker may outlive a reload.", 30, 1, 86_400, unit="s")
     workers: int = keyword.number("Old workers at most; the eldest is stopped when a reload would exceed it.", 8, 1, 1000)
@@ -126,6 +134,20 @@ class Config:
     nameservers: Tuple[Tuple[str, int], ...] = keyword.many(
         "The addresses of the DNS servers that HAProxy asks for these names. Empty: those of /etc/resolv.conf.", _nameserver
     )
+    # No keywords: milliseconds that ``at_distance`` allows for a round trip, and adds for a check's connection.
+    round_trip: int = 0
+    slack: int = 0
+
+    def at_distance(self, round_trip: int) -> Config:
+        """With time for this round trip, and for one lost packet. A keyword that differs from its default stays as it is."""
+        usual = Config()
+        longer = {name: getattr(self, name) + 3 * round_trip for name in LONGER if getattr(self, name) == getattr(usual, name)}
+        return replace(self, round_trip=round_trip, slack=round_trip if self.check_interval == usual.check_interval else 0, **longer)
+
+    @property
+    def fall(self) -> int:
+        """After so many failed checks a server is down. Where one packet in a hundred is lost, three in a row fail every few hours."""
+        return 4 if self.round_trip else 3
 
     def may_reach(self, target: str) -> bool:
         """Whoever sets labels must not open a way to every server that the nodes reach, their own loopback included."""

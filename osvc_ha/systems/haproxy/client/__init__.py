@@ -8,7 +8,9 @@ from pathlib import Path
 
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
+from osvc_ha.machine import distance
 from osvc_ha.planner.errors import ObserveError
+from osvc_ha.planner.round_trips import noted_in
 from osvc_ha.planner.types import Step
 from osvc_ha.systems.haproxy.config import Config
 from osvc_ha.systems.haproxy.state import Actual, parse_runtime
@@ -64,6 +66,7 @@ def _look(config: Config, host: Host, found: Mapping[str, str], another: bool) -
         deaf=deaf(config, host),
         moved=moved,
         unresolved=unresolved,
+        round_trip=distance.planned(noted_in(text)),
         owners=found,
         held=another and (bool(answer) or runs_there(config, host)),
     )

@@ -16,8 +16,8 @@ Theory.
 4. *A placement change moves no file.* The config always lists all nodes in a service's scope. Where an instance runs is a runtime state
    (ready, drain, maint), which is also written into the state that the next worker loads. The exception is a listener on a port
    that its own service needs (``service_port``).
-5. *HAProxy reloads only for a new set of listeners or scopes*, or for a node's name that leads elsewhere now, and never more often than
-   ``reload_interval`` allows.
+5. *HAProxy reloads only for a new set of listeners or scopes*, for a node's name that leads elsewhere now, or for another step of the
+   round trip, and never more often than ``reload_interval`` allows.
 6. *Each listener is a fragment of its own.* One that cannot go in is reported and the others go on; its last good version stays
    (``write``).
 7. *No labels found is no order to close everything*: the last good listeners stay, with a warning.
@@ -32,7 +32,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
-from functools import lru_cache
+from functools import lru_cache, partial
 from typing import List, Optional, Tuple
 
 from osvc_ha.cluster.labels import Listener, closed_services, discover
@@ -44,9 +44,21 @@ from osvc_ha.planner.guard import refuse_unresolved
 from osvc_ha.planner.measures import Measure, Measures
 from osvc_ha.planner.types import Plan, Step, Verb
 from osvc_ha.systems.haproxy.config import Config
-from osvc_ha.systems.haproxy.state import METRICS, Actual, Desired, Fragment, changes, loaded_digest, render_metrics, render_preamble
+from osvc_ha.systems.haproxy.state import (
+    METRICS,
+    RELAY,
+    VIA,
+    Actual,
+    Desired,
+    Fragment,
+    changes,
+    loaded_digest,
+    render_metrics,
+    render_preamble,
+)
 
 from .claim import TAKES, claim, is_config, of_strangers, others, refusal, sentence, services_here
+from .leaderless import Peers, peers_of, relay_fragment
 from .listeners import RedisGroup, fragments_of, groups_of, known_addresses, redis_groups, usual_checks
 from .service_port import needed_here
 from .write import candidate, judge, keeps_last, lowered, placements
@@ -58,9 +70,18 @@ RUNNING = {Verb.START: True, Verb.TAKEOVER: True, Verb.STOP: False, Verb.UNPROVI
 
 def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
     """Labels and placement -> fragments. Pure; a listener that cannot be rendered becomes a problem of its own."""
+    return replace(_desired(config, cluster, verb, 0), farther=lru_cache(1)(partial(_desired, config, cluster, verb)))
+
+
+def _at_distance(actual: Actual, desired: Desired) -> Desired:
+    return desired.farther(actual.round_trip) if actual.round_trip and desired.farther else desired
+
+
+def _desired(config: Config, cluster: Cluster, verb: Verb, round_trip: int) -> Desired:
+    config = config.at_distance(round_trip)
     found = discover(cluster, cluster.containers)
     addresses, unknown = known_addresses(cluster)
-    pairs = frozenset(addresses.items())
+    pairs, peers = frozenset(addresses.items()), peers_of(config, addresses, cluster.local)
     fragments: dict[str, Fragment] = {}
     problems = [problem.message for problem in found.problems]
     wrong = {problem.listener or problem.path: placements(cluster, problem.path) for problem in found.problems if problem.closes}
@@ -78,13 +99,13 @@ def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
         here = _at(config, cluster, listener)
         itself = cluster.local if listener.key in ports.looping else ""
         down_after = down_after_of(cluster.objects.get(listener.path), cluster.local) if listener.check.has_sentinels else 0
-        for fragment in _rendered(here, listener, pairs, itself, down_after) if here and len(missing) < len(listener.nodes) else ():
+        for fragment in _rendered(here, listener, pairs, itself, down_after, peers) if here and len(missing) < len(listener.nodes) else ():
             fragments.setdefault(fragment.key, fragment)
     return Desired(
         running=RUNNING.get(verb),
         gone=verb is Verb.UNPROVISION,
         preamble=render_preamble(config, cluster.name, cluster.local, usual_checks(config)),
-        fragments=(*fragments.values(), *_metrics(config, fragments.values(), problems)),
+        fragments=(*fragments.values(), *_own_ports(config, fragments.values(), addresses.get(cluster.local, ""), peers, problems)),
         bind=config.bind,
         maxconn=config.maxconn,
         # Somebody closed them, or the services need their ports themselves: the labels were read well.
@@ -104,18 +125,23 @@ def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
 
 @lru_cache(maxsize=2048)
 def _rendered(
-    config: Config, listener: Listener, addresses: frozenset[Tuple[str, str]], itself: str, down_after: int
+    config: Config, listener: Listener, addresses: frozenset[Tuple[str, str]], itself: str, down_after: int, peers: Peers
 ) -> Tuple[Fragment, ...]:
     """From one look of a follower to the next, few listeners change."""
-    return tuple(fragments_of(config, listener, dict(addresses), itself, down_after))
+    return tuple(fragments_of(config, listener, dict(addresses), itself, down_after, peers))
 
 
-def _metrics(config: Config, listeners: Iterable[Fragment], problems: List[str]) -> Tuple[Fragment, ...]:
-    """Prometheus' page, if it is wanted and no listener has its port."""
-    owner = next((one.key for one in listeners if config.metrics_port and one.port == config.metrics_port), "")
-    if owner:
-        problems.append(f"metrics_port={config.metrics_port} is the port of {owner}; choose another")
-    return (Fragment(METRICS, render_metrics(config), config.metrics_port),) if config.metrics_port and not owner else ()
+def _own_ports(config: Config, listeners: Iterable[Fragment], own: str, peers: Peers, problems: List[str]) -> Iterator[Fragment]:
+    """Prometheus' page and the relay, where they are wanted and no listener has their ports."""
+    wanted = [Fragment(METRICS, render_metrics(config), config.metrics_port)] if config.metrics_port else []
+    wanted += [relay_fragment(config, own, peers)] if peers else []
+    owners = {one.port: one.key for one in reversed(tuple(listeners))}
+    for one in wanted:
+        if one.port in owners:
+            problems.append(f"{one.key}_port={one.port} is the port of {owners[one.port]}; choose another")
+        else:
+            owners[one.port] = one.key
+            yield one
 
 
 def _at(config: Config, cluster: Cluster, listener: Listener) -> Optional[Config]:
@@ -130,6 +156,7 @@ def _at(config: Config, cluster: Cluster, listener: Listener) -> Optional[Config
 
 def plan(actual: Actual, desired: Desired) -> Plan:
     """Steps from one look at HAProxy to what is wanted."""
+    desired = _at_distance(actual, desired)
     theirs = others(actual, desired)
     if theirs:
         return refusal(theirs, desired)
@@ -182,6 +209,7 @@ def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
 
     Where another service owns the paths, only that: the listeners are not ours.
     """
+    desired = _at_distance(actual, desired)
     theirs = others(actual, desired)
     if theirs:
         return (sentence(theirs, desired.service),)
@@ -195,10 +223,11 @@ def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
 
 def measures(actual: Actual, desired: Desired) -> Measures:
     """For each listener, whether it refuses clients and why."""
-    usable = {one.key: one for one in judge(actual, desired)[0] if one.port and one.servers}
+    desired = _at_distance(actual, desired)
+    usable = {one.key: one for one in judge(actual, desired)[0] if _is_listener(one)}
     served = {key.rpartition(":")[0] for key in usable}
     reasons = dict.fromkeys((key for key in (*desired.wrong, *desired.barred) if key not in served), "labels")
-    reasons.update((one.key, "config") for one in desired.fragments if one.port and one.servers)
+    reasons.update((one.key, "config") for one in desired.fragments if _is_listener(one))
     for key, fragment in usable.items():
         placed = {server[:2] for server in fragment.servers if server.admin == "ready"}
         loaded = placed & actual.servers.keys()
@@ -206,10 +235,20 @@ def measures(actual: Actual, desired: Desired) -> Measures:
     return tuple(Measure("listener_closed", bool(why), {"listener": key, "reason": why}) for key, why in reasons.items())
 
 
+def _is_listener(fragment: Fragment) -> bool:
+    return bool(fragment.port and fragment.servers) and fragment.key != RELAY
+
+
 def _closed(actual: Actual, usable: Iterable[Fragment]) -> Iterator[str]:
-    for fragment in usable:
-        placed = [server for server in fragment.servers if server.admin == "ready" and server[:2] in actual.servers]
-        if fragment.port and placed and all(server[:2] in actual.down for server in placed):
+    for fragment in filter(_is_listener, usable):
+        loaded = [server for server in fragment.servers if server.admin == "ready" and server[:2] in actual.servers]
+        placed = [server for server in loaded if not server.backend.startswith(VIA)]
+        relays = [server.name for server in loaded if server not in placed and server[:2] not in actual.down]
+        if not placed or any(server[:2] not in actual.down for server in placed):
+            continue
+        if relays:
+            yield f"{fragment.key}: clients go through {relays[0]}, because this node does not reach the leader's node; check that link"
+        else:
             hint = f"; is {fragment.auth} right?" if fragment.auth else ""
             names = tuple(dict.fromkeys(one.name for one in placed))
             yield f"{fragment.key}: clients are refused: {', '.join(names)} {'fail' if len(names) > 1 else 'fails'} the check{hint}"

@@ -29,10 +29,10 @@ def frontend(config: Config, listener: Listener) -> str:
     return text + WAITS.lstrip("\n") + (f"{OTHERS}\n{named}" if listener.sni_default else named + refuse)
 
 
-def behind(listener: Listener) -> str:
-    """The lines of each of its backends: those of a frontend that others may share."""
+def behind(listener: Listener, relayed: bool = False) -> str:
+    """The lines of each of its backends: those of a frontend that others may share, as all share the relay's."""
     idle = f"    timeout tunnel {listener.idle_timeout}s\n" if listener.idle_timeout else ""
-    return idle + (_only_allowed(listener, "content") if listener.shares else "")
+    return idle + (_only_allowed(listener, "content") if listener.shares or relayed else "")
 
 
 def _only_allowed(listener: Listener, moment: str) -> str:

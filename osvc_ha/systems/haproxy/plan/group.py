@@ -23,7 +23,6 @@ REDIS_REPLICA = f"{REDIS_INFO}    tcp-check expect min-recv 32 string role:slave
 # -BUSY is shorter than this, and INFO is longer. So HAProxy waits on after -BUSY, as it does for a server that says nothing.
 MASTER_OR_SILENT = f"{REDIS_INFO}    tcp-check expect min-recv 160 string role:master\n"
 MASTER_OR_BUSY = f"{REDIS_INFO}    tcp-check expect min-recv 33 rstring role:master|-BUSY\n"
-FALL = 3
 
 Members = Mapping[str, Tuple[str, int]]
 
@@ -67,17 +66,19 @@ def _claims(config: Config, sentinels: Sentinels) -> Mapping[str, str]:
     # So many answers in a row make a claim of ``claim`` milliseconds.
     often = max(1, -(-config.claim // config.check_interval))
     # Three answers that do not come take no longer than one that may take check_timeout.
-    brief = max(config.check_interval // 2, (config.check_timeout - 2 * config.check_interval) // 3)
-    fall, claims = FALL, REDIS_MASTER
+    brief = max(config.check_interval // 2 + config.round_trip, (config.check_timeout - 2 * config.check_interval) // 3)
+    fall, claims = config.fall, REDIS_MASTER
     if is_patient(config, sentinels.down_after):
         # Each failure takes its time-out, and the pause before it.
-        brief = config.check_interval if sentinels.tls else max(brief, sentinels.down_after // FALL - config.check_interval)
-        fall, claims = max(FALL, sentinels.down_after // (brief + config.check_interval)), MASTER_OR_SILENT
+        pause = config.check_interval + config.slack
+        brief = pause if sentinels.tls else max(brief, sentinels.down_after // fall - pause)
+        fall, claims = max(fall, sentinels.down_after // (brief + pause)), MASTER_OR_SILENT
+    # Two more, so that `role` or `claim` has risen before `was` falls. After a lost packet both count anew.
+    lately = often * (2 if config.round_trip else 1) + 2
     return {
         "role": f"{default_server(f'{steady} rise {often} fall 1')}{with_auth(REDIS_MASTER, auth)}",
         "claim": f"    timeout check {brief}ms\n{default_server(f'{steady} rise {often} fall {fall}')}{with_auth(claims, auth)}",
-        # Two more, so that `role` or `claim` has risen before this has fallen.
-        "was": f"{default_server(f'{steady} rise 1 fall {often + 2}')}{with_auth(REDIS_REPLICA, auth)}",
+        "was": f"{default_server(f'{steady} rise 1 fall {lately}')}{with_auth(REDIS_REPLICA, auth)}",
     }
 
 
@@ -101,7 +102,7 @@ def patient(config: Config, recipe: str, down_after: int, tls: bool, hurry: int)
     """The recipe of a listener's master, so that it does not give up before `claim` does."""
     recipe = recipe.replace(REDIS_MASTER, MASTER_OR_BUSY)
     if not tls:
-        return f"    timeout check {max(config.check_timeout, down_after // FALL)}ms\n{recipe}"
-    fall = max(FALL, -(-down_after // config.check_interval))
-    sooner = max(1, config.check_interval // hurry * (FALL - 1) // (fall - 1))
+        return f"    timeout check {max(config.check_timeout, down_after // config.fall)}ms\n{recipe}"
+    fall = max(config.fall, -(-down_after // (config.check_interval + config.slack)))
+    sooner = max(1, config.check_interval // hurry * (config.fall - 1) // (fall - 1))
     return default_server(f"fastinter {sooner}ms fall {fall}") + recipe

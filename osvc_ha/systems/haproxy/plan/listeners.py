@@ -13,6 +13,7 @@ sooner after a first failure (``Check.hurry``):
 - A MongoDB primary: one that steps down refuses writes by itself, and drivers that were cut off and find no primary wait half a second
   (minHeartbeatFrequencyMS). So the old one stays until the new one is found.
 - Patroni's leader needs no hurry: PostgreSQL itself ends the sessions of one that is demoted.
+- Far apart, a check gets a round trip more to connect, and one more may fail (``Config.at_distance``).
 - Servers that are only read may fail five times: a replica loses its link whenever its master changes, and readers need not notice.
 """
 
@@ -33,10 +34,9 @@ from osvc_ha.systems.haproxy.state import Fragment, Server, section
 
 from .front import behind, frontend
 from .group import Sentinels, group_fragment, is_patient, patient
-from .lines import default_server, every, with_auth
+from .leaderless import Peers, detours, tries
+from .lines import CUT, default_server, every, with_auth
 
-# In every backend whose servers elect who is used, and in no other.
-CUT = " on-marked-down shutdown-sessions"
 READERS_FALL = " fall 5"
 # After a client was refused the next check comes soon, and one failure is enough: otherwise clients would be sent to a dead server for some
 # tenths of a second while there is a new one.
@@ -94,14 +94,17 @@ def groups_of(listeners: Iterable[Listener], addresses: Mapping[str, str]) -> Tu
 
 
 def fragments_of(
-    config: Config, listener: Listener, addresses: Mapping[str, str], itself: str = "", down_after: int = 0
+    config: Config, listener: Listener, addresses: Mapping[str, str], itself: str = "", down_after: int = 0, peers: Peers = ()
 ) -> Iterator[Fragment]:
     """One listener as config text: the checks of its Redis group, if it has one, and the listener itself.
 
     itself: the node whose server address is the listener's own, "" for none. That server gets no client.
-    down_after: that of the service's Sentinels, 0 when it is not known.
+    down_after: that of the service's Sentinels, 0 when it is not known. peers: the nodes that may pass its clients on.
     """
     group = _group_id(listener)
+    if listener.check_tls:
+        # The handshake counts as a part of the connection.
+        config = replace(config, slack=3 * config.slack)
     if group:
         if listener.check_tls:
             # A TLS handshake takes both sides ten times as long as the question.
@@ -114,6 +117,8 @@ def fragments_of(
         text, servers = _outside(config, backend, listener)
     else:
         text, servers = _backend(backend, listener, addresses, _rules(config, listener, group, down_after), itself=itself)
+        more, others = detours(config, listener, backend, servers, peers)
+        text, servers = text + more, servers + others
     first = ""
     if listener.check.replicas:
         replicas = f"l4:{section(listener.key)}:ro:{group or 'replicas'}"
@@ -189,12 +194,7 @@ def _rules(config: Config, listener: Listener, group: str, down_after: int = 0) 
     if listener.check.takes_path and _name(listener):
         # A server with several names answers for the one that it is asked by.
         recipe += f"    http-check send meth GET uri {listener.http_path} ver HTTP/1.1 hdr Host {_name(listener)}\n"
-    return ("    balance first\n" if group else _balance(listener)) + _tries(listener) + _often(config, listener) + recipe
-
-
-def _tries(listener: Listener) -> str:
-    """HAProxy waits 1 s before it tries the only server of a backend again. A client that is refused at once finds the next one sooner."""
-    return "    retries 0\n" if listener.check.single_writer else ""
+    return ("    balance first\n" if group else _balance(listener)) + tries(config, listener) + _often(config, listener) + recipe
 
 
 def _often(config: Config, listener: Listener) -> str:
@@ -206,7 +206,8 @@ def _often(config: Config, listener: Listener) -> str:
     # A TLS handshake takes longer than the hurry of a MongoDB primary allows.
     hurries = check.hurry and (check.has_sentinels or not listener.check_tls)
     words = every(config, config.check_interval // check.hurry) if hurries else ""
-    words += DOUBT if check.single_writer and not check.has_sentinels else ""
+    # A client that waits is not refused, and its tries are so short that one lost packet fails them.
+    words += DOUBT if check.single_writer and not check.has_sentinels and not config.leader_wait else ""
     return default_server(words + ("" if check.single_writer else READERS_FALL) + CUT + own)
 
 
@@ -239,4 +240,4 @@ def _tls(listener: Listener, where: str) -> str:
 
 def usual_checks(config: Config) -> str:
     """How often servers are checked whose backend says nothing else."""
-    return f"inter {config.patience}ms fastinter {config.check_interval}ms downinter {config.check_interval}ms fall 3 rise 1"
+    return f"inter {config.patience}ms fastinter {config.check_interval}ms downinter {config.check_interval}ms fall {config.fall} rise 1"

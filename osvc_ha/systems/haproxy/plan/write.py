@@ -28,6 +28,7 @@ from osvc_ha.cluster.types import Cluster
 from osvc_ha.systems.haproxy.state import (
     MARK,
     METRICS,
+    RELAY,
     STARTUP,
     Actual,
     Desired,
@@ -45,7 +46,7 @@ from osvc_ha.systems.haproxy.state import (
 )
 from osvc_ha.systems.haproxy.state.texts import ANY
 
-from .listeners import CUT
+from .lines import CUT
 
 GROUP = "group "
 BOTH = re.compile(r"^(    bind )\*:(\d+)\n(?:    bind \[::\]:\2 v6only\n)?", re.MULTILINE)
@@ -76,7 +77,7 @@ def candidate(actual: Actual, desired: Desired, usable: Iterable[Fragment]) -> s
 def keeps_last(actual: Actual, desired: Desired) -> bool:
     """Do the listeners on disk stay because no label asks for any?"""
     asked, there = ([one.key for one in desired.fragments], _last_good(actual.text or ""))
-    return not desired.allow_empty and not {*asked} - {METRICS} and bool({*there} - {METRICS})
+    return not desired.allow_empty and not {*asked} - {METRICS, RELAY} and bool({*there} - {METRICS, RELAY})
 
 
 def judge(actual: Actual, desired: Desired) -> Tuple[Tuple[Fragment, ...], Tuple[str, ...]]:

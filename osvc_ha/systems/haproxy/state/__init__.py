@@ -1,6 +1,6 @@
 """What HAProxy is, what it should be, and the texts in between. Pure."""
 
-from .parts import MARK, STARTUP, Actual, Desired, Fragment, Server, digest_of
+from .parts import MARK, RELAY, STARTUP, VIA, Actual, Desired, Fragment, Server, digest_of
 from .preamble import METRICS, render_metrics, render_preamble
 from .runtime import ADMIN, STATE_COLUMNS, is_undecided, leaving, merge_state, parse_runtime, unreached_names, worker_in
 from .shared_ports import NAMED, OTHERS, WAITS, may_share, share
@@ -25,6 +25,8 @@ __all__ = [
     "METRICS",
     "NAMED",
     "OTHERS",
+    "RELAY",
+    "VIA",
     "STATE_COLUMNS",
     "WAITS",
     "Actual",

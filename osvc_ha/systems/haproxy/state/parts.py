@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import field
 from typing import TYPE_CHECKING, NamedTuple, Optional, Tuple
 
@@ -17,6 +17,8 @@ if TYPE_CHECKING:
 MARK = "# --- "
 # In front of a path in ``Actual.credentials``: the same login for PostgreSQL.
 STARTUP = "startup "
+# The key of the relay's fragment, and what begins the name of a backend that checks the way through other nodes.
+RELAY, VIA = "relay", "via:"
 
 
 class Server(NamedTuple):
@@ -61,6 +63,7 @@ class Actual:
     strangers: files of other programs in the places of ours. refused: file of credentials -> why not. ipv6: does this node have it?
     deaf: why workers from before a reload cannot be reached, "" when they can.
     moved: name of a node -> its addresses now, which the worker does not have. unresolved: other names for which it has no address.
+    round_trip: the milliseconds that the config has to allow for one (``planner/round_trips.py``).
     """
 
     running: bool = False
@@ -83,6 +86,7 @@ class Actual:
     deaf: str = ""
     moved: Mapping[str, str] = field(default_factory=dict)
     unresolved: Tuple[str, ...] = ()
+    round_trip: int = 0
 
 
 @frozen
@@ -95,6 +99,7 @@ class Desired:
     cluster: its id. wrong: service or listener with a mistake in its labels -> node -> placement.
     barred: listeners on a port that their own service or Traefik needs on this node now.
     held_only: listeners that may keep their port, but may not open it (``service_port``).
+    farther: the same for nodes that are so many milliseconds apart, which only a look can tell.
     """
 
     running: Optional[bool]
@@ -114,6 +119,7 @@ class Desired:
     wrong: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
     barred: frozenset[str] = frozenset()
     held_only: frozenset[str] = frozenset()
+    farther: Optional[Callable[[int], Desired]] = field(default=None, compare=False, repr=False)
 
 
 def digest_of(text: str) -> str:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from osvc_ha.cluster.alphabets import shown
+from osvc_ha.planner.round_trips import remark
 from osvc_ha.systems.haproxy.config import Config
 
 from .parts import MARK
@@ -20,8 +21,10 @@ def render_preamble(config: Config, cluster_name: str, node: str, pace: str) -> 
     # HAProxy refuses one that some sections take by its name, and others by its place.
     name, own = (f" {ALL}", f"defaults own from {ALL}\n") if config.connection_log else ("", "")
     clients = f"defaults clients from {ALL}\n    log {config.connection_log}\n    option tcplog\n" if config.connection_log else ""
+    # The PROXY header of a relayed client names its backend.
+    relayed = "    unique-id-format %b\n" if config.relay_port else ""
     return f"""# Written by osvc_ha on node {shown(node)} from the labels of cluster {shown(cluster_name)}: edits are lost; edit those.
-global
+{remark(config.round_trip)}global
     mworker-max-reloads {config.workers}
     maxconn @TOTAL@
     hard-stop-after {config.hard_stop_after}s
@@ -47,7 +50,7 @@ global
     timeout client {config.idle_timeout}s
     timeout server {config.idle_timeout}s
     timeout check {config.check_timeout}ms
-    load-server-state-from-file global
+{relayed}    load-server-state-from-file global
     default-server check {pace} init-addr libc,none
 {own}{_authority(config)}{clients}"""
 

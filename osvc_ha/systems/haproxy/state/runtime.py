@@ -18,6 +18,8 @@ STATE_COLUMNS = (
 FORCED_MAINT, FORCED_DRAIN = 0x01, 0x08
 # HCHK_STATUS_INI, for a server that was never checked. With HCHK_STATUS_UNKNOWN (0) HAProxy would never check it.
 NEVER_CHECKED = "1"
+# The check's state of a server that only follows another one.
+NO_CHECK = "0"
 # Seconds since a change.
 JUST_NOW = 1
 ADMIN = {"ready": 0, "maint": FORCED_MAINT, "drain": FORCED_DRAIN}
@@ -78,8 +80,10 @@ def _servers(table: str) -> Servers:
         if word == "maint" and key[0].startswith("l4:"):
             # Most servers of a large cluster. They take no clients, whatever their checks say.
             continue
-        # The rest: two weights, seconds since the last change, then the check's status, result and health.
-        since, status, _, health = (columns[7].split(" ", 6) + [""] * 6)[2:6]
+        # The rest: two weights, seconds since the last change, then the check's status, result, health and state.
+        since, status, _, health, state = (columns[7].split(" ", 7) + [""] * 7)[2:7]
+        if state == NO_CHECK:
+            continue
         if columns[5] == "0" and status == NEVER_CHECKED:
             unchecked.add(key)
         kind, _, node = key[0].partition(":")

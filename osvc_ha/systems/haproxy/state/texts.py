@@ -51,12 +51,12 @@ def loaded_digest(text: Optional[str]) -> str:
 
 
 def servers_in(text: str) -> Iterator[Server]:
-    """Every server line of a config, in order, except those that lead to HAProxy itself."""
+    """Every server line of a config, in order, except those without a check: they have no state of their own."""
     backend = ""
     for line in text.split("\n"):
         if line.startswith("backend "):
             backend = line[8:]
-        elif line.startswith("    server ") and " unix@" not in line and " abns@" not in line:
+        elif line.startswith("    server ") and " no-check" not in line:
             _, name, target, _ = (line + " ").lstrip().split(" ", 3)
             address, _, port = target.rpartition(":")
             yield Server(backend, name, address.strip("[]"), int(port))
