@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any, Optional
 
 from osvc_ha.cli import listing, serving
 from osvc_ha.cli.ages import Ages
+from osvc_ha.cluster.links import Link
 from osvc_ha.cluster.reasons import SERVING
 from osvc_ha.cluster.seedlist import SEEDLISTS, seedlist_file, told_seedlist
 from osvc_ha.cluster.types import Cluster
@@ -107,7 +108,7 @@ def fill_page(console: Any, document: dict[str, Any], taken: str = "") -> None:
     """Print the document for people. taken: the time of the snapshot, "" for the present state."""
     names = sorted(document["nodes"])
     console.print(f"seen from {document['node']}{_when(document, taken)}")
-    for line in _losses(document):
+    for line in (*_links(document), *_losses(document)):
         console.print(line)
     table = listing.new_table(("service", *names, ""))
     table.add_row("", *(_node(document["nodes"][name]) for name in names))
@@ -140,6 +141,13 @@ def _when(document: dict[str, Any], taken: str) -> str:
     if not known:
         return ""
     return f"; instances evaluated {spoken(min(known))} to {spoken(max(known))} ago"
+
+
+def _links(document: dict[str, Any]) -> Iterator[str]:
+    if document["links"]:
+        yield "round trips: " + "; ".join(str(Link(**one)) for one in document["links"])
+    for one, other in document["broken_links"]:
+        yield f"! the link between {one} and {other} is broken, although both nodes are up; check the VPN and the firewalls of both"
 
 
 def _losses(document: dict[str, Any]) -> list[str]:

@@ -14,9 +14,11 @@ from osvc_ha.backups.history import with_backups
 from osvc_ha.cli import again, ages, listing, options, page, serving, stores
 from osvc_ha.cli.service import from_snapshot
 from osvc_ha.cluster.labels import discover
+from osvc_ha.cluster.links import broken
 from osvc_ha.cluster.needed_ports import clashes
 from osvc_ha.cluster.types import Cluster, full_path
 from osvc_ha.follower.siblings import Evaluated
+from osvc_ha.follower.survey import links_of
 from osvc_ha.host import Host
 from osvc_ha.machine.extras import missing
 from osvc_ha.planner.errors import ConfigError, HaError, NotConverged, ObserveError
@@ -120,12 +122,15 @@ def _page(
     # A listener for replicas closes when none is left, and the service still serves.
     for_replicas = {one.key for one in found.listeners if one.check.replicas}
     states, reasons = serving.judge(cluster, paths, reports, data, {key: closed[key] for key in closed.keys() - for_replicas})
+    links = links_of(cluster) if live else ()
     told = (ages.ages_in(cluster.agent, reader.status, host.now()), page.warnings(cluster, evaluated, host)) if live else ()
     return {
         **page.cluster_rows(cluster, *told),
         "states": states,
         "reasons": [one._asdict() for one in reasons],
         "stores": data,
+        "links": [one._asdict() for one in links],
+        "broken_links": [list(pair) for pair in broken(cluster, links, reports)],
         "listeners": listing.listener_rows(found),
         "groups": page.group_rows(cluster, evaluated, credentials, host),
         "sets": page.set_rows(cluster, host),
