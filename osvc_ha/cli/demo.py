@@ -97,6 +97,7 @@ class Act(NamedTuple):
 
 
 def _acts() -> tuple[Act, ...]:
+    from osvc_ha.drill import far_lab, far_scenes
     from osvc_ha.drill.http_programs import why_no_traefik
     from osvc_ha.drill.http_scenes import HTTP_SCENES
     from osvc_ha.drill.mongo_program import why_no_mongod
@@ -114,6 +115,7 @@ def _acts() -> tuple[Act, ...]:
         Act("HTTP", HTTP_SCENES, why_no_traefik(), _play_http),
         Act("PostgreSQL", PATRONI_SCENES, why_no_patroni({}) or why_missing("haproxy"), _play_patroni),
         Act("drill", DRILL_SCENES, no_redis, _play_redis),
+        Act("far apart", far_scenes.FAR_SCENES, no_redis or far_lab.why_not(), lambda show, chosen: show.run(chosen, far_scenes.show)),
     )
 
 

@@ -14,6 +14,7 @@ from typing import Any, Optional
 
 import yaml
 
+from osvc_ha.cluster.addresses import is_loopback
 from osvc_ha.follower.last_look import parse_seen
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError
@@ -85,6 +86,8 @@ class Lab:
                 "bind": self.addresses[node],
                 "check_interval": "100",
                 "check_timeout": "500",
+                # Between loopback addresses no link can break.
+                **({} if is_loopback(self.addresses[node]) else {"relay_port": str(self.spare_ports[-1])}),
                 **haproxy,
             },
         }

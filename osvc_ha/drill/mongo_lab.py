@@ -45,6 +45,7 @@ class MongoLab(Lab):
             "cache_mb": "256",
             "oplog_mb": "990",
             "election_timeout": str(ELECTION_TIMEOUT),
+            "prefer_first": "false",
             "seedlists": str(self.directory(node) / "seedlists"),
         }
         return {"mongo": keywords}
@@ -81,10 +82,7 @@ class MongoLab(Lab):
         wait_until("a primary and two secondaries", lambda: sorted(self.roles().values()) == ["PRIMARY", "SECONDARY", "SECONDARY"], 30.0)
 
     def _settled(self, node: str) -> bool:
-        """Has this member known the primary for so long that its death would not be taken for a crash loop?
-
-        Only the first node counts. It has the highest priority, so it takes the role from any other at any moment.
-        """
+        """Has this member known the primary for so long that its death would not be taken for a crash loop?"""
         from osvc_ha.systems.mongo.client.link import Peer, Trouble, session
         from osvc_ha.systems.mongo.plan.takeover import YOUNG_SECONDS
 
@@ -93,8 +91,7 @@ class MongoLab(Lab):
                 status = talk.ask("replSetGetStatus")
         except Trouble:
             return False
-        first = [one for one in status["members"] if one["name"] == f"{self.addresses[self.nodes[0]]}:{self.port}"]
-        elected = [one["electionDate"] for one in first if one["stateStr"] == "PRIMARY"]
+        elected = [one["electionDate"] for one in status["members"] if one["stateStr"] == "PRIMARY"]
         if not elected:
             return False
         # The plan counts from the start of the term. That comes after the election, whose date also lacks the fraction of its second.

@@ -1,9 +1,4 @@
-"""The demo's scenes with a MongoDB replica set and one writer.
-
-The old primary returns when the writer has stopped. It has the highest priority, so it takes the role back by an election of its own. Under
-writes it may lose that election after it has deposed the primary, and the set then waits for its time-out. That wait would hide the outage
-that the scene is about.
-"""
+"""The demo's scenes with a MongoDB replica set and one writer."""
 
 from __future__ import annotations
 

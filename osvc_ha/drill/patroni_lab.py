@@ -6,6 +6,7 @@ import contextlib
 import ctypes
 import os
 import secrets
+import signal
 import threading
 from collections.abc import Iterator, Mapping
 from pathlib import Path
@@ -19,6 +20,7 @@ from osvc_ha.planner.values import joined
 from .lab import Lab
 from .load import Client, start_module
 from .postgres_programs import find_programs, server_account
+from .process import residents
 from .processes import wait_until
 
 ETCD = "demo/svc/etcd"
@@ -103,6 +105,14 @@ class PatroniLab(Lab):
     def postmaster(self, node: str) -> int:
         """The pid in a node's postmaster.pid; 0 without one."""
         return pid_in(self.data(node) / "postmaster.pid", self.host)
+
+    def kill_both(self, node: str) -> None:
+        """SIGKILL for a node's PostgreSQL and Patroni."""
+        # PostgreSQL first: while PostgreSQL lives, the follower only starts Patroni again. One pass, which spares that new Patroni.
+        postmaster = self.postmaster(node)
+        for pid in sorted(residents(self.directory(node) / "pg"), key=lambda pid: pid != postmaster):
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(pid, signal.SIGKILL)
 
     def start_etcd(self, *nodes: str) -> None:
         """OpenSVC starts the service of etcd, which has these nodes."""

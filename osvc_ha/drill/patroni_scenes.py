@@ -2,15 +2,11 @@
 
 from __future__ import annotations
 
-import contextlib
-import os
-import signal
 from typing import Tuple
 
 from .events import Event, Way, follower, stop_step
 from .ledger import summarise
 from .patroni_lab import PatroniLab
-from .process import residents
 from .report import SceneResult
 from .scenes import Limits, Scene, judge, perform
 
@@ -39,11 +35,7 @@ def kill_leader(lab: PatroniLab) -> None:
     leader = lab.await_master()
     lab.start_member_watch(leader)
     lab.await_followed()
-    # PostgreSQL first: while PostgreSQL lives, the follower only starts Patroni again. One pass, which spares that new Patroni.
-    postmaster = lab.postmaster(leader)
-    for pid in sorted(residents(lab.directory(leader) / "pg"), key=lambda pid: pid != postmaster):
-        with contextlib.suppress(ProcessLookupError):
-            os.kill(pid, signal.SIGKILL)
+    lab.kill_both(leader)
     lab.await_complete()
 
 

@@ -72,7 +72,7 @@ The time from the fault, or from the command of a planned move, to the client's 
 |---|---|---|---|---|
 | the server that takes writes is moved | {redis_move} | {mongo_move} | {patroni_move} | {drbd_move} |
 | its process is killed | {redis_kill} | {mongo_kill} | {patroni_kill} | - |
-| its node loses power | {redis_cut} | {mongo_cut} | {patroni_cut}; {patroni_silence} with `node_silence = 4` | {drbd_cut} |
+| its node loses power | {redis_cut} | {mongo_cut} | {patroni_silence}; {patroni_cut} with `node_silence = 0` | {drbd_cut} |
 
 Clients keep writing during the first part of a move. They wait {redis_wait} with Redis, {mongo_wait} with MongoDB and {patroni_wait} with Patroni.
 These three moves begin with the driver's stop. DRBD's figures include the agent: OpenSVC {agent} with its default timers, on slow User-Mode-Linux nodes.

@@ -31,6 +31,7 @@ import dns_knot
 import drbd_guard
 import drbd_partitions
 import drbd_promotion
+import far_apart
 import headline
 import http_door
 import killed_master
@@ -74,6 +75,7 @@ MODULES = (
     cut_off_master,
     silent_node,
     stalls,
+    far_apart,
     agent_power,
     blackouts,
     agent_placement,

@@ -83,7 +83,7 @@ def test_status_of_a_system_is_its_plan(osvc_ha: Command, snapshot: Snapshot, he
     found = osvc_ha(*words, "--format", "json")
     assert found.code == 1
     released = {"groups", "listeners", "majority", "node", "nodes", "problems", "services", "sets", "systems"}
-    assert set(found.json) == released | {"reasons", "states", "stores"}
+    assert set(found.json) == released | {"reasons", "states", "stores", "links", "broken_links"}
     assert found.json["systems"] == {"haproxy": {"status": "down", "messages": [], "facts": []}}
     assert found.json["services"]["prod/svc/web"]["instances"] == {"n1": "up", "n2": "down"}
 

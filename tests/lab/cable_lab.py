@@ -6,14 +6,12 @@ another run. What that process does itself, it does from the bridge.
 
 from __future__ import annotations
 
-import json
 import os
 import socket
-import subprocess
-import sys
-from collections.abc import Callable, Mapping, Sequence
-from typing import Any, Optional
+from collections.abc import Mapping
+from typing import Optional
 
+from osvc_ha.drill.apart import apart, why_not
 from osvc_ha.drill.lab import Lab
 from osvc_ha.drill.mongo_lab import MongoLab
 from osvc_ha.drill.processes import Reserved, Run, listening, wait_until
@@ -22,34 +20,7 @@ from osvc_ha.planner.errors import ApplyError
 
 NETWORK = "10.0.0"
 PORTS = tuple(range(21000, 21016))
-END_SECONDS = 30.0
-# Who is not root becomes it in a namespace of users, where that is allowed.
-ALONE = ("unshare", "--net") if os.geteuid() == 0 else ("unshare", "--user", "--map-root-user", "--net")
-
-
-def why_not() -> str:
-    """Why no such lab can be made here; empty when it can."""
-    refused = subprocess.run([*ALONE, "true"], capture_output=True, check=False).returncode
-    return "no network namespaces for this user" if refused else ""
-
-
-def apart(script: str, words: Sequence[str], say: Callable[[str], None]) -> Any:
-    """Run a Python script in a namespace of its own, say its lines on standard error, and return its JSON on standard output."""
-    argv = [*ALONE, sys.executable, script, *words]
-    with subprocess.Popen(argv, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as child:
-        try:
-            assert child.stderr is not None and child.stdout is not None
-            last = ""
-            for line in child.stderr:
-                last = line.rstrip("\n")
-                say(last)
-            told = child.stdout.read()
-        finally:
-            child.terminate()
-            child.wait(END_SECONDS)
-    if child.returncode:
-        raise ApplyError(f"the run in a namespace ended with exit code {child.returncode}: {last}")
-    return json.loads(told)
+__all__ = ["CableLab", "MongoCableLab", "apart", "why_not"]
 
 
 class CableLab(Lab):

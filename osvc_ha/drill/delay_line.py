@@ -1,0 +1,73 @@
+"""A router with delay, jitter and loss, as a program. It needs no netem, which many kernels lack: it passes packets between TUN devices.
+
+Its argument is the number of devices. far0, far1, … belong to the addresses that end with 254, 1, …. Each line on standard input sets one
+direction: ``FROM TO SECONDS LOSS``. Packets of one direction keep their order, as in a tunnel. It ends when its standard input does.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import fcntl
+import heapq
+import itertools
+import os
+import random
+import select
+import struct
+import sys
+import time
+from typing import Dict, List, Tuple
+
+DEVICE = "/dev/net/tun"
+# linux/if_tun.h: TUNSETIFF, and IFF_TUN | IFF_NO_PI.
+SET_INTERFACE, FLAGS = 0x400454CA, 0x1001
+OBSERVER = 254
+# Of the delay.
+JITTER = 0.05
+Way = Tuple[int, int]
+
+
+class Line:
+    """The devices, and the packets on their way."""
+
+    def __init__(self, count: int) -> None:
+        self._ends = [os.open(DEVICE, os.O_RDWR | os.O_NONBLOCK) for _ in range(count)]
+        for number, end in enumerate(self._ends):
+            fcntl.ioctl(end, SET_INTERFACE, struct.pack("16sH22x", f"far{number}".encode(), FLAGS))
+        self._ways: Dict[Way, Tuple[float, float]] = {}
+        self._last: Dict[Way, float] = {}
+        self._packets: List[Tuple[float, int, int, bytes]] = []
+        self._order = itertools.count()
+
+    def run(self) -> None:
+        """Until the standard input ends."""
+        unread = b""
+        while True:
+            wait = max(0.0, self._packets[0][0] - time.monotonic()) if self._packets else None
+            for ready in select.select([0, *self._ends], [], [], wait)[0]:
+                if ready:
+                    self._take(self._ends.index(ready))
+                    continue
+                if not (read := os.read(0, 4096)):
+                    return
+                *lines, unread = (unread + read).split(b"\n")
+                for source, target, seconds, loss in map(bytes.split, lines):
+                    self._ways[int(source), int(target)] = float(seconds), float(loss)
+            while self._packets and self._packets[0][0] <= time.monotonic():
+                _, _, end, packet = heapq.heappop(self._packets)
+                # A device that is down loses it.
+                with contextlib.suppress(OSError):
+                    os.write(end, packet)
+
+    def _take(self, source: int) -> None:
+        with contextlib.suppress(BlockingIOError):
+            while packet := os.read(self._ends[source], 2048):
+                way = source, 0 if packet[19] == OBSERVER else packet[19]
+                seconds, loss = self._ways.get(way, (0.0, 0.0))
+                if packet[0] >> 4 == 4 and way[1] < len(self._ends) and random.random() >= loss:
+                    self._last[way] = max(self._last.get(way, 0.0), time.monotonic() + seconds * random.uniform(1 - JITTER, 1 + JITTER))
+                    heapq.heappush(self._packets, (self._last[way], next(self._order), self._ends[way[1]], packet))
+
+
+if __name__ == "__main__":
+    Line(int(sys.argv[1])).run()
