@@ -20,7 +20,7 @@ from osvc_ha.planner.values import is_address
 from osvc_ha.systems.traefik.config import Config, Version, version_of
 from osvc_ha.systems.traefik.plan import candidate
 from osvc_ha.systems.traefik.plan.ways import addresses_of
-from osvc_ha.systems.traefik.state import SIGN, Actual, digest_of, is_ours, view_of
+from osvc_ha.systems.traefik.state import SIGN, THROUGH, Actual, digest_of, is_ours, view_of
 
 # Traefik loads a changed file within 2 s by default (providersThrottleDuration).
 LOAD_SECONDS = 5.0
@@ -47,8 +47,10 @@ def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
     disabled = (one for kind in ("http", "tcp") for one in _listed(config, host, f"{kind}/routers?search=osvc-&status=disabled"))
     refused = {_name(one): " ".join(one.get("error") or ()) for one in disabled}
     loaded = _loaded(config, host)
+    silent = tuple(node for node, up in _checked(config, host, "osvc-at-") if not up)
+    relayed = tuple(node for node, up in _checked(config, host, THROUGH) if up) if silent else ()
     # A Traefik that has just started answers before it has read its files. What the file remembers is better then.
-    return replace(seen, loaded=loaded, refused=refused, silent=tuple(_silent(config, host)), view=view if loaded else None)
+    return replace(seen, loaded=loaded, refused=refused, silent=silent, relayed=relayed, view=view if loaded else None)
 
 
 def apply(config: Config, step: Step, host: Host) -> None:
@@ -107,12 +109,12 @@ def _loaded(config: Config, host: Host) -> str:
     return next((digest_of(_name(one)) for one in _listed(config, host, f"http/middlewares?search={SIGN}")), "")
 
 
-def _silent(config: Config, host: Host) -> Iterator[str]:
-    """The nodes whose check has failed."""
-    for service in _listed(config, host, "http/services?search=osvc-at-&per_page=1000"):
+def _checked(config: Config, host: Host, prefix: str) -> Iterator[Tuple[str, bool]]:
+    """The nodes of the services whose names begin so, and whether each has passed its check."""
+    for service in _listed(config, host, f"http/services?search={prefix}&per_page=1000"):
         status: Dict[str, str] = service.get("serverStatus") or {}
-        if status and "UP" not in status.values():
-            yield _name(service)[len("osvc-at-") :]
+        if status:
+            yield _name(service)[len(prefix) :], "UP" in status.values()
 
 
 def _name(entry: Dict[str, Any]) -> str:

@@ -91,6 +91,9 @@ class Config:
         "true: a request for `<name>.<domain>` that no service has is tried on the other nodes, one after the other, for containers that "
         "OpenSVC does not know. Needs Traefik 3.7.6.",
     )
+    relay: bool = keyword.flag(
+        "true: requests for a node that this one does not reach go through another node. Needs `tls` and Traefik 3.0."
+    )
     listener: str = keyword.value(
         "Where Traefik reaches this node's HAProxy, for services that are no containers. The node's address when Traefik runs in a "
         "container with a network of its own.",

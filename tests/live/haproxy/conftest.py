@@ -92,10 +92,10 @@ class Session:
 class Front:
     """HAProxy on node n1, driven through the slice, and questions to it."""
 
-    def __init__(self, run: Run, addresses: Mapping[str, str], **keywords: str) -> None:
-        self.addresses = addresses
+    def __init__(self, run: Run, addresses: Mapping[str, str], node: str = "n1", **keywords: str) -> None:
+        self.addresses, self.node = addresses, node
         self.host = Host()
-        self.directory = run.directory / "front"
+        self.directory = run.directory / ("front" if node == "n1" else node)
         self.run = run
         self.credentials = self.directory / "credentials"
         self.credentials.mkdir(parents=True)
@@ -104,7 +104,7 @@ class Front:
             "runtime_dir": str(self.directory / "run"),
             "credentials_dir": str(self.credentials),
             "haproxy": os.environ.get("HAPROXY", "haproxy"),
-            "bind": addresses["n1"],
+            "bind": addresses[node],
             "check_interval": "100",
             "check_timeout": "1000",
             "claim": "300",
@@ -132,7 +132,7 @@ class Front:
     def cluster(self) -> Cluster:
         """What OpenSVC would say."""
         nodes = {name: Node(name, True, labels={"osvc_ha_address": address}) for name, address in self.addresses.items()}
-        return Cluster(self.cluster_id, "lab", "n1", nodes, dict(self.objects))
+        return Cluster(self.cluster_id, "lab", self.node, nodes, dict(self.objects))
 
     def do(self, verb: Verb) -> Outcome:
         """One reconcile."""

@@ -6,6 +6,7 @@ import contextlib
 import socket
 import threading
 from collections.abc import Iterator
+from functools import partial
 
 import pytest
 
@@ -26,11 +27,11 @@ def answer(address: str, port: int, source: str, words: str) -> str:
 
 
 @pytest.fixture
-def hearing(front, ports) -> Iterator[tuple[int, list[bytes]]]:
+def hearing(addresses, ports) -> Iterator[tuple[int, list[bytes]]]:
     """The port of a server on n1 that answers everybody with OK, and what it was told first."""
     heard: list[bytes] = []
     port = next(ports)
-    with socket.create_server((front.addresses["n1"], port)) as server:
+    with socket.create_server((addresses["n1"], port)) as server:
 
         def serve() -> None:
             while True:
@@ -53,6 +54,25 @@ def hearing(front, ports) -> Iterator[tuple[int, list[bytes]]]:
         yield port, heard
         server.shutdown(socket.SHUT_RDWR)
         thread.join(PATIENCE)
+
+
+def test_a_server_behind_a_broken_link_is_reached_through_another_node(make_front, hearing, ports, net) -> None:
+    """n2 has an address for n1 at which nobody answers. The list of clients holds, and the server hears the client's address."""
+    client, stranger, port, relay = net.addresses[3], net.addresses[4], next(ports), str(next(ports))
+    target, heard = hearing
+    entry, helper = (make_front(node=node, relay_port=relay) for node in ("n2", "n3"))
+    entry.addresses = {**entry.addresses, "n1": net.addresses[5]}
+    for front in (helper, entry):
+        front.service("x", port, "tcp", up=("n1",), target_port=target, allow=client, send_proxy="true")
+        front.start()
+    ask = partial(answer, entry.addresses["n2"], port, words="hello")
+    wait_until("the detour", lambda: "clients are sent to n3" in str(entry.health().lines) and ask(client) == "OK", PATIENCE)
+    assert socket.inet_aton(client) in heard[-1] and ask(stranger) == ""
+    for front in (helper, entry):
+        front.service("x", port, "tcp", up=("n3",), target_port=target, allow=client, send_proxy="true")
+        front.service("y", next(ports), "tcp", target_port=1)
+        front.follow()
+    assert ask(client) == "", "OpenSVC no longer runs it on n1, which holds after a reload, too"
 
 
 def test_a_load_balancer_says_who_the_client_is_and_nobody_else_may(front, hearing, ports, net) -> None:

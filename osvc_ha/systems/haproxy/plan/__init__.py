@@ -58,7 +58,7 @@ from osvc_ha.systems.haproxy.state import (
 )
 
 from .claim import TAKES, claim, is_config, of_strangers, others, refusal, sentence, services_here
-from .leaderless import Peers, peers_of, relay_fragment
+from .leaderless import Peers, peers_of, relay_fragment, tried_through
 from .listeners import RedisGroup, fragments_of, groups_of, known_addresses, redis_groups, usual_checks
 from .service_port import needed_here
 from .write import candidate, judge, keeps_last, lowered, placements
@@ -248,6 +248,8 @@ def _closed(actual: Actual, usable: Iterable[Fragment]) -> Iterator[str]:
             continue
         if relays:
             yield f"{fragment.key}: clients go through {relays[0]}, because this node does not reach the leader's node; check that link"
+        elif through := tried_through(fragment, actual):
+            yield f"{fragment.key}: clients are sent to {through}, because this node reaches no server; check the links to the other nodes"
         else:
             hint = f"; is {fragment.auth} right?" if fragment.auth else ""
             names = tuple(dict.fromkeys(one.name for one in placed))

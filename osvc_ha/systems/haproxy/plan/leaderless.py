@@ -1,6 +1,6 @@
 """What becomes of a client while this node reaches no leader: it goes through another node, or it waits. Pure.
 
-Both are backup servers of the listener's own backend, so both work with every osvc_ha process dead.
+Both are servers of the listener's own backend, so both work with every osvc_ha process dead.
 
 *The relay.* Each HAProxy has one more port, for the other nodes alone. A client arrives there with a PROXY header that names its address
 and its listener's backend. The backend ``relay:…`` takes it, whose servers follow the checks of the real ones and have no relay of their
@@ -9,6 +9,9 @@ own. So a client takes one hop at most, and gets only a leader that the last nod
 A node uses another one only for a leader whose node it does not reach itself. Its check, in ``via:…``, names the nodes that it misses
 (``link:…``), and the other node answers 200 if its leader is one of them. An ordinary failover therefore gives no session a detour. Some
 seconds after the link is back, the check fails, and the sessions on the detour end.
+
+A listener without a single leader has no such check, because a cluster may have a thousand of them. While none of its servers is up and
+a node of its scope is missed, its clients go to another node, which serves them or closes their connections.
 
 *The wait.* The last backup is a port that refuses. HAProxy tries again after `timeout connect`, and chooses the server anew each time.
 """
@@ -22,7 +25,7 @@ from osvc_ha.cluster.addresses import is_address, is_loopback
 from osvc_ha.cluster.labels import Listener
 from osvc_ha.planner.values import joined
 from osvc_ha.systems.haproxy.config import Config
-from osvc_ha.systems.haproxy.state import MARK, RELAY, VIA, Fragment, Server
+from osvc_ha.systems.haproxy.state import MARK, RELAY, VIA, Actual, Fragment, Server
 
 from .front import behind
 from .lines import CUT, default_server, every
@@ -31,6 +34,8 @@ from .lines import CUT, default_server, every
 REFUSES = "127.0.0.1:1"
 # Milliseconds between two tries of a waiting client, beside the round trip; and between two checks of a relay that is not in use.
 PACE, IDLE_PACE = 50, 500
+LINK, TRIED = "link:", "    use-server via."
+HEADER = "observe none send-proxy-v2 proxy-v2-options unique-id"
 
 # (name, address) of other nodes.
 Peers = Tuple[Tuple[str, str], ...]
@@ -56,7 +61,7 @@ def relay_fragment(config: Config, own: str, peers: Peers) -> Fragment:
     use_backend {RELAY}:%[fc_pp_unique_id] if {{ fc_pp_unique_id -m found }}
     use_backend {VIA}%[req.payload(0,0),field(2,/)]
 """
-    servers = tuple(Server(f"link:{node}", node, at, config.relay_port) for node, at in peers)
+    servers = _links(config, peers)
     # The detour has to last until this node's own checks have confirmed the leader, which for Redis takes `claim` and its round trips.
     # It should be ready before those checks close the leader, and is not used until then.
     pace = default_server(f"{every(config, config.check_interval // 4)} fall 2 rise {3 * config.claim // config.check_interval + 2}")
@@ -78,17 +83,37 @@ def tries(config: Config, listener: Listener) -> str:
 
 def detours(config: Config, listener: Listener, backend: str, servers: Sequence[Server], peers: Peers) -> Tuple[str, Tuple[Server, ...]]:
     """The last servers of a listener's backend, and the backends that follow it; and those of their servers that have a check."""
-    if not listener.check.single_writer:
-        return "", ()
-    waits = f"    server osvc.waiting {REFUSES} backup no-check\n" if config.leader_wait else ""
+    waits = f"    server osvc.waiting {REFUSES} backup no-check\n" if config.leader_wait and listener.check.single_writer else ""
     if not peers:
         return waits, ()
+    relayed = f"backend {RELAY}:{backend}\n    retries 0\n{behind(listener, relayed=True)}{default_server(CUT)}"
+    relayed += "".join(_following(one.name, one, "send-proxy-v2" * listener.send_proxy) for one in servers)
+    if not listener.check.single_writer:
+        return _while_a_link_is_down(config, backend, servers, peers) + relayed, ()
     relays = tuple(Server(f"{VIA}{backend}", node, at, config.relay_port) for node, at in peers)
-    header = "backup observe none send-proxy-v2 proxy-v2-options unique-id"
-    text = "".join(_following(f"via.{one.name}", one, header) for one in relays) + waits
-    text += f"backend {RELAY}:{backend}\n    retries 0\n{behind(listener, relayed=True)}{default_server(CUT)}"
-    text += "".join(_following(one.name, one) for one in servers)
-    return text + _via(config, backend, servers, relays), relays
+    text = "".join(_following(f"via.{one.name}", one, f"backup {HEADER}") for one in relays)
+    return text + waits + relayed + _via(config, backend, servers, relays), relays
+
+
+def _while_a_link_is_down(config: Config, backend: str, servers: Sequence[Server], peers: Peers) -> str:
+    """With a weight of 0 these servers get clients by their rules alone, and the listener does not count as open."""
+    text, scope = "", {one.name for one in servers}
+    for link in _links(config, peers):
+        missed = [f"{{ nbsrv({backend}) eq 0 }} {{ nbsrv({LINK}{node}) eq 0 }}" for node, _ in peers if node in scope - {link.name}]
+        text += "".join(f"{TRIED}{link.name} if {one}\n" for one in missed)
+        text += _following(f"via.{link.name}", link, f"weight 0 {HEADER}") if missed else ""
+    return text
+
+
+def _links(config: Config, peers: Peers) -> Tuple[Server, ...]:
+    return tuple(Server(f"{LINK}{node}", node, at, config.relay_port) for node, at in peers)
+
+
+def tried_through(fragment: Fragment, actual: Actual) -> str:
+    """The node to which a listener without a leader's check sends its clients while none of its servers is up; "" for none."""
+    links = {node: (backend, node) not in actual.down for backend, node in actual.servers if backend.startswith(LINK)}
+    missed = {one.name for one in fragment.servers if links.get(one.name) is False}
+    return next((node for node, up in links.items() if up and missed and f"{TRIED}{node} " in fragment.text), "")
 
 
 def _following(name: str, checked: Server, words: str = "") -> str:
@@ -98,7 +123,7 @@ def _following(name: str, checked: Server, words: str = "") -> str:
 
 def _via(config: Config, backend: str, servers: Sequence[Server], relays: Sequence[Server]) -> str:
     """One backend for both sides of the check: its rules answer the other nodes, and its servers ask them."""
-    reached = "&".join(f"{one.name}=%[str(link:{one.name}),nbsrv]" for one in relays)
+    reached = "&".join(f"{one.name}=%[str({LINK}{one.name}),nbsrv]" for one in relays)
     serves = "    http-request return status 200 if {{ url_param({0}) -m str 0 }} {{ srv_is_up({1}/{0}) }}\n"
     return (
         f"backend {VIA}{backend}\n    mode http\n"

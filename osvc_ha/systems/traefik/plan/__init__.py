@@ -13,20 +13,23 @@ Theory.
    in force. A mistake in a label leaves the last good routes of that service, and changes no other.
 6. *The follower changes a file, and only START makes one*: a STOP removes it, and a look that began before must not bring it back.
 7. *Every node gives the same answer*: guards.py.
+8. *A broken link is routed around*: state/detours.py.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from typing import Optional, Tuple
 
+from osvc_ha.cluster.addresses import is_loopback
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.planner.guard import refuse_unresolved
 from osvc_ha.planner.types import Facts, Plan, Step, Verb
 from osvc_ha.planner.values import is_address
 from osvc_ha.systems.traefik.config import AUTO_VERSION, Config, Version
 from osvc_ha.systems.traefik.state import (
+    RELAYS,
     RETRIES_STATUS,
     Actual,
     Desired,
@@ -59,6 +62,7 @@ def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
     found = ways(config, cluster)
     return replace(
         bare,
+        settings=_with_relay(settings, found.addresses, cluster) if config.relay and config.tls else settings,
         routes=found.routes,
         addresses=found.addresses,
         alive=cluster.alive(),
@@ -72,6 +76,16 @@ def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
         middlewares=found.middlewares,
         neutral=config.neutral,
     )
+
+
+def _with_relay(settings: Settings, addresses: Mapping[str, str], cluster: Cluster) -> Settings:
+    """A dead node gets no clients, because OpenSVC may start its services elsewhere while the old ones still answer."""
+    sources = sorted(filter(is_address, addresses.values()))
+    if len(addresses) < 2 or not sources:
+        return settings
+    # Every connection between loopback addresses comes from this one.
+    sources += ["127.0.0.1"] if is_loopback(sources[0]) else []
+    return replace(settings, relay_for=tuple(sources), relay_to=tuple(node for node in cluster.alive() if node in addresses))
 
 
 def plan(actual: Actual, desired: Desired) -> Plan:
@@ -103,6 +117,7 @@ def candidate(actual: Actual, desired: Desired) -> Optional[str]:
         return None
     found = content(actual, desired, version)
     settings = replace(desired.settings, round_trip=actual.round_trip)
+    settings = settings if version >= RELAYS else replace(settings, relay_for=(), relay_to=())
     return render(desired.local, settings, desired.addresses, found.routes, version, desired.service, found.refusals, found.known)
 
 
@@ -129,6 +144,8 @@ def _told_by_traefik(actual: Actual, desired: Desired) -> Iterator[str]:
     version = version_for(actual, desired)
     if desired.settings.search and version and version < RETRIES_STATUS:
         yield f"search=true needs Traefik {dotted(RETRIES_STATUS)}, and {dotted(version)} runs here, so other nodes are not searched"
+    if desired.settings.relay_for and version and version < RELAYS:
+        yield f"relay=true needs Traefik {dotted(RELAYS)}, and {dotted(version)} runs here; upgrade Traefik, or set relay=false"
     if actual.text is None or not desired.api:
         return
     if not actual.answers:
@@ -139,7 +156,9 @@ def _told_by_traefik(actual: Actual, desired: Desired) -> Iterator[str]:
     for router, words in sorted(actual.refused.items()):
         yield f"{router}: Traefik refuses this router: {words}"
     for node, _, entry_point in (one.removesuffix(":tls").partition(":") for one in actual.silent):
-        if node in desired.alive and entry_point and node not in actual.silent:
+        if node in actual.relayed:
+            yield f"node {node}: requests go through another node, because its Traefik does not answer this one; check that link"
+        elif node in desired.alive and entry_point and node not in actual.silent:
             yield (
                 f"node {node}: its entry point {entry_point} does not answer this one, so it gets no requests for the routers there; "
                 "open that port between the nodes"

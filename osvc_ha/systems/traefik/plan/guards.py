@@ -112,7 +112,8 @@ class _Ways:
         after = self._desired.local if route.here == UP and not route.leaving else ""
         nodes = tuple(node for node in route.nodes if node > after and node in self._desired.addresses)
         names, via = common_names(route), None if point is self._hop else point
-        self.chosen[_key(route)] = replace(route, nodes=nodes, leaving=False, via=via, passed=tuple(sorted(names)) if nodes else ())
+        passed = tuple(sorted(names)) if nodes else ()
+        self.chosen[_key(route)] = replace(route, nodes=nodes, leaving=False, via=via, passed=passed, unheard=())
         who = f"{route.path}: the router {route.name} gets whole connections from other nodes, so"
         for name in sorted(names_of(route.rule) - names):
             self.notes.append(f"{who} {name} is served only while the service runs here; give it a rule without the node's name")
@@ -122,7 +123,7 @@ class _Ways:
                 self.notes.append(f"{who} at {other.name} only a node that runs the service serves it; give each entry point a router")
 
     def _close(self, route: Route, why: str) -> None:
-        self.chosen[_key(route)] = replace(route, nodes=(), leaving=False)
+        self.chosen[_key(route)] = replace(route, nodes=(), leaving=False, unheard=())
         if why:
             self.notes.append(f"{route.path}: the router {route.name} is not offered through other nodes: {why}")
 

@@ -57,8 +57,11 @@ def ways(config: Config, cluster: Cluster) -> Ways:
             leaving = placed.get(cluster.local) is Placement.DRAIN and Placement.READY in placed.values()
             # HAProxy would close the connection then, which Traefik calls 502 and not 503.
             absent = set(placed.values()) <= {Placement.MAINT}
+            unheard = tuple(node for node in placed if node not in owner.instances and not cluster.nodes[node].alive)
             routes.extend(
-                replace(one, absent=absent) if one.url else replace(one, nodes=nodes, leaving=leaving, here=here[path])
+                replace(one, absent=absent and not (config.relay and unheard))
+                if one.url
+                else replace(one, nodes=nodes, leaving=leaving, here=here[path], unheard=unheard)
                 for one in found.routes
             )
             wrong.update({path: nodes} if found.wrong else {})

@@ -1,6 +1,7 @@
 """What Traefik's file is, what it should be, and the text in between. Pure."""
 
 from .api import view_of
+from .detours import RELAYS, THROUGH
 from .middlewares import ALLOW_LISTS, Table, Verdict, is_within, judge, proof_of, qualified
 from .parts import STARTING, UP, Actual, Desired, EntryPoint, Known, Refusal, Route, Router, Settings, Version, View
 from .reading import Told, is_ours, routers_in, told_by
@@ -13,9 +14,11 @@ __all__ = [
     "HIGHEST",
     "LONGEST",
     "MARK",
+    "RELAYS",
     "RETRIES_STATUS",
     "SIGN",
     "STARTING",
+    "THROUGH",
     "UP",
     "Actual",
     "Desired",

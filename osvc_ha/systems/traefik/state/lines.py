@@ -14,7 +14,7 @@ from typing import Any, Dict, Tuple
 
 from .parts import Route
 
-PLACED = ("nodes", "absent", "leaving", "here", "passed", "via")
+PLACED = ("nodes", "absent", "leaving", "here", "passed", "via", "unheard")
 # A silent node fails its check within 1.5 s. The third try of a request begins later, so it goes to another node.
 CHECK_EVERY = "500ms"
 

@@ -86,6 +86,7 @@ class Route:
     guard: why only the serving node can decide about a client, "" for no reason. inexact: another node that checks ``allow`` would refuse
     with another answer. foreign: the middlewares that its own labels do not define. here: UP, STARTING or "".
     passed: the server names whose whole connections go to ``nodes``. via: its entry point, where that is not the one of the nodes.
+    unheard: the nodes of its scope of which this node's agent knows nothing. They are dead, or the link to them is broken.
     """
 
     path: str
@@ -113,6 +114,7 @@ class Route:
     here: str = ""
     passed: Tuple[str, ...] = ()
     via: Optional[EntryPoint] = None
+    unheard: Tuple[str, ...] = ()
 
 
 @frozen
@@ -121,6 +123,7 @@ class Settings:
 
     hop: the name under which they reach each other. search: the domain below which every name is tried on all nodes, "" for none.
     round_trip: the milliseconds that the time-outs allow for one.
+    relay_for: the addresses of the nodes that may go through this one; none without detours. relay_to: the nodes that they may go to.
     """
 
     hop: str
@@ -130,6 +133,8 @@ class Settings:
     ca: str = ""
     search: str = ""
     round_trip: int = 0
+    relay_for: Tuple[str, ...] = ()
+    relay_to: Tuple[str, ...] = ()
 
 
 @frozen
@@ -141,6 +146,7 @@ class Actual:
     refused: router -> why Traefik does not build it. silent: the nodes whose Traefik does not answer this one.
     in_directory: False when the keyword for the directory names a file. view: None when the API has not shown it.
     sources: other node -> the address from which this one connects to it. round_trip: as in Settings, by the file and the survey.
+    relayed: the nodes that answer through another one.
     """
 
     text: Optional[str] = None
@@ -154,6 +160,7 @@ class Actual:
     view: Optional[View] = None
     sources: Mapping[str, str] = field(default_factory=dict)
     round_trip: int = 0
+    relayed: Tuple[str, ...] = ()
 
 
 @frozen

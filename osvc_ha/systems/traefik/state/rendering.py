@@ -12,6 +12,7 @@ from typing import Any, Dict, Optional, Set, Tuple
 from osvc_ha.planner import round_trips
 from osvc_ha.planner.values import joined
 
+from .detours import THROUGH, helpers, name_for, targets
 from .lines import CHECK_EVERY, Entries, Entry, allow_list, line, name_of, options_of, remark, section, short, time_outs
 from .middlewares import proof_of
 from .parts import EntryPoint, Known, Refusal, Route, Settings, Version
@@ -84,7 +85,6 @@ class _File:
 
     def __init__(self, local: str, settings: Settings, addresses: Mapping[str, str], version: Version) -> None:
         self._local, self._settings, self._addresses, self._version = local, settings, addresses, version
-        self._dial, self._answer = time_outs(settings.round_trip)
         self._remarks: Dict[str, str] = {}
         self._marked = _mark_like(".", version < MATCHERS_OF_3)
         # Where nothing turns 418 into 503, the node that does not have the service does it.
@@ -94,6 +94,8 @@ class _File:
         self.middlewares: Entries = dict(self._common())
         self.services: Entries = {NOBODY: {"loadBalancer": {"servers": []}}}
         self.transports: Entries = {"osvc": self._transport({"disableHTTP2": True})}
+        if settings.relay_for:
+            self.routers[f"{ALIVE}-by"] = {**self.routers[ALIVE], "rule": f"Host(`{name_for(local, settings)}`)"}
 
     def add(self, route: Route, contested: bool) -> None:
         """Everything that one route needs. contested: might another service here answer in its place?"""
@@ -112,7 +114,7 @@ class _File:
         if route.via:
             self.routers[f"{ALIVE}:{route.via.name}{':tls' * route.via.tls}"] = self._alive(route.via.name, route.via.tls)
         steps = (*guards, *self._tries(route), self._mark(name, route))
-        way = self._way(route.nodes, route.sticky, route.grpc, route.sni, route.via)
+        way = self._with_detours(route, self._way(route.nodes, route.sticky, route.grpc, route.sni, route.via))
         self.routers[name] = {"rule": f"({route.rule}) && !{self._marked}", **common, "middlewares": list(steps), "service": way}
         if route.leaving:
             # Traefik hears of a container's end only afterwards, and answers 502 until then. 0 would mean the length of the rule.
@@ -214,7 +216,8 @@ class _File:
         names = [f"osvc-at-{node}{kind}" for node in nodes]
         for node, name in zip(nodes, names):
             if name not in self.services:
-                self.services[name] = self._node(node, grpc, sni, port, tls)
+                # Under a service's own server name the check would be refused.
+                self.services[name] = self._balancer([node], grpc, sni, port, tls, "" if sni else self._settings.hop)
         if len(nodes) < 2:
             return names[0] if names else NOBODY
         way = f"osvc-at-{'+'.join(nodes)}{kind}{'-sticky' if sticky else ''}"
@@ -225,26 +228,40 @@ class _File:
             self.services[way] = {"weighted": weighted}
         return way
 
-    def _node(self, node: str, grpc: bool, sni: str, port: int, tls: bool) -> Entry:
+    def _with_detours(self, route: Route, direct: str) -> str:
+        """The service that goes through another node while no direct way answers."""
+        nodes = targets(route.nodes, route.unheard, self._addresses) if self._settings.relay_for and not (route.sni or route.via) else []
+        if not nodes:
+            return direct
+        kind = "-grpc" if route.grpc else ""
+        for node in nodes:
+            if f"{THROUGH}{node}{kind}" not in self.services:
+                through, own = helpers(node, self._addresses), name_for(node, self._settings)
+                self.services[f"{THROUGH}{node}{kind}"] = self._balancer(through, route.grpc, own, self._settings.port, True, own)
+        way = f"{THROUGH}{'+'.join(nodes)}{kind}"
+        self.services.setdefault(way, {"weighted": {"services": [{"name": f"{THROUGH}{one}{kind}"} for one in nodes], "healthCheck": {}}})
+        if direct == NOBODY:
+            return way
+        both = f"osvc-or-{short(direct + way)}"
+        self.services[both] = {"failover": {"service": direct, "fallback": way, "healthCheck": {}}}
+        return both
+
+    def _balancer(self, nodes: Sequence[str], grpc: bool, sni: str, port: int, tls: bool, checked: str) -> Entry:
+        """checked: the name that the check asks for, "" for no check. A detour has its server name there, and is twice as long."""
         scheme = "https" if tls else "h2c" if grpc else "http"
         transport = f"osvc{'-grpc' if grpc else ''}{f'-{short(sni)}' if sni else ''}"
+        dial, answer = time_outs(self._settings.round_trip * (2 if sni and checked else 1))
         if transport not in self.transports:
             # A connection of HTTP/2 whose other end has gone silent stays in use until a ping finds that out.
-            timeouts = {"dialTimeout": self._dial, "readIdleTimeout": "1s", "pingTimeout": self._answer}
+            timeouts = {"dialTimeout": dial, "readIdleTimeout": "1s", "pingTimeout": answer}
             self.transports[transport] = self._transport({"forwardingTimeouts": timeouts} if grpc else {"disableHTTP2": True}, sni)
-        check: Dict[str, Any] = {"path": "/", "hostname": self._settings.hop, "interval": CHECK_EVERY, "timeout": self._answer}
+        check: Dict[str, Any] = {"path": "/", "hostname": checked, "interval": CHECK_EVERY, "timeout": answer}
         check.update({"status": TEAPOT} if self._version >= MATCHERS_OF_3 else {"followRedirects": False})
-        return {
-            "loadBalancer": {
-                "servers": [{"url": f"{scheme}://{joined(self._addresses[node], port)}"}],
-                "serversTransport": transport,
-                # Under another server name the check would be refused.
-                **({} if sni else {"healthCheck": check}),
-            }
-        }
+        servers = [{"url": f"{scheme}://{joined(self._addresses[node], port)}"} for node in nodes]
+        return {"loadBalancer": {"servers": servers, "serversTransport": transport, **({"healthCheck": check} if checked else {})}}
 
     def _transport(self, more: Entry, sni: str = "") -> Entry:
-        entry: Dict[str, Any] = {"forwardingTimeouts": {"dialTimeout": self._dial}, **more}
+        entry: Dict[str, Any] = {"forwardingTimeouts": {"dialTimeout": time_outs(self._settings.round_trip)[0]}, **more}
         entry["serverName"] = sni or self._settings.hop
         if self._settings.ca:
             entry["rootCAs"] = [self._settings.ca]

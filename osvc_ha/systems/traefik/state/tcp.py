@@ -1,4 +1,4 @@
-"""The part of the file for TCP: to this node's HAProxy, and whole connections to the node that runs a guarded service. Pure."""
+"""The part of the file for TCP: to this node's HAProxy, whole connections to the node that runs a guarded service, and relays. Pure."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ from typing import Any, Dict
 
 from osvc_ha.planner.values import joined
 
+from .detours import relays
 from .lines import CHECK_EVERY, Entries, Entry, allow_list, name_of, options_of, remark, section, time_outs
 from .parts import Route, Settings, Version
 from .rules import any_of
@@ -26,6 +27,8 @@ def tcp_lines(routes: Sequence[Route], settings: Settings, addresses: Mapping[st
             _add_listener(parts, route)
         elif route.passed:
             _add_pass(parts, route, settings, addresses, version)
+    for title, entries in relays(settings, addresses):
+        parts[title].update(entries)
     return section("tcp", parts, {name_of(route): remark(route) for route in routes if route.tcp})
 
 
