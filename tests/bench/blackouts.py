@@ -1,9 +1,10 @@
 """Blackouts and reboots, on nodes that boot.
 
 Debian 13 with systemd, as docs/start.md leaves it, with Redis, MongoDB and PostgreSQL under Patroni. One client of each writes ten times
-a second. All nodes lose power at once, and boot in a random order, the later ones up to 150 s after the first. In every fourth run the
-last node stays off until all three clients write again. In every third run a person has frozen that node. The first write counts from the
-boot that makes a majority of nodes that nobody froze. Then each node reboots in turn.
+a second. All nodes lose power at once, and boot in a random order, the later ones up to 150 s after the first. Half of these delays are
+under 20 s, because the agents end their wait for each other then. In every fourth run the last node stays off until all three clients
+write again. In every third run a person has frozen that node. The first write counts from the boot that makes a majority of nodes that
+nobody froze. Then each node reboots in turn.
 """
 
 from __future__ import annotations
@@ -77,7 +78,7 @@ def measure_on(lab: BootLab, runs: int, say: Say) -> Runs:
     chance = random.Random(1)
     with writing(lab) as writers:
         for number in range(1, runs + 1):
-            order, delays = chance.sample(lab.names, 3), [0.0, *sorted(chance.uniform(0, LATEST) for _ in range(2))]
+            order, delays = chance.sample(lab.names, 3), [0.0, *sorted(LATEST * chance.random() ** 3 for _ in range(2))]
             _blackout(lab, writers, dict(zip(order, delays)), number % 4 == 0, number % 3 == 0, found)
             say(
                 f"agent {lab.agent.version}, run {number}/{runs}: "
