@@ -27,13 +27,18 @@ JITTER = 0.05
 Way = Tuple[int, int]
 
 
+def open_device(name: str) -> int:
+    """A new TUN device, which lasts until this descriptor is closed."""
+    end = os.open(DEVICE, os.O_RDWR | os.O_NONBLOCK)
+    fcntl.ioctl(end, SET_INTERFACE, struct.pack("16sH22x", name.encode(), FLAGS))
+    return end
+
+
 class Line:
     """The devices, and the packets on their way."""
 
     def __init__(self, count: int) -> None:
-        self._ends = [os.open(DEVICE, os.O_RDWR | os.O_NONBLOCK) for _ in range(count)]
-        for number, end in enumerate(self._ends):
-            fcntl.ioctl(end, SET_INTERFACE, struct.pack("16sH22x", f"far{number}".encode(), FLAGS))
+        self._ends = [open_device(f"far{number}") for number in range(count)]
         self._ways: Dict[Way, Tuple[float, float]] = {}
         self._last: Dict[Way, float] = {}
         self._packets: List[Tuple[float, int, int, bytes]] = []

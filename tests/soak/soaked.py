@@ -10,7 +10,9 @@ from agreement import agree
 from groups import ERRORS, Mongo, Patroni, Redis
 from ha_lab import INGRESS, REDIS
 
+from osvc_ha.drill.live.network import slow
 from osvc_ha.drill.mongo_program import find_mongod
+from osvc_ha.host import Host
 
 SERVERS = "redis-server|mongod|postgres"
 # [a]: the shell that looks for it is not found.
@@ -29,8 +31,7 @@ class Soaked:
 
     def begin(self):
         lab = self.lab
-        with open(f"/proc/{lab.machines.process('switch')}/ns/net") as network:
-            assert ctypes.CDLL(None).setns(network.fileno(), 0) == 0, "cannot enter the nodes' network"
+        enter(lab.machines.process("switch"))
         lab.deploy("prod/svc/etcd", "etcd", "")
         lab.deploy(Patroni.path, "postgres-patroni", "--env clients=samenet")
         values = f"--env allow_addresses=true --env mongod={find_mongod()} --env cache_mb=256 --env oplog_mb=990"
@@ -68,7 +69,6 @@ class Soaked:
             "pause": (f"pkill -STOP -x '{SERVERS}|patroni'", f"pkill -CONT -x '{SERVERS}|patroni'"),
             "haproxy": ("pkill -KILL -x haproxy", "true"),
             "follower": (f"pkill -KILL -f '{FOLLOWER}'", "true"),
-            "slow": ("tc qdisc add dev eth0 root tbf rate 256kbit burst 4kb latency 500ms", "tc qdisc del dev eth0 root"),
         }
         if kind in commands:
             self.lab.shell(node, commands[kind][0])
@@ -77,6 +77,12 @@ class Soaked:
             with ThreadPoolExecutor() as pool:
                 for word in ("stop", "start", "thaw"):
                     list(pool.map(lambda one, word=word: lab.order(node, word, HEAL_SECONDS, path=one.path), self.groups.values()))
+        elif kind == "slow":
+            # A thread can enter a network by itself, and what it starts is in there, too.
+            inside = undo.enter_context(ThreadPoolExecutor(1, initializer=enter, initargs=(lab.machines.process(node),)))
+            slowed, peers = contextlib.ExitStack(), [lab.machines.addresses[peer] for peer in lab.others(node)]
+            undo.callback(lambda: inside.submit(slowed.close).result())
+            inside.submit(slow, Host(), peers, int(HEAL_SECONDS), slowed).result()
         elif kind == "daemon":
             lab.kill_daemon(node)
             undo.callback(lab.order, node, "run")
@@ -106,6 +112,12 @@ class Soaked:
             left = self.lab.shell(node, "find /etc/osvc_ha /var/lib/osvc_ha -maxdepth 4 -name '.*' -o -name 'data.*'")
             assert not left, f"{node} has files that nobody needs: {left}"
         return leaders
+
+
+def enter(pid):
+    """This thread joins the network of a process."""
+    with open(f"/proc/{pid}/ns/net") as network:
+        assert ctypes.CDLL(None).setns(network.fileno(), 0) == 0, "cannot enter the nodes' network"
 
 
 def patiently(look, *given):

@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 import ctypes
-import os
 import signal
 import socket
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from contextlib import ExitStack, suppress
 from functools import partial
 from pathlib import Path
@@ -17,24 +16,15 @@ from osvc_ha.agents.raw import short
 from osvc_ha.agents.words import DAEMON_PIDS, WORDS
 from osvc_ha.cluster.addresses import address_of
 from osvc_ha.cluster.types import Cluster
+from osvc_ha.host import Host
 from osvc_ha.machine import processes
 from osvc_ha.planner.errors import ApplyError, ConfigError, UnsafePlan
 
+from .network import cut, slow
 from .target import Resource, Target
 
 OM_SECONDS = 660.0
 RB_AUTOBOOT = 0x01234567
-TABLE = "inet osvc_ha_drill"
-# The addresses expire, so the network comes back even if the holder is killed. ssh stays open for the drill itself.
-RULES = """
-table {table} {{
-  set ip_peers {{ type ipv4_addr; timeout {seconds}s; }}
-  set ip6_peers {{ type ipv6_addr; timeout {seconds}s; }}
-  chain lose {{ tcp sport {ssh} accept; tcp dport {ssh} accept; meta l4proto ipv6-icmp accept; {share} drop; }}
-  chain inward {{ type filter hook prerouting priority -400; ip saddr @ip_peers jump lose; ip6 saddr @ip6_peers jump lose; }}
-  chain outward {{ type filter hook postrouting priority 400; ip daddr @ip_peers jump lose; ip6 daddr @ip6_peers jump lose; }}
-}}
-"""
 
 
 class Order(NamedTuple):
@@ -83,8 +73,8 @@ def _taken_for_dead(order: Order, cluster: Cluster) -> set[str]:
     return {order.node} if order.kind == "daemon" else set()
 
 
-def _must(target: Target, *argv: str, text: str = "") -> None:
-    done = target.host.run(argv, OM_SECONDS, text)
+def _must(target: Target, *argv: str) -> None:
+    done = target.host.run(argv, OM_SECONDS)
     if done.code:
         raise ApplyError(f"{' '.join(argv)}: {done.words}")
 
@@ -135,17 +125,13 @@ def _daemon(target: Target, order: Order, undo: ExitStack) -> None:
     host.kill(pid, signal.SIGKILL)
 
 
-def _lose(share: str, target: Target, order: Order, undo: ExitStack) -> None:
+def _network(make: Callable[[Host, Collection[str], int, ExitStack], None], target: Target, order: Order, undo: ExitStack) -> None:
     cluster, addresses = target.read(), set[str]()
     # Heartbeats go to a node's name, and the servers' traffic to its address.
     for name in (*order.peers, *(address_of(cluster.node(peer), cluster.resolved) for peer in order.peers)):
         with suppress(OSError):
             addresses.update(str(found[4][0]) for found in socket.getaddrinfo(name, None))
-    rules = RULES.format(table=TABLE, seconds=2 * order.seconds, share=share, ssh=os.environ.get("SSH_CONNECTION", "22").split()[-1])
-    rules += "".join(f"add element {TABLE} {'ip6' if ':' in one else 'ip'}_peers {{ {one} }}\n" for one in addresses)
-    remove = f"add table {TABLE}\ndelete table {TABLE}\n"
-    _must(target, "nft", "-f", "-", text=remove + rules)
-    undo.callback(_must, target, "nft", "-f", "-", text=remove)
+    make(target.host, addresses, 2 * order.seconds, undo)
 
 
 def _power(target: Target, order: Order, undo: ExitStack) -> None:
@@ -159,8 +145,8 @@ FAULTS = {
     "pause": Fault("the servers on {node} get SIGSTOP, and SIGCONT afterwards", partial(_servers, signal.SIGSTOP)),
     "haproxy": Fault("HAProxy on {node} gets SIGKILL", _haproxy, of_node=True),
     "daemon": Fault("OpenSVC's daemon on {node} gets SIGKILL, and is started again", _daemon, 10.0, True),
-    "slow": Fault("a tenth of the packets between {node} and {peers} is lost", partial(_lose, "numgen random mod 10 0"), 10.0, True),
-    "partition": Fault("{node} is cut off from {peers}, and with cluster.quorum it may crash", partial(_lose, ""), 10.0, True, True),
+    "slow": Fault("{node} is 200 ms farther from {peers}, and 1 % of the packets is lost", partial(_network, slow), 10.0, True),
+    "partition": Fault("{node} is cut off from {peers}, and with cluster.quorum it may crash", partial(_network, cut), 10.0, True, True),
     "power": Fault("{node} reboots at once, without writing anything to its disks", _power, 0.0, True, True),
     "manual": Fault("you make the fault, such as a power cut of {node}", lambda *_: None),
 }
