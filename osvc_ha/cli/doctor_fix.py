@@ -11,7 +11,7 @@ import click
 from osvc_ha import PROGRAM
 from osvc_ha.cli import options
 from osvc_ha.doctor import examine
-from osvc_ha.doctor.facts import Facts
+from osvc_ha.doctor.facts import Facts, Verdict
 from osvc_ha.doctor.fixing import Fix, fixes_in, make
 from osvc_ha.host import Host
 from osvc_ha.machine.ssh import ssh_to
@@ -52,6 +52,8 @@ def _made(fixes: List[Fix], read: Callable[[], Facts], node: str, shared: bool, 
         findings = dict(examine(read()))
         left = [one for one in fixes_in(findings.items(), shared) if errors.get(one.check) == ""]
     errors.update({one.check: findings[one.check].found for one in left})
+    unchecked = [check for check, error in errors.items() if not error and findings[check].verdict is Verdict.UNKNOWN]
+    errors.update({check: f"changed, but not checked: {findings[check].found}; repeat this command" for check in unchecked})
     return [one._replace(error=errors[one.check]) for one in fixes]
 
 

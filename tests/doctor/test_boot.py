@@ -7,10 +7,11 @@ import pytest
 
 from osvc_ha.cluster.listeners import Discovery
 from osvc_ha.cluster.types import Cluster, Node, Object
-from osvc_ha.doctor import examine, told
+from osvc_ha.doctor import examine, fixing, told
 from osvc_ha.doctor.facts import Boot, Change, Verdict
 from osvc_ha.doctor.fixing import fixes_in
 from osvc_ha.doctor.unused import unused_values
+from osvc_ha.host import Completed, Host
 
 ALL = frozenset({"n1", "n2", "n3"})
 BOOT = Boot(after=(), stored_names=ALL, served_names=ALL, first="find /var/lib/opensvc/osvcd.pid")
@@ -91,3 +92,16 @@ def test_a_setting_of_the_server_is_no_unused_value():
     """That of another system is."""
     [said] = unused_values(service_on(3, {}, {"redis.maxmemory": "1gb", "mongod.quiet": "true"}))
     assert "mongod.quiet" in said
+
+
+def test_a_restart_of_the_agent_counts_when_a_new_daemon_answers(monkeypatch, tmp_path):
+    """Under systemd the old daemon still answers when `om daemon restart` has ended."""
+    pid, pids = tmp_path / "pid", ["11", "11", "", "12"]
+    pid.write_text("11")
+    host = Host()
+    monkeypatch.setattr(host, "run", lambda *_: Completed(0, "", ""))
+    monkeypatch.setattr(host, "sleep", lambda _: pid.write_text(pids.pop(0)))
+    monkeypatch.setattr(fixing, "DAEMON_PIDS", (str(pid),))
+    monkeypatch.setattr(fixing.Feed, "read", lambda _: Cluster("", "", "n1", {"n1": Node("n1", True)}, {}))
+    assert fixing.make(fixing.Fix("certificate", (Change("om daemon restart"),)), host, print).error == ""
+    assert pid.read_text() == "12"
