@@ -60,6 +60,13 @@ def test_the_replica_with_the_most_data_is_chosen(dying):
     assert takeover.heirs(made.actual, made.desired) == ("n2", "n3")
 
 
+@pytest.mark.parametrize(("more", "chosen"), [({}, "n3"), ({"offset": 101}, "n2")])
+def test_a_far_replica_is_chosen_only_for_its_data(dying, more, chosen):
+    """n2 comes first in Sentinel's order, and is 150 ms away."""
+    made = dying(n2=more)
+    assert takeover.chosen(dataclasses.replace(made.actual, round_trips={"n2": 150, "n3": 2}), made.desired) == chosen
+
+
 def test_the_replicas_are_given_time_to_read(dying):
     """One is still connected to the dead process. A node without power closes no connection."""
     assert does(dying(n3={"link_up": True}))[0] == ["level grp", "ask n2", "attach grp"]

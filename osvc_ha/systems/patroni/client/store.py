@@ -4,13 +4,16 @@ from __future__ import annotations
 
 import json
 import logging
+from collections.abc import Iterable
 from contextlib import suppress
 from typing import Any, Dict
 
 from osvc_ha.host import Host
+from osvc_ha.machine import distance
 from osvc_ha.machine.etcd_api import Keys, call
 from osvc_ha.machine.http_api import Api, Tls
 from osvc_ha.planner.errors import ObserveError
+from osvc_ha.planner.round_trips import far_ones
 from osvc_ha.planner.types import Step, Verb
 from osvc_ha.systems.patroni.state import Desired, Given
 from osvc_ha.systems.patroni.state.keys import LEADER
@@ -46,21 +49,37 @@ def _status(desired: Desired, node: str) -> Dict[str, Any]:
 
 
 def heir(desired: Desired, given: Given) -> str:
-    """If etcd's leader is on this node: a node with a voter, where no database has its leader. So two never push it back and forth."""
+    """The node that should lead etcd, if etcd's leader is on this node or on a far one; else "".
+
+    That is a near node where no database has its leader. Of two replicas with equal data, the one beside etcd's leader wins the election.
+    """
     others = [node for node in desired.etcd if node not in (desired.local, *desired.dead, *desired.silent)]
-    own = _status(desired, desired.local) if others and desired.local in desired.etcd else {}
-    if not own.get("leader") or own["leader"] != own.get("member_id"):
+    if not others or desired.local not in desired.etcd:
+        return ""
+    far = far_ones(others, distance.measured(desired.addresses))
+    misplaced = _leader_among(desired, (desired.local, *far))
+    if not misplaced:
         return ""
     with suppress(ObserveError):
         every = keys_of(desired, given, given.prefix(desired.config).rpartition(f"{desired.config.scope}/")[0]).read()
         leaders = {node for key, node in every.items() if key.endswith(f"/{LEADER}")}
-        told = ((node, _status(desired, node)) for node in others if node not in leaders)
-        return next((node for node, one in told if one.get("leader") and not one.get("isLearner")), "")
+        candidates = sorted((node for node in others if node not in leaders), key=far.__contains__)
+        if misplaced in far:
+            # Leaders on several nodes disagree on what is far, and would push etcd's leader back and forth.
+            candidates = [node for node in candidates if node not in far and leaders == {desired.local}]
+        statuses = ((node, _status(desired, node)) for node in candidates)
+        return next((node for node, status in statuses if status.get("leader") and not status.get("isLearner")), "")
     return ""
 
 
+def _leader_among(desired: Desired, nodes: Iterable[str]) -> str:
+    statuses = ((node, _status(desired, node)) for node in nodes)
+    return next((node for node, status in statuses if status.get("leader") and status["leader"] == status.get("member_id")), "")
+
+
 def _move(desired: Desired, step: Step, host: Host) -> None:
-    call(_member(desired, desired.local), "maintenance/transfer-leadership", targetID=_status(desired, step.on).get("member_id", 0))
+    if leader := _leader_among(desired, (desired.local, *(desired.etcd.keys() - {desired.local, step.on}))):
+        call(_member(desired, leader), "maintenance/transfer-leadership", targetID=_status(desired, step.on).get("member_id", 0))
 
 
 def _change(desired: Desired, step: Step, host: Host) -> None:

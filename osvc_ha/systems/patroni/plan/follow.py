@@ -26,7 +26,8 @@ def follow(actual: Actual, desired: Desired) -> Plan:
         return log
     if PAUSED in actual.stored.raw and MOVING not in actual.stored.raw:
         return step("resume", "poolers", "a move has paused them, and was interrupted", desired)
-    why = "etcd's leader is on this node too; an election there would renew the ttl of a dead leader"
+    # An election in etcd would renew the ttl of a dead leader.
+    why = "a failover is quickest with etcd's leader on a near node that leads no database"
     apart = step("move-etcd", actual.etcd_heir, why, desired) if actual.etcd_heir else ()
     return revive(actual, desired) or upkeep(actual, desired) or apart or log or _archive(actual, desired)
 

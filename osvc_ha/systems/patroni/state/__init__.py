@@ -102,7 +102,7 @@ class Actual:
 
     pid, age: Patroni's process. files: ours, by name; STARTED is there from a start to a stop. no_etcd: why ``stored`` is empty.
     answers: by node. closed: nodes where nothing listens on the REST port. last_error: in this node's log.
-    etcd_heir: where etcd's leader shares this node with ours: a node that leads no database.
+    etcd_heir: the node to which etcd's leader should move, if any.
     strays: as the leader finds: living nodes whose Patroni does not answer, and whose PostgreSQL runs as a primary. now: the time.
     others: as the leader finds: what the other members run with. major: of this node's programs, read while it does not serve.
     """

@@ -25,6 +25,7 @@ from __future__ import annotations
 
 from typing import Tuple
 
+from osvc_ha.planner.round_trips import far_ones
 from osvc_ha.planner.types import Plan, Step
 from osvc_ha.systems.redis.state import Actual, Desired, Health, Sentinel, Server
 
@@ -105,8 +106,11 @@ def _in_sync(server: Server, dead: str, desired: Desired) -> bool:
 
 
 def chosen(actual: Actual, desired: Desired) -> str:
-    """The replica that is to be the master: with all data, not about to stop, and of those the first in Sentinel's order; "" for none."""
-    return next((node for node in _fullest(actual, heirs(actual, desired)) if node in desired.members), "")
+    """The replica that is to be the master: with all data, not about to stop, near, and then the first in Sentinel's order; "" for none."""
+    equal = [node for node in _fullest(actual, heirs(actual, desired)) if node in desired.members]
+    # Only the dead master's own node knows how far the others are from it.
+    far = far_ones(equal, actual.round_trips) if gone(actual, desired) == actual.local else ()
+    return next((node for node in equal if node not in far), "")
 
 
 def _fullest(actual: Actual, nodes: Tuple[str, ...]) -> Tuple[str, ...]:
