@@ -103,6 +103,9 @@ def _ip(inside: Sequence[str], *lines: str) -> None:
 class FarLab(Lab):
     """Redis."""
 
+    # New connections a second from each node. They cost the other servers so much CPU that more would be measured instead.
+    most_connections = 20.0
+
     def __init__(self, run: Run, network: Network) -> None:
         self.network = network
         addresses = tuple(f"{NETWORK}.{number}" for number in range(1, len(NODES) + 1))
@@ -134,13 +137,13 @@ class FarLab(Lab):
         wait_until("two replicas", lambda: sorted(map(self.role, self.nodes)) == ["master", "slave", "slave"], PATIENCE)
 
     def writers(self, tag: str, node: str, rate: float) -> Tuple[Client, ...]:
-        """On a node, through its HAProxy: one that keeps its connection, and one that connects for each write. Both wait 10 s."""
+        """On a node, through its HAProxy: one that keeps its connection, and one that connects for each write and waits 10 s."""
+        reconnecting = self._writer(f"{tag}-{node}-anew", node, min(rate, self.most_connections), True)
+        return self._writer(f"{tag}-{node}", node, rate, False), replace(reconnecting, persistent=False)
 
-        def writer(name: str, *flags: str) -> Client:
-            words = (self.addresses[node], str(self.write_port), name, str(rate), "10", "write", *flags)
-            return start_module(self.run, name, "osvc_ha.drill.client", words, self.inside(node))
-
-        return writer(f"{tag}-{node}", "persist"), replace(writer(f"{tag}-{node}-anew"), persistent=False)
+    def _writer(self, name: str, node: str, rate: float, reconnects: bool) -> Client:
+        words = (self.addresses[node], str(self.write_port), name, str(rate), "10", "write", *(() if reconnects else ("persist",)))
+        return start_module(self.run, name, "osvc_ha.drill.client", words, self.inside(node))
 
     def written(self, client: Client) -> frozenset[int]:
         """The writer's numbers that the leader has."""
@@ -154,6 +157,8 @@ class FarLab(Lab):
 class FarMongoLab(FarLab, MongoLab):
     """MongoDB."""
 
+    most_connections = 4.0
+
     def labels(self) -> Mapping[str, str]:
         """The primary, on each node's write port."""
         ports = {"osvc.l4.port": str(self.write_port), "osvc.l4.target_port": str(self.port)}
@@ -164,10 +169,10 @@ class FarMongoLab(FarLab, MongoLab):
         self.await_complete()
         self.await_settled(PATIENCE)
 
-    def writers(self, tag: str, node: str, rate: float) -> Tuple[Client, ...]:
-        """One on a node, through its HAProxy, with w: majority."""
-        name, uri = f"{tag}-{node}", f"mongodb://{self.addresses[node]}:{self.write_port}/?directConnection=true&w=majority"
-        return (start_module(self.run, name, "osvc_ha.drill.mongo_client", (uri, name, str(rate)), self.inside(node)),)
+    def _writer(self, name: str, node: str, rate: float, reconnects: bool) -> Client:
+        uri = f"mongodb://{self.addresses[node]}:{self.write_port}/?directConnection=true&w=majority"
+        words = (f"{uri}&serverSelectionTimeoutMS=10000", name, str(rate), "each") if reconnects else (uri, name, str(rate))
+        return start_module(self.run, name, "osvc_ha.drill.mongo_client", words, self.inside(node))
 
     def written(self, client: Client) -> frozenset[int]:
         """The writer's numbers that a majority has."""
@@ -176,6 +181,8 @@ class FarMongoLab(FarLab, MongoLab):
 
 class FarPatroniLab(FarLab, PatroniLab):
     """PostgreSQL."""
+
+    most_connections = 4.0
 
     @contextlib.contextmanager
     def serving(self) -> Iterator[None]:
@@ -196,9 +203,8 @@ class FarPatroniLab(FarLab, PatroniLab):
             self.await_complete()
         self.await_complete()
 
-    def writers(self, tag: str, node: str, rate: float) -> Tuple[Client, ...]:
-        """One on a node, through its HAProxy."""
-        return (self.client(f"{tag}-{node}", node, rate),)
+    def _writer(self, name: str, node: str, rate: float, reconnects: bool) -> Client:
+        return self.client(name, node, rate, 0, "each" if reconnects else "")
 
     def written(self, client: Client) -> frozenset[int]:
         """The writer's numbers that the leader has."""

@@ -28,18 +28,23 @@ CALM_SECONDS = 2.0
 
 
 class Played(NamedTuple):
-    """What the writers saw of a fault. replaced: another node leads after it. returned: the leader changed when the fault was undone."""
+    """What the writers saw of a fault. replaced: another node leads after it. returned: the leader changed when the fault was undone.
+
+    leader: the node that leads after it. refused: the failed operations of the worst client that connects for each.
+    """
 
     fault: str
     seen: Summary
     replaced: bool
     returned: bool
+    leader: str
+    refused: int
 
 
 def play(system: str, profile: str, faults: Sequence[str], say: Callable[[str], None], followers: bool = True) -> List[Played]:
     """One group through these faults: the keys of FAULTS, or a number of idle seconds. profile: as ``far_lab.trips_of`` reads it."""
     rows = apart("-m", [__name__, system, profile, "followers" if followers else "alone", *faults], say)
-    return [Played(fault, Summary(**seen), replaced, returned) for fault, seen, replaced, returned in rows]
+    return [Played(fault, Summary(**seen), *rest) for fault, seen, *rest in rows]
 
 
 def _pass(seconds: float) -> None:
@@ -105,7 +110,8 @@ def _perform(lab: FarLab, fault: str, tag: str) -> List[Any]:
     lab.await_whole()
     seen = summarise([one.window(since, until) for one in ledgers], {one.name: lab.written(one) for one in clients})
     print(f"{fault} at {leader}: outage {seen.outage:.2f} s, failed {seen.failed}, lost {seen.lost}; {heir} leads", file=sys.stderr)
-    return [fault, asdict(seen), heir != leader, lab.await_master() != heir]
+    refused = max(len(ledger.window(since, until).failed) for ledger in ledgers if not ledger.persistent)
+    return [fault, asdict(seen), heir != leader, lab.await_master() != heir, heir, refused]
 
 
 def main(argv: Sequence[str]) -> int:

@@ -17,8 +17,8 @@ from typing import List
 
 from osvc_ha.machine.tls import client_context
 
-from .client import outcome_of, ticks
 from .ledger import Op, Outcome
+from .worker import outcome_of, ticks
 
 TIMEOUT = 3.0
 MOST_AT_ONCE = 1000

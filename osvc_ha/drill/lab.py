@@ -18,8 +18,9 @@ from osvc_ha.cluster.addresses import is_loopback
 from osvc_ha.follower.last_look import parse_seen
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError
+from osvc_ha.sentinel.blocking import Failure, call
+from osvc_ha.sentinel.connections import Peer
 
-from .client import Failure, Wire
 from .process import Process
 from .processes import Reserved, Run, wait_until
 
@@ -241,11 +242,7 @@ class Lab:
 
     def _ask(self, node: str, port: int, command: tuple[str, ...]) -> object:
         try:
-            wire = Wire(self.addresses[node], port, 0.3)
-            try:
-                return wire.ask([command])[0]
-            finally:
-                wire.close()
+            return call(Peer(self.addresses[node], port), 0.3, *command)
         except Failure:
             return None
 

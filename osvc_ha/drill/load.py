@@ -1,6 +1,6 @@
 """Load from the outside: each client is its own process, so that none waits for another's GIL.
 
-The client itself is client.py: a loop of raw RESP on a blocking socket. Here is its parent's side:
+The client itself is client.py. Here is its parent's side:
 start clients, wait until they flow, collect their ledgers, read back what the master holds.
 """
 
@@ -14,8 +14,10 @@ from pathlib import Path
 
 from osvc_ha.planner.errors import ApplyError, ConfigError, ObserveError
 from osvc_ha.planner.frozen import frozen
+from osvc_ha.sentinel.blocking import Failure, call
+from osvc_ha.sentinel.connections import Peer
 
-from .client import PASSWORD_VARIABLE, Failure, Wire
+from .client import PASSWORD_VARIABLE
 from .ledger import Ledger, parse_ops
 from .process import Process
 from .processes import Run
@@ -127,20 +129,12 @@ def survivors(
 ) -> dict[str, frozenset[int]]:
     """Ask a server (the final master, by its own address) which numbers of each writer it holds. ObserveError if it does not answer."""
     try:
-        wire = Wire(address, port, timeout, username, password)
-        try:
-            return {client.name: _numbers(wire, client.key) for client in clients if client.writes}
-        finally:
-            wire.close()
+        peer = Peer(address, port, username, password)
+        return {
+            client.name: frozenset(map(int, call(peer, timeout, "LRANGE", client.key, "0", "-1"))) for client in clients if client.writes
+        }
     except Failure as error:
         raise ObserveError(f"{address}:{port}: acknowledged writes cannot be read back: {error}") from error
-
-
-def _numbers(wire: Wire, key: str) -> frozenset[int]:
-    (reply,) = wire.ask([("LRANGE", key, "0", "-1")])
-    if not isinstance(reply, list):
-        raise ObserveError(f"{key}: LRANGE answered {reply!r}; another program uses this key")
-    return frozenset(int(str(item)) for item in reply)
 
 
 def importable() -> dict[str, str]:

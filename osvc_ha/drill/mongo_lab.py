@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any
+from contextlib import closing
 
 from osvc_ha.planner.errors import ApplyError
 
@@ -110,14 +110,12 @@ class MongoLab(Lab):
 
     def kept(self, client: Client) -> frozenset[int]:
         """The writer's numbers that a majority of the set has. ApplyError when they cannot be read."""
-        import pymongo
         from pymongo.errors import PyMongoError
 
-        from .mongo_client import DATABASE
+        from .live.collection import Collection
 
         try:
-            reader: Any = pymongo.MongoClient(self.uri, readConcernLevel="majority", serverSelectionTimeoutMS=10000)
-            with reader:
-                return frozenset(one["_id"] for one in reader.get_database(DATABASE).get_collection(client.key).find())
+            with closing(Collection(self.uri, client.key, readConcernLevel="majority", serverSelectionTimeoutMS=10000)) as numbers:
+                return frozenset(numbers.newest(0))
         except PyMongoError as error:
             raise ApplyError(f"cannot read the acknowledged writes: {error}") from error

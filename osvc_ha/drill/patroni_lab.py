@@ -159,9 +159,9 @@ class PatroniLab(Lab):
 
         wait_until("a leader with all its standbys", complete, SECONDS, 0.2)
 
-    def client(self, name: str, node: str, rate: float, port: int = 0) -> Client:
+    def client(self, name: str, node: str, rate: float, port: int = 0, *flags: str) -> Client:
         """A writer on a node, at its listener or at another of its ports."""
-        words = (self.addresses[node], port or self.write_port, name, rate, self.password_file)
+        words = (self.addresses[node], port or self.write_port, name, rate, self.password_file, *flags)
         return start_module(self.run, name, "osvc_ha.drill.postgres_client", tuple(map(str, words)), self.inside(node))
 
     def kept(self, client: Client) -> frozenset[int]:

@@ -2,8 +2,9 @@
 
 Nodes are network namespaces, joined by a delay line with 5 % jitter and an MTU of 1280. `100+1` is a round trip of 100 ms with 1 % loss in
 each direction, and `far3` has one node 150 ms from the two others. The time-outs are those of the templates; Redis and MongoDB have no
-login. Each node has a writer that goes through its HAProxy, 20 times a second, and Redis has a second one that connects for each write.
-A limit is a constant plus a number of the longest round trip. *Nobody asks*: the same group without its followers.
+login. Each node has a writer that goes through its HAProxy, 20 times a second, and a second one that connects for each write:
+20 times a second for Redis, else 4 times. The outage is that of the first kind. A limit is a constant plus a number of the
+longest round trip. *Nobody asks*: the same group without its followers.
 """
 
 from __future__ import annotations
@@ -35,6 +36,7 @@ def _cases(system: str, profile: str) -> dict[str, Case]:
         fault: Case(f"{where}, {fault}: outage", "s", (), round(base + trips * trip, 2)) for fault, (base, trips) in LIMITS[system].items()
     }
     found.update({f"{fault} alone": Case(f"{where}, {fault}, nobody asks: outage", "s", ()) for fault in ALONE})
+    found.update({f"{fault} refused": Case(f"{where}, {fault}: failed new connections", "writes", (), 1) for fault in ("move", "kill")})
     found[IDLE] = Case(f"{where}, three idle minutes: failed writes", "writes", (), 0)
     found["moved"] = Case(f"{where}: changes of the leader without a reason", "changes", (), 0, 0)
     return {**found, "lost": Case(f"{where}: acknowledged writes lost", "writes", (), 0, 0)}
@@ -52,10 +54,11 @@ def measure(runs: int, say: Say, systems: tuple[str, ...] = tuple(LIMITS), profi
     for system, profile in ((system, profile) for system in systems for profile in profiles):
         values = defaultdict(list)
         for one in play(system, profile, [IDLE, *LIMITS[system]] * runs, say):
-            values[one.fault].append(one.seen.failed if one.fault == IDLE else one.seen.outage)
+            values[one.fault].append(one.seen.failed if one.fault == IDLE else one.seen.outage_persistent)
+            values[f"{one.fault} refused"].append(one.refused)
             values["moved"].append(one.returned + (one.replaced and one.fault not in ("move", *ALONE)))
             values["lost"].append(one.seen.lost)
         for one in play(system, profile, ALONE * runs, say, followers=False):
-            values[f"{one.fault} alone"].append(one.seen.outage)
+            values[f"{one.fault} alone"].append(one.seen.outage_persistent)
         cases += [replace(case, runs=tuple(values[key])) for key, case in _cases(system, profile).items()]
     return cases

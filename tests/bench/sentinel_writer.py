@@ -13,8 +13,8 @@ from redis.exceptions import ReadOnlyError, RedisError, ResponseError, TimeoutEr
 from redis.retry import Retry
 from redis.sentinel import MasterNotFoundError, Sentinel
 
-from osvc_ha.drill.client import follow
 from osvc_ha.drill.ledger import Op, Outcome
+from osvc_ha.drill.worker import work
 
 TIMEOUT = 1.0
 
@@ -52,8 +52,7 @@ def main(argv: list[str]) -> int:
     """See the module."""
     records, key, group, rate, *peers = argv
     sentinels = [(host, int(port)) for host, _, port in (peer.rpartition(":") for peer in peers)]
-    with open(records, "a", buffering=1, encoding="ascii") as sink:
-        follow(SentinelWriter(key, group, sentinels), float(rate), sink, sys.stdin.fileno())
+    work(SentinelWriter(key, group, sentinels), float(rate), records)
     return 0
 
 

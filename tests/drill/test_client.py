@@ -5,7 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from osvc_ha.drill import client
+from osvc_ha.drill import worker
 
 
 def test_client_keeps_its_rate_and_never_hurries_to_catch_up(monkeypatch):
@@ -16,10 +16,10 @@ def test_client_keeps_its_rate_and_never_hurries_to_catch_up(monkeypatch):
         clock.now += seconds
         return [], [], []
 
-    monkeypatch.setattr(client, "time", SimpleNamespace(monotonic=lambda: clock.now))
-    monkeypatch.setattr(client, "select", SimpleNamespace(select=wait))
+    monkeypatch.setattr(worker, "time", SimpleNamespace(monotonic=lambda: clock.now))
+    monkeypatch.setattr(worker, "select", SimpleNamespace(select=wait))
     sent = []
-    for number in islice(client.ticks(10, 0), 5):
+    for number in islice(worker.ticks(10, 0), 5):
         sent.append(clock.now)
         clock.now += 3.0 if number == 2 else 0.01
     assert sent == pytest.approx([0.0, 0.1, 3.1, 3.2, 3.3])

@@ -19,7 +19,7 @@ from typing import Any
 import pymongo
 from mongods import ask, states
 
-from osvc_ha.drill.mongo_client import DATABASE
+from osvc_ha.drill.live.parts import SCRATCH
 
 SECONDS = 20
 USER, _, PASSWORD = os.environ.get("MONGO_LOGIN", "").partition(":")
@@ -35,7 +35,7 @@ def main(words: Sequence[str]) -> Any:
         return {member["host"]: [member["votes"], member["priority"]] for member in members}
     client: Any = pymongo.MongoClient(words[1], readConcernLevel="majority", serverSelectionTimeoutMS=SECONDS * 1000, **LOGIN)
     with client:
-        found = client.get_database(DATABASE).get_collection(words[2])
+        found = client.get_database(SCRATCH).get_collection(words[2])
         if words[0] == "write":
             concerned = found.with_options(write_concern=pymongo.WriteConcern("majority", wtimeout=SECONDS * 1000))
             return [concerned.insert_one({"_id": number}).inserted_id for number in range(int(words[3]), int(words[4]) + 1)]

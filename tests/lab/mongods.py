@@ -11,6 +11,7 @@ from typing import Any, Optional
 
 from osvc_ha.drill import mongo_client
 from osvc_ha.drill.ledger import Ledger, parse_ops
+from osvc_ha.drill.live.parts import SCRATCH
 from osvc_ha.drill.load import importable
 from osvc_ha.drill.mongo_program import find_mongod
 from osvc_ha.drill.process import Process
@@ -192,5 +193,5 @@ class Writer:
         import pymongo
 
         with pymongo.MongoClient(self.uri, readConcernLevel="majority", serverSelectionTimeoutMS=20000) as client:
-            kept = {each["_id"] for each in client.get_database(mongo_client.DATABASE).get_collection(self.tag).find()}
+            kept = {each["_id"] for each in client.get_database(SCRATCH).get_collection(self.tag).find()}
         return self.ledger().acked - kept

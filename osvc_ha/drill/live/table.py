@@ -21,35 +21,40 @@ ERRORS = (psycopg.Error,)
 
 
 class Table:
-    """A Store. config: with `role` and `password_file`."""
+    """The Store for PostgreSQL. client: tells the rows of several writers apart. options: as psycopg takes them."""
 
-    def __init__(self, config: Any, address: str, port: int, seconds: float, host: Host) -> None:
-        login: Any = {"user": config.role, "password": read_password(config.password_file, host), "dbname": "postgres"}
-        # A node without power closes no connection.
-        login.update(keepalives_idle=1, keepalives_interval=1, tcp_user_timeout=int(3000 * seconds))
-        self._session = psycopg.connect(
-            host=address, port=port, connect_timeout=int(seconds), autocommit=True, prepare_threshold=None, **login
-        )
+    def __init__(self, name: str = SCRATCH, client: str = "", **options: Any) -> None:
+        self._name, self._client = name, client
+        # No prepared statements: a pooler changes the server under them.
+        self._session = psycopg.connect(autocommit=True, prepare_threshold=None, **options)
 
     def prepare(self) -> None:
-        """Create it."""
-        self._session.execute(f"CREATE TABLE {SCRATCH} (number int PRIMARY KEY)")
+        """Create the table."""
+        self._session.execute(f"CREATE TABLE {self._name} (client text, number int, PRIMARY KEY (number, client))")
 
     def write(self, number: int) -> None:
-        """One commit."""
-        self._session.execute(f"INSERT INTO {SCRATCH} VALUES (%s)", (number,))
+        """Commit one row."""
+        self._session.execute(f"INSERT INTO {self._name} VALUES (%s, %s)", (self._client, number))
 
     def newest(self, count: int) -> Iterable[int]:
-        """Empty without the table."""
+        """Read the highest numbers; none without the table."""
         try:
-            return [row[0] for row in self._session.execute(f"TABLE {SCRATCH} ORDER BY 1 DESC LIMIT %s", (count,))]
+            return [row[0] for row in self._session.execute(f"SELECT number FROM {self._name} ORDER BY 1 DESC LIMIT %s", (count,))]
         except psycopg.errors.UndefinedTable:
             return ()
 
     def drop(self) -> None:
-        """Drop it."""
-        self._session.execute(f"DROP TABLE IF EXISTS {SCRATCH}")
+        """Drop the table."""
+        self._session.execute(f"DROP TABLE IF EXISTS {self._name}")
 
     def close(self) -> None:
         """End the session."""
         self._session.close()
+
+
+def open_table(config: Any, address: str, port: int, seconds: float, host: Host) -> Table:
+    """Log in with the keywords `role` and `password_file`."""
+    login: Any = {"user": config.role, "password": read_password(config.password_file, host), "dbname": "postgres"}
+    # A node without power closes no connection.
+    login.update(keepalives_idle=1, keepalives_interval=1, tcp_user_timeout=int(3000 * seconds))
+    return Table(host=address, port=port, connect_timeout=int(seconds), **login)

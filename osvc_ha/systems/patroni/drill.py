@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Tuple
 
 from osvc_ha.drill.live.parts import Drill
-from osvc_ha.drill.live.table import ERRORS, Table
+from osvc_ha.drill.live.table import ERRORS, open_table
 from osvc_ha.follower.log_lines import local_time
 from osvc_ha.systems.patroni.config import LOG
 
@@ -15,4 +15,4 @@ def _parse(line: str) -> Tuple[float, str]:
 
 
 STAGES = {"Postgresql is not running": "noticed", "promoted self to leader|starting primary after failure": "promoted", "Demoting self": ""}
-DRILL = Drill(Table, ERRORS, lambda config: config.file(LOG), STAGES, _parse)
+DRILL = Drill(open_table, ERRORS, lambda config: config.file(LOG), STAGES, _parse)

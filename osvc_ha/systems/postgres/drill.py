@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Tuple
 
 from osvc_ha.drill.live.parts import Drill
-from osvc_ha.drill.live.table import ERRORS, Table
+from osvc_ha.drill.live.table import ERRORS, open_table
 
 
 def _parse(line: str) -> Tuple[float, str]:
@@ -17,4 +17,4 @@ def _parse(line: str) -> Tuple[float, str]:
 
 
 STAGES = {"LOG:  database system is ready": "promoted", "LOG:  database system (is shut down|was interrupted)": ""}
-DRILL = Drill(Table, ERRORS, lambda config: Path(config.log), STAGES, _parse)
+DRILL = Drill(open_table, ERRORS, lambda config: Path(config.log), STAGES, _parse)

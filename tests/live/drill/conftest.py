@@ -7,9 +7,10 @@ from dataclasses import dataclass
 
 import pytest
 
-from osvc_ha.drill.client import Failure, Wire
 from osvc_ha.drill.process import Process
 from osvc_ha.drill.processes import Reserved, Run, reserve
+from osvc_ha.sentinel.blocking import Failure, Session
+from osvc_ha.sentinel.connections import Peer
 
 
 @dataclass
@@ -23,7 +24,7 @@ class Redis:
 
     def ask(self, *command: str) -> object:
         """One command over a connection of its own."""
-        wire = Wire(self.address, self.port, 30.0)
+        wire = Session(Peer(self.address, self.port), 30.0)
         try:
             return wire.ask([command])[0]
         finally:

@@ -23,6 +23,12 @@ def test_only_the_loss_of_the_leader_replaces_it(system):
     assert played[0].seen.failed == 0
 
 
+@pytest.mark.parametrize("system", far_lab.LABS)
+def test_a_move_passes_over_the_far_node(system):
+    """n2 would be next by the order of the nodes."""
+    assert {one.leader for one in play(system, "far2", ["move", "move"], print)} == {"n1", "n3"}
+
+
 def test_a_replica_set_with_a_login_begins_at_250_ms():
     """Until there is a user, one check of a member takes three sessions."""
     assert apart(__file__, [], print) == 0
