@@ -180,9 +180,22 @@ class Resource:
         except HaError as error:
             return Health(Status.UNDEF, (str(error),))
 
+    def _observe_if_stopped(self, config: Any, cluster: Cluster) -> Any:
+        """The state of a member that is down, without waiting for dead nodes; None for any other resource.
+
+        Agent 3 asks five times between a boot and the start, and a dead node would cost its time-out each time.
+        """
+        system, service = self.system, cluster.objects.get(self.path)
+        dead = {name: replace(node, silent=True) for name, node in cluster.nodes.items() if not node.alive and name != cluster.local}
+        instance = service.instances.get(cluster.local) if service else None
+        if not (dead and system.group and system.servers) or (instance and instance.avail in ("up", "warn")):
+            return None
+        actual = system.observe(config, replace(cluster, nodes={**cluster.nodes, **dead}), self.host)
+        return actual if not any(system.servers(actual)) and judge(system, config, cluster, actual).status is Status.DOWN else None
+
     def _judged(self, config: Any, cluster: Cluster) -> Health:
         try:
-            actual = self.system.observe(config, cluster, self.host)
+            actual = self._observe_if_stopped(config, cluster) or self.system.observe(config, cluster, self.host)
         except ObserveError as error:
             return Health(Status.UNDEF, (str(error),))
         servers.keep(self.system, self.path, self.rid, actual, self.host)

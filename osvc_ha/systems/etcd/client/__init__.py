@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from contextlib import suppress
 from dataclasses import replace
-from typing import Union
+from typing import Set, Union
 
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
@@ -39,13 +39,16 @@ def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
     )
     if not wanted.scope:
         return actual
-    return _with_members(replace(actual, issued=not unfit and certificates.is_issued(wanted, host)), wanted, host)
+    silent = {name for name, node in cluster.nodes.items() if node.silent}
+    return _with_members(replace(actual, issued=not unfit and certificates.is_issued(wanted, host)), wanted, silent, host)
 
 
-def _with_members(actual: Actual, wanted: Desired, host: Host) -> Actual:
+def _with_members(actual: Actual, wanted: Desired, silent: Set[str], host: Host) -> Actual:
     config = wanted.config
 
     def status(node: str) -> Union[Answer, ObserveError]:
+        if node in silent:
+            return ObserveError("its node is silent")
         try:
             return parse_answer(call(members.api(config, wanted.url(node)), "maintenance/status"))
         except ObserveError as error:
