@@ -48,7 +48,7 @@ DOORS_IN_PATHS = """
 PRINTING = {"cli", "drill"}
 CATCHING = {"agents"}
 # Commands, and the drills behind one of them: run by people, in a virtualenv with the libraries that setup.cfg names.
-FOR_PEOPLE = {"cli", "drill", "drill.py"}
+FOR_PEOPLE = {"cli", "drill", "drill.py", "blocking.py"}
 # What a command alone imports, though it is no command: these packages, where it uses them.
 FOR_A_COMMAND = {PACKAGE / "doctor" / "dates.py": {"requests", "urllib3"}}
 # Imported only by agent 2.1.

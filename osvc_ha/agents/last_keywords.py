@@ -45,9 +45,13 @@ class Memory(NamedTuple):
                 raise
             return last, f"{error}; the previous keywords stay in use"
 
+    def has(self, given: Mapping[str, str]) -> bool:
+        """Are these the remembered keywords?"""
+        return bool(self.rid) and self._read() == given
+
     def keep(self, given: Mapping[str, str], services: Optional[Container[str]] = None) -> None:
         """Remember valid keywords. A full disk is no error. services: the existing ones; the memory of any other is removed."""
-        if not self.rid or self._read() == given:
+        if not self.rid or self.has(given):
             return
         for name in self.host.names(DIRECTORY) if services is not None else ():
             if unquote(name) not in (services or ()):

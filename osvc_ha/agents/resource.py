@@ -125,8 +125,7 @@ class Resource:
                 name = self.system.name
                 more = f"stopping {name} may hand over to another node, which needs the agent; start it (om daemon start), or"
                 raise type(error)(f"{error}; {more} end the processes of {name} by hand if no handover is needed") from error
-        here = local_name()
-        return Cluster("", "", here, {here: Node(here, True)}, {})
+        return _alone()
 
     def refusal(self) -> str:
         """Why a start would certainly be refused (a mistake in the keywords, or an unsafe plan); "" otherwise.
@@ -167,7 +166,8 @@ class Resource:
     def _health(self) -> Health:
         try:
             config, mistake = self._in_force(Verb.START)
-            cluster = self.read()
+            # An agent asks only on the service's nodes. Keywords that are not remembered yet need the cluster once.
+            cluster = _alone() if self.system.local and self._memory.has(self._said()) else self.read()
             found = cluster.objects.get(self.path)
             if found is not None and found.scope and cluster.local not in found.scope:
                 return Health(Status.NA, (f"{cluster.local} is not in the scope of {self.path}",))
@@ -200,3 +200,8 @@ class Resource:
             return Health(Status.UNDEF, (str(error),))
         servers.keep(self.system, self.path, self.rid, actual, self.host)
         return history.with_backups(judge(self.system, config, cluster, actual), self.system, config, cluster, actual, self.host)
+
+
+def _alone() -> Cluster:
+    here = local_name()
+    return Cluster("", "", here, {here: Node(here, True)}, {})

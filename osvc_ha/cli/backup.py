@@ -16,9 +16,10 @@ from osvc_ha.backups import history
 from osvc_ha.backups.files import take_cold
 from osvc_ha.backups.kinds import PART, Storage, backup_of
 from osvc_ha.backups.verdict import BACKUP, VERIFICATION
-from osvc_ha.cli import KINDS, ages, backups, options
+from osvc_ha.cli import ages, backups, options
 from osvc_ha.cli.service import from_snapshot
 from osvc_ha.cli.targets import of_any_node
+from osvc_ha.cli.tree import KINDS
 from osvc_ha.cluster.types import short_name
 from osvc_ha.drill.live.target import STEP_SECONDS, Target
 from osvc_ha.machine import scratch

@@ -19,7 +19,7 @@ def command(shell: str) -> None:
     osvc-ha completion bash > /etc/bash_completion.d/osvc-ha
     osvc-ha completion zsh > /usr/local/share/zsh/site-functions/_osvc-ha
     """
-    from osvc_ha.cli import group
+    from osvc_ha.cli.tree import group
 
     made = get_completion_class(shell)
     if made is None:

@@ -20,7 +20,7 @@ def command() -> None:
     osvc-ha man | man -l -
     osvc-ha man > /usr/local/share/man/man1/osvc-ha.1
     """
-    from osvc_ha.cli import EPILOG, group
+    from osvc_ha.cli.tree import EPILOG, group
 
     lines = [f'.TH OSVC-HA 1 "" "osvc-ha {__version__}"', ".SH NAME", f"{PROGRAM} \\- {_text(group.help or '')}"]
     lines += [".SH SYNOPSIS", f".B {_text(PROGRAM)}", "COMMAND [OPTIONS]", ".SH COMMANDS"]

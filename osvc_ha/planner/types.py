@@ -200,7 +200,7 @@ class System(Generic[ConfigT, ActualT, DesiredT]):
     facts: (name, value) of what is as it should be (who is master): for an operator who asks. No colon in a name.
     apply_all: does a whole plan at once, where what is written has a transaction of its own; instead of ``apply``.
     needs: packages that ``observe`` and ``apply`` import beyond Python's own library.
-    stops_alone: STOP asks nothing of the cluster, so that it can be done while no agent answers.
+    stops_alone: STOP asks nothing of the cluster, so that it can be done while no agent answers. local: nor does its status.
     glance: what the last ``observe`` of this process read, where the system can see that it still holds; None where it cannot. For what no
     verb rests on.
     servers: the processes of the system on this node, by the last ``observe``; 0 for one that does not run. The follower watches them, and
@@ -236,3 +236,4 @@ class System(Generic[ConfigT, ActualT, DesiredT]):
     stepwise: bool = False
     measures: Optional[Callable[[ActualT, DesiredT], Measures]] = None
     group: Optional[Callable[[ActualT, DesiredT], Group]] = None
+    local: bool = False

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from osvc_ha.cli import COMMANDS
+from osvc_ha.cli.tree import COMMANDS
 
 if TYPE_CHECKING:
     from conftest import Command

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from osvc_ha.agents import last_keywords, last_start, v3
-from osvc_ha.cli import options, resource
+from osvc_ha.cli import driver, resource
 from osvc_ha.planner.reconcile import Health
 from osvc_ha.planner.types import Status
 from osvc_ha.registry import load_system
@@ -86,7 +86,7 @@ def test_a_fault_of_ours_is_undef(osvc_ha: Command, follower: list[str], tmp_pat
 
     monkeypatch.setenv("OPENSVC_RID", "app#1")
     monkeypatch.setattr(last_keywords, "DIRECTORY", tmp_path / "keywords")
-    monkeypatch.setattr(options, "load_system", lambda name: replace(load_system(name), observe=observe))
+    monkeypatch.setattr(driver, "load_system", lambda name: replace(load_system(name), observe=observe))
     done = osvc_ha("resource", "follow", "status", *follower)
     assert (done.code, done.err) == (5, "follow status: ValueError: 100%%; this is a fault of osvc_ha\n")
 
@@ -116,13 +116,13 @@ def mute(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
 def test_each_verb_ends_before_the_agent_cuts_it_off(agents: str, ours: str) -> None:
     """Its own deadline and what may come after it are below the time-out of every section on 3."""
     text = v3.TIMEOUTS[agents]
-    assert resource.WITHIN[ours] + resource.GRACE < int(text[:-1]) * {"m": 60, "s": 1}[text[-1]]
+    assert resource.WITHIN[ours] + driver.GRACE < int(text[:-1]) * {"m": 60, "s": 1}[text[-1]]
 
 
 @pytest.mark.parametrize(("verb", "code"), [("status", 5), ("start", 5), ("info", 5)])
 def test_what_takes_too_long_ends(osvc_ha: Command, mute: None, monkeypatch: pytest.MonkeyPatch, verb: str, code: int) -> None:
     """With a sentence and, for a status, as undef: what an agent cuts off itself counts as down."""
-    monkeypatch.setattr(resource, "GRACE", 0.1)
+    monkeypatch.setattr(driver, "GRACE", 0.1)
     done = osvc_ha("resource", "haproxy", verb, *WEB, "--within", "0.2")
     assert done.code == code and f"haproxy {verb}: timed out after 0.3 s" in done.err
 
@@ -148,3 +148,15 @@ def test_agent_3_hears_up_at_the_end_of_a_start_that_ended_well(
     assert (done.code, done.err) == (0, "no majority yet\n")
     monkeypatch.setattr(os, "getppid", lambda: 1)
     assert osvc_ha("resource", "follow", "status", *follower).code == 2
+
+
+def test_the_status_of_a_follower_needs_neither_the_agent_nor_click(follower: list[str], tmp_path: Path) -> None:
+    """Agent 3 runs it more often than any other command."""
+    keywords = dict(word.split("=", 1) for word in follower if "=" in word)
+    env = {f"OSVC_HA_{name.upper()}": value for name, value in keywords.items()} | {"OPENSVC_RID": "app#1", "OPENSVC_NAME": WEB[1]}
+    own = f"from osvc_ha.agents import last_keywords as k, last_start as s; k.DIRECTORY = s.DIRECTORY = k.Path({str(tmp_path)!r})"
+    argv = [sys.executable, "-Ximporttime", "-c", f"{own}; from osvc_ha.cli import main; main()", "resource", "follow"]
+    subprocess.run([*argv, "start", *follower], env=env, check=True, capture_output=True, timeout=60)
+    done = subprocess.run([*argv, "status"], env=env, capture_output=True, text=True, timeout=60)
+    assert done.returncode == 0 and "pid: " in done.stdout
+    assert not {"click", "osvc_ha.sources.cluster"} & set(done.stderr.split())

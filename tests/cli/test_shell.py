@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 
-from osvc_ha.cli import COMMANDS, group
+from osvc_ha.cli.tree import COMMANDS, group
 
 BASH = """
 source <("{program}" completion bash)

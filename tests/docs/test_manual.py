@@ -12,7 +12,7 @@ from pathlib import Path
 import click
 import pytest
 
-from osvc_ha.cli import group
+from osvc_ha.cli.tree import group
 from osvc_ha.planner.types import Verb
 
 TREE = Path(__file__).parents[2]

@@ -41,7 +41,8 @@ def command(*_, **__):
     logging.getLogger("library").warning("%r", secret)
     raise RuntimeError(f"Illegal header value {secret.encode()}")
 
-cli.group = command
+from osvc_ha.cli import tree
+tree.group = command
 cli.main()
 """
 

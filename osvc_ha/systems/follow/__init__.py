@@ -21,4 +21,5 @@ SYSTEM: System[Config, Actual, Desired] = System(
     notes=notes,
     facts=facts,
     stops_alone=True,
+    local=True,
 )

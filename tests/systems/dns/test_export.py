@@ -9,7 +9,7 @@ import dns.zone
 import pytest
 from click.testing import CliRunner
 
-from osvc_ha.cli import group
+from osvc_ha.cli.tree import group
 
 SNAPSHOT = {
     "format": "osvc-ha-snapshot",

@@ -8,7 +8,7 @@ import pytest
 from click.testing import CliRunner
 from cloudflare_lab import CLUSTER, MARK
 
-from osvc_ha.cli import group
+from osvc_ha.cli.tree import group
 
 HEAD = {"format": "osvc-ha-snapshot", "version": 1, "cluster": {"id": CLUSTER, "name": "lab"}, "local": "n1"}
 FORKING = {"start": "/usr/share/osvc-ha/bin/osvc-ha resource dns start"}

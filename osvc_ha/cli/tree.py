@@ -1,0 +1,156 @@
+"""The tree of commands. Each command has a file, which is imported only when it is called, so that hooks stay fast."""
+
+from __future__ import annotations
+
+import importlib
+import os
+import sys
+from collections.abc import Sequence
+from typing import Optional
+
+import click
+
+import osvc_ha
+from osvc_ha.machine.output import clean
+from osvc_ha.planner.errors import ApplyError, ConfigError, HaError, NotConverged, ObserveError, UnsafePlan
+
+COMMANDS = {
+    "plan": "Show the steps that a start, stop or follow would take, with reasons. Changes nothing.",
+    "apply": "Take the steps that plan shows.",
+    "status": "Show whether each service is serving, and if not, why.",
+    "watch": "Follow placement changes until stopped.",
+    "resource": "Run a resource for OpenSVC, or by hand: start, stop, status, info, provision, unprovision, check.",
+    "labels": "List the services that opted in to L4 load balancing, with their labels' errors.",
+    "dns": "Show or remove the DNS records that osvc_ha manages.",
+    "drill": "Make one fault in a running service under load, and measure what its clients see.",
+    "restart": "Restart the instances of a service one at a time, the leader last.",
+    "recover": "Go on with the survivors of a service that has lost its majority for good.",
+    "retry": "Let the agents try a failed start again.",
+    "thaw": "Undo the freeze that the agent has made at its start, once a majority of the nodes is up. A hook runs it.",
+    "backup": "Take a backup of a service, list its backups, or verify that the newest one restores.",
+    "timeline": "Tell the last failover of a service, from the logs of all nodes.",
+    "redis": "Back up or restore a Redis group, or change its password.",
+    "mongo": "Back up or restore a replica set, or force or rename its members.",
+    "patroni": "Import, back up or restore a Patroni cluster, or name the node with the newest data.",
+    "etcd": "Back up an etcd cluster, or restore one that has lost its majority.",
+    "password": "Show the generated password of a service. Requires root.",
+    "drbd": "Show, check and repair DRBD resources; also the handlers that DRBD calls.",
+    "snapshot": "Write the cluster's state to a file that the other commands can read.",
+    "install": "Install hooks, templates and drivers for OpenSVC on this node, or remove them.",
+    "doctor": "Find problems on this node and in the cluster that would break a failover, with the command that fixes each.",
+    "conformance": "Test a driver on this machine: repeated starts, programs that hang, drivers killed half way.",
+    "demo": "Run Redis, MongoDB, PostgreSQL and a web service on three local nodes, inject faults, and measure.",
+    "completion": "Print the completion script for bash, zsh or fish.",
+    "man": "Print the manual page.",
+}
+
+EPILOG = """\b
+Start here, without a cluster:
+  osvc-ha demo
+Preview the changes on a node, or with a colleague's snapshot:
+  osvc-ha plan haproxy
+  osvc-ha plan haproxy --snapshot bug.json --node n2
+Exit codes: 0 done or nothing to do, 2 wrong input or configuration, 3 the state is unknown,
+4 refused as unsafe, 5 a step failed, 6 steps done but not converged.
+Messages name pages as docs/...; they are in /usr/share/osvc-ha/docs after `osvc-ha install`."""
+
+KINDS = {ConfigError: "config", ObserveError: "observe", UnsafePlan: "unsafe", ApplyError: "apply", NotConverged: "not-converged"}
+USAGE = 2
+STOPPED = 130
+
+
+class Lazy(click.Group):
+    """A group that imports a command's module when the command is called."""
+
+    def list_commands(self, ctx: click.Context) -> list[str]:
+        """The commands in the order in which to learn them."""
+        return list(COMMANDS)
+
+    def get_command(self, ctx: click.Context, cmd_name: str) -> Optional[click.Command]:
+        """Import the command's module."""
+        if cmd_name not in COMMANDS:
+            return None
+        module = importlib.import_module(f"osvc_ha.cli.{cmd_name}")
+        command: click.Command = module.command
+        return command
+
+    def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        """List the commands from the table above, so that --help imports none of them."""
+        with formatter.section("Commands"):
+            formatter.write_dl(list(COMMANDS.items()))
+
+
+def _show_version(ctx: click.Context, _: click.Parameter, asked: bool) -> None:
+    """click's own option reads the version for every command, and in a source tree that takes a call of git."""
+    if asked and not ctx.resilient_parsing:
+        click.echo(f"osvc-ha, version {osvc_ha.__version__}")
+        ctx.exit()
+
+
+@click.group(cls=Lazy, epilog=EPILOG, context_settings={"help_option_names": ["-h", "--help"], "max_content_width": 110})
+@click.option("--version", is_flag=True, is_eager=True, expose_value=False, callback=_show_version, help="Show the version and exit.")
+def group() -> None:
+    """Keep Redis, HAProxy and other stateful services in line with OpenSVC's placement."""
+
+
+def run(words: Sequence[str]) -> None:
+    """Run a command, and exit. An error is one line (or one JSON object) and an exit code, never a traceback."""
+    try:
+        code = group(words, prog_name="osvc-ha", standalone_mode=False)
+        # A handler that the kernel starts has no standard streams.
+        if sys.stdout is not None:
+            sys.stdout.flush()
+        sys.exit(code if isinstance(code, int) else 0)
+    except HaError as error:
+        _fail(words, _kind(error), str(error), error.exit_code, error.found)
+    except click.ClickException as error:
+        if type(error).__name__ == "NoArgsIsHelpError":
+            # click 8.2 and later raise this error with the help as its message; older versions print the help.
+            error.show()
+            sys.exit(USAGE)
+        _fail(words, "usage", f"{error.format_message()}{_try(error)}", USAGE)
+    except ModuleNotFoundError as error:
+        if (error.name or "").startswith("osvc_ha"):
+            raise
+        from osvc_ha.machine.extras import missing
+
+        _fail(words, "config", missing(error), USAGE)
+    except PermissionError as error:
+        _fail(words, "config", f"{error.filename or 'this'}: {error.strerror}; try as root, by sudo", USAGE)
+    except (click.Abort, KeyboardInterrupt):
+        _fail(words, "stopped", "stopped", STOPPED)
+    except BrokenPipeError:
+        # The reader has closed the pipe (`| head`). Python must not fail again when it flushes its buffers at the end.
+        # click exits with 1, without a message, when this happens during a command.
+        os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
+        sys.exit(0)
+    except OSError as error:
+        # For example a missing system program, or a full disk.
+        _fail(words, "apply", f"{error.filename or 'this machine'}: {error.strerror or error}", ApplyError.exit_code)
+
+
+def _kind(error: HaError) -> str:
+    return next((kind for family, kind in KINDS.items() if isinstance(error, family)), "error")
+
+
+def _try(error: click.ClickException) -> str:
+    ctx = getattr(error, "ctx", None)
+    return f" (`{ctx.command_path} --help` shows how)" if ctx is not None else ""
+
+
+def _fail(words: Sequence[str], kind: str, message: str, code: int, found: Optional[dict[str, object]] = None) -> None:
+    from osvc_ha.agents.words import without_secrets
+
+    line = " ".join(without_secrets(clean(message)).split())
+    if _wants_json(words):
+        import json
+
+        click.echo(json.dumps({**(found or {}), "error": {"kind": kind, "message": line}}, indent=2, sort_keys=True))
+    else:
+        click.echo(f"osvc-ha: {line}", err=True)
+    sys.exit(code)
+
+
+def _wants_json(words: Sequence[str]) -> bool:
+    """Look for --format json in the raw arguments: they may contain the mistake that prevented parsing."""
+    return "--format=json" in words or ("--format", "json") in zip(words, words[1:])
