@@ -9,7 +9,7 @@ from typing import Tuple
 
 import redis
 
-from osvc_ha.sentinel.blocking import Failure
+from osvc_ha.sentinel.blocking import Failure, Session
 from osvc_ha.sentinel.connections import Peer
 
 from .ledger import Outcome
@@ -18,6 +18,13 @@ from .worker import Worker, outcome_of, work
 
 PASSWORD_VARIABLE = "OSVC_HA_DRILL_CREDENTIALS"
 OUTCOMES = {redis.ReadOnlyError: Outcome.READONLY, redis.ConnectionError: Outcome.RESET, redis.TimeoutError: Outcome.TIMEOUT}
+
+
+class Wire(Session):
+    """A connection to a server of a lab, which has no TLS."""
+
+    def __init__(self, address: str, port: int, timeout: float, username: str = "", password: str = "") -> None:
+        super().__init__(Peer(address, port, username, password), timeout)
 
 
 class _Load(RedisList):

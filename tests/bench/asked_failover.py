@@ -11,12 +11,11 @@ from dataclasses import replace
 
 from stage import TEMPLATES, Say, Seen, cluster, make_ready, settle, writers
 
+from osvc_ha.drill.client import Wire
 from osvc_ha.drill.lab import GROUP, Lab
 from osvc_ha.drill.load import wait_flowing
 from osvc_ha.drill.processes import wait_until
 from osvc_ha.drill.report import Case
-from osvc_ha.sentinel.blocking import Session
-from osvc_ha.sentinel.connections import Peer
 
 LEAST_RUNS = 20
 READY_SECONDS = 60.0
@@ -62,7 +61,7 @@ def _listeners(lab: Lab, node: str) -> int:
 
 
 def _ask(lab: Lab, node: str, *command: str) -> object:
-    wire = Session(Peer(lab.addresses[node], lab.sentinel_port), 1.0)
+    wire = Wire(lab.addresses[node], lab.sentinel_port, 1.0)
     try:
         return wire.ask([command])[0]
     finally:

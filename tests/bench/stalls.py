@@ -21,13 +21,12 @@ from pathlib import Path
 
 from stage import TEMPLATES, Say, Seen, settle, sleep_until, writers
 
+from osvc_ha.drill.client import Wire
 from osvc_ha.drill.lab import GROUP, Lab
 from osvc_ha.drill.load import wait_flowing
 from osvc_ha.drill.process import residents
 from osvc_ha.drill.processes import Run
 from osvc_ha.drill.report import Case
-from osvc_ha.sentinel.blocking import Session
-from osvc_ha.sentinel.connections import Peer
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lab"))
 
@@ -122,7 +121,7 @@ def _epoch(lab: Lab) -> int:
 
 
 def _epoch_of(lab: Lab, node: str) -> int:
-    wire = Session(Peer(lab.addresses[node], lab.sentinel_port), 5.0)
+    wire = Wire(lab.addresses[node], lab.sentinel_port, 5.0)
     try:
         answer = wire.ask([("SENTINEL", "MASTER", GROUP)])[0]
     finally:

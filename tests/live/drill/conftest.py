@@ -7,10 +7,9 @@ from dataclasses import dataclass
 
 import pytest
 
+from osvc_ha.drill.client import Failure, Wire
 from osvc_ha.drill.process import Process
 from osvc_ha.drill.processes import Reserved, Run, reserve
-from osvc_ha.sentinel.blocking import Failure, Session
-from osvc_ha.sentinel.connections import Peer
 
 
 @dataclass
@@ -24,7 +23,7 @@ class Redis:
 
     def ask(self, *command: str) -> object:
         """One command over a connection of its own."""
-        wire = Session(Peer(self.address, self.port), 30.0)
+        wire = Wire(self.address, self.port, 30.0)
         try:
             return wire.ask([command])[0]
         finally:

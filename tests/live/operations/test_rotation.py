@@ -5,10 +5,9 @@ from concurrent.futures import ThreadPoolExecutor
 import pymongo
 import pytest
 
+from osvc_ha.drill.client import Failure, Wire
 from osvc_ha.drill.load import start_client, wait_flowing
 from osvc_ha.drill.scenes import run_under
-from osvc_ha.sentinel.blocking import Failure, Session
-from osvc_ha.sentinel.connections import Peer
 
 pytestmark = pytest.mark.timeout(400)
 
@@ -33,14 +32,14 @@ def test_no_client_of_redis_fails_however_often_a_rotation_is_interrupted(redis)
     redis.stop("n3")
     assert "its instance is down" in redis.rotate("new").err
     redis.start("n3")
-    Session(Peer(redis.addresses["n3"], redis.redis_port, secret="old"), 5).close()
+    Wire(redis.addresses["n3"], redis.redis_port, 5, password="old").close()
     under_load("new", lambda: redis.rotate("new", "--finish"))
     redis.stop("n1")
     redis.start("n1")
     for address in redis.addresses.values():
-        assert Session(Peer(address, redis.write_port, secret="new"), 5).ask([("SET", "a", "1")]) == ["OK"]
+        assert Wire(address, redis.write_port, 5, password="new").ask([("SET", "a", "1")]) == ["OK"]
         with pytest.raises(Failure, match="WRONGPASS"):
-            Session(Peer(address, redis.redis_port, secret="old"), 5)
+            Wire(address, redis.redis_port, 5, password="old")
 
 
 def test_mongo_gets_its_password_after_an_interruption(mongo):
