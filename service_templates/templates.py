@@ -104,7 +104,7 @@ def template(source: str, tree: str) -> str:
 
 
 def rows(source: str) -> str:
-    """The rows of the table of values, as the page has them."""
+    """The rows of the table of values, as the page has them. A keyword is explained once, on the page of its system."""
     known = _Systems(source)
     found, words, comment = "", "", ""
     for line in known.values(source.partition("\n[env]\n")[2], "2.1"):
@@ -115,9 +115,7 @@ def rows(source: str) -> str:
             comment = line[2:]
         elif value and not value.group(1).startswith("osvc."):
             keyword = known.keyword(value.group(1))
-            text = (keyword.text if keyword else "") + words or comment
-            if keyword and keyword.name != value.group(1):
-                text += f" The keyword `{keyword.name}`."
+            text = (f"[{keyword.name}](../systems/{known.owner(keyword)}.md#keywords)." if keyword else "") + words or comment
             found += f"| `{value.group(1)}` | {f'`{value.group(2)}` ' if value.group(2) else ''}| {text.strip()} |\n"
             words = ""
     return found
@@ -141,6 +139,10 @@ class _Systems:
                 if found and found.group(1) == value:
                     return keyword
         return None
+
+    def owner(self, keyword: Keyword) -> str:
+        """The system that has this keyword."""
+        return next(system for system in self._given if any(own is keyword for own in load_system(system).keywords))
 
     def values(self, env: str, tree: str) -> Iterator[str]:
         """The lines of [env], with the defaults of the keywords."""

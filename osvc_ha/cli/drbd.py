@@ -66,7 +66,7 @@ def reaching(function: F) -> F:
 @command.command("fence-peer")
 @click.argument("resource", required=False, default="")
 @click.option("--peer", default="", help="The peer, by its name in the cluster. Default: what DRBD says (DRBD_PEER).")
-@click.option("--within", "--seconds", "seconds", default=30.0, show_default=True, help="Decide within these.")
+@click.option("--within", "--seconds", "seconds", default=30.0, show_default=True, help="The time limit in seconds.")
 @click.option("--directory", type=click.Path(path_type=Path), default="/run/osvc_ha/drbd", help="Where the evidence is logged.")
 @seen_by
 @reaching

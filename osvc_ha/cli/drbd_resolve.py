@@ -31,7 +31,7 @@ from osvc_ha.systems.drbd.state.metadata import Superblock
 @confirmed
 @remote
 def command(res: str, keep: str, save: str, peer_gi: Tuple[str, ...], patience: float, yes: bool, dry_run: bool, remote: str) -> None:
-    """Make this node's copy of RES the one of NODE again, after a split brain. Run it on the node whose copy goes.
+    """Discard this node's data and copy it from NODE, after a split brain of RES.
 
     \b
     osvc-ha drbd resolve r0 --keep n1 --dry-run

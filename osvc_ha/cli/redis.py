@@ -29,7 +29,7 @@ def command() -> None:
 @options.confirmed
 @options.of_system("redis")
 def restore(asked: options.Asked, file: Optional[Path], empty: bool, yes: bool) -> None:
-    """Have the group begin anew with the keys of the RDB file FILE.
+    """Replace all Redis data with the backup FILE.
 
     \b
     osvc-ha redis restore backup.rdb --yes

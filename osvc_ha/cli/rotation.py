@@ -91,7 +91,7 @@ def _step_everywhere(target: Target, system: str, step: str, password: str) -> N
         try:
             target.ask(node, ("apply", "haproxy") if step == "proxy" else words, password)
         except ApplyError as error:
-            then = "nothing was changed" if step == "check" else "mend that, and repeat this command"
+            then = "nothing was changed" if step == "check" else "fix that, and repeat this command"
             raise ApplyError(f"{node}: {step}: {error}; {then}") from error
 
 

@@ -34,16 +34,16 @@ if TYPE_CHECKING:
 @options.source
 @options.keywords
 @options.output
-@click.option("--resync", default=60.0, show_default=True, help="Seconds after which to look without a wake-up.")
+@click.option("--resync", default=60.0, show_default=True, help="Seconds after which to check without a wake-up.")
 @click.option("--poll", default=0.2, show_default=True, help="Seconds between two checks of the snapshot file.")
 @click.option("--poke", type=click.Path(path_type=Path), help="The socket for hooks. Default: <runtime_dir>/watch.sock with haproxy.")
-@click.option("--runtime-dir", type=click.Path(path_type=Path), help="The directory for the socket and the result of the last look.")
+@click.option("--runtime-dir", type=click.Path(path_type=Path), help="The directory for the socket and the result of the last check.")
 @click.option("--service", default="", help="The service that contains this follower. Its status is reported to the agent after a change.")
 @click.option("--like", multiple=True, metavar="RID", help="Follow this resource of --service, with its keywords. May be repeated.")
 @click.option("--metrics-port", type=click.IntRange(0, 65535), default=0, help="Serve metrics for Prometheus on this port of 127.0.0.1.")
 @click.option("--metrics-dir", type=click.Path(path_type=Path), help="Write them into this directory of the node exporter.")
 @click.option("--log-format", type=click.Choice(LOG_FORMATS), help="Default: as --format.")
-@click.option("--verbose", is_flag=True, help="Also log looks that found nothing to do.")
+@click.option("--verbose", is_flag=True, help="Also log checks that found nothing to do.")
 def command(
     system_names: tuple[str, ...],
     snapshot: Optional[Path],

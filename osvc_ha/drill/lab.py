@@ -201,7 +201,7 @@ class Lab:
             seen = parse_seen(self.host.read(self._followed(node) / "watch.json"))
             return seen.pid == self.member_watchers[node].pid and seen.looked_at > 0
 
-        wait_until("the followers' first look", lambda: all(map(looked, self.member_watchers)), seconds)
+        wait_until("the followers' first check", lambda: all(map(looked, self.member_watchers)), seconds)
 
     def _followed(self, node: str) -> Path:
         return self.directory(node) / "followed"
@@ -270,4 +270,4 @@ class Lab:
     def await_doors(self, seconds: float = 30.0) -> None:
         """Wait until every node accepts writers and readers. START waits for the group, but not for every HAProxy."""
         doors = [(node, port, role) for node in self.nodes for port, role in ((self.write_port, "master"), (self.read_port, "slave"))]
-        wait_until("the front door of every node", lambda: all(self.role(node, port) == role for node, port, role in doors), seconds)
+        wait_until("the listener of every node", lambda: all(self.role(node, port) == role for node, port, role in doors), seconds)

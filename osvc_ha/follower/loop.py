@@ -58,7 +58,7 @@ class StoppableHost(Host):
         end = time.monotonic() + seconds
         while (left := end - time.monotonic()) > 0:
             if self.stopping and seconds >= LONG_SLEEP:
-                raise ApplyError("stopped while waiting; the next look continues")
+                raise ApplyError("stopped while waiting; the next check continues")
             time.sleep(min(left, 0.1))
 
 
@@ -172,7 +172,7 @@ class Watch:
             self._say("after", str(error))
             return False
         self._say("after")
-        LOG.debug("looked at %d objects in %.0f ms: %s", len(cluster.objects), 1000 * (time.monotonic() - began), well)
+        LOG.debug("checked %d objects in %.0f ms: %s", len(cluster.objects), 1000 * (time.monotonic() - began), well)
         return well
 
     def _look_around(self, cluster: Cluster) -> bool:

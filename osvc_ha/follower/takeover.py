@@ -77,7 +77,7 @@ class Takeovers:
         if not self._deaths.watch(name, pids, began):
             self._wake()
         if first and system.takes_over and not (pids and all(pids)):
-            self._begin(one, "a server does not run at the follower's first look")
+            self._begin(one, "a server does not run at the follower's first check")
 
     def run(self, one: Followed, why: str, lost: Collection[str] = ()) -> bool:
         """Run one TAKEOVER now, and log in one line what was asked, or why nothing was. Returns True when anything was asked.
@@ -127,12 +127,12 @@ class Takeovers:
     def _now(self, lost: Collection[str]) -> Cluster:
         """The cluster now. While the agent does not answer, the one of the loop's last look."""
         last = self._cluster
-        assert last is not None, "the loop has not looked yet"
+        assert last is not None, "the loop has not checked yet"
         try:
             found = remembering(self._read(), {name: node.labels for name, node in last.nodes.items()})
             found = replace(found, containers=last.containers, resolved=last.resolved)
         except HaError as error:
-            LOG.warning("%s; the cluster of the last look is used", error)
+            LOG.warning("%s; the cluster of the last check is used", error)
             found = last
         gone = {name: replace(found.node(name), alive=False, silent=True) for name in lost}
         return replace(found, nodes={**found.nodes, **gone})

@@ -19,14 +19,14 @@ MEANINGS = {
     "lag_seconds": "The same for MongoDB.",
     "last_outage_seconds": "From the last loss of a leader until this follower saw the next.",
     "listener_closed": "1 while a listener refuses clients; reason is labels, config, placement or check.",
-    "dns_calls_left": "What was left of the budget for Cloudflare at the last look.",
+    "dns_calls_left": "What was left of the budget for Cloudflare at the last check.",
     "backup_good_timestamp_seconds": "When the last good backup or verification on this node ended.",
     "backup_failed": "1 while the last one has failed.",
     "backup_due_timestamp_seconds": "When the one that runs has taken too long, or the next backup is missed.",
     "reconciles_total": "The reconciles since the follower started.",
     "reconcile_failures_total": "Those that failed or were refused.",
     "reconcile_seconds_total": "The time that all have taken.",
-    "last_look_timestamp_seconds": "When the follower last looked at the system.",
+    "last_look_timestamp_seconds": "When the follower last checked the system.",
 }
 
 

@@ -1,7 +1,7 @@
 """HAProxy and its follower die under an agent.
 
 By SIGKILL: HAProxy's master process on each node in turn, until a client of that node reaches Redis through it again; and the follower of
-the ingress, until the next one has looked.
+the ingress, until the next one has checked.
 """
 
 from __future__ import annotations

@@ -2,7 +2,7 @@
 
 Against a double of its API on this machine, so the network's time and Cloudflare's own are not in the figures.
 
-- *Against listing them*: a process that looks and plans beside 10,000 records of others, against Cloudflare's SDK listing the same pages.
+- *Against listing them*: a process that checks and plans beside 10,000 records of others, against Cloudflare's SDK listing the same pages.
 - *Calls*: every request counts, also those that look for the zone. *1,000 changed records* move to another node; a batch on the free plan
   holds 200, which one refused call tells.
 - *Flapping*: a service with a name moves every two seconds for ten minutes of a simulated clock; the zone is compared afterwards.

@@ -1,8 +1,8 @@
 """A zone on Knot.
 
 A real Knot on this machine. From the placement change, as the follower hands it to the writer, to the server's answer to a client that asks
-every millisecond. A *bare update* is one of dnspython's. *Against listing* compares the first look of a new process with a transfer of the
-zone alone; later looks ask only for what changed (IXFR).
+every millisecond. A *bare update* is one of dnspython's. *Against listing* compares the first check of a new process with a transfer of the
+zone alone; later checks ask only for what changed (IXFR).
 """
 
 from __future__ import annotations

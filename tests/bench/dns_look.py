@@ -1,7 +1,7 @@
 """One process that keeps a zone at Cloudflare right: ``python dns_look.py follow|measure snapshot settings``. Prints JSON.
 
-follow: one reconcile. measure: look, observe and plan with nothing to do; list, the same pages by Cloudflare's SDK alone, read
-as JSON; both in seconds, the best of several turns, because the machine does other things too. memory: in MB, by looks alone.
+follow: one reconcile. measure: check, observe and plan with nothing to do; list, the same pages by Cloudflare's SDK alone, read
+as JSON; both in seconds, the best of several turns, because the machine does other things too. memory: in MB, by checks alone.
 """
 
 from __future__ import annotations

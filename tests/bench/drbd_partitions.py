@@ -2,7 +2,7 @@
 
 Real DRBD 8.4.11 between User-Mode-Linux nodes, with a third node as witness, while a program writes with fsync. At a random moment the
 cable of the writer's node, of its peer, or DRBD's link alone is cut. When the other node and the witness are a majority without the
-writer's, the service is started there, as OpenSVC would; then the cable is mended, and every acknowledged number is looked for.
+writer's, the service is started there, as OpenSVC would; then the cable is fixed, and every acknowledged number is looked for.
 
 First with the fence handler of osvc_ha, then without any, which is DRBD's default: 27 of these 50 runs had two writers and a split brain.
 *Outage*: from the cut to the next acknowledged write; heartbeats time out after 2 s.

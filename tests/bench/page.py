@@ -37,7 +37,7 @@ All nodes, their clients and the bench share this machine, and no network betwee
 mechanism with these timers".
 
 **The tables.** No run is repeated or left out; one that does not end fails its part. A *limit* without another word holds for every run.
-The *baseline* is the median of another way to the same end, in turn with ours; behind it is how many times that ours takes, and a limit of
+The *baseline* is the median of another way to the same end. The number in brackets is our time divided by the baseline, and a limit of
 `1.1 x baseline` bounds that. A figure over its limit has a remark in bold. A part has several tables when its figures were measured at
 different times.
 

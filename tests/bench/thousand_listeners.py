@@ -1,8 +1,8 @@
 """A thousand listeners.
 
 A snapshot of 1,000 services with a listener each on 10 nodes, and an HAProxy that has them all open. *Observe, plan and render* is one
-look, against `haproxy -c` of the same file; a *placement change* is a whole reconcile; *peak memory* is that of the process which did both.
-*1,000 x 100* is the same look on 100 nodes, without a running HAProxy, per server.
+check, against `haproxy -c` of the same file; a *placement change* is a whole reconcile; *peak memory* is that of the process which did
+both. *1,000 x 100* is the same check on 100 nodes, without a running HAProxy, per server.
 """
 
 from __future__ import annotations

@@ -1,99 +1,50 @@
-"""Draws docs/architecture.svg from the text below: `python tests/docs/architecture.py`, after each change of it.
+"""Draws docs/architecture.svg: three nodes before and after a failure. `make generated` runs it."""
 
-A line is a row. `[a] b | [c] d` are boxes side by side, each with a title and what it does; `v a | b` and `^ a` are
-arrows with what they carry; `{` and `}` draw a frame around the rows between them.
-"""
-
-from __future__ import annotations
-
-import textwrap
-from html import escape
 from pathlib import Path
 
 PICTURE = Path(__file__).resolve().parents[2] / "docs" / "architecture.svg"
-TEXT = """
-[OpenSVC] decides which node runs which service
-v start, stop, status | something changed
-[drivers] one resource for each server | [follower] updates every node after a change
-v look, plan with reasons, check, act, look again
-{
-[Redis] | [MongoDB] | [PostgreSQL]
-[DRBD] | [volumes] | [DNS]
-[HAProxy] has the same port on every node, and sends clients to the server that takes writes
+# Title -> the role of each node's database; "" for a node without power.
+SCENES = {
+    "Every node leads clients to the leader": ("leader", "replica", "replica"),
+    "Seconds after n1 has lost power": ("", "leader", "replica"),
 }
-^ reads and writes
-[clients]
-"""
-WIDTH, EDGE, GAP, LINE = 380, 14, 10, 17
-# Few words a line: the picture has the width of a telephone, and letters there are wider than on the machine that draws it.
-LETTER = 7.0
-STYLE = """
+# The width of a phone.
+WIDTH, HEIGHT, COLUMNS = 380, 200, (68, 190, 312)
+HEAD = """<style>
 text { font: 13px system-ui, sans-serif; fill: #1f2328; text-anchor: middle }
-.title { font-weight: 600; font-size: 15px }
+.title { font-weight: 600; font-size: 14px }
 rect { fill: #ddf4ff; stroke: #0969da }
-.frame { fill: none; stroke: #59636e; stroke-dasharray: 5 4 }
-path { stroke: #59636e; stroke-width: 1.5; fill: none }
-@media (prefers-color-scheme: dark) {
-  text { fill: #f0f6fc }
-  rect { fill: #121d2f; stroke: #4493f8 }
-  .frame, path { stroke: #9198a1 }
-}
-"""
+.paper { fill: #fff; stroke: none }
+.node { fill: none; stroke: #8c959f }
+.off { fill: #ffebe9; stroke: #cf222e; stroke-dasharray: 5 4 }
+.leader { fill: #aceebb; stroke: #1a7f37; stroke-width: 2 }
+line { stroke: #1f2328; stroke-width: 1.5; marker-end: url(#tip) }
+</style>
+<marker id="tip" markerWidth="6" markerHeight="6" refX="5" refY="3" orient="auto"><path d="M0 0L6 3L0 6z"/></marker>
+<rect class="paper" width="100%" height="100%" rx="8"/>"""
 
 
-def draw(text: str) -> str:
-    """The picture of such a text, as SVG."""
-    top, frame, shapes = EDGE, 0, []
-    for line in text.strip().splitlines():
-        if line == "{":
-            frame = top
-            top += GAP
-        elif line == "}":
-            shapes.insert(0, f'<rect class="frame" x="3" y="{frame}" width="{WIDTH - 6}" height="{top - frame}" rx="8"/>')
-        else:
-            row = _arrows if line[0] in "v^" else _boxes
-            drawn, height = row(line, top)
-            shapes += drawn
-            top += height
-    head = f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {WIDTH} {top}" width="{WIDTH}" role="img">'
-    return "\n".join([head, f"<style>{STYLE}</style>", *shapes, "</svg>", ""])
+def draw():
+    """The picture as SVG."""
+    lines = [f'<svg xmlns="http://www.w3.org/2000/svg" width="{WIDTH}" height="{2 * HEIGHT}" viewBox="0 0 {WIDTH} {2 * HEIGHT}">', HEAD]
+    for number, (title, roles) in enumerate(SCENES.items()):
+        lines += [f'<g transform="translate(0 {number * HEIGHT})">', *_scene(title, roles), "</g>"]
+    return "\n".join([*lines, "</svg>", ""])
 
 
-def _columns(line: str) -> list[tuple[str, float, float]]:
-    """Each part of a row, with its middle and its width."""
-    parts = [part.strip() for part in line.split("|")]
-    width = (WIDTH - 2 * EDGE - GAP * (len(parts) - 1)) / len(parts)
-    return [(part, EDGE + width / 2 + place * (width + GAP), width) for place, part in enumerate(parts)]
-
-
-def _boxes(line: str, top: int) -> tuple[list[str], int]:
-    boxes = []
-    for part, middle, width in _columns(line):
-        title, does = part[1:].split("]")
-        boxes.append((title, textwrap.wrap(does, int((width - GAP) / LETTER)), middle, width))
-    height = GAP + LINE * (1 + max(len(lines) for _, lines, _, _ in boxes)) + 4
-    shapes = []
-    for title, lines, middle, width in boxes:
-        shapes.append(f'<rect x="{middle - width / 2:g}" y="{top}" width="{width:g}" height="{height}" rx="6"/>')
-        shapes.append(_text(title, middle, top + LINE + 2, "title"))
-        shapes += [_text(words, middle, top + LINE * (2 + row) + 3) for row, words in enumerate(lines)]
-    return shapes, height + GAP
-
-
-def _arrows(line: str, top: int) -> tuple[list[str], int]:
-    """With the words in the middle of each, so that they stay beside no edge."""
-    shapes, height = [], 3 * LINE
-    for words, middle, _ in _columns(line[1:]):
-        shapes.append(f'<path d="M{middle:g} {top - GAP + 3}v{LINE - 4}M{middle:g} {top + LINE + 8}v{LINE - 4}"/>')
-        tip, back = (top + LINE + 4 + LINE, -5) if line[0] == "v" else (top - GAP + 3, 5)
-        shapes.append(f'<path d="M{middle - 5:g} {tip + back}l5 {-back}l5 {back}"/>')
-        shapes.append(_text(words, middle, top + LINE + 3))
-    return shapes, height - GAP
-
-
-def _text(words: str, middle: float, base: int, kind: str = "") -> str:
-    return f'<text x="{middle:g}" y="{base}"{kind and f" class={kind!r}"}>{escape(words)}</text>'
+def _scene(title, roles):
+    yield f'<text class="title" x="{WIDTH // 2}" y="22">{title}</text>'
+    leader = COLUMNS[roles.index("leader")]
+    for number, (x, role) in enumerate(zip(COLUMNS, roles), 1):
+        yield f'<rect class="{"node" if role else "off"}" x="{x - 56}" y="34" width="112" height="156" rx="8"/>'
+        yield f'<text class="title" x="{x}" y="53">n{number}</text>'
+        if not role:
+            yield f'<text x="{x}" y="120">no power</text>'
+            continue
+        for top, name in ((62, "HAProxy"), (150, role)):
+            yield f'<rect class="{name}" x="{x - 47}" y="{top}" width="94" height="30" rx="5"/><text x="{x}" y="{top + 20}">{name}</text>'
+        yield f'<line x1="{x}" y1="92" x2="{leader + (x - leader) // 6}" y2="147"/>'
 
 
 if __name__ == "__main__":
-    PICTURE.write_text(draw(TEXT), encoding="utf-8")
+    PICTURE.write_text(draw(), encoding="utf-8")

@@ -143,4 +143,18 @@ def test_the_picture_is_drawn_from_its_text() -> None:
     spec = importlib.util.spec_from_file_location("architecture", Path(__file__).with_name("architecture.py"))
     drawing = importlib.util.module_from_spec(spec)
     spec.loader.exec_module(drawing)
-    assert drawing.PICTURE.read_text(encoding="utf-8") == drawing.draw(drawing.TEXT)
+    assert drawing.PICTURE.read_text(encoding="utf-8") == drawing.draw()
+
+
+@pytest.mark.parametrize("page", [page for page in PAGES if "tests" not in page.relative_to(TREE).parts], ids=lambda page: page.name)
+def test_a_page_has_the_words_of_the_field(page: Path) -> None:
+    """Listener, probe, test level, fix and remedy. Names in code are left out."""
+    prose = re.sub(r"`[^`\n]*`", "", page.read_text(encoding="utf-8"))
+    assert re.findall(r"(?i)\b(?:doors?|knock\w*|rungs?|mend\w*|way out)\b", prose) == []
+
+
+def test_each_guarantee_names_a_bench_or_a_test_that_exists() -> None:
+    """In the last column of its row."""
+    rows = re.findall(r"^\| (?!fault)(?:[^|\n]+\|){3}([^|\n]+)\|$", (TREE / "docs/guarantees.md").read_text(encoding="utf-8"), re.M)
+    proofs = [[f"tests/bench/{name}.py" for name in re.findall(r"`(\w+)`", row)] or [row.strip()] for row in rows]
+    assert len(proofs) > 12 and [name for names in proofs for name in names if not (TREE / name).is_file()] == []

@@ -69,7 +69,7 @@ WRONG: list[tuple[str, dict[str, Any], Verdict, str, str]] = [
     ("hook", {"agent": {"hook": {"events": "NodeStale,ForgetPeer"}}}, WARN, "NodeStale,ForgetPeer", "osvc-ha install"),
     ("follower", {"watchers": (Watcher("/w", 7, False, 990.0),)}, FAIL, "process 7 has died", "om"),
     ("follower", {"watchers": (Watcher("/w", 7, True, 500.0),)}, FAIL, "500 s ago", "kill 7"),
-    ("follower", {"watchers": (Watcher("/w", 7, True, 0.0),)}, WARN, "not looked yet", "osvc-ha doctor"),
+    ("follower", {"watchers": (Watcher("/w", 7, True, 0.0),)}, WARN, "not checked yet", "osvc-ha doctor"),
     ("follower", {"watchers": ()}, FAIL, "it is not running", "om mon"),
     ("follower", {"watchers": (), "agent": {"systems": ()}}, WARN, "not running on this node", "create"),
     ("follower", {"watchers": (Watcher("/w", 7, True, 999.0, ("redis is warn: x",)),)}, WARN, "redis is warn: x", "status"),

@@ -129,7 +129,7 @@ def watcher(facts: Facts) -> Finding:
             f"{dead[0].path}: process {dead[0].pid} has died", "om '**' print status" if _kind(facts) == "2.1" else "om '**' instance ls"
         )
     if late:
-        return fail(f"{late[0].path}: last looked {facts.now - late[0].looked_at:.0f} s ago", f"kill {late[0].pid}  # OpenSVC restarts it")
+        return fail(f"{late[0].path}: last checked {facts.now - late[0].looked_at:.0f} s ago", f"kill {late[0].pid}  # OpenSVC restarts it")
     if not facts.watchers:
         if facts.agent is not None and "follow" in facts.agent.systems:
             return fail("a service here has a follower, but it is not running", "om mon")
@@ -137,10 +137,10 @@ def watcher(facts: Facts) -> Finding:
     trouble = [line for one in facts.watchers for line in one.trouble]
     young = [one for one in facts.watchers if not one.looked_at]
     if young:
-        return warn(f"{young[0].path}: process {young[0].pid} has not looked yet", "osvc-ha doctor  # again in a minute")
+        return warn(f"{young[0].path}: process {young[0].pid} has not checked yet", "osvc-ha doctor  # again in a minute")
     if trouble:
         return warn(trouble[0], "osvc-ha status")
-    return ok(f"{len(facts.watchers)} running, last look {max(facts.now - one.looked_at for one in facts.watchers):.0f} s ago")
+    return ok(f"{len(facts.watchers)} running, last check {max(facts.now - one.looked_at for one in facts.watchers):.0f} s ago")
 
 
 def _kind(facts: Facts) -> str:

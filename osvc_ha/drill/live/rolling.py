@@ -25,4 +25,4 @@ def restart(target: Target, node: str, seconds: int) -> None:
         go_on()
         go_on()
     if not target.host.wait(lambda: not target.state()[1], seconds, 1.0):
-        raise ApplyError(f"{target.path} is degraded after the restart on {node}: {target.state()[1]}; mend that, and repeat this command")
+        raise ApplyError(f"{target.path} is degraded after the restart on {node}: {target.state()[1]}; fix that, and repeat this command")

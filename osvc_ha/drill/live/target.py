@@ -49,7 +49,7 @@ class Target:
         """Its node. UnsafePlan when one more fault might be too many."""
         leader, lacks = self.state()
         if lacks:
-            raise UnsafePlan(f"{self.path} is degraded: {lacks}; mend that first")
+            raise UnsafePlan(f"{self.path} is degraded: {lacks}; fix that first")
         return leader
 
     def state(self) -> Tuple[str, str]:

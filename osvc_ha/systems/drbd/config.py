@@ -77,7 +77,7 @@ class Config:
     )
     fencing: bool = keyword.value(
         "auto: a start is refused unless the resource is protected against a split: 8.4 by fencing with a fence-peer "
-        "handler, 9 by quorum (or fencing, never both). off: it is not looked at, and a rendered .res has neither.",
+        "handler, 9 by quorum (or fencing, never both). off: it is not checked, and a rendered .res has neither.",
         lambda written: shaped(FENCING, "auto or off")(written) == "auto",
         "auto",
         type="choice",

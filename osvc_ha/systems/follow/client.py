@@ -76,7 +76,7 @@ def _await_look(config: Config, start: Start, host: Host) -> None:
         return seen.pid == start.pid and seen.looked_at > 0
 
     if not start.wait(looked, after(config.start_timeout, host)):
-        raise ApplyError(f"process {start.pid} has not looked within {config.start_timeout} s: {start.logs.last_words()}")
+        raise ApplyError(f"process {start.pid} has not checked within {config.start_timeout} s: {start.logs.last_words()}")
 
 
 def _end(config: Config, step: Step, host: Host) -> None:

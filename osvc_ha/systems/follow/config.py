@@ -63,9 +63,9 @@ class Config:
     runtime_dir: Path = keyword.value(
         "Its socket, its log and what it saw last live here.", _place, "/run/osvc_ha/<namespace>.<service>", type="file", derived=True
     )
-    resync: int = keyword.number("Seconds after which to look even if nothing woke it.", 60, 1, 86_400, unit="s")
+    resync: int = keyword.number("Seconds after which to check even if nothing woke it.", 60, 1, 86_400, unit="s")
     program: str = keyword.value("The osvc-ha program.", str, PROGRAM, type="program")
-    start_timeout: int = keyword.number("Seconds it may take until its first look is done.", 30, 1, 86_400, unit="s")
+    start_timeout: int = keyword.number("Seconds it may take until its first check is done.", 30, 1, 86_400, unit="s")
     metrics_port: int = keyword.number("The port of 127.0.0.1 with the follower's metrics, another for each service. 0: none.", 0, 0, 65535)
     metrics_dir: str = keyword.folder("The node exporter's directory, for a file with the follower's metrics. Empty: none.")
     log_format: str = keyword.choice("The follower's log. journald: as text, and with fields in the journal.", *LOG_FORMATS)

@@ -45,8 +45,8 @@ def plan(actual: Actual, desired: Desired) -> Plan:
     if actual.argv != desired.argv:
         return (Step("end", "watch", f"the follower runs as: {' '.join(actual.argv)}"), launch)
     if actual.looked and actual.age > desired.stale:
-        return (Step("end", "watch", f"the follower has not looked for {actual.age:.0f} s: it hangs"), launch)
-    return () if actual.looked else (Step("await", "watch", "wait for the follower's first look"),)
+        return (Step("end", "watch", f"the follower has not checked for {actual.age:.0f} s: it hangs"), launch)
+    return () if actual.looked else (Step("await", "watch", "wait for the follower's first check"),)
 
 
 def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:

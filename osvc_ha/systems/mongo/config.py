@@ -183,7 +183,7 @@ def _refuse_contradictions(config: Config) -> None:
     if config.username and not config.password_file:
         raise ConfigError(f"{who}: username={config.username} without password_file; name the file with its password")
     if config.username and not config.keyfile:
-        raise ConfigError(f"{who}: username={config.username} without keyfile; members with logins know each other by one")
+        raise ConfigError(f"{who}: username={config.username} without keyfile; set keyfile, by which the members log in to each other")
     if config.keyfile and not config.username:
         raise ConfigError(f"{who}: keyfile={config.keyfile} without username; osvc_ha could not log in to what it started")
     # replSetStepDown refuses a catch-up period that is longer than the time for which the old primary steps aside.
@@ -191,8 +191,8 @@ def _refuse_contradictions(config: Config) -> None:
         raise ConfigError(f"{who}: catch_up={config.catch_up} is not below step_down={config.step_down}; MongoDB refuses that")
     if config.srv and config.grace < WITHDRAW_SECONDS:
         raise ConfigError(
-            f"{who}: grace={config.grace:g} is below {WITHDRAW_SECONDS:g} with srv={config.srv}; for so long after its "
-            "instance has gone DNS may lead clients to a member, which would be removed before"
+            f"{who}: grace={config.grace:g} is below {WITHDRAW_SECONDS:g} with srv={config.srv}; raise grace, "
+            "because DNS may name a removed member for that long"
         )
     if len(config.directory) > LONGEST_DIRECTORY:
         raise ConfigError(

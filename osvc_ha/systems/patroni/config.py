@@ -74,7 +74,7 @@ class Config:
     )
     synchronous: bool = keyword.flag("true: a commit waits for one replica. false: a failover can lose acknowledged commits.", True)
     ttl: int = keyword.number("Seconds after which a silent leader is replaced.", 20, 20, 3600, unit="s")
-    loop_wait: int = keyword.number("Seconds between two looks of Patroni.", 2, 1, 600, unit="s")
+    loop_wait: int = keyword.number("Seconds between two checks of Patroni.", 2, 1, 600, unit="s")
     retry_timeout: int = keyword.number("Seconds for which Patroni tries etcd before it gives up.", 5, 3, 600, unit="s")
     node_silence: float = keyword.dependent(
         "Seconds after which a majority frees the key of a leader whose node is silent. 0 or empty: wait for `ttl`. "

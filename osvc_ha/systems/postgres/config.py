@@ -34,7 +34,7 @@ class Config:
     directory: str = keyword.folder("The data directory, on the service's own volume.", required=True)
     config_file: str = keyword.file("Its postgresql.conf, where that is not in the data directory: Debian's, the same on every node.")
     mount: str = keyword.folder(
-        "The mount point of that volume: nothing is started, made or removed unless it is mounted. Empty: not looked at."
+        "The mount point of that volume: nothing is started, made or removed unless it is mounted. Empty: not checked."
     )
     port: int = keyword.number("The port, and the name of the socket.", 5432, 1, 65535)
     listen: Tuple[str, ...] = keyword.many("Addresses to listen on, separated by commas; * for all.", _listen, "*", ",")

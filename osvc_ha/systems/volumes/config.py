@@ -132,7 +132,9 @@ class Config:
         shaped(SERVER, "names or addresses separated by spaces"),
     )
     ceph_user: str = keyword.text("The CephX user, without `client.`.", WORD, "a CephX user without `client.`", "admin")
-    key_file: str = keyword.file("Its key (mode 0600): for ceph the key alone, for ceph-fuse a keyring. Empty: where Ceph looks by itself.")
+    key_file: str = keyword.file(
+        "Its key (mode 0600): for ceph the key alone, for ceph-fuse a keyring. Empty: where Ceph searches by itself."
+    )
     ceph_conf: str = keyword.file("Ceph's configuration.", "/etc/ceph/ceph.conf")
     ceph_filesystem: str = keyword.text("The name of the CephFS. Empty: the cluster's default.", WORD, "the name of a CephFS")
     mount_timeout: int = keyword.number("Seconds mounting and unmounting may take.", 60, 1, 3600, unit="s")
@@ -141,7 +143,7 @@ class Config:
     )
     probe_seconds: int = keyword.number("Seconds it may take to answer; after that, it hangs.", 5, 1, 600, unit="s")
     health: bool = keyword.flag(
-        "Ask Gluster or Ceph about the volume: bricks, quorum, heals; servers. false: only the mount is looked at.", True
+        "Ask Gluster or Ceph about the volume: bricks, quorum, heals; servers. false: only the mount is checked.", True
     )
     health_seconds: int = keyword.number("Seconds each of these questions may take.", 10, 1, 600, unit="s")
     kill_holders: str = keyword.value(

@@ -106,7 +106,7 @@ def test_one_that_hangs_before_its_first_look_makes_way(follower: Follower) -> N
     good = follower.program.read_text()
     follower.write_program("osvc-ha", stuck)
     follower.keywords["start_timeout"] = "1"
-    with pytest.raises(ApplyError, match="has not looked within 1 s"):
+    with pytest.raises(ApplyError, match="has not checked within 1 s"):
         follower.do(Verb.START)
     wait_until("it is stuck", mark.exists)
     assert follower.status() == "warn"

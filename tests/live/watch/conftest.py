@@ -65,7 +65,7 @@ class Node:
     def watch(self, *options: str) -> Process:
         """Start the watcher; returns when it has looked once."""
         found = self.run.start("watch", [*CLI, "watch", "haproxy", "--verbose", *self.words(), *options])
-        wait_until("the watcher looks", lambda: "looked at" in self.said() or "WARNING" in self.said())
+        wait_until("the watcher looks", lambda: " objects in " in self.said() or "WARNING" in self.said())
         return found
 
     def said(self) -> str:
@@ -74,7 +74,7 @@ class Node:
 
     def looks(self) -> int:
         """How often it has looked and read a cluster."""
-        return self.said().count("looked at")
+        return self.said().count(" objects in ")
 
     def state(self, node: str, service: str = "web") -> Optional[str]:
         """The admin state of a server in the running HAProxy: 0 ready, 1 maint; None when it is not there."""

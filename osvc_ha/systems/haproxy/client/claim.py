@@ -39,7 +39,7 @@ def claim(config: Config, step: Step, host: Host) -> None:
     cluster = step.arg("cluster")
     for path, owner in owners(config, cluster, host).items():
         if owner not in ("", config.path, *step.arg("from").split(FROM)):
-            raise ApplyError(f"{path}: {owner} took it a moment ago; look at the status again")
+            raise ApplyError(f"{path}: {owner} took it a moment ago; check the status again")
     for mark in config.marks.values():
         host.replace(mark, mark_of(step.arg("service"), cluster))
 
@@ -52,7 +52,7 @@ def refuse_anothers(config: Config, host: Host) -> None:
     found = owners(config, "", host)
     if is_anothers(config, found):
         names = " and ".join(owner for owner in sorted(set(found.values())) if owner)
-        raise ApplyError(f"{names} took {' and '.join(found)} a moment ago; look at the status again")
+        raise ApplyError(f"{names} took {' and '.join(found)} a moment ago; check the status again")
 
 
 def forget(config: Config, host: Host) -> None:

@@ -112,7 +112,7 @@ def _settings(config: Config, host: Host) -> Dict[str, Any]:
     except (yaml.YAMLError, ValueError, TypeError, LookupError, AttributeError, RecursionError) as error:
         # YAML's own message quotes the line, which may hold a password.
         mark = getattr(error, "problem_mark", None)
-        raise ConfigError(f"{who}: is no valid YAML; mend {f'line {mark.line + 1}' if mark else 'it'}") from None
+        raise ConfigError(f"{who}: is no valid YAML; fix {f'line {mark.line + 1}' if mark else 'it'}") from None
     if not isinstance(found, dict):
         raise ConfigError(f"{who}: has no sections; write it as a part of patroni.yml")
     for key in found.keys() - {*SECTIONS, *VALUES}:

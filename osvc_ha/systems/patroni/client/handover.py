@@ -55,7 +55,7 @@ def _pause(desired: Desired, step: Step, host: Host) -> None:
         keys.put(MOVING, desired.local, int(desired.config.handover_timeout + POOLER_SECONDS))
         keys.put(PAUSED, desired.local)
     except HaError as error:
-        raise ApplyError(f"etcd takes no writes, so nobody could take over ({error}); mend etcd first") from error
+        raise ApplyError(f"etcd takes no writes, so nobody could take over ({error}); fix etcd first") from error
     of_each(lambda node: _tell(desired, node, "PAUSE", host), set(desired.asked) - set(desired.dead))
 
 

@@ -30,7 +30,7 @@ def stop(actual: Actual, desired: Desired) -> Plan:
             return resolve(f"Patroni is paused, and would not hand over; run {config.patronictl('resume')}, {OVERRIDE}", desired)
         if leads and staying and not able:
             why = "etcd has no majority" if actual.no_etcd else f"none of {' '.join(staying)} is ready"
-            why = f"{desired.local} leads, and nobody can take over: {why}; mend that, {OVERRIDE}"
+            why = f"{desired.local} leads, and nobody can take over: {why}; fix that, {OVERRIDE}"
             return step("wait", "replica", why, desired, patience=config.handover_timeout)
     if not config.launch:
         return step("wait", "container", "the container's stop ends Patroni, which hands over", desired, theirs=True)

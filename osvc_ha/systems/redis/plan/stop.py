@@ -124,7 +124,7 @@ def _unfit(actual: Actual, node: str) -> str:
         return f"{node} has replica-priority 0, so Sentinel never promotes it"
     seen = [_seen(sentinel, node) for sentinel in actual.sentinels.values() if sentinel.speaks]
     if not any(item.well and item.link_up and item.priority for item in seen):
-        return f"{node} is in sync, but the Sentinels have not noticed yet; they look every 10 s, so try again in 10 s"
+        return f"{node} is in sync, but the Sentinels have not noticed yet; they check every 10 s, so try again in 10 s"
     return ""
 
 

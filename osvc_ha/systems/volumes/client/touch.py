@@ -170,7 +170,7 @@ def in_child(work: Callable[[], Dict[str, Any]], lock: str, seconds: float) -> D
     if select.select([reading], [], [], seconds)[0]:
         told = os.read(reading, 65536)
         os.waitpid(child, 0)
-        return dict(json.loads(told)) if told else {"error": "EIO", "words": "the process that looked ended without an answer"}
+        return dict(json.loads(told)) if told else {"error": "EIO", "words": "the process that checked ended without an answer"}
     os.kill(child, signal.SIGKILL)
     give_up = time.monotonic() + LEFT_BEHIND_SECONDS
     while os.waitpid(child, os.WNOHANG)[0] == 0:
