@@ -51,7 +51,7 @@ def _status(desired: Desired, node: str) -> Dict[str, Any]:
 def heir(desired: Desired, given: Given) -> str:
     """The node that should lead etcd, if etcd's leader is on this node or on a far one; else "".
 
-    That is a near node where no database has its leader. Of two replicas with equal data, the one beside etcd's leader wins the election.
+    That is a near node where no database has its leader. Each write of an election goes through etcd's leader.
     """
     others = [node for node in desired.etcd if node not in (desired.local, *desired.dead, *desired.silent)]
     if not others or desired.local not in desired.etcd:
