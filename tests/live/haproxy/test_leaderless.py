@@ -116,3 +116,13 @@ def test_haproxy_takes_every_kind_of_leader_far_apart(make_front, ports, check, 
     text = front.config.config_file.read_text()
     # Three round trips for the handshake, beside check_interval. With Sentinels that is half of check_timeout, which has three more.
     assert f"inter {1500 + (1250 if 'redis' in check else 200)}ms" in text and "via.n2" in text
+
+
+def test_an_ingress_with_a_relay_starts_again_after_a_stop(make_front, group, ports):
+    """The state file that it has left names every kind of backend, and is not taken for that of another program."""
+    front = serving(make_front, group, next(ports), relay_port=str(next(ports)), leader_wait="10")
+    front.service("web", next(ports), "tcp", target_port=1)
+    front.follow()
+    front.do(Verb.STOP)
+    front.start()
+    wait_until("the master is in use", lambda: front.rows()[BACKEND, "n3"]["status"] == "UP", PATIENCE)

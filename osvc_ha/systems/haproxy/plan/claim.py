@@ -33,7 +33,9 @@ from typing import Optional, Tuple
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.planner.keyword import SERVICE
 from osvc_ha.planner.types import Step, Verb
-from osvc_ha.systems.haproxy.state import DIGEST_LINE, Actual, Desired, digest_of, loaded_digest
+from osvc_ha.systems.haproxy.state import DIGEST_LINE, RELAY, VIA, Actual, Desired, digest_of, loaded_digest
+
+from .leaderless import LINK
 
 TAKES = (Verb.START, Verb.PROVISION)
 # Between the former owners, in the step that claims the paths.
@@ -41,9 +43,11 @@ FROM = ", "
 ELSEWHERE = " of cluster "
 CLUSTER_ID = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]*\Z")
 DIGEST = re.compile(r"[0-9a-f]{16}\Z")
+# How the names of our backends begin.
+BACKENDS = "|".join(("l4:", "role:", "claim:", "was:", "vote:", f"{RELAY}:", VIA, LINK))
 # What each of our files in runtime_dir, and the marks, look like, even when cut short. HAProxy's own state files name other backends.
 SHAPES: Mapping[str, re.Pattern[str]] = {
-    "servers.state": re.compile(r"1?\n?#? ?[be_id]*\Z|1\n# be_id [^\n]*(\n(\d+ (l4|role|claim|was|vote):[^\n]*\n)*[^\n]*)?\Z"),
+    "servers.state": re.compile(rf"1?\n?#? ?[be_id]*\Z|1\n# be_id [^\n]*(\n(\d+ ({BACKENDS})[^\n]*\n)*[^\n]*)?\Z"),
     "rejected.json": re.compile(r'\{(\}|"[0-9a-f]{16}"|"?[0-9a-f]{0,16}\Z)'),
     "reload.stamp": re.compile(r"[0-9.]+( [0-9a-f]*)?\s*\Z"),
     "haproxy.pid": re.compile(r"\d+\s*\Z"),
