@@ -17,7 +17,7 @@ def test_the_doors_are_awaited_on_every_node_and_for_readers_too(run: Run) -> No
         # It might let the readers in again.
         lab.watchers["n3"].kill()
         set_readers(lab, "n3", "maint")
-        with pytest.raises(ApplyError, match="timed out after 1 s: the front door of every node"):
+        with pytest.raises(ApplyError, match="timed out after 1 s: the listener of every node"):
             lab.await_doors(1.0)
         set_readers(lab, "n3", "ready")
         lab.await_doors()
