@@ -116,7 +116,7 @@ def test_the_journal_has_the_fields(redis):
     printf '[Journal]\\nReadKMsg=no\\nAudit=\\n' >/run/conf; mount --bind /run/conf /etc/systemd/journald.conf
     {JOURNALD} &
     "$@" 2>/dev/null &
-    until journalctl -q OSVC_HA_NODE=n2 PRIORITY=7 | grep looked; do sleep 0.2; done
+    until journalctl -q OSVC_HA_NODE=n2 PRIORITY=7 | grep checked; do sleep 0.2; done
     """
     watch = [*redis.program("n2"), "watch", "redis", "--log-format=journald", "--verbose", "--resync=0.2", *redis.source("n2")]
     assert "osvc-ha" in Host().run(["unshare", "--net", "--pid", "--kill-child", "--mount-proc", "sh", "-ec", script, "sh", *watch], 60).out

@@ -38,7 +38,7 @@ def test_no_client_of_redis_fails_however_often_a_rotation_is_interrupted(redis)
     redis.start("n1")
     for address in redis.addresses.values():
         assert Wire(address, redis.write_port, 5, password="new").ask([("SET", "a", "1")]) == ["OK"]
-        with pytest.raises(Failure, match="WRONGPASS"):
+        with pytest.raises(Failure, match="invalid username-password"):
             Wire(address, redis.redis_port, 5, password="old")
 
 
