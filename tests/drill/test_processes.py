@@ -8,8 +8,10 @@ import signal
 import socket
 import subprocess
 import sys
+import time
 from collections.abc import Iterator
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -108,7 +110,8 @@ def test_a_costly_condition_leaves_the_cpu_to_the_servers(monkeypatch: pytest.Mo
     """The condition runs a program that uses a tenth of a second."""
     rests, answers = [], iter([False, True])
     script = "import time\nwhile time.process_time() < 0.1: pass"
-    monkeypatch.setattr("osvc_ha.drill.processes.time.sleep", rests.append)
+    # Only this module's clock: threads of earlier tests sleep, too.
+    monkeypatch.setattr("osvc_ha.drill.processes.time", SimpleNamespace(**{**vars(time), "sleep": rests.append}))
     wait_until("the second answer", lambda: subprocess.call([sys.executable, "-c", script]) == 0 and next(answers), 60)
     assert len(rests) == 1 and 0.4 <= rests[0] <= 1.0
 

@@ -61,7 +61,7 @@ def serves(door):
     return lambda: door.ask(SHOP, method="POST", body=b"x").words.get("node") == "n3"
 
 
-def test_requests_go_through_a_node_that_reaches_the_service(lab, cut):
+def test_requests_go_through_a_node_that_reaches_the_service(lab, containers, cut):
     """Also when n1's agent has given n3 up, and no longer when n2's has, too."""
     doors, missing = cut
     wait_until("n3 knows its container", serves(doors["n3"]), PATIENCE)
@@ -78,7 +78,11 @@ def test_requests_go_through_a_node_that_reaches_the_service(lab, cut):
     wait_until("n1 still serves", serves(doors["n1"]), PATIENCE)
     missing.add("n2")
     doors["n2"].do(Verb.FOLLOW)
+    wait_until("n2 relays no new connection", lambda: doors["n2"].ask(relay, "/", client="127.0.0.1").status == 404, PATIENCE)
+    # n1 uses its open connections for as long as n3 answers on them.
+    doors["n3"].process.kill()
     wait_until("a dead node gets no clients", lambda: doors["n1"].ask(SHOP).status == 503, PATIENCE)
+    doors["n3"].serve(*containers.settings("n3"))
     missing.remove("n2")
     doors["n2"].do(Verb.FOLLOW)
     wait_until("n3 is back", serves(doors["n1"]), PATIENCE)
