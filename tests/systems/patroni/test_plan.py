@@ -138,3 +138,23 @@ def test_e14_etcd_gets_a_certificate_and_no_password():
     """An upgrade of etcd has locked out clients that log in."""
     text = files(seen(given=Given(copies={"etcd-ca.pem": "", "etcd.pem": ""})), wanted(Verb.START, etcd_ca="/ca"))["patroni.yml"]
     assert set(json.loads(text.removeprefix(MARK))["etcd3"]) == {"hosts", "protocol", "cacert", "cert"}
+
+
+def tags_of(verb, trips, **changed):
+    actual = seen(round_trips=dict(zip(("n2", "n3"), trips)), **changed)
+    return json.loads(files(actual, wanted(verb))["patroni.yml"].removeprefix(MARK)).get("tags", {})
+
+
+@pytest.mark.parametrize(("trips", "priority"), [((1, 150), 2), ((150, 150), None), ((0, 3), None)])
+def test_a_member_near_to_the_majority_is_preferred(trips, priority):
+    """Nodes at equal distances get no tag."""
+    assert tags_of(Verb.FOLLOW, trips).get("failover_priority") == priority
+
+
+def test_only_a_follower_that_hears_all_members_changes_the_preference():
+    """So a status check finds no difference, and a failover keeps the preference. A person's tag wins."""
+    written = files(seen(round_trips={"n2": 1, "n3": 150}), wanted(Verb.FOLLOW))
+    assert tags_of(Verb.START, (1, 150)) == tags_of(Verb.FOLLOW, (1, 1), files=written) == {}
+    assert tags_of(Verb.START, (1, 1), files=written) == {"failover_priority": 2}
+    assert tags_of(Verb.FOLLOW, (1, 1), files=written, answers={"n1": LEADER}) == {"failover_priority": 2}
+    assert tags_of(Verb.FOLLOW, (1, 150), given=Given(settings={"tags": {"nofailover": True}})) == {"nofailover": True}

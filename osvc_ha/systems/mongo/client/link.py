@@ -167,7 +167,8 @@ def _client(peer: Peer, place: str, seconds: float, login: bool, keeps: bool) ->
     import pymongo
     from pymongo.errors import ConfigurationError, PyMongoError
 
-    more = {"maxPoolSize": AT_ONCE, **({"maxConnecting": AT_ONCE} if pymongo.version_tuple >= (4, 0) else {})} if keeps else {}
+    # The pool is filled in the background, so that a takeover waits for no login.
+    more = dict.fromkeys(("minPoolSize", "maxPoolSize", "maxConnecting"), AT_ONCE) if keeps else {}
     try:
         return pymongo.MongoClient(f"mongodb://{place}/", **{**options_of(peer, seconds, login), **more})
     except (ConfigurationError, PyMongoError, OSError, ValueError) as error:

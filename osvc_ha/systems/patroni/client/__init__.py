@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
-from osvc_ha.machine import logs
+from osvc_ha.machine import distance, logs
 from osvc_ha.machine.contained import pid_at
 from osvc_ha.machine.postgres_programs import major_of, programs_for
 from osvc_ha.machine.processes import age_of
@@ -35,7 +35,7 @@ def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
     wanted = desired(config, cluster, Verb.FOLLOW)
     given = read_given(config, host, wanted.addresses[wanted.local])
     answers, closed = members.ask_all(wanted, given)
-    actual = Actual(given=given, answers=answers, closed=closed, now=host.now())
+    actual = Actual(given=given, answers=answers, closed=closed, now=host.now(), round_trips=distance.measured(wanted.addresses))
     try:
         actual = replace(actual, stored=Stored(store.keys_of(wanted, given).read()))
     except ObserveError as error:

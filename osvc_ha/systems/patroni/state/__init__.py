@@ -105,6 +105,7 @@ class Actual:
     etcd_heir: the node to which etcd's leader should move, if any.
     strays: as the leader finds: living nodes whose Patroni does not answer, and whose PostgreSQL runs as a primary. now: the time.
     others: as the leader finds: what the other members run with. major: of this node's programs, read while it does not serve.
+    round_trips: milliseconds to each node.
     """
 
     pid: int = 0
@@ -125,6 +126,7 @@ class Actual:
     now: float = 0.0
     others: Mapping[str, InForce] = field(default_factory=dict, repr=False)
     major: int = 0
+    round_trips: Mapping[str, int] = field(default_factory=dict, compare=False)
 
     @property
     def paused(self) -> bool:

@@ -4,11 +4,14 @@ from __future__ import annotations
 
 import hashlib
 import json
+import re
 import shlex
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
 from typing import Any, Dict, List, Tuple
 
+from osvc_ha.planner.round_trips import far_ones
+from osvc_ha.planner.types import Verb
 from osvc_ha.planner.values import hba_range, joined
 from osvc_ha.systems.patroni.config import DATA, ETCD_CA, ETCD_CERT, HOME, TLS_CA, TLS_CERT, YML, Config
 
@@ -22,6 +25,8 @@ REPLICATOR = "replicator"
 OURS = "osvc_ha"
 # In the data directory, while a restore has read its last WAL file and has not ended yet.
 REACHED = "osvc_ha.reached"
+# Among replicas with equal data, the highest wins the election. Patroni's default is 1.
+PRIORITY, NEAR_PRIORITY = "failover_priority", 2
 
 
 def files(actual: Actual, desired: Desired) -> Dict[str, str]:
@@ -42,6 +47,7 @@ def _member(actual: Actual, desired: Desired) -> Document:
         "restapi": {"listen": rest, "connect_address": rest, "authentication": {"username": "patroni", "password": password}},
         "etcd3": {"hosts": list(desired.etcd.values()), "protocol": "https" if config.etcd_ca else "http", **tls},
         "watchdog": {"mode": "off"},
+        **({"tags": {PRIORITY: NEAR_PRIORITY}} if _is_preferred(actual, desired) else {}),
         "postgresql": {},
         "bootstrap": {"initdb": [{"encoding": "UTF8"}, {"locale": config.locale}, "data-checksums"], **_restore(actual, config)},
     }
@@ -51,6 +57,19 @@ def _member(actual: Actual, desired: Desired) -> Document:
     if stored.is_begun or stored.raw.get(FIRST) != desired.local:
         del found["bootstrap"]
     return found
+
+
+def _is_preferred(actual: Actual, desired: Desired) -> bool:
+    """Is this member near to a majority, while another member is far?
+
+    Only a follower that hears all members decides. A status check has one measurement, so it keeps what the file says.
+    """
+    if {PRIORITY, "nofailover"} & set(actual.given.settings.get("tags") or ()):
+        return False
+    others = set(desired.scope) - {desired.local}
+    if desired.verb is not Verb.FOLLOW or not others <= actual.answers.keys():
+        return re.search(rf'"{PRIORITY}": {NEAR_PRIORITY}\b', actual.files.get(YML, "")) is not None
+    return 0 < 2 * len(far_ones(others, actual.round_trips)) < len(desired.scope)
 
 
 def _tls(config: Config) -> Document:

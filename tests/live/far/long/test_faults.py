@@ -23,9 +23,9 @@ def test_only_the_loss_of_the_leader_replaces_it(system):
     assert played[0].seen.failed == 0
 
 
-@pytest.mark.parametrize("system", ["redis", "mongo"])
+@pytest.mark.parametrize("system", ["redis", "mongo", "patroni"])
 def test_a_move_passes_over_the_far_node(system):
-    """n2 would be next by the order of the nodes. Patroni gives no such promise (docs/far-apart.md)."""
+    """n2 would be next by the order of the nodes."""
     assert {one.leader for one in play(system, "far2", ["move", "move"], print)} == {"n1", "n3"}
 
 
