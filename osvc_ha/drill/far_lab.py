@@ -184,6 +184,11 @@ class FarPatroniLab(FarLab, PatroniLab):
 
     most_connections = 4.0
 
+    def _settings(self, node: str, redis: Mapping[str, str], haproxy: Mapping[str, str]) -> dict[str, dict[str, str]]:
+        found = super()._settings(node, redis, haproxy)
+        # The lab's own questions come from an address that is no node's.
+        return {**found, "patroni": {**found["patroni"], "clients": f"{NETWORK}.0/24"}}
+
     @contextlib.contextmanager
     def serving(self) -> Iterator[None]:
         """While all servers and HAProxies run."""
