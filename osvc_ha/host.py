@@ -1,4 +1,4 @@
-"""The only door to the machine. Everything here ends: each call has a deadline."""
+"""Access to the machine: programs, files, sockets and the clock. Each call has a deadline."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from osvc_ha.machine import durable
 from osvc_ha.machine.child import command, launched
 from osvc_ha.machine.connect import connect
 from osvc_ha.machine.output import clean
-from osvc_ha.machine.ports import ask_kernel, parse_listening
+from osvc_ha.machine.ports import ask_kernel, sockets
 from osvc_ha.machine.whole_files import read_text
 from osvc_ha.planner.errors import ApplyError, ObserveError
 
@@ -201,7 +201,7 @@ class Host:
         return b"".join(chunks).decode("utf-8", "replace")
 
     def request(self, path: str, method: str, route: str, seconds: float = SOCKET_SECONDS) -> Tuple[int, str]:
-        """Ask by HTTP at a unix socket, all within ``seconds``: the status and the body of the answer. ObserveError as ``exchange``."""
+        """Ask by HTTP at a unix socket or host:port, within ``seconds``. Returns the status and the body. ObserveError as ``exchange``."""
         # Not at the top: http.client takes time to import, and agent 2.1 is never asked by HTTP.
         from osvc_ha.machine.unix_http import ask
 
@@ -233,10 +233,7 @@ class Host:
         # A kernel without the inet_diag module, or a sandbox, refuses the quick question.
         with contextlib.suppress(OSError):
             return ask_kernel(SOCKET_SECONDS)
-        tables = [self.read(Path("/proc/net/tcp")), self.read(Path("/proc/net/tcp6"))]
-        if tables[0] is None:
-            raise ObserveError("/proc/net/tcp: not there; which ports are taken cannot be told")
-        return frozenset().union(*(parse_listening(table or "") for table in tables))
+        return frozenset(where for where, _ in sockets())
 
     def bindable(self, address: str, port: int) -> bool:
         """Could a listener bind here now? SO_REUSEADDR as HAProxy does, so TIME_WAIT does not count."""

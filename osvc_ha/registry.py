@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
-import importlib
+import importlib.util
 import os
+import sys
 from pathlib import Path
 from typing import Any, Tuple
 
 import osvc_ha.systems
 from osvc_ha.planner.errors import ConfigError
-from osvc_ha.planner.types import System
+from osvc_ha.planner.types import Keyword, System
 
 # Their keywords by system, in YAML, for commands; not for resources, whose keywords OpenSVC has.
 SETTINGS = Path("/etc/osvc_ha/settings.yaml")
@@ -30,3 +31,19 @@ def load_system(name: str) -> System[Any, Any, Any]:
         raise ConfigError(f"{name}: no such system; there are {', '.join(SYSTEMS)}")
     found: System[Any, Any, Any] = importlib.import_module(f"osvc_ha.systems.{name}").SYSTEM
     return found
+
+
+def load_keywords(name: str) -> Tuple[Keyword, ...]:
+    """Return a system's keywords without importing its client, whose libraries agent 2.1's own Python may lack."""
+    package = f"osvc_ha.systems.{name}"
+    spec = None if package in sys.modules else importlib.util.find_spec(package)
+    if spec and name in find_systems("config"):
+        # An empty stand-in for the package, whose __init__ imports every part.
+        sys.modules[package] = importlib.util.module_from_spec(spec)
+        try:
+            keywords: Tuple[Keyword, ...] = getattr(importlib.import_module(f"{package}.config"), "KEYWORDS", ())
+        finally:
+            del sys.modules[package]
+        if keywords:
+            return keywords
+    return load_system(name).keywords

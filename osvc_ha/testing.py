@@ -14,12 +14,12 @@ import contextlib
 import json
 import stat
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Optional, Tuple, Union
 
 from osvc_ha.host import RUN_SECONDS, SOCKET_SECONDS, Completed, Host
 from osvc_ha.planner.errors import ApplyError, ObserveError
-from osvc_ha.planner.frozen import frozen
 
 Program = Callable[[Sequence[str], str], Completed]
 Server = Callable[[str], str]
@@ -185,7 +185,7 @@ class FakeHost(Host):
             self.locked.discard(str(path))
 
 
-@frozen
+@dataclass(frozen=True)
 class Case:
     """One case: what a test calls it, and what the file says. What the fields mean is the test's."""
 

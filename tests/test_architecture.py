@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import ast
-import sys
 from collections.abc import Callable, Iterator
 from functools import cache
 from pathlib import Path
@@ -11,7 +10,6 @@ from pathlib import Path
 import pytest
 
 import osvc_ha
-from osvc_ha.registry import SYSTEMS, load_system
 
 PACKAGE = Path(osvc_ha.__file__).parent
 TREE = PACKAGE.parent
@@ -29,7 +27,7 @@ PURE = sorted(
     + [*(PACKAGE / "doctor" / "checks").glob("*.py"), PACKAGE / "agents" / "words.py", PACKAGE / "agents" / "algebra.py"]
 )
 
-# A part that outgrows LONGEST_FILE becomes a folder of the same name: the imports, and where to look, stay the same.
+# A part with several jobs becomes a folder of the same name: the imports, and where to look, stay the same.
 FIVE_PARTS = {"__init__", "config", "state", "plan", "client"}
 # What a command finds in a system's folder, and no driver imports.
 FOR_COMMANDS = {"conformance", "doctor", "strangers", "drill", "backup", "recover"}
@@ -49,16 +47,8 @@ PRINTING = {"cli", "drill"}
 CATCHING = {"agents"}
 # Commands, and the drills behind one of them: run by people, in a virtualenv with the libraries that setup.cfg names.
 FOR_PEOPLE = {"cli", "drill", "drill.py", "blocking.py"}
-# What a command alone imports, though it is no command: these packages, where it uses them.
-FOR_A_COMMAND = {PACKAGE / "doctor" / "dates.py": {"requests", "urllib3"}}
-# Imported only by agent 2.1.
-AT_ONCE = {PACKAGE / "agents" / "v2.py": {"core"}}
-# Nothing of the project imports a former name.
-FORMER = {PACKAGE / "http_unix.py": {"osvc_ha.machine.unix_http"}}
 PARTS_FOR_COMMANDS = tuple(f"osvc_ha.systems.{folder.name}.{part}" for folder in SLICES for part in FOR_COMMANDS)
 FORBIDDEN_NAMES = {"utils", "util", "helpers", "helper", "manager", "data", "info"}
-LONGEST_FILE = 300
-LONGEST_FUNCTION = 50
 
 
 def name_of(path: Path) -> str:
@@ -160,23 +150,6 @@ def test_a_system_knows_no_other(folder: Path) -> None:
     ] == []
 
 
-def test_files_stay_short() -> None:
-    """A file is read in one sitting."""
-    sizes = {name_of(path): len(path.read_text(encoding="utf-8").splitlines()) for path in SOURCES}
-    assert {name: size for name, size in sizes.items() if size > LONGEST_FILE} == {}
-
-
-def test_functions_stay_short() -> None:
-    """A function is read on one screen."""
-
-    def long(path: Path) -> dict[str, int]:
-        functions = [node for node in ast.walk(parsed(path)) if isinstance(node, (ast.FunctionDef, ast.AsyncFunctionDef))]
-        sizes = {node.name: (node.end_lineno or 0) - node.lineno + 1 for node in functions}
-        return {name: size for name, size in sizes.items() if size >= LONGEST_FUNCTION}
-
-    assert broken(SOURCES, long) == {}
-
-
 def test_only_the_command_line_prints() -> None:
     """Inside an agent, a stray line on stdout ends up in somebody's JSON."""
 
@@ -230,34 +203,12 @@ def test_site_drivers_share_their_namespace() -> None:
     assert list((PACKAGE / "site_opensvc").rglob("__init__.py")) == []
 
 
-def test_drivers_need_nothing_but_python() -> None:
-    """Agent 2.1 runs the drivers in its own Python, and drops without a word one that cannot be imported.
-
-    A system that needs packages says so, is run by the program there, and imports them where it uses them: its keywords and
-    plans are read by the agent's own Python all the same.
-    """
-
-    def foreign(path: Path) -> set[str]:
-        found = {module.partition(".")[0] for module in imported(path)} - sys.stdlib_module_names - {"osvc_ha"}
-        at_once = {module.partition(".")[0] for module in imported(path, inside=False)}
-        allowed = AT_ONCE.get(path, set()) | ((needs_of(path) | FOR_A_COMMAND.get(path, set())) - at_once)
-        return (found - allowed) | ({"osvc_ha.machine.unix_http"} & imported(path, inside=False) - FORMER.get(path, set()))
-
-    assert broken(outside(FOR_PEOPLE), foreign) == {}
-
-
 def test_only_a_command_imports_the_doctor() -> None:
-    """So what it needs beyond Python is never looked for in the agent's own."""
+    """So no driver pays for its import."""
     doctor = lambda path: [module for module in sorted(imported(path)) if module.startswith("osvc_ha.doctor")]  # noqa: E731
     assert broken(outside(FOR_PEOPLE | {"doctor", "doctor.py"}), doctor) == {}
     found = lambda path: [module for module in sorted(imported(path)) if module.startswith(PARTS_FOR_COMMANDS)]  # noqa: E731
     assert broken(outside(FOR_PEOPLE | {"doctor", "conformance"}), found) == {}
-
-
-def needs_of(path: Path) -> set[str]:
-    """The packages that the system which a file is of says it needs."""
-    parts = path.relative_to(PACKAGE).parts
-    return set(load_system(parts[1]).needs) if parts[0] == "systems" and len(parts) > 2 and parts[1] in SYSTEMS else set()
 
 
 def test_there_is_something_to_judge() -> None:

@@ -16,8 +16,6 @@ from typing import Deque, List, Optional, Tuple
 from osvc_ha.agents import raw
 from osvc_ha.agents.glances import Bell, Glances
 from osvc_ha.agents.sockets import Door, moved
-from osvc_ha.cluster.reading import parse_json
-from osvc_ha.cluster.rereading import Rereader
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ObserveError
 
@@ -36,9 +34,6 @@ BACKSTOP = 5.0
 CALL_AFTER = (0.03, 0.1, 0.3)
 # Per second, because each call costs the peers' monitors some work.
 MOST_CALLS = 6
-# Up to this many characters, parsing a whole answer is cheaper than finding its changed parts. The answer lists the scheduled tasks, so
-# it grows with the number of services.
-SHORT = 30_000
 
 
 def follow_polls(host: Host, door: Door, glances: Glances, bell: Bell) -> None:
@@ -48,11 +43,10 @@ def follow_polls(host: Host, door: Door, glances: Glances, bell: Bell) -> None:
     # The minimum of the last costs counts: on a busy machine a question takes longer than its CPU time.
     costs: Deque[float] = deque(maxlen=RECENT)
     calls = Calls(host, door.socket)
-    parse = _parser()
     while not bell.ended and not moved(door):
         began = time.monotonic()
         # Read the mark before the full status, so that a change between the two is seen next time.
-        found = raw.mark(host, door.socket, parse)
+        found = raw.mark(host, door.socket)
         costs.append(time.monotonic() - began)
         if found != seen or began >= backstop or raw.tells_nothing(found):
             if glances.look(door) and glances.ours:
@@ -61,11 +55,6 @@ def follow_polls(host: Host, door: Door, glances: Glances, bell: Bell) -> None:
         calls.make(time.monotonic(), glances.peers)
         if bell.wait(min(pause(min(costs), time.monotonic() < close_until), calls.left(time.monotonic()))):
             close_until = time.monotonic() + CLOSE_FOR
-
-
-def _parser() -> raw.Parse:
-    reader = Rereader()
-    return lambda text, what: parse_json(text, what) if len(text) <= SHORT else reader.parse(text, what)
 
 
 class Calls:

@@ -7,7 +7,7 @@ with 200 services; 7 ms more if the answer includes the services' statuses.
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, Dict, Tuple
 
@@ -23,23 +23,21 @@ WAKE_SECONDS = 0.5
 END = "\0"
 # A namespace that does not exist. The daemon then leaves out all objects, and the rest still shows whether anything changed.
 NO_OBJECTS = {"namespace": "-"}
-# Takes the answer and its description. Either parse_json, or a parser that remembers unchanged parts.
-Parse = Callable[[str, str], Mapping[str, Any]]
 
 
-def status(host: Host, raw: Path, parse: Parse = parse_json) -> Mapping[str, Any]:
+def status(host: Host, raw: Path) -> Mapping[str, Any]:
     """The cluster's status document. ObserveError when the agent does not answer."""
-    return ask(host, raw, "daemon_status", {}, parse=parse)
+    return ask(host, raw, "daemon_status", {})
 
 
-def mark(host: Host, raw: Path, parse: Parse = parse_json) -> Tuple[object, ...]:
+def mark(host: Host, raw: Path) -> Tuple[object, ...]:
     """A value that stays the same as long as nothing has changed, apart from heartbeats and resource usage. The cheapest such question.
 
     Each node stamps its dataset with ``updated`` and a generation when it publishes a change (monitor.py, update_hb_data), and its peers
     store both with the change. Which nodes are heard is not part of the dataset, so it is added here. A node without peers stamps nothing
     (shared.py, journal_condition): its value never changes, and ``tells_nothing`` recognises it.
     """
-    document = ask(host, raw, "daemon_status", NO_OBJECTS, parse=parse)
+    document = ask(host, raw, "daemon_status", NO_OBJECTS)
     nodes = some(some(document, "agent 2.1 status: ", "monitor"), "agent 2.1 status: monitor", "nodes")
     stamps = tuple((name, entry.get("updated"), str(entry.get("gen"))) for name, entry in nodes.items() if isinstance(entry, dict))
     return stamps, tuple(_heard(document))
@@ -129,7 +127,6 @@ def ask(
     method: str = "GET",
     nodes: str = "",
     seconds: float = 0.0,
-    parse: Parse = parse_json,
 ) -> Mapping[str, Any]:
     """Ask one question, on other nodes if they are named. ObserveError for no answer, an incomplete one, and a refusal."""
     what = " ".join(("agent 2.1", action, *(str(value) for value in options.values() if isinstance(value, str))))
@@ -137,7 +134,7 @@ def ask(
     reply = host.exchange(str(raw), json.dumps(request) + END, seconds or SECONDS, END)
     if not reply.endswith(END):
         raise ObserveError(f"{what}: incomplete answer, {len(reply)} characters received")
-    found = parse(reply.rstrip(END), what)
+    found = parse_json(reply.rstrip(END), what)
     if "error" in found and not isinstance(found["error"], Mapping):
         raise ObserveError(f"{what}: {found['error']}")
     return found

@@ -1,12 +1,12 @@
 """Runs a system as a resource of an OpenSVC service, for both agents.
 
-Keywords in and messages out differ between the agents, and are handled in v2.py and v3.py.
+Keywords in and messages out differ between the agents, and are handled in v2_program.py and v3.py.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import Any, Dict, Optional, Tuple
 
 from osvc_ha.agents import servers
@@ -19,12 +19,11 @@ from osvc_ha.cluster.types import Cluster, Node
 from osvc_ha.host import Host
 from osvc_ha.machine.output import clean
 from osvc_ha.planner.errors import ConfigError, HaError, NotConverged, ObserveError
-from osvc_ha.planner.frozen import frozen
 from osvc_ha.planner.reconcile import Health, Report, judge, look, reconcile, silent
 from osvc_ha.planner.types import Plan, Status, Step, System, Verb
 
 
-@frozen
+@dataclass(frozen=True)
 class Resource:
     """A system with its keywords, as part of a service.
 
@@ -121,7 +120,7 @@ class Resource:
         except HaError as error:
             if verb is not Verb.STOP:
                 raise
-            if not self.system.stops_alone:
+            if not self.system.execution.stops_alone:
                 name = self.system.name
                 more = f"stopping {name} may hand over to another node, which needs the agent; start it (om daemon start), or"
                 raise type(error)(f"{error}; {more} end the processes of {name} by hand if no handover is needed") from error
@@ -148,15 +147,6 @@ class Resource:
         except HaError:
             return None
 
-    def is_down(self) -> bool:
-        """Would a START that fails later have to be undone? False when the state cannot be read."""
-        if self.system.glance is not None:
-            (config, _), cluster = self._in_force(Verb.START), self.read()
-            seen = self.system.glance(config, cluster, self.host)
-            if seen is not None:
-                return judge(self.system, config, cluster, seen).status is Status.DOWN
-        return self.health().status is Status.DOWN
-
     def health(self) -> Health:
         """The status; never raises an HaError. undef with the reason when it cannot be read, n/a when this node is not in the scope."""
         health = self._health()
@@ -167,7 +157,7 @@ class Resource:
         try:
             config, mistake = self._in_force(Verb.START)
             # An agent asks only on the service's nodes. Keywords that are not remembered yet need the cluster once.
-            cluster = _alone() if self.system.local and self._memory.has(self._said()) else self.read()
+            cluster = _alone() if self.system.execution.local and self._memory.has(self._said()) else self.read()
             found = cluster.objects.get(self.path)
             if found is not None and found.scope and cluster.local not in found.scope:
                 return Health(Status.NA, (f"{cluster.local} is not in the scope of {self.path}",))
@@ -188,10 +178,10 @@ class Resource:
         system, service = self.system, cluster.objects.get(self.path)
         dead = {name: replace(node, silent=True) for name, node in cluster.nodes.items() if not node.alive and name != cluster.local}
         instance = service.instances.get(cluster.local) if service else None
-        if not (dead and system.group and system.servers) or (instance and instance.avail in ("up", "warn")):
+        if not (dead and system.reporting.group and system.failover.servers) or (instance and instance.avail in ("up", "warn")):
             return None
         actual = system.observe(config, replace(cluster, nodes={**cluster.nodes, **dead}), self.host)
-        return actual if not any(system.servers(actual)) and judge(system, config, cluster, actual).status is Status.DOWN else None
+        return actual if not any(system.failover.servers(actual)) and judge(system, config, cluster, actual).status is Status.DOWN else None
 
     def _judged(self, config: Any, cluster: Cluster) -> Health:
         try:

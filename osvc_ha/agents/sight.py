@@ -13,7 +13,6 @@ from typing import Any, Optional, Tuple
 
 from osvc_ha.agents import raw, rest
 from osvc_ha.agents.sockets import Door, local_name
-from osvc_ha.cluster.rereading import Rereader
 from osvc_ha.host import Host
 
 # Seconds for which a left document is valid. A later change causes another wake-up.
@@ -22,19 +21,18 @@ Document = Mapping[str, Any]
 
 
 class Sight:
-    """Reads the status and parses only its new parts. May be used by several threads."""
+    """Reads the agent's status. May be used by several threads."""
 
     def __init__(self, host: Host) -> None:
         self._host = host
         self._lock = threading.Lock()
-        self._reader = Rereader()
         self._left: Optional[Tuple[float, Door, Document]] = None
         self._marked: Tuple[object, Mapping[str, str]] = (None, {})
 
     def status(self, door: Door) -> Document:
-        """Read the status. ObserveError when the agent does not answer. Do not modify the result: the next one reuses its parts."""
+        """Read the status. ObserveError when the agent does not answer."""
         if door.agent == "2.1":
-            return raw.status(self._host, door.socket, self._parse)
+            return raw.status(self._host, door.socket)
         return rest.status(self._host, door.socket)
 
     def marks(self, door: Door, status: Document) -> Mapping[str, str]:
@@ -43,7 +41,6 @@ class Sight:
             return rest.marks(status, local_name())
         told = raw.told_configs(status)
         with self._lock:
-            # Quick, because unchanged parts are the same objects.
             if told != self._marked[0]:
                 self._marked = told, raw.marks_of(told, local_name())
             return self._marked[1]
@@ -60,7 +57,3 @@ class Sight:
         if found is None or found[1] != door or time.monotonic() - found[0] > FRESH:
             return None
         return found[2]
-
-    def _parse(self, text: str, what: str) -> Document:
-        with self._lock:
-            return self._reader.parse(text, what)

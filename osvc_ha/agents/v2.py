@@ -1,70 +1,100 @@
-"""A system as a native resource driver of agent 2.1. Imported by the stubs, in the agent's own interpreter.
+"""The resource drivers of agent 2.1. They declare a system's keywords, and run the installed program for everything else (v2_program.py).
 
-The daemon makes driver objects too, in its own process, so making one reads nothing and cannot fail. What the agent
-would take for a broken driver it drops without a word (core/objects/builder.py, add_resource): so a system that cannot
-be imported is a resource all the same, and everything that is wrong is said by ``_status`` and by the errors of the
-actions, where somebody reads it.
+This module runs in the agent's own Python, which may have nothing but the standard library. The agent's daemon makes driver objects, too,
+so making one reads nothing and cannot fail. The agent silently drops a driver that raises an error at its import (core/objects/builder.py,
+add_resource). So a system that cannot be imported is still a resource, whose status and actions report the error.
 
-Not here on purpose: ``boot`` (nothing of ours outlives a reboot), ``shutdown`` (the agent's own is a stop), ``stopstandby``
-(a standby resource runs on when its instance is stopped, and the agent says so).
+There is no ``boot``, because nothing of ours outlives a reboot. The agent's own ``shutdown`` is a stop.
 """
 
 from __future__ import annotations
 
 import contextlib
-import time
-from collections.abc import Iterator
-from typing import TYPE_CHECKING, Any, ClassVar, Optional
+import json
+import logging
+import os
+import signal
+import subprocess
+from collections.abc import Generator, Mapping
+from typing import Any, ClassVar, Optional
 
 import core.exceptions as ex
 import core.status
 from core.objects.svcdict import KEYS
 from core.resource import Resource as AgentResource
 
-if TYPE_CHECKING:
-    from osvc_ha.agents.resource import Resource
-    from osvc_ha.cluster.types import Cluster
-    from osvc_ha.host import Host
-    from osvc_ha.planner.reconcile import Health
-    from osvc_ha.planner.types import Step, Verb
+from osvc_ha import PROGRAM
 
 GROUP = "app"
-# All resources of an instance are asked one after the other, and each would read the same.
-FRESH_SECONDS = 2.0
-# Systems that cannot be imported, and why.
+# System -> why it cannot be imported.
 BROKEN: dict[str, str] = {}
-DRY = {
-    "start": "start",
-    "startstandby": "start",
-    "stop": "stop",
-    "shutdown": "stop",
-    "provision": "provision",
-    "unprovision": "unprovision",
-}
+# The agent's action -> the verb whose steps its dry run shows.
+DRY_RUNS = {"startstandby": "start", "shutdown": "stop", **{verb: verb for verb in ("start", "stop", "provision", "unprovision")}}
+# For the clean-up steps of an interrupted program.
+END_SECONDS = 10.0
 
 
 def register(basename: str, system: str, module: str, group: str = GROUP) -> list[dict[str, Any]]:
-    """Tell the agent the system's keywords, which it then validates and documents. Returns its table."""
-    keywords: list[dict[str, Any]] = []
+    """Tell the agent the system's keywords, which it then validates and documents. Returns the agent's table of them."""
     try:
-        from osvc_ha.registry import load_system
+        from osvc_ha.registry import load_keywords
 
-        for one in load_system(system).keywords:
-            # The service that a resource is about is its own unless it says otherwise.
-            required = one.required and one.name != "path"
-            keywords.append(
-                {"keyword": one.name, "at": True, "required": required, "text": one.text, "default_text": one.default or "empty"}
-            )
+        keywords = [
+            {
+                "keyword": keyword.name,
+                "at": True,
+                # `path` defaults to the service that the resource is in.
+                "required": keyword.required and keyword.name != "path",
+                "text": keyword.text,
+                "default_text": keyword.default or "empty",
+            }
+            for keyword in load_keywords(system)
+        ]
     except Exception as error:
         BROKEN[system] = f"the driver of {system} cannot be loaded: {type(error).__name__}: {error}; run osvc-ha doctor on this node"
-        # A type without a keyword is none to the agent.
+        # The agent ignores a type without keywords.
         keywords = [{"keyword": "path", "at": True, "required": False, "text": BROKEN[system]}]
     KEYS.register_driver(group, basename, name=module, keywords=keywords)
     return keywords
 
 
+def run_program(system: str, word: str, request: Mapping[str, Any]) -> Generator[dict[str, Any], None, None]:
+    """Run the installed program, and yield its events as they happen. The last event is a result or an error."""
+    # The agent's search path would hide the program's own packages.
+    env = {name: value for name, value in os.environ.items() if not name.startswith("PYTHON")}
+    pipe, last_line = subprocess.PIPE, b"no output"
+    try:
+        child = subprocess.Popen(
+            (PROGRAM, "resource", system, word, "--driver"), stdin=pipe, stdout=pipe, stderr=subprocess.STDOUT, env=env
+        )
+    except OSError as error:
+        raise ex.Error(f"{PROGRAM}: {error.strerror}; run osvc-ha install on this node") from None
+    assert child.stdin and child.stdout
+    try:
+        with contextlib.suppress(BrokenPipeError), child.stdin:
+            child.stdin.write(json.dumps(request).encode())
+        for line in child.stdout:
+            try:
+                event = json.loads(line)["osvc_ha"]
+            except (ValueError, KeyError, TypeError):
+                last_line = line.strip() or last_line
+                continue
+            yield event
+            if event.keys() & {"result", "error"}:
+                return
+        yield {"error": f"{PROGRAM}: exit code {child.wait()}: {last_line.decode(errors='replace')}; run osvc-ha doctor on this node"}
+    except BaseException:
+        child.send_signal(signal.SIGINT)
+        raise
+    finally:
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            child.wait(END_SECONDS)
+        child.kill()
+        child.stdout.close()
+
+
 class HaDriver(AgentResource):  # type: ignore[misc]
-    """What is common to all our drivers; a stub names its system, its keywords, and whether there is anything to provision."""
+    """The base class of our drivers. A subclass names its system and its keywords, and says whether there is anything to provision."""
 
     system_name: ClassVar[str]
     keywords: ClassVar[list[dict[str, Any]]]
@@ -72,46 +102,40 @@ class HaDriver(AgentResource):  # type: ignore[misc]
     group: ClassVar[str] = GROUP
     # The agent remembers that it has provisioned something, and would not do it again when that is gone.
     refresh_provisioned_on_provision = True
-    _seen: ClassVar[tuple[float, Optional[Cluster]]] = (0.0, None)
-    # One for all drivers of the process: what a system remembers of a machine, it remembers of this.
-    _host: ClassVar[Optional[Host]] = None
 
     def __init__(self, **kwargs: Any) -> None:
         names = {keyword["keyword"] for keyword in self.keywords}
         self.given = {name: str(value) for name, value in kwargs.items() if name in names and value is not None}
         super().__init__(type=f"{self.group}.ha{self.system_name}", **{name: value for name, value in kwargs.items() if name not in names})
         self.label = f"osvc_ha {self.system_name}"
-        # As native apps have it: beside one of them, a plain string could not be compared (drivers/resource/app, sort_key).
+        # The agent's own apps have a pair, with which a plain string could not be compared (drivers/resource/app, sort_key).
         if self.group == GROUP:
             self.sort_key = (self.rid, self.rid)
         self.facts: dict[str, str] = {}
 
-    def resource(self, fresh: bool = True) -> Resource:
-        """The system, with the keywords of the section, in this service. fresh: no cluster that was read before will do."""
+    def call(self, word: str, **options: bool) -> Any:
+        """Have the program do one verb, log its steps, and return its result.
+
+        Errors are of the agent's own class. For any other, the agent shows a traceback and rolls nothing back (svc.py, do_action).
+        """
         if self.system_name in BROKEN:
             raise ex.Error(BROKEN[self.system_name])
-        # Not at the top: the daemon imports this module, and needs nothing of it.
-        from osvc_ha.agents.resource import Resource
-        from osvc_ha.host import Host
-        from osvc_ha.registry import load_system
-        from osvc_ha.sources.cluster import Source
-
-        HaDriver._host = host = HaDriver._host or Host()
-        read = Source(None, "", host).read
         path = f"{self.svc.namespace or 'root'}/{self.svc.kind}/{self.svc.name}"
-        system = load_system(self.system_name)
-        kind = Resource
-        if system.needs:
-            from osvc_ha.agents.elsewhere import Elsewhere
-
-            kind = Elsewhere
-        return kind(system, self.given, path, (lambda: self._read(read)) if fresh else lambda: self._glance(read), host, str(self.rid))
+        request = {"path": path, "rid": str(self.rid), "keywords": self.given, **options}
+        with contextlib.closing(run_program(self.system_name, word, request)) as events:
+            for event in events:
+                if "log" in event:
+                    self.log.log(event.get("level", logging.INFO), "%s", event["log"])
+                if "was_down" in event:
+                    self.can_rollback = event["was_down"]
+        if "error" in event:
+            raise ex.Error(event["error"])
+        return event["result"]
 
     def abort_start(self) -> bool:
-        """Pre-flight: true keeps a start that would be refused from beginning at all."""
+        """Keep a start that would be refused from beginning at all."""
         try:
-            with self._in_words("abort_start"):
-                refusal = self.resource().refusal()
+            refusal = self.call("check")
         except ex.Error as error:
             refusal = str(error)
         if refusal and self.optional:
@@ -122,113 +146,91 @@ class HaDriver(AgentResource):  # type: ignore[misc]
         return bool(refusal)
 
     def start(self) -> None:
-        """START. If a later resource fails to start, it is undone, but what ran before runs on."""
-        with self._in_words("start"):
-            # Nothing is done that rests on it, so what abort_start has just read will do.
-            self.can_rollback = self.resource(fresh=False).is_down()
-        self._do("start")
+        """Start the resource. If it was down, the failure of a later resource stops it again."""
+        self.call("start")
 
     def stop(self) -> None:
-        """STOP."""
-        self._do("stop")
+        """Stop the resource."""
+        self.call("stop")
 
     def provisioner(self) -> None:
-        """PROVISION."""
+        """Make what the first start needs."""
         if self.provisions:
-            self._do("provision")
+            self.call("provision")
 
     def unprovisioner(self) -> None:
-        """UNPROVISION; the agent has stopped it before."""
+        """Remove what provisioning and starts have made. The agent has stopped the resource before."""
         if self.provisions:
-            self._do("unprovision")
+            self.call("unprovision")
 
     def provisioned(self) -> Optional[bool]:
-        """Asked while the agent has not noted it. None: there is nothing to provision, or it cannot be told."""
-        if not self.provisions:
-            return None
-        with self._in_words("provisioned"):
-            return self.resource().provisioned()
+        """Is anything provisioned? None when there is nothing to provision, or when the state is unknown."""
+        found: Optional[bool] = self.call("provisioned") if self.provisions else None
+        return found
 
     def action_main(self, action: str) -> None:
-        """The agent's; a dry run shows the steps too."""
+        """Add our steps to the agent's dry run."""
         super().action_main(action)
-        if self.svc.options.dry_run and action in DRY:
-            with self._in_words(action):
-                for step in self.resource().steps(_verb(DRY[action])):
-                    self.log.info("would %s %s: %s", step.do, step.on, step.why)
+        if self.svc.options.dry_run and action in DRY_RUNS:
+            self.call(DRY_RUNS[action], dry_run=True)
 
-    def _do(self, word: str) -> None:
-        def report(step: Step) -> None:
-            self.log.info("%s %s: %s", step.do, step.on, step.why)
-
-        with self._in_words(word):
-            try:
-                self.resource().do(_verb(word), report)
-            finally:
-                HaDriver._seen = (0.0, None)
+    def _health(self) -> Any:
+        return self.call("status")
 
     def _status(self, verbose: bool = False) -> Any:
         self.facts = {}
         try:
-            with self._in_words("status"):
-                health = self._health()
+            health = self._health()
         except ex.Error as error:
             self.status_log(str(error), "error")
             return core.status.UNDEF
-        return self._show(health)
-
-    def _health(self) -> Health:
-        return self.resource(fresh=False).health()
-
-    def _show(self, health: Health) -> Any:
-        self.facts = dict(health.facts)
-        for name, value in health.facts:
+        self.facts = dict(health["facts"])
+        for name, value in health["facts"]:
             self.status_log(f"{name}: {value}", "info")
-        for line in health.lines:
+        for line in health["messages"]:
             self.status_log(line, "warn")
-        return core.status.status_value(health.status.value)
+        return core.status.status_value(health["status"])
 
     def _status_info(self) -> dict[str, str]:
         return self.facts
 
     def _info(self) -> list[list[str]]:
-        with self._in_words("info"):
-            return [[name, value] for name, value in self.resource(fresh=False).health().facts]
-
-    def _glance(self, read: Any) -> Cluster:
-        at, cluster = HaDriver._seen
-        return self._read(read) if cluster is None or time.monotonic() - at > FRESH_SECONDS else cluster
-
-    @staticmethod
-    def _read(read: Any) -> Cluster:
-        cluster: Cluster = read()
-        HaDriver._seen = (time.monotonic(), cluster)
-        return cluster
-
-    @contextlib.contextmanager
-    def _in_words(self, what: str) -> Iterator[None]:
-        """Errors as one sentence of the agent's own kind: of any other it shows a trace, and rolls nothing back (svc.py, do_action).
-
-        They have no cause, because the agent would log its text unfiltered.
-        """
-        from osvc_ha.machine.output import clean, filter_log
-
-        filter_log()
-        try:
-            yield
-        except ex.OsvcException:
-            raise
-        except Exception as error:
-            from osvc_ha.planner.errors import HaError
-
-            if isinstance(error, HaError):
-                raise ex.Error(clean(str(error))) from None
-            self.log.debug("%s of %s", what, self.system_name, exc_info=True)
-            words = f"{self.system_name} {what}: {type(error).__name__}: {error}"
-            raise ex.Error(f"{clean(words)}; this is a fault of osvc_ha, --debug shows where") from None
+        return list(self.call("status")["facts"])
 
 
-def _verb(word: str) -> Verb:
-    from osvc_ha.planner.types import Verb
+class HaDisk(HaDriver):
+    """A disk driver with a passive side, which runs on the other nodes with ``standby = true``. Its system has a keyword ``passive``.
 
-    return Verb(word)
+    The agent starts such a resource on every node with ``startstandby``. When an instance stops, the agent calls ``stopstandby`` in place
+    of ``stop`` (core/resource.py, do_action).
+    """
+
+    group: ClassVar[str] = "disk"
+
+    def __init__(self, **kwargs: Any) -> None:
+        super().__init__(**kwargs)
+        self.rollback_even_if_standby = True
+
+    def startstandby(self) -> None:
+        """Start the passive side."""
+        if self.is_standby:
+            self.call("start", passive=True)
+
+    def stopstandby(self) -> None:
+        """Give up the role, and keep the rest running."""
+        self.call("stop")
+
+    def post_provision_start(self) -> None:
+        """Start the resource on the leader, and its passive side on the other nodes."""
+        if self.svc.options.leader:
+            self.start()
+        else:
+            self.startstandby()
+
+    def rollback(self) -> None:
+        """Give up the role after a failed start of the service, if that start had taken it."""
+        if self.can_rollback:
+            self.call("stop")
+
+    def _health(self) -> Any:
+        return self.call("status", passive=bool(self.is_standby))

@@ -67,7 +67,7 @@ def in_files(
 def take_cold(system: System[Any, Any, Any], config: Any, cluster: Cluster, to: Path, host: Host) -> Path:
     """The keyword `directory` of a stopped instance, as a tar file. It is not among the numbered backups, and is never removed."""
     folder, name = Path(config.directory), short_name(config.path)
-    if system.servers and any(system.servers(system.observe(config, cluster, host))):
+    if system.failover.servers and any(system.failover.servers(system.observe(config, cluster, host))):
         stop = spelled(cluster.agent, "stop_instance", path=config.path)
         raise UnsafePlan(f"{config.path} runs on {cluster.local}, so its files are changing; stop it first: {stop}")
     if not host.names(folder):

@@ -18,6 +18,10 @@ def main() -> None:
         # Nearly all objects of a driver are imported code, in which the collector finds nothing to free.
         gc.set_threshold(OBJECTS)
         atexit.register(gc.freeze)
+        if words[3:] == ["--driver"]:
+            from osvc_ha.cli import driver
+
+            sys.exit(driver.serve_agent_2(words[1], words[2]))
         if words[2:] == ["status"] and words[1].isalnum():
             # An agent runs this some sixty times while a node boots, and click would be a fifth of its cost.
             from osvc_ha.cli import driver

@@ -80,11 +80,11 @@ def _refuse_without(system: str, given: Mapping[str, str]) -> None:
     from osvc_ha.machine.extras import missing
 
     found = options.load_system(system)
-    for package in found.needs:
+    for package in found.requires.packages:
         if importlib.util.find_spec(package) is None:
             raise ConfigError(f"{system}: {missing(ModuleNotFoundError(name=package))}")
     defaults = {keyword.name: keyword.default for keyword in found.keywords}
-    for one in found.programs:
+    for one in found.requires.programs:
         program = given.get(one.keyword) or defaults[one.keyword]
         if one.package and shutil.which(program) is None:
             raise ApplyError(f"{system}: {program} is not installed: apt-get install {one.package}, or --set {one.keyword}=<its path>")

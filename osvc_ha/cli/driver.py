@@ -2,18 +2,23 @@
 
 from __future__ import annotations
 
+import json
+import logging
 import os
+import signal
 import sys
 from collections.abc import Callable, Mapping
+from contextlib import nullcontext, suppress
 from functools import cache
 from pathlib import Path
 from typing import Optional
 
-from osvc_ha.agents import v3
+from osvc_ha.agents import v2_program, v3
 from osvc_ha.agents.resource import Resource
 from osvc_ha.cluster.types import Cluster, full_path
 from osvc_ha.host import Host
 from osvc_ha.machine.deadline import TimedHost, TooLate, alarm
+from osvc_ha.machine.output import unfiltered_stdout
 from osvc_ha.planner.errors import ApplyError, ConfigError, HaError, UnsafePlan
 from osvc_ha.planner.types import Status, Verb
 from osvc_ha.registry import load_system
@@ -23,6 +28,8 @@ from osvc_ha.registry import load_system
 WITHIN = {"start": 570.0, "stop": 160.0, "provision": 100.0, "unprovision": 100.0, "status": 20.0, "info": 20.0, "check": 20.0}
 # What does not wait by the Host, and so does not end in time, is ended this much later.
 GRACE = 5.0
+# For what agent 2.1 asks without changing anything.
+QUESTION_SECONDS = 60.0
 
 
 def run(
@@ -57,6 +64,34 @@ def run(
         raise
 
 
+def serve_agent_2(system_name: str, word: str) -> int:
+    """Answer a driver of agent 2.1. That agent has no time-outs, so an action has only those of its keywords."""
+
+    def emit(event: Mapping[str, object]) -> None:
+        # If the agent's process was killed, the action still runs to its end.
+        with suppress(OSError):
+            print(json.dumps({"osvc_ha": event}), file=unfiltered_stdout(), flush=True)
+
+    def interrupt(*_: object) -> None:
+        # Ctrl-C arrives from the terminal and from the driver. The second signal must not end the clean-up steps.
+        signal.signal(signal.SIGINT, lambda *_: None)
+        raise KeyboardInterrupt
+
+    signal.signal(signal.SIGINT, interrupt)
+    request, host = json.load(sys.stdin), Host()
+    if word != "status":
+        logging.getLogger("osvc_ha").addHandler(v2_program.LogEvents(emit))
+    late = f"{system_name} {word}: timed out after {QUESTION_SECONDS:g} s"
+    try:
+        with nullcontext() if word in {verb.value for verb in Verb} else alarm(QUESTION_SECONDS, late, ApplyError.exit_code):
+            v2_program.serve(system_name, word, request, _reader(None, "", host), host, emit)
+    except TooLate:
+        emit({"error": late})
+    except KeyboardInterrupt:
+        emit({"error": f"{system_name} {word}: interrupted; completed steps are kept, and the next run continues"})
+    return 0
+
+
 def _reader(snapshot: Optional[Path], node: str, host: Host) -> Callable[[], Cluster]:
     """The code that reads a cluster is imported at the first reading, because a follower's status needs none."""
 
@@ -81,7 +116,7 @@ def _answer(resource: Resource, word: str, warnings: tuple[str, ...]) -> int:
     else:
         for warning in warnings:
             print(warning, file=sys.stderr)
-        resource.do(Verb(word), lambda step: print(f"{step.do} {step.on}: {step.why}", flush=True))
+        resource.do(Verb(word), lambda step: print(step.line, flush=True))
     return 0
 
 

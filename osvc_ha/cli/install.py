@@ -70,7 +70,9 @@ def _lines(node: install.Node, answer: install.Answer, check: bool, gone: bool) 
 
 def _extras() -> list[str]:
     """A hint about systems with missing packages. It is given now because a service that needs them may come later."""
-    lacking = [system for system in SYSTEMS if any(importlib.util.find_spec(package) is None for package in load_system(system).needs)]
+    lacking = [
+        system for system in SYSTEMS if any(importlib.util.find_spec(package) is None for package in load_system(system).requires.packages)
+    ]
     if not lacking:
         return []
     return [f"services of {' or '.join(lacking)} need more packages on this node: {extras.command(*lacking)}"]

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime, timezone
 from pathlib import Path
 from typing import Any, Optional
@@ -15,6 +14,7 @@ from osvc_ha.cli.backups import backup_command
 from osvc_ha.cli.mongo_keyfile import rotate_keyfile
 from osvc_ha.cli.rotation import rotation_command
 from osvc_ha.host import Host
+from osvc_ha.machine.parallel import of_each
 from osvc_ha.planner.errors import ApplyError, ConfigError, UnsafePlan
 from osvc_ha.systems.mongo.client import backups, observe, rotation, upgrade
 from osvc_ha.systems.mongo.client.link import Fault, Trouble, is_writable, session
@@ -198,15 +198,13 @@ def _hosts(text: str) -> tuple[str, ...]:
 
 def ask_all(config: Config, survivors: tuple[str, ...], host: Host) -> Remains:
     """Ask the survivors, then every other member in their configurations."""
-    with ThreadPoolExecutor(8) as pool:
-        found = list(pool.map(lambda at: ask(config, at, host), survivors))
-        others: list[str] = []
-        for one in found:
-            for member in one.config.members if one.config else ():
-                if not any(same_host(member.host, known) for known in (*survivors, *others)):
-                    others.append(member.host)
-        found += pool.map(lambda at: ask(config, at, host), others)
-    return Remains(survivors, tuple(found))
+    found = list(of_each(lambda at: ask(config, at, host), survivors).values())
+    others: list[str] = []
+    for report in found:
+        for member in report.config.members if report.config else ():
+            if not any(same_host(member.host, known) for known in (*survivors, *others)):
+                others.append(member.host)
+    return Remains(survivors, (*found, *of_each(lambda at: ask(config, at, host), others).values()))
 
 
 def ask(config: Config, at: str, host: Host) -> Report:

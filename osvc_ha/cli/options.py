@@ -6,6 +6,7 @@ import functools
 import json
 import re
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Optional, Tuple, TypeVar
 
@@ -15,7 +16,6 @@ from osvc_ha.cli.settings import Settings, settings_from
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ConfigError
-from osvc_ha.planner.frozen import frozen
 from osvc_ha.planner.types import System, Verb
 from osvc_ha.registry import SETTINGS, SYSTEMS, load_system
 from osvc_ha.sources.cluster import Source
@@ -110,7 +110,7 @@ def verb_of(said: Optional[str], option: Optional[str]) -> Verb:
     return Verb(said or option or Verb.FOLLOW.value)
 
 
-@frozen
+@dataclass(frozen=True)
 class Asked:
     """A request to one system on this node. form: "text" or "json"."""
 

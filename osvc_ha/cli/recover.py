@@ -105,11 +105,11 @@ def _recover(target: Target, leave: List[Order], orders: List[Order], lost: Sequ
         return not set(lost) & {*cluster.nodes, *cluster.object(target.path).scope}
 
     def leads() -> bool:
-        assert target.system and target.system.group
+        assert target.system and target.system.reporting.group
         with suppress(HaError):
             cluster = target.read()
             actual = target.system.observe(target.config, cluster, target.host)
-            group = target.system.group(actual, target.system.desired(target.config, cluster, Verb.FOLLOW))
+            group = target.system.reporting.group(actual, target.system.desired(target.config, cluster, Verb.FOLLOW))
             return bool(group.leader and group.takes_writes)
         return False
 

@@ -146,8 +146,7 @@ def _with_systems(document: dict[str, Any], wanted: Systems, cluster: Cluster, h
     document["systems"] = {}
     for system, config in wanted:
         health = _health(system, config, cluster, host)
-        facts = [list(fact) for fact in health.facts]
-        document["systems"][system.name] = {"status": health.status.value, "messages": list(health.lines), "facts": facts}
+        document["systems"][system.name] = health.public()
         worst = max(worst, EXIT[health.status])
     return worst
 

@@ -16,7 +16,7 @@ from osvc_ha.cluster.types import Cluster
 from osvc_ha.follower.siblings import Evaluated, resources_in
 from osvc_ha.host import Host
 from osvc_ha.machine.extras import missing
-from osvc_ha.machine.http_api import of_each
+from osvc_ha.machine.parallel import of_each
 from osvc_ha.planner.errors import HaError
 from osvc_ha.planner.measures import UNITS, Group
 from osvc_ha.planner.types import System, Verb
@@ -63,7 +63,7 @@ def _ask(
 ) -> Tuple[Optional[Group], Tuple[int, ...], str]:
     """The group, the age of this node's last backup, and why the group is unknown."""
     service = cluster.object(path)
-    if system.group is None:
+    if system.reporting.group is None:
         placed = service.placed()
         return Group(placed[0] if placed else "", bool(placed), 1, len(placed)), (), ""
     if cluster.local not in service.scope:
@@ -71,7 +71,7 @@ def _ask(
     try:
         config = system.parse(keywords_in_service(system, path, rid, evaluated, host))
         ended = history.read(config, BACKUP, host).ended
-        group = system.group(system.observe(config, cluster, host), system.desired(config, cluster, Verb.FOLLOW))
+        group = system.reporting.group(system.observe(config, cluster, host), system.desired(config, cluster, Verb.FOLLOW))
     except HaError as error:
         return None, (), str(error)
     except ModuleNotFoundError as error:
@@ -100,8 +100,8 @@ def listeners_here(cluster: Cluster, evaluated: Evaluated, host: Host) -> Dict[s
     for path, rid in resources_of(system.name, cluster):
         # The resource's own status says what cannot be read.
         with suppress(HaError):
-            if system.measures and cluster.is_placed(path) and not is_disabled(evaluated(path, rid)):
+            if system.reporting.measures and cluster.is_placed(path) and not is_disabled(evaluated(path, rid)):
                 config = system.parse(keywords_in_service(system, path, rid, evaluated, host))
-                measures = system.measures(system.observe(config, cluster, host), system.desired(config, cluster, Verb.FOLLOW))
+                measures = system.reporting.measures(system.observe(config, cluster, host), system.desired(config, cluster, Verb.FOLLOW))
                 found.update({one.labels["listener"]: one.labels["reason"] for one in measures})
     return found

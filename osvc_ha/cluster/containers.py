@@ -7,10 +7,10 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass
 from typing import Any, Dict, List, Optional, Tuple
 
 from osvc_ha.cluster.types import Cluster, full_path
-from osvc_ha.planner.frozen import frozen
 from osvc_ha.planner.values import is_whole
 
 RESOURCE_PREFIX = "container#"
@@ -18,7 +18,7 @@ RESOURCE_PREFIX = "container#"
 LONGEST_ARGS = 65536
 
 
-@frozen
+@dataclass(frozen=True)
 class Container:
     """One container of this node. labels: all of them. published: each (address, port) of the node that it takes.
 

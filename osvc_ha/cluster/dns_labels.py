@@ -6,6 +6,7 @@ clients to another service.
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from typing import Any, Dict, List, Optional, Set, Tuple
 
 from osvc_ha.cluster.alphabets import shown
@@ -17,12 +18,11 @@ from osvc_ha.cluster.labels import discover
 from osvc_ha.cluster.listeners import Problem
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.planner.errors import ConfigError
-from osvc_ha.planner.frozen import frozen
 
 __all__ = ["INGRESS", "INSTANCE", "PREFIX", "Asked", "names_asked", "tcp_services"]
 
 
-@frozen
+@dataclass(frozen=True)
 class Asked:
     """One name that one service asks for, as it is written: relative to the domain, or absolute.
 

@@ -5,11 +5,11 @@ docs/labels.md has the labels and their rules; labels.py reads them.
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from enum import Enum
 from typing import NamedTuple, Optional, Tuple
 
 from osvc_ha.cluster.checks import Check
-from osvc_ha.planner.frozen import frozen
 
 
 class Placement(Enum):
@@ -26,7 +26,7 @@ class Placement(Enum):
     __hash__ = object.__hash__
 
 
-@frozen
+@dataclass(frozen=True)
 class Listener:
     """One opted-in L4 port.
 

@@ -9,13 +9,13 @@ from __future__ import annotations
 
 import json
 import re
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Optional, Tuple
 
 from osvc_ha.cluster.label_options import port
 from osvc_ha.cluster.types import full_path
 from osvc_ha.planner.errors import ConfigError
-from osvc_ha.planner.frozen import frozen
 
 USUAL_PORT = 27017
 # The mongo system writes its members here, and the dns system of the node reads them. A keyword may name another place.
@@ -27,7 +27,7 @@ _HOST = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]*\Z")
 _SERVICE = re.compile(r"[A-Za-z0-9-]+/svc/[A-Za-z0-9._-]+\Z")
 
 
-@frozen
+@dataclass(frozen=True)
 class Seedlist:
     """One replica set, as clients see it.
 

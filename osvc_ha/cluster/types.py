@@ -7,14 +7,13 @@ An agent's status or a snapshot is parsed into it once, and everything else asks
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import field
+from dataclasses import dataclass, field
 from functools import cached_property
 from types import MappingProxyType
 from typing import Optional, Tuple
 
 from osvc_ha.cluster.references import referable
 from osvc_ha.planner.errors import ConfigError
-from osvc_ha.planner.frozen import frozen
 from osvc_ha.planner.values import address, is_address
 
 Sections = Mapping[str, Mapping[str, str]]
@@ -27,7 +26,7 @@ UP_WORDS = frozenset({"up", "warn"})
 GOING = ("unprovision", "delet", "purg", "wait non-leader")
 
 
-@frozen
+@dataclass(frozen=True)
 class Node:
     """A cluster node as the local agent sees it. alive: its heartbeat reaches this node, which is itself always alive.
 
@@ -57,7 +56,7 @@ def _spelled(label: str) -> Optional[str]:
     return (address(text) if is_address(text) else text) or None
 
 
-@frozen
+@dataclass(frozen=True)
 class Instance:
     """One object on one node. ``avail`` and ``overall`` are the agent's words; ``state`` its monitor's (idle, starting, stopping ...).
 
@@ -88,7 +87,7 @@ class Instance:
         return self.state.startswith(("stopping", "shutting", "unprovisioning", "stopped"))
 
 
-@frozen
+@dataclass(frozen=True)
 class Object:
     """A service. ``path`` is always the full form namespace/kind/name. ``scope`` is OpenSVC's node order, the placement preference."""
 
@@ -131,7 +130,7 @@ class Object:
         return tuple(node for node in self.scope if node in self.instances and self.instances[node].up)
 
 
-@frozen
+@dataclass(frozen=True)
 class Cluster:
     """One consistent reading of the cluster, taken on ``local``.
 

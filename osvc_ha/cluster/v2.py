@@ -3,8 +3,7 @@
 The heartbeats say who is alive, not ``monitor.nodes``: the agent drops a dead peer's entry, and a living peer's entry lacks ``services``
 for a moment while heartbeat settings change. An instance without a report is absent, never "down".
 
-The follower makes the Cluster anew at each event. ``Objects`` then keeps the objects of which nothing has changed. It compares by identity
-(``is``), which works for documents that rereading.py has parsed; from any other document all objects are made anew.
+The follower makes the Cluster anew at each event. ``Objects`` then keeps the objects of which nothing has changed.
 """
 
 from __future__ import annotations
@@ -128,7 +127,8 @@ def _changed(before: _Look, now: _Look) -> Optional[Set[str]]:
             continue
         if new.keys() != old.keys():
             return None
-        changed.update(path for path, report in new.items() if report is not old[path])
+        # The order of a config's sections matters, and == ignores it.
+        changed.update(path for path, report in new.items() if (report is not old[path] if new is now.configs else report != old[path]))
     # Configs may have paths of another form than the status. Those of feed.py have the same.
     same = not now.nodes or all(path in now.nodes[0][1] for path in now.configs)
     return changed if same or not changed else None

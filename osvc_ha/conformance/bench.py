@@ -9,6 +9,7 @@ import shutil
 import stat
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Protocol, Tuple
 
@@ -18,7 +19,6 @@ from osvc_ha.conformance.command import Command, Ended
 from osvc_ha.conformance.subject import Keywords, Place, Subject
 from osvc_ha.conformance.verdict import Failed
 from osvc_ha.host import Host
-from osvc_ha.planner.frozen import frozen
 
 # The driver's own deadline for a status is 20 s.
 STATUS_SECONDS = 25.0
@@ -30,7 +30,7 @@ EVERY = 0.05
 LARGEST_READ = 1 << 20
 
 
-@frozen
+@dataclass(frozen=True)
 class Told:
     """A status: the agents' word for it, its messages, and how long the check took."""
 

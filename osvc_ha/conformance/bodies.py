@@ -9,12 +9,12 @@ import signal
 import subprocess
 import time
 from collections.abc import Iterator
+from dataclasses import dataclass
 from pathlib import Path
 from typing import ContextManager, Protocol, Tuple
 
 from osvc_ha.conformance.verdict import Failed
 from osvc_ha.drill.process import Process, residents
-from osvc_ha.planner.frozen import frozen
 
 GONE_SECONDS = 5.0
 UMOUNT_SECONDS = 30.0
@@ -40,7 +40,7 @@ class Body(Protocol):
         """While it lasts, the programs do not answer."""
 
 
-@frozen
+@dataclass(frozen=True)
 class Processes:
     """All processes with their files in home. passing: patterns of the command lines that come and go by themselves."""
 
@@ -73,7 +73,7 @@ class Processes:
         return stopped(home)
 
 
-@frozen
+@dataclass(frozen=True)
 class Mounts:
     """All mounts below home."""
 
@@ -100,7 +100,7 @@ class Mounts:
         raise Failed("a mount that can hang", "this one cannot")
 
 
-@frozen
+@dataclass(frozen=True)
 class Mark:
     """A file below home that exists while the resource runs. The resource has no process; it talks to a server beside it."""
 

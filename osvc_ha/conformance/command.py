@@ -8,16 +8,16 @@ import signal
 import subprocess
 import time
 from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
 
 from osvc_ha.conformance.verdict import Failed
 from osvc_ha.planner.errors import ApplyError
-from osvc_ha.planner.frozen import frozen
 
 # How long the output may stay open after the process has ended. A busy machine needs a moment.
 HELD_SECONDS = 1.0
 
 
-@frozen
+@dataclass(frozen=True)
 class Ended:
     """How a run ended. seconds: until the process ended. held: a program that it started still had its output open."""
 

@@ -5,10 +5,10 @@ from __future__ import annotations
 import json
 import shlex
 from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass
 from typing import Any, Tuple
 
 from osvc_ha.agents import v3
-from osvc_ha.planner.frozen import frozen
 
 Words = Tuple[str, ...]
 # On agent 3 a purge is several actions in a row, each with a process and a status of its own.
@@ -16,7 +16,7 @@ PURGE_SECONDS = 180
 NO_OTHER_WORDS = "info and check are verbs of the exec contract; the agent calls status, start and stop"
 
 
-@frozen
+@dataclass(frozen=True)
 class Dialect:
     """rid: the resource. words: verb of a case -> arguments of `om <path>`. section: system, program, keywords -> the options of rid.
 

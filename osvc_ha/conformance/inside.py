@@ -162,6 +162,6 @@ class Inside:
             with contextlib.suppress(OSError):
                 words = Path(f"/proc/{pid}/cmdline").read_bytes().decode(errors="replace").split("\0")
                 told = Path(f"/proc/{pid}/environ").read_bytes().decode(errors="replace").split("\0")
-                driver = words[-4:-2] == ["resource", self._system] and f"OPENSVC_SVCPATH={self._place.path}" in told
+                driver = ("resource", self._system) in zip(words, words[1:]) and f"OPENSVC_SVCPATH={self._place.path}" in told
                 if self._place.path in words or driver:
                     yield pid

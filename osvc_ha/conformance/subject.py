@@ -5,18 +5,17 @@ from __future__ import annotations
 import contextlib
 import secrets
 from collections.abc import Callable, Mapping
-from dataclasses import field
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import ContextManager, Optional, Tuple
 
 from osvc_ha.conformance.bodies import Body
 from osvc_ha.host import Host
-from osvc_ha.planner.frozen import frozen
 
 Keywords = Mapping[str, str]
 
 
-@frozen
+@dataclass(frozen=True)
 class Place:
     """Where the resource under test lives. home: its private directory. ports: free ports on ``address``.
 
@@ -65,7 +64,7 @@ def ready_at_once(place: Place, keywords: Keywords) -> ContextManager[Keywords]:
     return contextlib.nullcontext({})
 
 
-@frozen
+@dataclass(frozen=True)
 class Subject:
     """One system as the cases see it.
 

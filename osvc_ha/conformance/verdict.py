@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from osvc_ha.planner.frozen import frozen
+from dataclasses import dataclass
 
 PASS, FAIL, SKIP, NEVER = "pass", "fail", "skip", "n/a"
 
 
-@frozen
+@dataclass(frozen=True)
 class Verdict:
     """One case on one system. text: what a user would notice. expected, seen: when it failed. why: when it was not run.
 

@@ -64,7 +64,7 @@ def find_checks() -> Tuple[Check, ...]:
 def _of_systems() -> Iterator[Check]:
     own = find_systems(PART)
     for name in SYSTEMS:
-        programs = [one for one in load_system(name).programs if one.row]
+        programs = [one for one in load_system(name).requires.programs if one.row]
         yield from (systems.of_program(name, one) for one in programs)
         if name in own and name not in [one.row for one in programs]:
             yield systems.of_system(name)

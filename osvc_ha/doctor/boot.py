@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
-import re
 import shutil
 from collections.abc import Sequence
-from concurrent.futures import ThreadPoolExecutor
-from typing import Dict, FrozenSet, Optional
+from typing import Dict
 
 from osvc_ha.agents.sockets import find_door
 from osvc_ha.agents.words import UNITS
 from osvc_ha.doctor.facts import AgentFacts, Boot
 from osvc_ha.host import Host
+from osvc_ha.machine.certificates import dns_names
+from osvc_ha.machine.parallel import of_each
 from osvc_ha.machine.ssh import ssh_to
 from osvc_ha.planner.errors import HaError
 
@@ -22,8 +22,7 @@ SECONDS = 15.0
 def read_boot(agent: AgentFacts, host: Host) -> Boot:
     """What cannot be read stays unknown."""
     peers = [name for name in agent.nodes if name != agent.local]
-    with ThreadPoolExecutor() as pool:
-        refusals = dict(zip(peers, pool.map(lambda name: _refusal(name, host), peers)))
+    refusals = of_each(lambda name: _refusal(name, host), peers)
     shown = _said(("systemctl", "show", "--property=LoadState,After,ExecStartPre", UNITS[agent.kind]), host)
     unit: Dict[str, str] = dict(line.partition("=")[::2] for line in shown.splitlines())
     active = _said(("systemctl", "list-units", "--plain", "--no-legend", "--state=active", *(f"{one}.service" for one in VPNS)), host)
@@ -34,8 +33,8 @@ def read_boot(agent: AgentFacts, host: Host) -> Boot:
         vpns=tuple(line.split()[0] for line in active.splitlines() if line.strip()),
         ssh={name: why for name, why in refusals.items() if why},
         has_ssh=shutil.which("ssh") is not None,
-        stored_names=_names(stored, host),
-        served_names=_names(_served(host), host) if stored else None,
+        stored_names=dns_names(stored),
+        served_names=dns_names(_served(host)) if stored else None,
     )
 
 
@@ -55,15 +54,10 @@ def _served(host: Host) -> str:
         return ""
 
 
-def _names(certificate: str, host: Host) -> Optional[FrozenSet[str]]:
-    told = _said(("openssl", "x509", "-noout", "-ext", "subjectAltName"), host, certificate) if certificate else ""
-    return frozenset(re.findall(r"DNS:([^,\s]+)", told)) if told else None
-
-
-def _said(argv: Sequence[str], host: Host, text: str = "") -> str:
+def _said(argv: Sequence[str], host: Host) -> str:
     """The output; "" when the program fails or is missing."""
     try:
-        done = host.run(argv, SECONDS, text)
+        done = host.run(argv, SECONDS)
     except HaError:
         return ""
     return "" if done.code else done.out

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import importlib
 from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
 from typing import Tuple
 
 from osvc_ha.cluster.addresses import address_of, is_loopback
@@ -14,7 +15,6 @@ from osvc_ha.cluster.types import Cluster
 from osvc_ha.doctor.used import Keywords
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ConfigError
-from osvc_ha.planner.frozen import frozen
 from osvc_ha.planner.values import joined
 from osvc_ha.registry import find_systems, load_system
 from osvc_ha.sources.surroundings import resolve_addresses
@@ -24,7 +24,7 @@ PART = "strangers"
 SYSTEMS = find_systems(PART)
 
 
-@frozen
+@dataclass(frozen=True)
 class Door:
     """One port to test. server: the program. keyword: the one that enables the login."""
 
@@ -37,7 +37,7 @@ class Door:
 
 def doors(system: str, service: str, keywords: Keywords) -> Iterator[Door]:
     """The ports of one resource."""
-    for port in load_system(system).ports:
+    for port in load_system(system).requires.ports:
         number = keywords.get(port.keyword, "")
         if port.login and number.isascii() and number.isdigit():
             yield Door(system, service, port.server, int(number), port.login)

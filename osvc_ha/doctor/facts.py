@@ -7,13 +7,12 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Callable, Mapping
-from dataclasses import field
+from dataclasses import dataclass, field
 from enum import Enum
 from typing import FrozenSet, Optional, Tuple
 
 from osvc_ha.backups import verdict
 from osvc_ha.cluster.links import Link
-from osvc_ha.planner.frozen import frozen
 
 # The least and the greatest possible lead of a clock over ours.
 Bounds = Tuple[float, float]
@@ -28,7 +27,7 @@ class Verdict(Enum):
     UNKNOWN = "unknown"
 
 
-@frozen
+@dataclass(frozen=True)
 class Change:
     """What `doctor --fix` does: write ``text`` to ``file``, if there is one, and run a shell command. shared: it reaches all nodes."""
 
@@ -44,7 +43,7 @@ class Change:
         return written + self.command
 
 
-@frozen
+@dataclass(frozen=True)
 class Finding:
     """found: one sentence. fix: the command that solves the problem, "" if there is none. changes: the same for `doctor --fix`."""
 
@@ -54,7 +53,7 @@ class Finding:
     changes: Tuple[Change, ...] = ()
 
 
-@frozen
+@dataclass(frozen=True)
 class Heartbeat:
     """One ``hb#`` section. timeout: after this silence a peer counts as dead. interval: between two beats."""
 
@@ -62,7 +61,7 @@ class Heartbeat:
     interval: float = 5.0
 
 
-@frozen
+@dataclass(frozen=True)
 class NodeFacts:
     """A node that the local agent hears. label: its osvc_ha version. ready, grace, split: its own settings, if known.
 
@@ -79,7 +78,7 @@ class NodeFacts:
     grace: Optional[float] = None
 
 
-@frozen
+@dataclass(frozen=True)
 class AgentFacts:
     """The agent's information. kind: 2.1 or 3. members: all nodes of the cluster; nodes: those that report.
 
@@ -117,7 +116,7 @@ class AgentFacts:
     majorities: Mapping[str, int] = field(default_factory=dict)
 
 
-@frozen
+@dataclass(frozen=True)
 class Boot:
     """after: the units that the agent's unit follows; None without one. first: its ExecStartPre. vpns: units of VPNs that run.
 
@@ -133,7 +132,7 @@ class Boot:
     first: str = ""
 
 
-@frozen
+@dataclass(frozen=True)
 class Socket:
     """A listening TCP socket. Its address is ``*`` for all. program: the process name, "" if unknown."""
 
@@ -142,7 +141,7 @@ class Socket:
     program: str
 
 
-@frozen
+@dataclass(frozen=True)
 class Program:
     """name: as the keyword has it. said: its version output, "" if it is missing. launched: does a resource here run it itself?"""
 
@@ -151,7 +150,7 @@ class Program:
     launched: bool = False
 
 
-@frozen
+@dataclass(frozen=True)
 class Kept:
     """A file that contains or names secrets. mode: permission bits. open: can others use it, by the drivers' rule?"""
 
@@ -161,7 +160,7 @@ class Kept:
     secret: bool = True
 
 
-@frozen
+@dataclass(frozen=True)
 class Watcher:
     """A follower's last report. looked_at: 0 before its first look. trouble: problems that it cannot solve."""
 
@@ -172,7 +171,7 @@ class Watcher:
     trouble: Tuple[str, ...] = ()
 
 
-@frozen
+@dataclass(frozen=True)
 class Taken:
     """A port that one of our servers needs. who, way_out: from port_holders.py. service: the one that needs it, "" if there is none yet."""
 
@@ -183,7 +182,7 @@ class Taken:
     service: str = ""
 
 
-@frozen
+@dataclass(frozen=True)
 class Links:
     """From this node to the living ones. too_large: node -> the MTU of the route there, if packets of that size vanish."""
 
@@ -191,7 +190,7 @@ class Links:
     too_large: Mapping[str, int] = field(default_factory=dict)
 
 
-@frozen
+@dataclass(frozen=True)
 class Facts:
     """The input of all checks.
 
@@ -240,7 +239,7 @@ class Facts:
     rowless: Tuple[str, ...] = ()
 
 
-@frozen
+@dataclass(frozen=True)
 class Check:
     """One line of the table."""
 

@@ -18,17 +18,18 @@ from osvc_ha.agents.sockets import find_door
 from osvc_ha.agents.words import DAEMON_PIDS
 from osvc_ha.cluster.labels import discover
 from osvc_ha.cluster.needed_ports import clashes
-from osvc_ha.doctor import PART, dates, node, sockets, told
+from osvc_ha.doctor import PART, dates, node, told
 from osvc_ha.doctor.backups import verdicts
 from osvc_ha.doctor.boot import read_boot
 from osvc_ha.doctor.checks.machine import HUGE_PAGES, OVERCOMMIT, SOMAXCONN
 from osvc_ha.doctor.exposed import open_to_strangers
-from osvc_ha.doctor.facts import AgentFacts, Bounds, Facts, Finding, Kept, NodeFacts, Program, Watcher
+from osvc_ha.doctor.facts import AgentFacts, Bounds, Facts, Finding, Kept, NodeFacts, Program, Socket, Watcher
 from osvc_ha.doctor.links import read_links
 from osvc_ha.doctor.unused import unused_values
 from osvc_ha.doctor.used import Settings, Used, used_here
 from osvc_ha.follower.last_look import parse_seen, troubles
 from osvc_ha.host import Host
+from osvc_ha.machine import port_holders, ports
 from osvc_ha.machine.extras import command
 from osvc_ha.machine.secret_files import is_open
 from osvc_ha.planner.errors import HaError, ObserveError
@@ -65,7 +66,7 @@ def gather(host: Host, settings: Settings, planned: Optional[Used] = None) -> Fa
         lists=node.lists(host),
     )
     with contextlib.suppress(ObserveError):
-        facts = replace(facts, sockets=sockets.listening(host), datagrams=node.datagrams(host))
+        facts = replace(facts, sockets=_listening(), datagrams=node.datagrams(host))
     with contextlib.suppress(ObserveError):
         broken, old = install.driver_state(found)
         facts = replace(facts, drivers=broken, old_daemon=old)
@@ -93,7 +94,7 @@ def _of_used(facts: Facts, used: Used, host: Host) -> Facts:
         facts,
         bind=tuple(dict.fromkeys(part.strip() for one in haproxies for part in one["bind"].split(","))),
         programs=_programs(used, host),
-        rowless=tuple(one.usual for name in SYSTEMS for one in load_system(name).programs if not one.row),
+        rowless=tuple(one.usual for name in SYSTEMS for one in load_system(name).requires.programs if not one.row),
         kept=tuple(_kept([Path(one["credentials_dir"]) for one in haproxies], (*used.secret_files(), *named))),
         untold=used.untold,
         taken=node.taken(used, host),
@@ -143,6 +144,11 @@ def _clocks(facts: AgentFacts, host: Host) -> Dict[str, Bounds]:
     return {name: bounds for name, bounds in found.items() if bounds is not None}
 
 
+def _listening() -> Tuple[Socket, ...]:
+    found = {Socket(*where, port_holders.program(pid)) for where, pid in ports.sockets()}
+    return tuple(sorted(found, key=lambda socket: (socket.port, socket.address)))
+
+
 def _files(host: Host) -> Optional[int]:
     for file in DAEMON_PIDS:
         pid = (host.read(Path(file)) or "").strip()
@@ -156,7 +162,7 @@ def _files(host: Host) -> Optional[int]:
 def _programs(used: Used, host: Host) -> Dict[str, Tuple[Program, ...]]:
     """By usual name. For containers, this is the program that a command on this machine would use, if there is one."""
     found = {}
-    for system, program in ((name, one) for name in SYSTEMS for one in load_system(name).programs):
+    for system, program in ((name, one) for name in SYSTEMS for one in load_system(name).requires.programs):
         names = [one.get(program.keyword, program.usual) for one in used.resources.get(system, ()) if node.launches(one)]
         asked = dict.fromkeys(names or [used.by_command(system)[program.keyword]])
         found[program.usual] = tuple(Program(name, _version(name, program.option, host), bool(names)) for name in asked)
@@ -191,7 +197,7 @@ def _kept(folders: Sequence[Path], named: Sequence[str]) -> Iterator[Kept]:
 
 
 def _absent() -> Dict[str, Tuple[str, ...]]:
-    found = {name: tuple(one for one in load_system(name).needs if importlib.util.find_spec(one) is None) for name in SYSTEMS}
+    found = {name: tuple(one for one in load_system(name).requires.packages if importlib.util.find_spec(one) is None) for name in SYSTEMS}
     return {name: packages for name, packages in found.items() if packages}
 
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import socket
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from dataclasses import replace
 from typing import Dict
@@ -14,6 +13,7 @@ from osvc_ha.doctor.facts import Links
 from osvc_ha.follower.survey import links_of, places_of
 from osvc_ha.host import Host
 from osvc_ha.machine import distance
+from osvc_ha.machine.parallel import of_each
 from osvc_ha.planner.errors import HaError
 from osvc_ha.sentinel.endpoints import resolve
 from osvc_ha.sources.surroundings import resolve_addresses
@@ -29,8 +29,7 @@ def read_links(cluster: Cluster, host: Host) -> Links:
     measured = tuple(one for one in links_of(cluster) if one.node in cluster.alive())
     places = places_of(cluster)
     answering = [one.node for one in measured if one.round_trip is not None]
-    with ThreadPoolExecutor() as pool:
-        lost = dict(zip(answering, pool.map(lambda node: _too_large(places[node][0], host), answering)))
+    lost = of_each(lambda node: _too_large(places[node][0], host), answering)
     return Links(measured, {node: mtu for node, mtu in lost.items() if mtu})
 
 

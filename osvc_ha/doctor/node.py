@@ -30,7 +30,7 @@ def taken(used: Used, host: Host) -> Tuple[Taken, ...]:
         wanted = [(path, keywords) for path, several in here.items() for keywords in several if launches(keywords)]
         usual = [("", {keyword.name: keyword.default for keyword in system.keywords})]
         for service, keywords in wanted or ([] if here else usual):
-            for asked in system.ports:
+            for asked in system.requires.ports:
                 port = keywords.get(asked.keyword, "")
                 by = holder(int(port), host) if port.isascii() and port.isdigit() else None
                 if by is not None and by.unit:

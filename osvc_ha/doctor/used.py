@@ -6,21 +6,20 @@ A system without a resource here is only used by commands, with the keywords of 
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping
-from dataclasses import field
+from dataclasses import dataclass, field
 from typing import Dict, List, Tuple
 
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.doctor.told import SECRET_KEYS
 from osvc_ha.follower.siblings import keywords_of, resources_in
 from osvc_ha.planner.errors import HaError
-from osvc_ha.planner.frozen import frozen
 from osvc_ha.registry import SYSTEMS, load_system
 
 Keywords = Mapping[str, str]
 Settings = Mapping[str, Keywords]
 
 
-@frozen
+@dataclass(frozen=True)
 class Used:
     """The keywords in use. settings: by system, as in settings.yaml. resources: system -> the keywords of each of its resources here.
 

@@ -8,10 +8,10 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable
+from dataclasses import dataclass
 from typing import Tuple
 
 from osvc_ha.planner.errors import ApplyError
-from osvc_ha.planner.frozen import frozen
 
 from .ledger import Summary
 from .report import SceneResult
@@ -24,7 +24,7 @@ RESYNC_SECONDS = 60.0
 MOVED = "Primary/Secondary"
 
 
-@frozen
+@dataclass(frozen=True)
 class DrbdScene:
     """A scene: its name, the fault, and the usual outage in seconds, at most. A longer one gets a remark.
 

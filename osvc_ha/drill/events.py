@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import contextlib
 import re
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Dict, List, Tuple
 
 from osvc_ha.planner.errors import ApplyError
-from osvc_ha.planner.frozen import frozen
 
 from .processes import wait_until
 
@@ -16,7 +16,7 @@ from .processes import wait_until
 LOG_SECONDS = 15.0
 
 
-@frozen
+@dataclass(frozen=True)
 class Event:
     """what: the event, as a clause. files: a glob for the logs that tell it. pattern: a regular expression for its line.
 
@@ -29,7 +29,7 @@ class Event:
     instead: str = ""
 
 
-@frozen
+@dataclass(frozen=True)
 class Way:
     """How a scene is meant to go. needs: events that have to happen. bars: events that must not happen. slow: events that get a remark."""
 
@@ -38,7 +38,7 @@ class Way:
     slow: Tuple[Event, ...] = ()
 
 
-@frozen
+@dataclass(frozen=True)
 class Findings:
     """events: what happened as intended. faults: why a scene fails. remarks: what was slower than usual."""
 

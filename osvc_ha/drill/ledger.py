@@ -13,12 +13,11 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from collections.abc import Set as AbstractSet
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from enum import Enum
 from typing import Optional, Tuple
 
 from osvc_ha.planner.errors import ConfigError
-from osvc_ha.planner.frozen import frozen
 
 
 class Outcome(Enum):
@@ -34,7 +33,7 @@ class Outcome(Enum):
     ERROR = "error"
 
 
-@frozen
+@dataclass(frozen=True)
 class Op:
     """One operation. ``at``: seconds since the epoch at its start; ``latency``: seconds, connecting included.
 
@@ -78,7 +77,7 @@ def _parse(line: str) -> Op:
         raise ConfigError(f"client record {line.strip()!r}: not an operation; this file was not written by a drill client") from error
 
 
-@frozen
+@dataclass(frozen=True)
 class Ledger:
     """One client's operations in order of start, over ``since``..``until`` (seconds since the epoch)."""
 
@@ -145,7 +144,7 @@ def lost(acked: AbstractSet[int], survivors: AbstractSet[int]) -> frozenset[int]
     return frozenset(acked - survivors)
 
 
-@frozen
+@dataclass(frozen=True)
 class Summary:
     """Several clients over the same time. Outages and stalls are those of the worst client, in seconds.
 

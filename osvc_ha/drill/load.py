@@ -10,10 +10,10 @@ import os
 import sys
 import time
 from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
 from pathlib import Path
 
 from osvc_ha.planner.errors import ApplyError, ConfigError, ObserveError
-from osvc_ha.planner.frozen import frozen
 from osvc_ha.sentinel.blocking import Failure, call
 from osvc_ha.sentinel.connections import Peer
 
@@ -26,7 +26,7 @@ KEY_PREFIX = "osvc_ha:drill:"
 LATELY = 16384  # bytes of a client's file: about two seconds at 200 operations per second
 
 
-@frozen
+@dataclass(frozen=True)
 class Client:
     """A running client. ``key`` is the list a writer appends its numbers to."""
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 import json
 import textwrap
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import asdict
+from dataclasses import asdict, dataclass
 from math import isfinite
 from pathlib import Path
 from statistics import median
@@ -16,7 +16,6 @@ from typing import Dict, Optional, TextIO, Tuple
 
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ConfigError
-from osvc_ha.planner.frozen import frozen
 
 from .ledger import Summary
 
@@ -30,7 +29,7 @@ LEGEND = (
 )
 
 
-@frozen
+@dataclass(frozen=True)
 class SceneResult:
     """One row: the scene, what the clients saw, and whether it passed.
 
@@ -114,7 +113,7 @@ def _print_table(columns: Sequence[str], rows: Sequence[Sequence[str]], good: Se
     Console(file=out).print(table)
 
 
-@frozen
+@dataclass(frozen=True)
 class Case:
     """The runs of a measurement. Lower is better.
 
@@ -130,7 +129,7 @@ class Case:
     baseline: Tuple[float, ...] = ()
 
 
-@frozen
+@dataclass(frozen=True)
 class Entry:
     """One figure of bench.json. ``limit`` bounds ``ratio`` when there is a ``baseline``, else ``value``."""
 

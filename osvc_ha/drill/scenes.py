@@ -5,10 +5,10 @@ from __future__ import annotations
 import contextlib
 import time
 from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass
 from typing import Generic, Optional, Tuple, TypeVar
 
 from osvc_ha.planner.errors import ApplyError
-from osvc_ha.planner.frozen import frozen
 
 from .events import Event, Findings, Logs, Way, follower, stop_step
 from .lab import DOWN_AFTER, Lab
@@ -30,7 +30,7 @@ BAD_LABEL = "demo/svc/typo"
 MANY = 1000
 
 
-@frozen
+@dataclass(frozen=True)
 class Limits:
     """What clients see of a scene on an idle machine, at most. More gets a remark.
 
@@ -44,7 +44,7 @@ class Limits:
     unnoticed: bool = False
 
 
-@frozen
+@dataclass(frozen=True)
 class Scene(Generic[LabT]):
     """A scene: its name, its action, its usual figures, and the way it has to go."""
 

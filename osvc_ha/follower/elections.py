@@ -38,7 +38,7 @@ class Elections:
 
     def look(self, one: Followed, cluster: Cluster, actual: Any, began: float) -> None:
         """Take over what the follower's look was made with, and begin to wait."""
-        name, neighbours = one.system.name, one.system.neighbours
+        name, neighbours = one.system.name, one.system.failover.neighbours
         if neighbours is None or neighbours.elections is None:
             return
         known = name in self._seen

@@ -13,7 +13,7 @@ import select
 import socket
 import time
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import Any, Optional, Tuple
 
 from osvc_ha.backups.history import with_backups
@@ -21,7 +21,6 @@ from osvc_ha.cluster.addresses import remembering
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError, HaError
-from osvc_ha.planner.frozen import frozen
 from osvc_ha.planner.reconcile import Health, Report, judge, reconcile
 from osvc_ha.planner.types import Status, Step, System, Verb
 
@@ -35,7 +34,7 @@ UNWELL = 5.0
 ACTIVE_SECONDS = 60.0
 
 
-@frozen
+@dataclass(frozen=True)
 class Followed:
     """A system with its parsed config."""
 
@@ -198,7 +197,7 @@ class Watch:
         except HaError as error:
             trouble = str(error)
             self._say(name, trouble)
-        if self._tell is not None or one.system.servers is not None:
+        if self._tell is not None or one.system.failover.servers is not None:
             self._health[name] = self._judge(one, cluster, actual, trouble, began)
         if self._count is not None:
             self._count(name, time.monotonic() - began, bool(trouble), self._health.get(name))

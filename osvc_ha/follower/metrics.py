@@ -108,8 +108,8 @@ class Meter:
 
 def _measures(one: Followed, cluster: Cluster, actual: Any) -> Measures:
     with suppress(HaError):
-        if one.system.measures:
-            return one.system.measures(actual, one.system.desired(one.config, cluster, Verb.FOLLOW))
+        if one.system.reporting.measures:
+            return one.system.reporting.measures(actual, one.system.desired(one.config, cluster, Verb.FOLLOW))
     return ()
 
 

@@ -37,7 +37,7 @@ import logging
 import threading
 import time
 from collections.abc import Callable, Collection, Mapping
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import Any, Dict, Optional, Tuple
 
 from osvc_ha.cluster.types import Cluster
@@ -46,7 +46,6 @@ from osvc_ha.follower.loop import Followed
 from osvc_ha.host import Host
 from osvc_ha.machine.hang_up import hang_up
 from osvc_ha.planner.errors import HaError
-from osvc_ha.planner.frozen import frozen
 from osvc_ha.planner.types import Neighbours
 from osvc_ha.sentinel.endpoints import resolve
 
@@ -65,7 +64,7 @@ AGREE_SECONDS = 10.0
 TakeOver = Callable[[Followed, str, Collection[str]], bool]
 
 
-@frozen
+@dataclass(frozen=True)
 class Hearing:
     """What this node has heard of another one.
 
@@ -195,7 +194,7 @@ class Listener:
 
     def look(self, one: Followed, cluster: Cluster, actual: Any, began: float) -> None:
         """Take over from the follower's look who has the role now. Where nobody is seen to have it, who had it may have fallen silent."""
-        neighbours, name = one.system.neighbours, one.system.name
+        neighbours, name = one.system.failover.neighbours, one.system.name
         if neighbours is None or not one.config.node_silence:
             return
         head = neighbours.head(one.config, cluster, actual)

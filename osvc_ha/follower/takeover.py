@@ -70,13 +70,13 @@ class Takeovers:
         name, system = one.system.name, one.system
         first = name not in self._followed
         self._cluster, self._followed[name] = cluster, one
-        if system.servers is None:
+        if system.failover.servers is None:
             return
-        pids = system.servers(actual)
+        pids = system.failover.servers(actual)
         self._seen[name] = cluster, actual
         if not self._deaths.watch(name, pids, began):
             self._wake()
-        if first and system.takes_over and not (pids and all(pids)):
+        if first and system.failover.takes_over and not (pids and all(pids)):
             self._begin(one, "a server does not run at the follower's first check")
 
     def run(self, one: Followed, why: str, lost: Collection[str] = ()) -> bool:
@@ -87,7 +87,7 @@ class Takeovers:
         """
         steps: List[Step] = []
         reasons: Tuple[str, ...] = ()
-        trouble, before, group = "", self._seen.get(one.system.name), one.system.neighbours
+        trouble, before, group = "", self._seen.get(one.system.name), one.system.failover.neighbours
         with self._running:
             began = time.monotonic()
             try:
@@ -113,8 +113,8 @@ class Takeovers:
         soon = threading.Timer(WAKE_AFTER, self._wake)
         soon.start()
         try:
-            name, now, pause = one.system.name, time.monotonic(), one.system.takeover_pause(one.config)
-            if not one.system.takes_over:
+            name, now, pause = one.system.name, time.monotonic(), one.system.failover.takeover_pause(one.config)
+            if not one.system.failover.takes_over:
                 LOG.info("%s: %s", name, why)
             elif now - self._asked.get(name, -math.inf) < pause:
                 LOG.warning("%s: %s, the second within %g s; nothing is asked, the usual rules apply", name, why, pause)

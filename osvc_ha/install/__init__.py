@@ -6,7 +6,7 @@ places.py has the paths, plan.py decides (pure), client.py reads and writes. doc
 from __future__ import annotations
 
 import os
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import Callable, Dict, Optional, Tuple
 
 from osvc_ha import __version__
@@ -20,13 +20,12 @@ from osvc_ha.install.places import AgentPython, agent_python, find_places
 from osvc_ha.install.plan import desired, desired_gone, foreign, notes, plan
 from osvc_ha.install.state import Actual, Desired, Places
 from osvc_ha.planner.errors import ApplyError, HaError
-from osvc_ha.planner.frozen import frozen
 from osvc_ha.planner.types import Plan, Step
 
 __all__ = ["Answer", "Node", "carry_out", "driver_state", "find_node", "links_to_make", "look"]
 
 
-@frozen
+@dataclass(frozen=True)
 class Node:
     """This machine: its paths, its agent's ``om``, and agent 2.1's Python."""
 
@@ -41,7 +40,7 @@ class Node:
         return self.om.version if self.om else ""
 
 
-@frozen
+@dataclass(frozen=True)
 class Answer:
     """The result. steps: to do, or done. foreign: files in the way. drivers: driver -> agent 2.1's import error, "" if it has none.
 

@@ -6,6 +6,7 @@ import os
 import sys
 import sysconfig
 from collections.abc import Iterator
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Dict, Optional, Tuple
 
@@ -14,14 +15,13 @@ from osvc_ha.agents.sockets import DEFAULTS
 from osvc_ha.host import Host
 from osvc_ha.install.state import STABLE, Places
 from osvc_ha.planner.errors import ConfigError, ObserveError
-from osvc_ha.planner.frozen import frozen
 from osvc_ha.registry import SYSTEMS
 
 COMMAND = Path("/usr/local/bin/osvc-ha")
 SAY = '[ -z "$1" ] || . "$1"; printf "%s\\n" "${OSVC_ROOT_PATH:-/usr/share/opensvc}" "${OSVC_PYTHON:-python}" "$PYTHONPATH"'
 
 
-@frozen
+@dataclass(frozen=True)
 class AgentPython:
     """Agent 2.1's directory, its Python, and additional entries of that Python's path."""
 

@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import field
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Optional, Tuple
 
 from osvc_ha import PROGRAM
-from osvc_ha.planner.frozen import frozen
 
 STABLE = Path(PROGRAM).parents[1]
 HOOK = "hook#osvc_ha"
@@ -33,7 +32,7 @@ def rejoin_section(agent: str, hooks: Path = STABLE / "hooks") -> Tuple[Tuple[st
     return ("events", REJOIN_EVENTS[agent]), ("command", str(hooks / "rejoin"))
 
 
-@frozen
+@dataclass(frozen=True)
 class Places:
     """The distribution's files, and their places on a node.
 
@@ -62,7 +61,7 @@ class Places:
         return self.agent_root / "site_opensvc" / "drivers" if self.agent_root else None
 
 
-@frozen
+@dataclass(frozen=True)
 class Found:
     """What exists at a path. kind: absent, link (``target`` as written), file or directory."""
 
@@ -70,7 +69,7 @@ class Found:
     target: str = ""
 
 
-@frozen
+@dataclass(frozen=True)
 class Agent:
     """The agent's configuration. version: 2.1 or 3. hook: our section, {} if missing. label: this node's label, "" if missing.
 
@@ -84,7 +83,7 @@ class Agent:
     rejoin: Mapping[str, str] = field(default_factory=dict)
 
 
-@frozen
+@dataclass(frozen=True)
 class Actual:
     """The present state. entries: path -> what exists there. dull: programs that are not executable.
 
@@ -99,7 +98,7 @@ class Actual:
     drivers: Mapping[str, str] = field(default_factory=dict)
 
 
-@frozen
+@dataclass(frozen=True)
 class Desired:
     """The wanted state: links (path -> target), the hook section (without ``events``: none) and the label ("": none).
 

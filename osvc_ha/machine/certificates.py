@@ -1,22 +1,29 @@
-"""Checks a certificate as a client would: by a TLS handshake. ssl is imported where it is used, because that is slow."""
+"""Checks certificates. Whether a client would accept one is tried by a TLS handshake, because the servers' clients use OpenSSL, too.
+
+ssl and cryptography are imported where they are used, because that is slow.
+"""
 
 from __future__ import annotations
 
 import base64
 import re
 import socket
+import warnings
 from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Tuple
+from typing import TYPE_CHECKING, Any, FrozenSet, Optional, Tuple
 
 from osvc_ha.host import Host
 from osvc_ha.machine.tls import NoCa, client_context, in_memory, readable
 from osvc_ha.planner.errors import ObserveError, Unfit
 from osvc_ha.planner.renewal import Renewal
+from osvc_ha.planner.values import Tls
 
 if TYPE_CHECKING:
     import ssl
+
+    from cryptography import x509
 
 CERTIFICATE = re.compile(r"-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----")
 # OpenSSL's X509_V_FLAG_PARTIAL_CHAIN, which Python names from 3.10 on: the chain is trusted without its CA.
@@ -27,6 +34,49 @@ ROUND_TRIPS, SECONDS = 3, 1.0
 def refuse_unfit(chain: str, key: str, name: str, ca: str = "") -> None:
     """Unfit when these PEM texts do not belong together, are not valid now, or not for this name. ca: a file; "" for any signer."""
     _names(chain, key, name, ca, False)
+
+
+def first_in(pem: str) -> Optional[x509.Certificate]:
+    """Parse the first certificate of a text; None when there is none."""
+    from cryptography import x509
+
+    with suppress(ValueError, x509.InvalidVersion), warnings.catch_warnings():
+        # A warning about a serial number would become a line of the status.
+        warnings.simplefilter("ignore")
+        return x509.load_pem_x509_certificate(pem.encode())
+    return None
+
+
+def dns_names(pem: str) -> Optional[FrozenSet[str]]:
+    """Return the host names of a certificate; None when it has no such extension, or cannot be read."""
+    from cryptography import x509
+
+    names = _extension(pem, x509.SubjectAlternativeName)
+    return None if names is None else frozenset(names.get_values_for_type(x509.DNSName))
+
+
+def for_clients(pem: str) -> bool:
+    """May a client show this certificate? Public CAs issue them for servers only. True for a text that its loader will refuse anyway."""
+    from cryptography import x509
+
+    usages, kinds = _extension(pem, x509.ExtendedKeyUsage), x509.oid.ExtendedKeyUsageOID
+    return usages is None or kinds.CLIENT_AUTH in usages or kinds.ANY_EXTENDED_KEY_USAGE in usages
+
+
+def is_signed_with_ed25519(pem: str) -> bool:
+    """Has a CA with an Ed25519 key signed this certificate?"""
+    from cryptography.x509.oid import SignatureAlgorithmOID
+
+    certificate = first_in(pem)
+    return certificate is not None and certificate.signature_algorithm_oid == SignatureAlgorithmOID.ED25519
+
+
+def _extension(pem: str, kind: Any) -> Any:
+    from cryptography import x509
+
+    with suppress(ValueError, x509.ExtensionNotFound, x509.DuplicateExtension, x509.UnsupportedGeneralNameType):
+        return certificate.extensions.get_extension_for_class(kind).value if (certificate := first_in(pem)) else None
+    return None
 
 
 def ca_trouble(keyword: str, file: str) -> str:
@@ -40,10 +90,10 @@ def ca_trouble(keyword: str, file: str) -> str:
     return ""
 
 
-def renewed(server: str, at: Tuple[str, int], files: Tuple[str, str, str], mutual: bool, host: Host) -> Iterator[Renewal]:
+def renewed(server: str, at: Tuple[str, int], files: Tls, mutual: bool, host: Host) -> Iterator[Renewal]:
     """Nothing while the server shows the certificate of the files, or cannot be asked.
 
-    files: CA, certificate and key. mutual: it shows that certificate as a client, too.
+    mutual: the server shows that certificate as a client, too.
     """
     ca, certificate, key = files
     try:
@@ -60,11 +110,11 @@ def renewed(server: str, at: Tuple[str, int], files: Tuple[str, str, str], mutua
         yield Renewal(server, certificate, str(error))
 
 
-def _shown(at: Tuple[str, int], files: Tuple[str, str, str], mutual: bool) -> Tuple[bytes, set[str]]:
-    client = client_context(files[0])
+def _shown(at: Tuple[str, int], files: Tls, mutual: bool) -> Tuple[bytes, set[str]]:
+    client = client_context(files.ca)
     client.check_hostname = False
     if mutual:
-        with suppress(OSError), readable(files[1]) as chain, readable(files[2]) as key:
+        with suppress(OSError), readable(files.cert) as chain, readable(files.key) as key:
             client.load_cert_chain(chain, key, password="")
     with socket.create_connection(at, SECONDS) as raw, client.wrap_socket(raw) as talk:
         found = talk.getpeercert(True) or b"", _names_in(talk.getpeercert())

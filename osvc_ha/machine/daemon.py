@@ -111,6 +111,11 @@ def end(name: str, living: Callable[[], Sequence[int]], host: Host, *gentle: Tup
     raise ApplyError(f"{name}: process {_listed(living())} survives SIGKILL: it waits for a device; /proc/<pid>/stack shows for which")
 
 
+def end_process(name: str, pid: int, host: Host, *gentle: Tuple[int, float]) -> None:
+    """End one process, as ``end`` does."""
+    end(name, lambda: [pid] if host.alive(pid) else [], host, *gentle)
+
+
 def _listed(pids: Sequence[int]) -> str:
     return ", ".join(map(str, pids))
 

@@ -20,7 +20,7 @@ def missing(error: ImportError) -> str:
     """One sentence for a package that is not there: its name, the extra that has it, and the command."""
     package = (error.name or str(error)).partition(".")[0]
     # An extra has the name of the system that needs it. A package that no system names is always needed.
-    extra = next((name for name in SYSTEMS if package in load_system(name).needs and package not in ALWAYS), "")
+    extra = next((name for name in SYSTEMS if package in load_system(name).requires.packages and package not in ALWAYS), "")
     why = f"it comes with the extra {extra}" if extra else "the installation is incomplete"
     return f"the Python package {package} is not installed; {why}: {command(extra)}"
 

@@ -1,28 +1,20 @@
-"""Calls to a server's JSON API by HTTP or HTTPS, with Python's own library."""
+"""Calls to a server's JSON API by HTTP or HTTPS. requests would add more than half to the cost of a status check."""
 
 from __future__ import annotations
 
 import contextlib
 import json
-from collections.abc import Callable, Iterable, Iterator, Mapping
-from typing import IO, Any, Dict, NamedTuple, Optional, Tuple, TypeVar
+from collections.abc import Iterator, Mapping
+from typing import IO, Any, Dict, NamedTuple, Optional, Tuple
 from urllib.parse import urlsplit
 
 from osvc_ha.machine import distance
 from osvc_ha.machine.tls import client_context
 from osvc_ha.planner.errors import ObserveError
+from osvc_ha.planner.values import Tls
 
 SECONDS = 1.5
 LARGEST = 16 * 1024 * 1024
-ResultT = TypeVar("ResultT")
-
-
-class Tls(NamedTuple):
-    """PEM files. ca: who signs the server's certificate; "" for the system's CAs. cert, key: ours; "" for none."""
-
-    ca: str = ""
-    cert: str = ""
-    key: str = ""
 
 
 class Closed(ObserveError):
@@ -49,7 +41,7 @@ class Api(NamedTuple):
     @contextlib.contextmanager
     def stream(self, method: str, route: str, body: object, headers: Optional[Mapping[str, str]] = None) -> Iterator[Tuple[int, IO[bytes]]]:
         """The status, and the answer as it arrives."""
-        # Not at the top: it is slow to import, and an agent imports every driver for each command.
+        # Not at the top: it is slow to import, and a stopped server is not asked.
         import http.client
 
         place = urlsplit(self.url)
@@ -73,12 +65,3 @@ class Api(NamedTuple):
         except (OSError, http.client.HTTPException) as error:
             distance.note_silence(host)
             raise ObserveError(f"{self.url}: {error}") from error
-
-
-def of_each(ask: Callable[[str], ResultT], nodes: Iterable[str]) -> Dict[str, ResultT]:
-    """Ask all at the same time, so that their time-outs do not add up."""
-    from concurrent.futures import ThreadPoolExecutor
-
-    asked = tuple(nodes)
-    with ThreadPoolExecutor(len(asked) or 1) as pool:
-        return dict(zip(asked, pool.map(ask, asked)))

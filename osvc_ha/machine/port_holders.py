@@ -1,20 +1,18 @@
-"""Who listens on a TCP port of this node, and what to do about it. From /proc alone; the names need root.
+"""Who listens on a TCP port of this node, and what to do about it. The names need root.
 
 No advice ends a process of an OpenSVC service.
 """
 
 from __future__ import annotations
 
-import os
 import pwd
 import re
 import shlex
-from collections.abc import Collection, Iterator
-from typing import Dict, NamedTuple, Optional, Set, Tuple
+from typing import Dict, NamedTuple, Optional, Set
 
 from osvc_ha.host import Host
-from osvc_ha.machine.ports import parse_sockets
-from osvc_ha.machine.processes import PROC, text_of
+from osvc_ha.machine.ports import Listening, sockets
+from osvc_ha.machine.processes import parent_of, read, text_of
 from osvc_ha.planner.errors import ObserveError
 
 CONTAINER = re.compile(r"\b(docker|libpod)(?:-conmon)?[-/]([0-9a-f]{12})[0-9a-f]*")
@@ -45,70 +43,48 @@ def who_listens(port: int, host: Host, address: str = "") -> str:
 def holder(port: int, host: Host, address: str = "") -> Optional[Holder]:
     """The same in its parts."""
     try:
-        inodes = _sockets_at(address, port, host)
+        pids = _pids_at(address, port, host)
     except ObserveError:
         return None
-    if not inodes:
-        return None
-    pids = sorted(set(owners(inodes).values()))
-    if not pids:
+    if pids == {0}:
         return Holder("another program", f"only root can see which: ss -lntp sport = :{port}")
-    return _about(pids[0], port, host)
+    return _about(min(pids - {0}), port, host) if pids else None
 
 
-def _sockets_at(address: str, port: int, host: Host) -> Set[str]:
-    """The inodes of the sockets that serve this address. For a host name, and where there is none, those of every address."""
-    taken = [(at, inode) for (at, number), inode in sockets(host) if number == port]
-    return {inode for at, inode in taken if at in (address, "*")} or {inode for _, inode in taken}
+def _pids_at(address: str, port: int, host: Host) -> Set[int]:
+    """Find the processes that serve this address. For a host name, and where there is none, those of every address count."""
+    if not any(number == port for _, number in host.listening()):
+        return set()
+    taken = [(where, pid) for where, pid in sockets() if where[1] == port]
+    return {_eldest(pid, where) for where, pid in [row for row in taken if row[0][0] in (address, "*")] or taken}
 
 
-def sockets(host: Host) -> Iterator[Tuple[Tuple[str, int], str]]:
-    """(address, port) and inode of every listening TCP socket of this network. ObserveError when the table cannot be read."""
-    tables = [host.read(PROC / "net" / name) for name in ("tcp", "tcp6")]
-    if tables[0] is None:
-        raise ObserveError(f"{PROC / 'net' / 'tcp'}: not there; which ports are taken cannot be told")
-    for table in tables:
-        yield from ((where, inode) for where, inode in parse_sockets(table or "") if inode)
+def _eldest(pid: int, where: Listening) -> int:
+    """psutil names any process of a shared socket, which may be a worker of the server."""
+    parent = pid and parent_of(pid)
+    return _eldest(parent, where) if parent and (where, parent) in sockets(parent) else pid
 
 
-def has_port(pid: int, port: int, host: Host) -> bool:
+def has_port(pid: int, port: int) -> bool:
     """Does this process listen on the port, on whatever address?"""
-    return bool(owners({inode for (_, taken), inode in sockets(host) if taken == port}, [pid]))
+    return bool(pid) and any(number == port for (_, number), _ in sockets(pid))
 
 
 def listener(address: str, port: int, host: Host) -> int:
-    """The process that listens there, also one in a container that shares this node's network. 0 when there is none, or not as root.
-
-    A server in a container says another pid of itself, the one that it has there.
-    """
-    return min(owners(_sockets_at(address, port, host)).values(), default=0)
+    """Find the process that listens there, also in a container that shares this node's network. 0 when there is none, or not as root."""
+    return min(_pids_at(address, port, host) - {0}, default=0)
 
 
-def owners(inodes: Collection[str], pids: Collection[int] = ()) -> Dict[str, int]:
-    """Inode of a socket -> the process that has it; of several, the eldest. pids: only these processes are looked at."""
-    found: Dict[str, int] = {}
-    for pid in sorted(pids or (int(name) for name in os.listdir(PROC) if name.isdecimal()), reverse=True):
-        try:
-            for handle in os.listdir(PROC / str(pid) / "fd"):
-                target = os.readlink(PROC / str(pid) / "fd" / handle)
-                if target.startswith("socket:[") and target[8:-1] in inodes:
-                    found[target[8:-1]] = pid
-        except OSError:
-            # It ended meanwhile, or is not ours to look at.
-            continue
-    return found
-
-
-def program(pid: int, host: Host) -> str:
-    """The name of a process; "" when it is gone."""
-    return text_of(pid, "comm", host).strip()
+def program(pid: int) -> str:
+    """Return the name of a process; "" when it has ended."""
+    return read(pid, lambda process: process.name(), "")
 
 
 def _about(pid: int, port: int, host: Host) -> Holder:
-    name = program(pid, host) or "a program"
+    name = program(pid) or "a program"
     who = f"{name} (process {pid})"
     group = _group(text_of(pid, "cgroup", host))
-    service = _service(text_of(pid, "environ", host))
+    service = _service(read(pid, lambda process: process.environ(), {}))
     # Redis and PostgreSQL write over their environment, so it may not name their service.
     if service or any(part.startswith("opensvc") for part in group.split("/")):
         return Holder(f"{name} (process {pid}, of {service or 'an OpenSVC service'})", "that service needs it: choose another port")
@@ -147,8 +123,7 @@ def _group(text: str) -> str:
     return next((path for path in named if path.strip("/")), "")
 
 
-def _service(environ: str) -> str:
-    told = dict(one.split("=", 1) for one in environ.split("\0") if one.startswith("OPENSVC_") and "=" in one)
+def _service(told: Dict[str, str]) -> str:
     if told.get(SERVICE):
         return told[SERVICE]
     parts = [told.get(f"OPENSVC_{key}", "") for key in ("NAMESPACE", "KIND", "NAME")]

@@ -1,8 +1,7 @@
-"""Which TCP ports are taken on this machine, asked of the kernel directly.
+"""Which TCP ports are taken on this machine, and by which process.
 
-/proc/net/tcp lists every connection, those that ended a minute ago included: behind a busy proxy that is
-tens of thousands of rows and 50 ms a look. The sock_diag question that `ss -l` asks (sock_diag(7)) walks the
-listening sockets only.
+psutil reads every connection, which behind a busy proxy are tens of thousands. So a check that needs no process asks the kernel
+for the listening sockets only, as `ss -l` does (sock_diag(7)).
 """
 
 from __future__ import annotations
@@ -11,9 +10,11 @@ import ipaddress
 import os
 import socket
 import struct
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from functools import lru_cache
-from typing import Tuple
+from typing import Any, List, Tuple, Union
+
+from osvc_ha.planner.errors import ObserveError
 
 Listening = Tuple[str, int]
 
@@ -54,25 +55,25 @@ def _answers(kernel: socket.socket) -> Iterator[bytes]:
             packet = packet[(length + 3) & ~3 :]
 
 
-def parse_listening(table: str) -> frozenset[Listening]:
-    """/proc/net/tcp or tcp6 -> (address, port) of listening sockets; ``*`` for any address. ValueError for another text."""
-    return frozenset(where for where, _ in parse_sockets(table))
+def sockets(pid: int = 0) -> List[Tuple[Listening, int]]:
+    """List the listening TCP sockets of this network, or of one process, each with a process that has it (0 if only root can see which).
 
+    ObserveError when the kernel's tables cannot be read.
+    """
+    # Not at the top, because most status checks need no psutil.
+    import psutil
 
-def parse_sockets(table: str) -> Iterator[Tuple[Listening, str]]:
-    """/proc/net/tcp or tcp6 -> (address, port) and inode of each listening socket; "" for a missing inode. ValueError for another text."""
-    for line in table.split("\n")[1:]:
-        columns = line.split(None, 4)
-        if len(columns) > 3 and columns[3] == "0A":
-            address, _, port = columns[1].partition(":")
-            # The kernel prints each 32-bit word in host order (proc(5)); these machines are little-endian.
-            raw = b"".join(bytes.fromhex(address[at : at + 8])[::-1] for at in range(0, len(address), 8))
-            rest = columns[4].split() if len(columns) > 4 else []
-            yield (_address(raw), int(port, 16)), rest[5] if len(rest) > 5 else ""
+    try:
+        rows: Sequence[Any] = psutil.Process(pid).net_connections("tcp") if pid else psutil.net_connections("tcp")
+    except psutil.Error:
+        return []
+    except OSError as error:
+        raise ObserveError(f"{error.filename}: {error.strerror}; which ports are taken cannot be told") from error
+    return [((_address(row.laddr.ip), row.laddr.port), pid or row.pid or 0) for row in rows if row.status == psutil.CONN_LISTEN]
 
 
 @lru_cache(maxsize=256)
-def _address(raw: bytes) -> str:
+def _address(raw: Union[bytes, str]) -> str:
     """A thousand listeners have few addresses."""
     address = ipaddress.ip_address(raw)
     mapped = getattr(address, "ipv4_mapped", None)

@@ -1,4 +1,8 @@
-"""The processes of this machine, as /proc describes them. A process that ends while it is read counts as ended."""
+"""The processes of this machine. A process that ends while it is read counts as ended.
+
+psutil reads them, with two exceptions. Its start time moves when the clock is set, so age and identity come from the kernel's ticks.
+And it splits a command line that a server has rewritten, and does not wait for an exec.
+"""
 
 from __future__ import annotations
 
@@ -6,18 +10,21 @@ import contextlib
 import os
 from collections.abc import Callable, Collection
 from pathlib import Path
-from typing import NamedTuple, Tuple
+from typing import TYPE_CHECKING, NamedTuple, Tuple, TypeVar
 
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ObserveError
 
+if TYPE_CHECKING:
+    import psutil
+
+ValueT = TypeVar("ValueT")
 PROC = Path("/proc")
 # In /proc/<pid>/stat, counted from the state on: proc_pid_stat(5).
-STATE, PARENT, FLAGS, TICKS, THREADS, BEGUN = 0, 1, 6, slice(11, 13), 17, 19
+STATE, FLAGS, THREADS, BEGUN = 0, 6, 17, 19
 # Among the flags: PF_EXITING, PF_KTHREAD.
 WITHOUT_PROGRAM = 0x4 | 0x200000
 EXEC_SECONDS, EXEC_POLL = 1.0, 0.001
-TRANSFERRED = ("rchar", "wchar", "read_bytes", "write_bytes")
 
 
 class Process(NamedTuple):
@@ -71,11 +78,6 @@ def _has_program(pid: int, host: Host) -> bool:
     return len(fields) > FLAGS and fields[STATE] not in ("Z", "X") and not int(fields[FLAGS]) & WITHOUT_PROGRAM
 
 
-def parent_of(pid: int, host: Host) -> int:
-    """The pid of the parent; 0 when the process has ended."""
-    return int((_stat(pid, host) or ("", "0"))[PARENT])
-
-
 def age_of(pid: int, host: Host) -> float:
     """Seconds since the process was started, independent of the clock's setting; 0 when it has ended."""
     fields, up = _stat(pid, host), (host.read(PROC / "uptime", lossy=True) or "").split()
@@ -103,24 +105,40 @@ def has_ended(pid: int, was: str, host: Host) -> bool:
     return not fields or fields[BEGUN] != was or (fields[STATE] in ("Z", "X") and int(fields[THREADS]) <= 1)
 
 
-def waits_for_device(pid: int, host: Host) -> bool:
-    """Is it in the kernel's uninterruptible sleep (state D)?"""
-    return _stat(pid, host)[:1] == ("D",)
+def read(pid: int, attribute: Callable[[psutil.Process], ValueT], default: ValueT) -> ValueT:
+    """Ask psutil about a process. Returns the default when the process has ended, or is not ours to read."""
+    # Not at the top, because most status checks need no psutil.
+    import psutil
+
+    # A kernel without accounting of I/O has no io_counters.
+    with contextlib.suppress(psutil.Error, OSError, AttributeError):
+        return attribute(psutil.Process(pid))
+    return default
 
 
-def cpu_time(pid: int, host: Host) -> Tuple[str, ...]:
-    """Clock ticks in user and kernel mode. Only for comparison with an earlier reading."""
-    return _stat(pid, host)[TICKS]
+def parent_of(pid: int) -> int:
+    """Return the pid of the parent; 0 when the process has ended."""
+    return read(pid, lambda process: process.ppid(), 0)
 
 
-def transferred(pid: int, host: Host) -> Tuple[str, ...]:
-    """Bytes read and written so far. Only for comparison with an earlier reading; empty when we may not know."""
-    return tuple(line for line in text_of(pid, "io", host).splitlines() if line.partition(":")[0] in TRANSFERRED)
+def waits_for_device(pid: int) -> bool:
+    """Is the process in the kernel's uninterruptible sleep (state D)?"""
+    return read(pid, lambda process: process.status() == "disk-sleep", False)
 
 
-def switches(pid: int, host: Host) -> Tuple[str, ...]:
-    """How often its main thread got and left the CPU. Only for comparison with an earlier reading."""
-    return tuple(line for line in text_of(pid, "status", host).splitlines() if "ctxt_switches" in line)
+def cpu_time(pid: int) -> Tuple[float, ...]:
+    """Return the seconds in user and kernel mode, for comparison with an earlier reading."""
+    return read(pid, lambda process: tuple(process.cpu_times()[:2]), ())
+
+
+def transferred(pid: int) -> Tuple[int, ...]:
+    """Return the bytes read and written, for comparison with an earlier reading."""
+    return read(pid, lambda process: tuple(process.io_counters()[2:]), ())
+
+
+def switches(pid: int) -> Tuple[int, ...]:
+    """Return the context switches of the main thread, for comparison with an earlier reading."""
+    return read(pid, lambda process: tuple(process.num_ctx_switches()), ())
 
 
 def shares(pid: int, namespace: str) -> bool:

@@ -2,21 +2,20 @@
 
 from __future__ import annotations
 
-from dataclasses import field
+from dataclasses import dataclass, field
 
 from osvc_ha.host import Host
 from osvc_ha.machine import distance
 from osvc_ha.machine.accounts import plain_environment
 from osvc_ha.machine.tls import readable
 from osvc_ha.planner.errors import ApplyError
-from osvc_ha.planner.frozen import frozen
 
 SECONDS = 3.0
 # The connection, TLS, the login, and two statements.
 ROUND_TRIPS = 9
 
 
-@frozen
+@dataclass(frozen=True)
 class Login:
     """psql: the program. ca: a file; with it, the server has to show a certificate for its address."""
 

@@ -1,7 +1,4 @@
-"""HTTP to a unix socket, with Python's own client: ``ask`` for an answer that ends, ``Stream`` for one that does not.
-
-Imported only where agent 3 is asked: agent 2.1 speaks no HTTP.
-"""
+"""Plain HTTP to a unix socket or to host:port: ``ask`` for an answer that ends, ``Stream`` for one that does not."""
 
 from __future__ import annotations
 
@@ -14,6 +11,7 @@ from http.client import BadStatusLine, HTTPConnection, HTTPException, HTTPRespon
 from typing import Any, Tuple
 
 from osvc_ha.cluster.alphabets import shown
+from osvc_ha.machine.connect import connect
 from osvc_ha.planner.errors import ObserveError
 
 LARGEST_ANSWER = 64 * 1024 * 1024
@@ -43,7 +41,7 @@ class Stream:
 
     def read(self) -> bytes:
         """Wait for the next bytes. b"" when the stream has ended, ObserveError when it broke."""
-        with _in_words(self._peer):
+        with _in_words(self._peer.path):
             try:
                 return self._response.read1(LARGEST_CHUNK)
             except IncompleteRead:
@@ -67,10 +65,10 @@ class _Peer(socket.socket):
     """
 
     def __init__(self, path: str, seconds: float) -> None:
-        super().__init__(socket.AF_UNIX, socket.SOCK_STREAM)
+        self.until = time.monotonic() + seconds
+        super().__init__(fileno=connect(path, seconds).detach())
         self.settimeout(seconds)
         self.path = path
-        self.until = time.monotonic() + seconds
         self.most: float = LARGEST_ANSWER
         self._seconds, self._size = seconds, 0
 
@@ -89,13 +87,12 @@ class _Peer(socket.socket):
 
 @contextlib.contextmanager
 def _connected(path: str, seconds: float) -> Iterator[_Peer]:
-    with _Peer(path, seconds) as peer, _in_words(peer):
-        peer.connect(path)
+    with _in_words(path), _Peer(path, seconds) as peer:
         yield peer
 
 
 def _sent(peer: _Peer, method: str, route: str, accept: str) -> HTTPResponse:
-    connection = HTTPConnection("localhost")
+    connection = HTTPConnection("localhost" if peer.family == socket.AF_UNIX else peer.path)
     connection.sock = peer
     connection.request(method, route, headers={"Accept": accept, "Connection": "close"})
     return connection.getresponse()
@@ -106,11 +103,11 @@ def _body(response: HTTPResponse) -> str:
 
 
 @contextlib.contextmanager
-def _in_words(peer: _Peer) -> Iterator[None]:
+def _in_words(path: str) -> Iterator[None]:
     try:
         yield
     except (OSError, HTTPException) as error:
-        raise ObserveError(f"{peer.path}: {_words(error)}") from error
+        raise ObserveError(f"{path}: {_words(error)}") from error
 
 
 def _words(error: Exception) -> str:

@@ -3,15 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import dataclass
 from typing import Any, Generic, Tuple, TypeVar
-
-from .frozen import frozen
 
 KeyT = TypeVar("KeyT", bound=Any)
 ValueT = TypeVar("ValueT")
 
 
-@frozen
+@dataclass(frozen=True)
 class Diff(Generic[KeyT, ValueT]):
     """What to create, update (key, old, new) and delete; each sorted by key."""
 

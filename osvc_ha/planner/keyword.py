@@ -1,6 +1,6 @@
 """How a system declares its keywords: each is a field of its Config, and is written nowhere else.
 
-    @frozen
+    @dataclass(frozen=True)
     class Config:
         path: str = keyword.service("The service that this is a resource of.")
         port: int = keyword.number("The port of the server.", 6379, 1, 65535)

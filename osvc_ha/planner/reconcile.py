@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import field
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Dict, List, Optional, Tuple
 
 from .errors import ApplyError, HaError, NotConverged, ObserveError
-from .frozen import frozen
 from .guard import refuse_beyond
 from .types import Facts, Follows, Plan, Status, Step, System, Verb
 
@@ -19,7 +18,7 @@ Report = Callable[[Step], None]
 AGAIN_SECONDS, LONGEST_REST = 0.25, 1.0
 
 
-@frozen
+@dataclass(frozen=True)
 class Outcome:
     """steps: what was done, or would be, in order. notes: warnings for the operator.
 
@@ -32,13 +31,17 @@ class Outcome:
     actual: Any = field(default=None, compare=False, repr=False)
 
 
-@frozen
+@dataclass(frozen=True)
 class Health:
     """A status, the warnings that explain it, and the facts."""
 
     status: Status
     lines: Tuple[str, ...] = ()
     facts: Facts = ()
+
+    def public(self) -> dict[str, object]:
+        """Return the fields that ``--format json`` prints."""
+        return {"status": self.status.value, "messages": list(self.lines), "facts": [list(fact) for fact in self.facts]}
 
     def through(self, change: Callable[[str], str]) -> Health:
         """The same status, with each line and each fact's value changed."""
@@ -61,11 +64,11 @@ def reconcile(system: System[Any, Any, Any], config: Any, cluster: Cluster, verb
     again, and steps that are still needed raise NotConverged. A wait with ``patience`` begins again instead: a server may leave the
     awaited state a moment after it has reached it. Steps for others (``theirs``) are reported and not done.
     """
-    if system.stepwise:
+    if system.execution.stepwise:
         return _step_by_step(system, config, cluster, verb, host, report)
     left = look(system, config, cluster, verb, host)
     steps = undone = _ours(left.steps)
-    carry_out = one_by_one if system.apply_all is None else _together
+    carry_out = one_by_one if system.execution.apply_all is None else _together
     give_up: Optional[float] = None
     while undone:
         failure = carry_out(system, config, undone, host, report)
@@ -123,14 +126,14 @@ def _ours(plan: Plan) -> Plan:
 
 def look(system: System[Any, Any, Any], config: Any, cluster: Cluster, verb: Verb, host: Host) -> Outcome:
     """What ``reconcile`` would do now. Changes nothing."""
-    if (verb is Verb.FOLLOW and system.follows is Follows.NOTHING) or (verb is Verb.TAKEOVER and not system.takes_over):
+    if (verb is Verb.FOLLOW and system.follows is Follows.NOTHING) or (verb is Verb.TAKEOVER and not system.failover.takes_over):
         return Outcome(verb, ())
     actual = system.observe(config, cluster, host)
     desired = system.desired(config, cluster, verb)
     plan = system.plan(actual, desired)
     refuse_beyond(system.follows, verb, plan)
     system.guard(actual, desired, plan)
-    return Outcome(verb, plan, system.notes(actual, desired), actual)
+    return Outcome(verb, plan, system.reporting.notes(actual, desired), actual)
 
 
 def one_by_one(system: System[Any, Any, Any], config: Any, plan: Plan, host: Host, report: Report) -> Optional[HaError]:
@@ -148,11 +151,11 @@ def one_by_one(system: System[Any, Any, Any], config: Any, plan: Plan, host: Hos
 
 
 def _together(system: System[Any, Any, Any], config: Any, plan: Plan, host: Host, report: Report) -> Optional[HaError]:
-    assert system.apply_all is not None
+    assert system.execution.apply_all is not None
     for step in plan:
         report(step)
     try:
-        system.apply_all(config, plan, host)
+        system.execution.apply_all(config, plan, host)
     except HaError as error:
         return ApplyError(f"{system.name}: {error}")
     return None
@@ -171,9 +174,9 @@ def judge(system: System[Any, Any, Any], config: Any, cluster: Cluster, actual: 
     desired = system.desired(config, cluster, Verb.START)
     start = system.plan(actual, desired)
     if not start:
-        return Health(Status.UP, system.notes(actual, desired), system.facts(actual, desired))
+        return Health(Status.UP, system.reporting.notes(actual, desired), system.reporting.facts(actual, desired))
     if not system.plan(actual, system.desired(config, cluster, Verb.STOP)):
         # If a start would be refused, the reason explains why the resource stays down.
-        return Health(Status.DOWN, tuple(step.why for step in start if step.do == "resolve"), system.facts(actual, desired))
-    lines = tuple(dict.fromkeys((*(step.why for step in start), *system.notes(actual, desired))))
-    return Health(Status.WARN, lines, system.facts(actual, desired))
+        return Health(Status.DOWN, tuple(step.why for step in start if step.do == "resolve"), system.reporting.facts(actual, desired))
+    lines = tuple(dict.fromkeys((*(step.why for step in start), *system.reporting.notes(actual, desired))))
+    return Health(Status.WARN, lines, system.reporting.facts(actual, desired))

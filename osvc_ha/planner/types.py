@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from enum import Enum, IntEnum
 from typing import TYPE_CHECKING, Any, Generic, NamedTuple, Optional, Tuple, TypeVar
 
-from .frozen import frozen
+from .flat_fields import accepts_flat_fields
 
 if TYPE_CHECKING:
     from osvc_ha.cluster.types import Cluster
@@ -53,7 +53,7 @@ class Status(Enum):
     NA = "n/a"
 
 
-@frozen
+@dataclass(frozen=True)
 class Step:
     """One change. ``why`` is the log line, the status line and the dry-run line.
 
@@ -80,6 +80,11 @@ class Step:
     context: Any = field(default=None, compare=False, repr=False)
     patience: float = 0.0
 
+    @property
+    def line(self) -> str:
+        """The step as a line of a log."""
+        return f"{self.do} {self.on}: {self.why}"
+
     def arg(self, name: str) -> str:
         """The value of one named argument; KeyError when the planner did not set it."""
         return dict(self.args)[name]
@@ -93,7 +98,7 @@ Plan = Tuple[Step, ...]
 Facts = Tuple[Tuple[str, str], ...]
 
 
-@frozen
+@dataclass(frozen=True)
 class Keyword:
     """One keyword of a resource section. Parsing, the agents' tables, the templates and the docs are made from it.
 
@@ -188,28 +193,67 @@ class Neighbours(Generic[ConfigT, ActualT]):
     hangs_up: bool = False
 
 
+class Requirements(NamedTuple):
+    """What a system needs on a node. `osvc-ha doctor` checks it.
+
+    packages: the Python packages of its extra. programs, ports: the keywords that name its programs and its ports.
+    """
+
+    packages: Tuple[str, ...] = ()
+    programs: Tuple[ProgramKeyword, ...] = ()
+    ports: Tuple[PortKeyword, ...] = ()
+
+
+class Execution(NamedTuple):
+    """How the plans of a system are carried out.
+
+    apply_all: does a whole plan in one transaction, in place of ``apply``.
+    stepwise: a plan has only the next steps, because the later ones depend on other members. It is made anew until it is empty.
+    stops_alone: STOP asks nothing of the cluster, so it works while no agent answers. local: the same holds for the status.
+    """
+
+    apply_all: Optional[Callable[[Any, Plan, Host], None]] = None
+    stepwise: bool = False
+    stops_alone: bool = False
+    local: bool = False
+
+
+class Reporting(NamedTuple):
+    """What a system tells operators. Each function is pure, and gets the Actual and the Desired.
+
+    notes: warnings for which there is no step, such as a wrong label. facts: names and values, such as the master; no colon in a name.
+    measures: the follower's metrics. group: the row in `osvc-ha status`, for a system with a leader.
+    """
+
+    notes: Callable[[Any, Any], Tuple[str, ...]] = no_notes
+    facts: Callable[[Any, Any], Facts] = no_facts
+    measures: Optional[Callable[[Any, Any], Measures]] = None
+    group: Optional[Callable[[Any, Any], Group]] = None
+
+
+class Failover(NamedTuple):
+    """What the follower does when a server or a node dies.
+
+    servers: the pids in an Actual, 0 for a server that does not run. The follower tells OpenSVC at once when one of them ends.
+    takes_over: the follower then runs the plan for TAKEOVER. neighbours: it also does so when a node loses its power.
+    takeover_pause: for so many seconds after a takeover, the next death counts as a crash loop, and is left to the servers' own rules.
+    """
+
+    servers: Optional[Callable[[Any], Tuple[int, ...]]] = None
+    takes_over: bool = False
+    takeover_pause: Callable[[Any], float] = ten_seconds
+    neighbours: Optional[Neighbours[Any, Any]] = None
+
+
+@accepts_flat_fields
 @dataclass(frozen=True, eq=False, repr=False)
 class System(Generic[ConfigT, ActualT, DesiredT]):
-    """One system, as the functions of its five files.
+    """One system, as the functions of its parts.
 
-    parse: keywords as strings -> frozen Config; raises ConfigError naming the key.
-    observe: reads the world; raises ObserveError when it cannot tell.
-    desired, plan, guard: pure. ``plan(x, x)`` style convergence means an empty tuple.
-    apply: does one step; raises ApplyError with the failing program's words.
-    notes: sentences an operator should read although there is nothing to do (a label that was dropped): warnings.
-    facts: (name, value) of what is as it should be (who is master): for an operator who asks. No colon in a name.
-    apply_all: does a whole plan at once, where what is written has a transaction of its own; instead of ``apply``.
-    needs: packages that ``observe`` and ``apply`` import beyond Python's own library.
-    stops_alone: STOP asks nothing of the cluster, so that it can be done while no agent answers. local: nor does its status.
-    glance: what the last ``observe`` of this process read, where the system can see that it still holds; None where it cannot. For what no
-    verb rests on.
-    servers: the processes of the system on this node, by the last ``observe``; 0 for one that does not run. The follower watches them, and
-    tells OpenSVC at once when one ends. takes_over: there is a plan for TAKEOVER, which the follower then runs. takeover_pause: seconds
-    after such a takeover in which the next death is left to the servers' own rules, because it is a crash loop.
-    neighbours: for a system that takes over also when a node loses its power.
-    programs, ports: which keywords name programs and ports of its own; `osvc-ha doctor` checks them.
-    stepwise: a plan has only the next steps, because the later ones depend on what other members do. It is made anew until it is empty.
-    measures: numbers for the follower's metrics. group: for a system with a leader, its row in `osvc-ha status`. Both are pure.
+    parse: turns keywords into a frozen Config; raises a ConfigError that names the keyword.
+    observe: reads the world; raises ObserveError when the state is unknown.
+    desired, plan, guard: pure. An empty plan means that the system has converged.
+    apply: does one step; raises ApplyError with the failing program's message.
     """
 
     name: str
@@ -221,19 +265,7 @@ class System(Generic[ConfigT, ActualT, DesiredT]):
     plan: Callable[[ActualT, DesiredT], Plan]
     apply: Callable[[ConfigT, Step, Host], None]
     guard: Callable[[ActualT, DesiredT, Plan], None] = no_guard
-    notes: Callable[[ActualT, DesiredT], Tuple[str, ...]] = no_notes
-    facts: Callable[[ActualT, DesiredT], Facts] = no_facts
-    apply_all: Optional[Callable[[ConfigT, Plan, Host], None]] = None
-    needs: Tuple[str, ...] = ()
-    stops_alone: bool = False
-    glance: Optional[Callable[[ConfigT, Cluster, Host], Optional[ActualT]]] = None
-    servers: Optional[Callable[[ActualT], Tuple[int, ...]]] = None
-    takes_over: bool = False
-    takeover_pause: Callable[[ConfigT], float] = ten_seconds
-    neighbours: Optional[Neighbours[ConfigT, ActualT]] = None
-    programs: Tuple[ProgramKeyword, ...] = ()
-    ports: Tuple[PortKeyword, ...] = ()
-    stepwise: bool = False
-    measures: Optional[Callable[[ActualT, DesiredT], Measures]] = None
-    group: Optional[Callable[[ActualT, DesiredT], Group]] = None
-    local: bool = False
+    requires: Requirements = field(default_factory=Requirements)
+    execution: Execution = field(default_factory=Execution)
+    reporting: Reporting = field(default_factory=Reporting)
+    failover: Failover = field(default_factory=Failover)

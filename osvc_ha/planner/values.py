@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 from ipaddress import IPv4Address, IPv6Address, ip_address, ip_network
-from typing import Any, Tuple, Union
+from typing import Any, NamedTuple, Tuple, Union
 
 from .errors import ConfigError, Unfit
 
@@ -137,3 +137,14 @@ def at(document: object, path: str, absent: object = None) -> Any:
     for key in path.split("."):
         document = document.get(key, absent) if isinstance(document, dict) else absent
     return document
+
+
+class Tls(NamedTuple):
+    """The PEM files of one side of a TLS connection. Each system's keywords map to this.
+
+    ca: signs the other side's certificate; "" for the system's CAs. cert, key: this side's, maybe in one file; "" for none.
+    """
+
+    ca: str = ""
+    cert: str = ""
+    key: str = ""

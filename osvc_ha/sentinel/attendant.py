@@ -12,10 +12,10 @@ import socket
 import threading
 import time
 from collections.abc import Callable, Collection, Iterable, Sequence
+from dataclasses import dataclass
 from typing import Dict, Generic, List, Mapping, Optional, Tuple, TypeVar
 
 from osvc_ha.planner.errors import HaError
-from osvc_ha.planner.frozen import frozen
 from osvc_ha.sentinel.connections import Answer, Peer, Silence, links
 from osvc_ha.sentinel.events import Subscription
 from osvc_ha.sentinel.groups import Group, questions
@@ -34,7 +34,7 @@ def is_about(event: str, master: str) -> bool:
     return master in event.split()
 
 
-@frozen
+@dataclass(frozen=True)
 class Heard:
     """Why to look. speakers: the Sentinels that sent an event about the group. poked: ``look`` was called.
 

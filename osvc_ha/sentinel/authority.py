@@ -40,12 +40,11 @@ in groups.py). So after a switch in between, the new name comes with the old epo
 from __future__ import annotations
 
 from collections import Counter
+from dataclasses import dataclass
 from typing import Optional, Tuple
 
-from osvc_ha.planner.frozen import frozen
 
-
-@frozen
+@dataclass(frozen=True)
 class Vote:
     """The answer of one configured Sentinel: the node that it names ("" for none) and its config epoch.
 
@@ -61,7 +60,7 @@ class Vote:
     elected: bool = False
 
 
-@frozen
+@dataclass(frozen=True)
 class Claim:
     """The answer of one redis-server: its role ``master``, ``slave`` or "" (no answer), and the node that it replicates from."""
 
@@ -70,7 +69,7 @@ class Claim:
     follows: str = ""
 
 
-@frozen
+@dataclass(frozen=True)
 class View:
     """One vote for each configured Sentinel and one claim for each server, in any order."""
 
@@ -78,7 +77,7 @@ class View:
     claims: Tuple[Claim, ...]
 
 
-@frozen
+@dataclass(frozen=True)
 class Grant:
     """``node`` may take writes. ``revoked`` must not, although they say master or were named. ``reason`` is a sentence."""
 

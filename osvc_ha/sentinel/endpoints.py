@@ -15,13 +15,13 @@ from typing import TYPE_CHECKING, List, Optional, Tuple
 
 from osvc_ha.machine.tls import client_context
 from osvc_ha.planner.errors import ObserveError
+from osvc_ha.planner.values import Tls
 
 if TYPE_CHECKING:
     import ssl
 
 RESOLVE_SECONDS = 2.0
 Address = Tuple[int, Tuple[object, ...]]
-Tls = Tuple[str, str, str]
 
 
 def context(tls: Tls) -> ssl.SSLContext:

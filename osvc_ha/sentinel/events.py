@@ -11,8 +11,9 @@ from typing import TYPE_CHECKING, List, Optional
 
 from osvc_ha.machine import distance
 from osvc_ha.planner.errors import ObserveError
+from osvc_ha.planner.values import Tls
 from osvc_ha.sentinel.connections import Peer
-from osvc_ha.sentinel.endpoints import Tls, resolve, secured, waits_to
+from osvc_ha.sentinel.endpoints import resolve, secured, waits_to
 from osvc_ha.sentinel.protocol import Incomplete, Refusal, Reply, encode, parse
 
 if TYPE_CHECKING:

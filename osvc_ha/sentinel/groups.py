@@ -6,13 +6,14 @@ The logins are those that the listeners' labels name. ``osvc-ha status`` takes t
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Dict, Optional, Tuple
 
 from osvc_ha.host import Host
 from osvc_ha.machine.secret_files import login_in
 from osvc_ha.planner.errors import ConfigError, ObserveError
-from osvc_ha.planner.frozen import frozen
+from osvc_ha.planner.values import Tls
 from osvc_ha.sentinel.authority import Claim, View, Vote
 from osvc_ha.sentinel.connections import Answer, Command, Links, Peer
 from osvc_ha.sentinel.protocol import spelled
@@ -21,7 +22,7 @@ from osvc_ha.systems.haproxy.plan import RedisGroup
 Spots = Mapping[Tuple[str, str], str]
 
 
-@frozen
+@dataclass(frozen=True)
 class Group:
     """One Sentinel group: HAProxy's id for it, Sentinel's name, its servers and Sentinels by node, its backends."""
 
@@ -51,7 +52,7 @@ def group_of(found: RedisGroup, credentials: Path, host: Host) -> Group:
     user, secret = login(found.auth, credentials, host)
     sentinel_user, sentinel_secret = login(f"{found.auth}.sentinel" if found.auth else "", credentials, host)
     # A label names one file for certificate and key, and no CA: see endpoints.context.
-    tls = ("", found.cert, found.cert) if found.tls else None
+    tls = Tls("", found.cert, found.cert) if found.tls else None
     servers = tuple((node, Peer(where, port, user, secret, tls)) for node, where, port in found.servers)
     sentinels = tuple((node, Peer(where, found.sentinel_port, sentinel_user, sentinel_secret, tls)) for node, where, _ in found.servers)
     return Group(found.id, found.master, servers, sentinels, found.backends)

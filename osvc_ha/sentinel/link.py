@@ -6,14 +6,14 @@ import errno
 import os
 import socket
 from collections.abc import Sequence
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, List, Optional, Tuple, Union
 
 from osvc_ha.machine import distance
 from osvc_ha.planner.errors import ObserveError
-from osvc_ha.planner.frozen import frozen
-from osvc_ha.planner.values import joined
+from osvc_ha.planner.values import Tls, joined
 
-from .endpoints import Tls, resolve, secured, waits_to
+from .endpoints import resolve, secured, waits_to
 from .protocol import Incomplete, Refusal, Reply, encode, parse
 
 if TYPE_CHECKING:
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 Command = Tuple[str, ...]
 
 
-@frozen
+@dataclass(frozen=True)
 class Peer:
     """One server and how to log in to it. ``secret`` is in no log or error. tls: (ca, cert, key) files or None.
 
@@ -42,7 +42,7 @@ class Peer:
     __str__ = __repr__
 
 
-@frozen
+@dataclass(frozen=True)
 class Silence:
     """No answer. refused: nothing listens there; otherwise the server may be running. closed: it closed an open connection.
 

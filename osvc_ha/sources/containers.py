@@ -1,4 +1,4 @@
-"""Lists this node's containers with Docker's or Podman's API. Only the standard library is used, because agent 2.1's Python runs this."""
+"""Lists this node's containers with Docker's or Podman's API."""
 
 from __future__ import annotations
 

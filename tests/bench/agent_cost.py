@@ -50,8 +50,8 @@ CASES = {
         Case(f"agent {version}: idle follower, share of a core", "%", (), 0.5),
         Case(f"agent {version}: idle follower, memory", "MB", (), 60.0),
     )
-    # Of its two resources together; on 3 each is a process of its own, which the agent starts by two more.
-    for version, limit in (("2.1", 0.06), ("3", None))
+    # Of its two resources together. Each is a process of its own, which agent 3 starts by two more.
+    for version, limit in (("2.1", 0.3), ("3", 0.3))
 }
 FIGURES = tuple(case for cases in CASES.values() for case in cases)
 

@@ -48,7 +48,7 @@ class Watched(Host):
 
 
 def resource(snapshot: str, host: Host) -> Resource:
-    """As agents/v2.py has it in a process of its own."""
+    """As agents/v2_program.py has it."""
     return Resource(SYSTEM, {"res": "r0"}, "root/svc/data", lambda: load_cluster(Path(snapshot), host)[0], host)
 
 
@@ -58,7 +58,7 @@ def start(snapshot: str, host: Host) -> None:
     refusal = asked.refusal()
     if refusal:
         raise ApplyError(refusal)
-    asked.is_down()
+    asked.health()
     asked.do(Verb.START)
 
 

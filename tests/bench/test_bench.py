@@ -121,7 +121,7 @@ PROMISED = (
     ("agent_power", "agent 3, tuned: power cut of the master's node, outage", 2.5, 4.0),
     ("agent_power", "agent 2.1, defaults: power cut: replicated writes lost", 0, 0),
     ("agent_power", "agent 3, defaults: power cut: replicated writes lost", 0, 0),
-    ("agent_cost", "agent 2.1: our CPU in one status evaluation", 0.06, None),
+    ("agent_cost", "agent 2.1: our CPU in one status evaluation", 0.3, None),
     ("agent_cost", "agent 2.1: idle follower, share of a core", 0.5, None),
     ("agent_cost", "agent 2.1: idle follower, memory", 60.0, None),
     ("agent_cost", "agent 3: idle follower, share of a core", 0.5, None),

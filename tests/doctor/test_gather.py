@@ -11,12 +11,11 @@ from pathlib import Path
 
 import pytest
 
-from osvc_ha.doctor import find_checks, gather, sockets
+from osvc_ha.doctor import find_checks, gather
 from osvc_ha.doctor.facts import AgentFacts, Facts, Program
 from osvc_ha.doctor.used import Used
 from osvc_ha.follower.last_look import Seen, render_seen
 from osvc_ha.host import Host
-from osvc_ha.machine import port_holders as strangers
 from osvc_ha.planner.errors import ObserveError
 from osvc_ha.planner.reconcile import Health
 from osvc_ha.planner.types import Status
@@ -41,7 +40,7 @@ def test_who_listens_is_told_with_address_and_program(host: Host) -> None:
         for one in (four, six, every):
             one.listen()
         ports = {one.getsockname()[1]: where for one, where in ((four, "127.0.0.9"), (six, "::1"), (every, "*"))}
-        found = {one.port: one for one in sockets.listening(host) if one.port in ports}
+        found = {one.port: one for one in gather._listening() if one.port in ports}
     assert {port: one.address for port, one in found.items()} == ports
     assert {one.program for one in found.values()} == {Path("/proc/self/comm").read_text().strip()}
 
@@ -123,6 +122,6 @@ def test_the_command_answers_in_one_shape_everywhere() -> None:
 
 def test_sockets_that_cannot_be_read_are_not_called_free(host: Host, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     """Without /proc/net/tcp nobody knows which ports are taken."""
-    monkeypatch.setattr(strangers, "PROC", tmp_path)
+    monkeypatch.setattr("psutil.PROCFS_PATH", str(tmp_path))
     with pytest.raises(ObserveError, match="/net/tcp"):
-        sockets.listening(host)
+        gather._listening()

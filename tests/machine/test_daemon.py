@@ -144,8 +144,8 @@ def test_one_that_has_ended_is_not_found(host: Host) -> None:
     assert host.wait(lambda: not host.alive(child.pid), 20)
     assert (processes.command_line(child.pid, host), processes.confirm(child.pid, lambda one: True, host)) == ((), 0)
     child.wait()
-    assert (processes.parent_of(child.pid, host), processes.age_of(child.pid, host)) == (0, 0.0)
-    assert (processes.cpu_time(child.pid, host), processes.waits_for_device(child.pid, host)) == ((), False)
+    assert (processes.parent_of(child.pid), processes.age_of(child.pid, host)) == (0, 0.0)
+    assert (processes.cpu_time(child.pid), processes.waits_for_device(child.pid)) == ((), False)
 
 
 @pytest.mark.parametrize(("text", "pid"), [("4711\n", 4711), ("4711\n/data\n", 4711), ("", 0), ("-4711", 0), ("none", 0)])

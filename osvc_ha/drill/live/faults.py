@@ -105,7 +105,7 @@ def _haproxy(target: Target, order: Order, undo: ExitStack) -> None:
 
 def _signal(number: int, target: Target, resource: Resource, undo: ExitStack) -> None:
     system, config = resource
-    pids = system.servers(system.observe(config, target.read(), target.host)) if system.servers else ()
+    pids = system.failover.servers(system.observe(config, target.read(), target.host)) if system.failover.servers else ()
     if not pids or not all(pids):
         raise ApplyError(f"the processes of {system.name} are unknown; choose --fault move or manual")
     for pid in pids:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass
 from typing import Any, List, Optional, Tuple
 
 from osvc_ha.cluster.addresses import address_of
@@ -12,7 +13,6 @@ from osvc_ha.cluster.types import Cluster
 from osvc_ha.follower.siblings import resources_in
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError, ConfigError, HaError, UnsafePlan
-from osvc_ha.planner.frozen import frozen
 from osvc_ha.planner.reconcile import judge
 from osvc_ha.planner.types import Status, System, Verb
 
@@ -21,7 +21,7 @@ Resource = Tuple[System[Any, Any, Any], Any]
 STEP_SECONDS = 120.0
 
 
-@frozen
+@dataclass(frozen=True)
 class Target:
     """system, config: of its database; None for another service. read: the cluster now. recorded: that is a snapshot.
 
@@ -56,13 +56,13 @@ class Target:
         """The leader's node, else the first that runs the service; and why it might not survive a fault now, "" when it would."""
         try:
             cluster = self.read()
-            if not (self.system and self.system.neighbours):
+            if not (self.system and self.system.failover.neighbours):
                 return next(iter(cluster.object(self.path).placed()), ""), next(self._instances(cluster, False), "")
             actual = self.system.observe(self.config, cluster, self.host)
         except HaError as error:
             return "", str(error)
         lacks = next(self._instances(cluster, True), "") or next(self._members(cluster, actual), "")
-        return self.system.neighbours.head(self.config, cluster, actual), lacks
+        return self.system.failover.neighbours.head(self.config, cluster, actual), lacks
 
     def _instances(self, cluster: Cluster, group: bool) -> Iterator[str]:
         service = cluster.object(self.path)
@@ -81,8 +81,10 @@ class Target:
             yield f"it runs on {len(service.placed())} of {len(service.scope)} nodes"
 
     def _members(self, cluster: Cluster, actual: Any) -> Iterator[str]:
-        assert self.system and self.system.measures
-        numbers = {one.name: one.value for one in self.system.measures(actual, self.system.desired(self.config, cluster, Verb.FOLLOW))}
+        assert self.system and self.system.reporting.measures
+        numbers = {
+            one.name: one.value for one in self.system.reporting.measures(actual, self.system.desired(self.config, cluster, Verb.FOLLOW))
+        }
         if numbers["members_healthy"] < numbers["members_expected"]:
             yield f"only {numbers['members_healthy']} of its members can serve"
         if not numbers["quorum"] or not numbers["has_leader"]:
@@ -93,7 +95,7 @@ class Target:
 
     def door(self, node: str) -> Door:
         """The listener for writers, on that node."""
-        cluster, group = self.read(), self.system and self.system.neighbours
+        cluster, group = self.read(), self.system and self.system.failover.neighbours
         for one in discover(cluster).listeners:
             if one.path == self.path and (one.check.single_writer or not group) and not one.check.replicas:
                 there = cluster.node(node)

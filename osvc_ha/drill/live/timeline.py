@@ -12,8 +12,8 @@ from typing import List, NamedTuple, Tuple
 
 from osvc_ha.cluster.types import short_name
 from osvc_ha.follower.log_lines import parse_line
-from osvc_ha.machine.http_api import of_each
 from osvc_ha.machine.logs import last_lines
+from osvc_ha.machine.parallel import of_each
 from osvc_ha.planner.errors import HaError
 
 from .parts import Drill, drill_of

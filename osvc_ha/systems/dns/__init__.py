@@ -3,7 +3,7 @@
 One node writes: the one on which OpenSVC placed the service that has this resource.
 """
 
-from osvc_ha.planner.types import Follows, System
+from osvc_ha.planner.types import Execution, Follows, Reporting, Requirements, System
 
 from .client import apply, apply_all, observe
 from .config import KEYWORDS, Config
@@ -11,18 +11,16 @@ from .plan import desired, facts, guard, notes, plan
 from .plan.status import measures
 
 SYSTEM = System(
-    "dns",
-    Follows.EVERYTHING,
-    KEYWORDS,
-    Config.parse,
-    observe,
-    desired,
-    plan,
-    apply,
-    guard,
-    notes,
-    facts,
-    apply_all,
-    needs=("cloudflare", "dns", "httpx", "psutil", "tenacity"),
-    measures=measures,
+    name="dns",
+    follows=Follows.EVERYTHING,
+    keywords=KEYWORDS,
+    parse=Config.parse,
+    observe=observe,
+    desired=desired,
+    plan=plan,
+    apply=apply,
+    guard=guard,
+    requires=Requirements(packages=("cloudflare", "dns", "httpx", "tenacity")),
+    execution=Execution(apply_all=apply_all),
+    reporting=Reporting(notes=notes, facts=facts, measures=measures),
 )

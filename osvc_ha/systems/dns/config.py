@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from enum import Enum
 from ipaddress import ip_address
 from pathlib import Path
@@ -14,7 +14,6 @@ from osvc_ha.cluster.seedlist import SEEDLISTS, Seedlist, parse_seedlists
 from osvc_ha.cluster.types import full_path
 from osvc_ha.planner import keyword
 from osvc_ha.planner.errors import ConfigError, Unfit
-from osvc_ha.planner.frozen import frozen
 from osvc_ha.planner.keyword import whole
 from osvc_ha.planner.reader import read
 from osvc_ha.systems.dns.state.names import absolute, canonical_name, is_below
@@ -35,7 +34,7 @@ class Mode(Enum):
     LOAD_BALANCER = "load-balancer"
 
 
-@frozen
+@dataclass(frozen=True)
 class GlobalName:
     """One name for the whole cluster, absolute."""
 
@@ -119,7 +118,7 @@ def _place(text: str) -> Path:
     return Path(_path(text))
 
 
-@frozen
+@dataclass(frozen=True)
 class Config:
     """The keywords. Names are absolute and canonical; times in seconds; ``path`` is "" by hand; a TTL of 1 is ``auto``."""
 

@@ -6,9 +6,9 @@ Read ``state/__init__`` (what is known of a resource), ``plan/start`` and ``plan
 
 from __future__ import annotations
 
-from osvc_ha.planner.types import Follows, System
+from osvc_ha.planner.types import Execution, Follows, Reporting, System
 
-from .client import apply, glance, observe
+from .client import apply, observe
 from .config import KEYWORDS, Config, parse
 from .plan import desired, facts, guard, notes, plan
 from .state import Actual, Desired
@@ -23,8 +23,6 @@ SYSTEM: System[Config, Actual, Desired] = System(
     plan=plan,
     apply=apply,
     guard=guard,
-    notes=notes,
-    facts=facts,
-    stops_alone=True,
-    glance=glance,
+    execution=Execution(stops_alone=True),
+    reporting=Reporting(notes=notes, facts=facts),
 )

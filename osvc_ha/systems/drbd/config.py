@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
+from dataclasses import dataclass
 from typing import Tuple
 
 from osvc_ha.planner import keyword
 from osvc_ha.planner.errors import ConfigError
-from osvc_ha.planner.frozen import frozen
 from osvc_ha.planner.keyword import shaped
 from osvc_ha.planner.reader import read
 from osvc_ha.planner.values import host
@@ -41,7 +41,7 @@ def _pair(written: str) -> Tuple[str, str]:
     return node_name(node), device
 
 
-@frozen
+@dataclass(frozen=True)
 class Config:
     """The keywords. ``nodes`` empty: the service's scope. ``disks``: (node, device) pairs."""
 

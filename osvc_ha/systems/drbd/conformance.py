@@ -6,13 +6,13 @@ import os
 import re
 import shlex
 import subprocess
+from dataclasses import dataclass
 from pathlib import Path
 from typing import ContextManager, Tuple
 
 from osvc_ha.conformance.loop import SECONDS, attach, detach, lacks_loop, must
 from osvc_ha.conformance.subject import Keywords, Place, Subject
 from osvc_ha.conformance.verdict import Failed
-from osvc_ha.planner.frozen import frozen
 
 PROC = Path("/proc/drbd")
 RES = "osvc-ha-conformance"
@@ -30,7 +30,7 @@ resource {res} {{
 NO_PROGRAM = "the kernel promotes the resource, so there is no program that could hang"
 
 
-@frozen
+@dataclass(frozen=True)
 class Role:
     """The role Primary, which exists in the kernel alone."""
 

@@ -1,6 +1,6 @@
 """An etcd cluster whose members follow placement, one change at a time, with TLS and snapshots."""
 
-from osvc_ha.planner.types import Follows, PortKeyword, ProgramKeyword, System
+from osvc_ha.planner.types import Execution, Failover, Follows, PortKeyword, ProgramKeyword, Reporting, Requirements, System
 
 from .client import apply, observe
 from .config import KEYWORDS, parse
@@ -8,25 +8,23 @@ from .plan import desired, facts, guard, notes, plan
 from .plan.status import group, measures
 
 SYSTEM = System(
-    "etcd",
-    Follows.MEMBERSHIP,
-    KEYWORDS,
-    parse,
-    observe,
-    desired,
-    plan,
-    apply,
-    stepwise=True,
+    name="etcd",
+    follows=Follows.MEMBERSHIP,
+    keywords=KEYWORDS,
+    parse=parse,
+    observe=observe,
+    desired=desired,
+    plan=plan,
+    apply=apply,
     guard=guard,
-    notes=notes,
-    facts=facts,
-    measures=measures,
-    group=group,
-    stops_alone=True,
-    servers=lambda actual: (actual.pid,) if actual.pid else (),
-    programs=(
-        ProgramKeyword("etcd", "etcd", "etcd-server", "etcd", (3, 4)),
-        ProgramKeyword("etcdctl", "etcdctl", "etcd-client", option="version"),
+    requires=Requirements(
+        programs=(
+            ProgramKeyword("etcd", "etcd", "etcd-server", "etcd", (3, 4)),
+            ProgramKeyword("etcdctl", "etcdctl", "etcd-client", option="version"),
+        ),
+        ports=(PortKeyword("port", "etcd", "password_file"),),
     ),
-    ports=(PortKeyword("port", "etcd", "password_file"),),
+    execution=Execution(stepwise=True, stops_alone=True),
+    reporting=Reporting(notes=notes, facts=facts, measures=measures, group=group),
+    failover=Failover(servers=lambda actual: (actual.pid,) if actual.pid else ()),
 )

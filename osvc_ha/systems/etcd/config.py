@@ -3,21 +3,20 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Tuple
+from typing import Optional
 
 from osvc_ha.cluster.types import short_name
 from osvc_ha.planner import keyword
 from osvc_ha.planner.errors import ConfigError
-from osvc_ha.planner.frozen import frozen
 from osvc_ha.planner.reader import read
-from osvc_ha.planner.values import joined
+from osvc_ha.planner.values import Tls, joined
 
 DATA, SNAPSHOTS, LOG, IDENTITY, CA, MEMBER = "data", "snapshots", "etcd.log", "cluster-id", "ca.pem", "member.pem"
 
 
-@frozen
+@dataclass(frozen=True)
 class Config:
     """How etcd runs on this node."""
 
@@ -53,7 +52,7 @@ class Config:
 
     def url(self, address: str, port: int) -> str:
         """Of a member."""
-        return f"http{'s' if self.tls else ''}://{joined(address, port)}"
+        return f"http{'s' if self.tls_files else ''}://{joined(address, port)}"
 
     @property
     def issues(self) -> bool:
@@ -61,11 +60,11 @@ class Config:
         return bool(self.password_file) and not self.tls_cert
 
     @property
-    def tls(self) -> Tuple[str, ...]:
-        """The files of CA, certificate and key; empty without TLS."""
+    def tls_files(self) -> Optional[Tls]:
+        """The files of CA, certificate and key; None without TLS."""
         if self.issues:
-            return tuple(str(self.file(name)) for name in (CA, MEMBER, MEMBER))
-        return (self.tls_ca, self.tls_cert, self.tls_key) if self.tls_cert else ()
+            return Tls(*(str(self.file(name)) for name in (CA, MEMBER, MEMBER)))
+        return Tls(self.tls_ca, self.tls_cert, self.tls_key) if self.tls_cert else None
 
 
 KEYWORDS = keyword.keywords_of(Config)

@@ -16,7 +16,7 @@ def _keywords(place: Place) -> Keywords:
 ETCD = Subject(
     system="etcd",
     about="a cluster of one member, with TLS",
-    wants="etcd, etcdctl, openssl",
+    wants="etcd, etcdctl",
     keywords=_keywords,
     programs=("etcd",),
     wrong=("port", "http"),

@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import field
+from dataclasses import dataclass, field
 from typing import Any, NamedTuple, Optional, Tuple
 
 from osvc_ha.cluster.addresses import is_address
-from osvc_ha.planner.frozen import frozen
 from osvc_ha.planner.types import Verb
 
 from .config import DATA, Config
@@ -55,7 +54,7 @@ def parse_answer(told: Mapping[str, Any]) -> Answer:
     return Answer(*who, size, used, tuple(filter(None, alarms)), int(head.get("revision", 0)))
 
 
-@frozen
+@dataclass(frozen=True)
 class Actual:
     """One look.
 
@@ -99,7 +98,7 @@ class Actual:
         return tuple(sorted({alarm for one in self.answers.values() for alarm in one.alarms}))
 
 
-@frozen
+@dataclass(frozen=True)
 class Desired:
     """What OpenSVC wants.
 
@@ -151,7 +150,7 @@ def options(desired: Desired) -> Tuple[str, ...]:
         "logger": "zap",
         "log-outputs": "stderr",
     }
-    for side in ("", "peer-") if config.tls else ():
+    for side in ("", "peer-") if config.tls_files else ():
         names = ("trusted-ca-file", "cert-file", "key-file", "client-cert-auth")
-        found.update({side + name: value for name, value in zip(names, (*config.tls, "true"))})
+        found.update({side + name: value for name, value in zip(names, (*(config.tls_files or ()), "true"))})
     return tuple(f"--{name}={value}" for name, value in found.items())

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from osvc_ha.planner.types import Follows, System
+from osvc_ha.planner.types import Execution, Follows, Reporting, System
 
 from .client import apply, observe
 from .config import KEYWORDS, Config, parse
@@ -18,8 +18,6 @@ SYSTEM: System[Config, Actual, Desired] = System(
     desired=desired,
     plan=plan,
     apply=apply,
-    notes=notes,
-    facts=facts,
-    stops_alone=True,
-    local=True,
+    execution=Execution(stops_alone=True, local=True),
+    reporting=Reporting(notes=notes, facts=facts),
 )

@@ -11,7 +11,7 @@ from osvc_ha.follower.last_look import parse_seen
 from osvc_ha.follower.wakeups import poke
 from osvc_ha.host import Host
 from osvc_ha.machine import processes
-from osvc_ha.machine.daemon import Start, after, end
+from osvc_ha.machine.daemon import Start, after, end_process
 from osvc_ha.machine.logs import Logs
 from osvc_ha.machine.processes import Process
 from osvc_ha.planner.errors import ApplyError
@@ -82,7 +82,7 @@ def _await_look(config: Config, start: Start, host: Host) -> None:
 def _end(config: Config, step: Step, host: Host) -> None:
     pid = _find(config, host)
     # It keeps nothing in memory that the next one needs, so it may be killed.
-    end("follower", lambda: [pid] if host.alive(pid) else [], host, (signal.SIGTERM, END_SECONDS))
+    end_process("follower", pid, host, (signal.SIGTERM, END_SECONDS))
     host.remove(config.seen_file)
 
 

@@ -4,14 +4,13 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Mapping
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, Tuple
 
 from osvc_ha import PROGRAM
 from osvc_ha.planner import keyword
 from osvc_ha.planner.errors import ConfigError, Unfit
-from osvc_ha.planner.frozen import frozen
 from osvc_ha.planner.reader import read
 
 LOG_FORMATS = ("text", "json", "journald")
@@ -45,7 +44,7 @@ def _systems(like: Tuple[str, ...], systems: Tuple[str, ...]) -> Tuple[str, ...]
     return systems or (() if like else ("haproxy",))
 
 
-@frozen
+@dataclass(frozen=True)
 class Config:
     """How the follower is run. Times in seconds."""
 

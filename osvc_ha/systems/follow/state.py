@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-from dataclasses import field
+from dataclasses import dataclass, field
 from typing import Optional, Tuple
 
 from osvc_ha.follower.last_look import Seen
-from osvc_ha.planner.frozen import frozen
 
 
-@frozen
+@dataclass(frozen=True)
 class Actual:
     """The process and what it saw last. pid: 0 when it does not run. argv: the command that runs. age: seconds since its last look.
 
@@ -28,7 +27,7 @@ class Actual:
         return bool(self.pid) and self.seen.pid == self.pid and self.seen.looked_at > 0
 
 
-@frozen
+@dataclass(frozen=True)
 class Desired:
     """Whether it should run (None: it may do either), with which command, and after how many seconds without a look it hangs.
 

@@ -1,26 +1,26 @@
 """One HAProxy on each node, configured from the labels of all services."""
 
-from osvc_ha.planner.types import Follows, ProgramKeyword, System
+from osvc_ha.planner.types import Execution, Failover, Follows, ProgramKeyword, Reporting, Requirements, System
 
 from .client import apply, observe
 from .config import KEYWORDS, Config
 from .plan import desired, guard, measures, notes, plan
 
 SYSTEM = System(
-    "haproxy",
-    Follows.EVERYTHING,
-    KEYWORDS,
-    Config.parse,
-    observe,
-    desired,
-    plan,
-    apply,
+    name="haproxy",
+    follows=Follows.EVERYTHING,
+    keywords=KEYWORDS,
+    parse=Config.parse,
+    observe=observe,
+    desired=desired,
+    plan=plan,
+    apply=apply,
     guard=guard,
-    notes=notes,
-    measures=measures,
-    stops_alone=True,
-    servers=lambda actual: (actual.master,) if actual.master else (),
-    takes_over=True,
-    # `add server` and the checks' `connect addr` are stable from 2.6 on.
-    programs=(ProgramKeyword("haproxy", "haproxy", "haproxy", "haproxy", (2, 6), "-v"),),
+    requires=Requirements(
+        # `add server` and the checks' `connect addr` are stable from 2.6 on.
+        programs=(ProgramKeyword("haproxy", "haproxy", "haproxy", "haproxy", (2, 6), "-v"),)
+    ),
+    execution=Execution(stops_alone=True),
+    reporting=Reporting(notes=notes, measures=measures),
+    failover=Failover(servers=lambda actual: (actual.master,) if actual.master else (), takes_over=True),
 )

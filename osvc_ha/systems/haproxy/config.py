@@ -4,14 +4,13 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Optional, Tuple
 
 from osvc_ha.cluster.types import full_path
 from osvc_ha.planner import keyword
 from osvc_ha.planner.errors import ConfigError, Unfit
-from osvc_ha.planner.frozen import frozen
 from osvc_ha.planner.reader import read
 from osvc_ha.planner.values import address, endpoint, host
 
@@ -47,7 +46,7 @@ def _runtime_dir(written: str) -> Path:
     return Path(written)
 
 
-@frozen
+@dataclass(frozen=True)
 class Config:
     """Where HAProxy lives and how it is driven. Times in the unit of the keyword's text."""
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from osvc_ha.planner.types import Follows, PortKeyword, ProgramKeyword, System
+from osvc_ha.planner.types import Failover, Follows, PortKeyword, ProgramKeyword, Reporting, Requirements, System
 
 from .client import apply, observe
 from .client.witness import NEIGHBOURS
@@ -21,14 +21,11 @@ SYSTEM: System[Config, Actual, Desired] = System(
     plan=plan,
     apply=apply,
     guard=guard,
-    notes=notes,
-    facts=facts,
-    measures=measures,
-    group=group,
-    neighbours=NEIGHBOURS,
-    servers=lambda actual: (actual.pid,) if actual.pid else (),
-    takes_over=True,
-    needs=("pymongo", "bson", "dns"),
-    programs=(ProgramKeyword("mongod", "mongod"),),
-    ports=(PortKeyword("port", "mongod", "keyfile, username and password_file"),),
+    requires=Requirements(
+        packages=("pymongo", "bson", "dns"),
+        programs=(ProgramKeyword("mongod", "mongod"),),
+        ports=(PortKeyword("port", "mongod", "keyfile, username and password_file"),),
+    ),
+    reporting=Reporting(notes=notes, facts=facts, measures=measures, group=group),
+    failover=Failover(neighbours=NEIGHBOURS, servers=lambda actual: (actual.pid,) if actual.pid else (), takes_over=True),
 )

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import Optional
 
 from osvc_ha.cluster.seedlist import SEEDLISTS
 from osvc_ha.planner import keyword
 from osvc_ha.planner.errors import ConfigError
-from osvc_ha.planner.frozen import frozen
 from osvc_ha.planner.reader import read
+from osvc_ha.planner.values import Tls
 
 # A name in a connection string, a TXT record and a configuration file, unquoted.
 NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,62}\Z")
@@ -28,7 +28,7 @@ LONGEST_DIRECTORY = 108 - len("/mongodb-65535.sock") - 1
 WITHDRAW_SECONDS = 90.0
 
 
-@frozen
+@dataclass(frozen=True)
 class Config:
     """The keywords. ``cache_mb`` and ``oplog_mb`` are None for ``auto``. Keyfile and password file are named here, never read here."""
 
@@ -153,6 +153,11 @@ class Config:
     def socket(self) -> str:
         """The unix socket of a mongod that osvc_ha started: local whatever mongod listens on, so the localhost exception holds there."""
         return f"{self.directory}/mongodb-{self.port}.sock"
+
+    @property
+    def tls_files(self) -> Optional[Tls]:
+        """The files that the keywords name; None without TLS."""
+        return Tls(self.tls_ca, self.tls_cert_key, self.tls_cert_key) if self.tls else None
 
 
 KEYWORDS = keyword.keywords_of(Config)

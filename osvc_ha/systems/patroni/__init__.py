@@ -1,6 +1,6 @@
 """PostgreSQL on several nodes without a shared disk: OpenSVC runs Patroni, and Patroni elects the leader."""
 
-from osvc_ha.planner.types import Follows, PortKeyword, System
+from osvc_ha.planner.types import Execution, Failover, Follows, PortKeyword, Reporting, Requirements, System
 
 from .client import apply, observe, parse_here
 from .client.witness import NEIGHBOURS
@@ -9,25 +9,23 @@ from .plan import desired, facts, guard, notes, plan
 from .plan.status import group, measures
 
 SYSTEM = System(
-    "patroni",
-    Follows.MEMBERSHIP,
-    KEYWORDS,
-    parse_here,
-    observe,
-    desired,
-    plan,
-    apply,
-    needs=("yaml",),
-    stepwise=True,
+    name="patroni",
+    follows=Follows.MEMBERSHIP,
+    keywords=KEYWORDS,
+    parse=parse_here,
+    observe=observe,
+    desired=desired,
+    plan=plan,
+    apply=apply,
     guard=guard,
-    notes=notes,
-    facts=facts,
-    measures=measures,
-    group=group,
-    servers=lambda actual: (actual.pid, actual.postmaster),
-    takes_over=True,
-    # Patroni and PostgreSQL may die together, and each death counts.
-    takeover_pause=lambda config: 0.0,
-    neighbours=NEIGHBOURS,
-    ports=(PortKeyword("port", "PostgreSQL"), PortKeyword("rest_port", "Patroni")),
+    requires=Requirements(packages=("yaml",), ports=(PortKeyword("port", "PostgreSQL"), PortKeyword("rest_port", "Patroni"))),
+    execution=Execution(stepwise=True),
+    reporting=Reporting(notes=notes, facts=facts, measures=measures, group=group),
+    failover=Failover(
+        servers=lambda actual: (actual.pid, actual.postmaster),
+        takes_over=True,
+        # Patroni and PostgreSQL may die together, and each death counts.
+        takeover_pause=lambda config: 0.0,
+        neighbours=NEIGHBOURS,
+    ),
 )

@@ -4,14 +4,13 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, Tuple
 
 from osvc_ha.cluster.types import full_path, short_name
 from osvc_ha.planner import keyword
 from osvc_ha.planner.errors import ConfigError
-from osvc_ha.planner.frozen import frozen
 from osvc_ha.planner.keyword import ACCOUNT, CLIENT, LOCALE, shaped
 from osvc_ha.planner.reader import read
 from osvc_ha.planner.values import endpoint
@@ -31,7 +30,7 @@ def _silence(written: str, others: Mapping[str, Any]) -> float:
     return SILENCE if others.get("synchronous", Config.synchronous) else 0.0
 
 
-@frozen
+@dataclass(frozen=True)
 class Config:
     """How Patroni runs on this node."""
 

@@ -11,7 +11,7 @@ from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.machine import processes
 from osvc_ha.machine.accounts import own_folder, plain_environment, run_as
-from osvc_ha.machine.daemon import POLL, Start, after, end
+from osvc_ha.machine.daemon import POLL, Start, after, end_process
 from osvc_ha.machine.logs import Logs
 from osvc_ha.machine.psql import Login
 from osvc_ha.machine.secret_files import read_password, trouble, write_secret
@@ -91,7 +91,7 @@ def apply(config: Config, step: Step, host: Host) -> None:
             host.kill(pid, signal.SIGHUP)
     elif step.do == "end":
         at_once = signal.SIGQUIT if _version(config, pid, host) >= WAITS else signal.SIGTERM
-        end("PgBouncer", lambda: [pid] if host.alive(pid) else [], host, (at_once, END_SECONDS))
+        end_process("PgBouncer", pid, host, (at_once, END_SECONDS))
     elif step.do == "remove":
         host.remove(config.file(LOG))
         host.remove(config.file(step.on))

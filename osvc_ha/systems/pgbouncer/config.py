@@ -4,19 +4,18 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Tuple
 
 from osvc_ha.cluster.types import short_name
 from osvc_ha.planner import keyword
-from osvc_ha.planner.frozen import frozen
 from osvc_ha.planner.reader import read
 
 INI, USERS, LOG = "pgbouncer.ini", "users.txt", "pgbouncer.log"
 
 
-@frozen
+@dataclass(frozen=True)
 class Config:
     """How PgBouncer runs on this node."""
 

@@ -3,10 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import field
+from dataclasses import dataclass, field
 from typing import Dict, Tuple
 
-from osvc_ha.planner.frozen import frozen
 from osvc_ha.planner.types import Verb
 
 from .config import INI, USERS, Config
@@ -21,7 +20,7 @@ LOOKUP = (
 PREPARES, PREPARED = (1, 21), "max_prepared_statements"
 
 
-@frozen
+@dataclass(frozen=True)
 class Actual:
     """unfit: what is wrong with the password's file. silent, no_server: why its console, or the listener, does not answer.
 
@@ -38,7 +37,7 @@ class Actual:
     in_force: Mapping[str, str] = field(default_factory=dict, repr=False)
 
 
-@frozen
+@dataclass(frozen=True)
 class Desired:
     """address: this node's; "" while no agent answers."""
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from osvc_ha.planner.types import Follows, PortKeyword, System
+from osvc_ha.planner.types import Execution, Failover, Follows, PortKeyword, Reporting, Requirements, System
 
 from .client import apply, observe, parse_here
 from .config import KEYWORDS, Config
@@ -19,9 +19,8 @@ SYSTEM: System[Config, Actual, Desired] = System(
     plan=plan,
     apply=apply,
     guard=guard,
-    notes=notes,
-    facts=facts,
-    stops_alone=True,
-    servers=lambda actual: (actual.postmaster,) if actual.postmaster else (),
-    ports=(PortKeyword("port", "PostgreSQL"),),
+    requires=Requirements(ports=(PortKeyword("port", "PostgreSQL"),)),
+    execution=Execution(stops_alone=True),
+    reporting=Reporting(notes=notes, facts=facts),
+    failover=Failover(servers=lambda actual: (actual.postmaster,) if actual.postmaster else ()),
 )

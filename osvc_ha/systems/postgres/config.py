@@ -4,12 +4,11 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import Tuple
 
 from osvc_ha.planner import keyword
 from osvc_ha.planner.errors import ConfigError
-from osvc_ha.planner.frozen import frozen
 from osvc_ha.planner.keyword import ACCOUNT, CLIENT, LOCALE, shaped
 from osvc_ha.planner.reader import read
 from osvc_ha.planner.values import address, is_address
@@ -26,7 +25,7 @@ def _listen(written: str) -> str:
     return address(written) if is_address(written) else shaped(LISTEN, "addresses, separated by commas")(written)
 
 
-@frozen
+@dataclass(frozen=True)
 class Config:
     """The keywords. The password file is named here, never read here."""
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from osvc_ha.planner.types import Follows, PortKeyword, ProgramKeyword, System
+from osvc_ha.planner.types import Failover, Follows, PortKeyword, ProgramKeyword, Reporting, Requirements, System
 
 from .client import apply, observe
 from .client.witness import NEIGHBOURS
@@ -21,18 +21,16 @@ SYSTEM: System[Config, Actual, Desired] = System(
     plan=plan,
     apply=apply,
     guard=guard,
-    notes=notes,
-    facts=facts,
-    measures=measures,
-    group=group,
-    servers=servers,
-    takes_over=True,
-    takeover_pause=lambda config: config.failover_timeout / 1000,
-    neighbours=NEIGHBOURS,
-    # Sentinel takes host names, ACL users and resolve-hostnames from 6.2 on. Valkey began as 7.2.
-    programs=(
-        ProgramKeyword("redis_server", "redis-server", "redis-server", "redis", (6, 2)),
-        ProgramKeyword("redis_sentinel", "redis-sentinel", "redis-sentinel", "sentinel", (6, 2)),
+    requires=Requirements(
+        # Sentinel takes host names, ACL users and resolve-hostnames from 6.2 on. Valkey began as 7.2.
+        programs=(
+            ProgramKeyword("redis_server", "redis-server", "redis-server", "redis", (6, 2)),
+            ProgramKeyword("redis_sentinel", "redis-sentinel", "redis-sentinel", "sentinel", (6, 2)),
+        ),
+        ports=(PortKeyword("port", "redis-server", "password_file"), PortKeyword("sentinel_port", "Sentinel", "sentinel_password_file")),
     ),
-    ports=(PortKeyword("port", "redis-server", "password_file"), PortKeyword("sentinel_port", "Sentinel", "sentinel_password_file")),
+    reporting=Reporting(notes=notes, facts=facts, measures=measures, group=group),
+    failover=Failover(
+        servers=servers, takes_over=True, takeover_pause=lambda config: config.failover_timeout / 1000, neighbours=NEIGHBOURS
+    ),
 )

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import Optional, Tuple
 
 from osvc_ha.cluster.our_resources import DOWN_AFTER, LONGEST_DOWN_AFTER, REDIS_PORT
 from osvc_ha.planner import keyword
 from osvc_ha.planner.errors import ConfigError
-from osvc_ha.planner.frozen import frozen
 from osvc_ha.planner.reader import read
+from osvc_ha.planner.values import Tls
 
 # The alphabet of Sentinel's own master names (sentinel.c, isValidMasterName in spirit): it must
 # survive a line of redis.conf, a HAProxy backend name and a stick-table key unquoted.
@@ -21,7 +21,7 @@ USUAL_PING_PERIOD = 1000
 AT_START = ("loadmodule", "databases", "io-threads", "io-threads-do-reads", "tcp-backlog")
 
 
-@frozen
+@dataclass(frozen=True)
 class Config:
     """The keywords. Password files are named here, never read here. ``min_replicas`` and ``quorum`` are None for ``auto``."""
 
@@ -112,6 +112,11 @@ class Config:
     def promote_timeout(self) -> float:
         """Seconds until a replica that Sentinel was asked to promote has to say master. It takes 0.3."""
         return min(0.5 * self.handover_timeout, max(2.5, 0.5 * self.down_after / 1000))
+
+    @property
+    def tls_files(self) -> Optional[Tls]:
+        """The files that the keywords name; None without TLS."""
+        return Tls(self.tls_ca, self.tls_cert, self.tls_key) if self.tls else None
 
 
 KEYWORDS = keyword.keywords_of(Config)

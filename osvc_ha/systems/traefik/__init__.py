@@ -1,22 +1,21 @@
 """The way to HTTP services on other nodes, in a file for the Traefik of each node."""
 
-from osvc_ha.planner.types import Follows, System
+from osvc_ha.planner.types import Execution, Follows, Reporting, System
 
 from .client import apply, observe
 from .config import KEYWORDS, Config
 from .plan import desired, facts, guard, notes, plan
 
 SYSTEM = System(
-    "traefik",
-    Follows.EVERYTHING,
-    KEYWORDS,
-    Config.parse,
-    observe,
-    desired,
-    plan,
-    apply,
+    name="traefik",
+    follows=Follows.EVERYTHING,
+    keywords=KEYWORDS,
+    parse=Config.parse,
+    observe=observe,
+    desired=desired,
+    plan=plan,
+    apply=apply,
     guard=guard,
-    notes=notes,
-    facts=facts,
-    stops_alone=True,
+    execution=Execution(stops_alone=True),
+    reporting=Reporting(notes=notes, facts=facts),
 )

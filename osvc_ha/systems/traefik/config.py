@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Tuple
 
 from osvc_ha.cluster.types import full_path
 from osvc_ha.planner import keyword
 from osvc_ha.planner.errors import ConfigError, Unfit
-from osvc_ha.planner.frozen import frozen
 from osvc_ha.planner.reader import read
 from osvc_ha.planner.values import domain_of, endpoint, host, joined
 
@@ -50,7 +50,7 @@ def _api(written: str) -> str:
     return joined(*endpoint(written))
 
 
-@frozen
+@dataclass(frozen=True)
 class Config:
     """Where the file for Traefik is, and how the nodes reach each other."""
 

@@ -1,24 +1,23 @@
 """Traefik itself, as a process or for a container, with its certificate from files or by ACME."""
 
-from osvc_ha.planner.types import Follows, ProgramKeyword, System
+from osvc_ha.planner.types import Execution, Failover, Follows, ProgramKeyword, Reporting, Requirements, System
 
 from .client import apply, observe
 from .config import KEYWORDS, parse
 from .plan import desired, facts, guard, notes, plan
 
 SYSTEM = System(
-    "traefikd",
-    Follows.EVERYTHING,
-    KEYWORDS,
-    parse,
-    observe,
-    desired,
-    plan,
-    apply,
+    name="traefikd",
+    follows=Follows.EVERYTHING,
+    keywords=KEYWORDS,
+    parse=parse,
+    observe=observe,
+    desired=desired,
+    plan=plan,
+    apply=apply,
     guard=guard,
-    notes=notes,
-    facts=facts,
-    stops_alone=True,
-    servers=lambda actual: (actual.pid,) if actual.pid else (),
-    programs=(ProgramKeyword("traefik", "traefik", option="version"),),
+    requires=Requirements(programs=(ProgramKeyword("traefik", "traefik", option="version"),)),
+    execution=Execution(stops_alone=True),
+    reporting=Reporting(notes=notes, facts=facts),
+    failover=Failover(servers=lambda actual: (actual.pid,) if actual.pid else ()),
 )

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Tuple
 
 from osvc_ha.cluster.our_resources import HTTP_PORT, HTTPS_PORT
 from osvc_ha.planner import keyword
 from osvc_ha.planner.errors import ConfigError
-from osvc_ha.planner.frozen import frozen
 from osvc_ha.planner.reader import read
 from osvc_ha.planner.values import address, domain_of, endpoint, joined, network
 
@@ -29,7 +29,7 @@ def _engine(written: str) -> str:
     return "" if written == "none" else keyword.shaped(keyword.FILE, f"{keyword.A_FILE}, or none")(written)
 
 
-@frozen
+@dataclass(frozen=True)
 class Config:
     """How Traefik runs on this node."""
 

@@ -32,7 +32,7 @@ def _prepare(place: Place, keywords: Keywords) -> None:
 TRAEFIKD = Subject(
     system="traefikd",
     about="a Traefik with a certificate from files",
-    wants="traefik, openssl",
+    wants="traefik",
     keywords=_keywords,
     programs=("traefik",),
     wrong=("port", "https"),

@@ -8,10 +8,9 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Mapping, Sequence
-from dataclasses import field
+from dataclasses import dataclass, field
 from typing import Any, Dict, List, NamedTuple, Optional, Tuple
 
-from osvc_ha.planner.frozen import frozen
 from osvc_ha.planner.types import Verb
 from osvc_ha.planner.values import joined
 
@@ -34,7 +33,7 @@ class Given(NamedTuple):
     trouble: str = ""
 
 
-@frozen
+@dataclass(frozen=True)
 class Actual:
     """One look at Traefik and its files.
 
@@ -52,7 +51,7 @@ class Actual:
     now: float = 0.0
 
 
-@frozen
+@dataclass(frozen=True)
 class Desired:
     """settings: the text of the static configuration. rank: this node's place among all, by name."""
 

@@ -6,7 +6,7 @@ Read ``state/__init__`` first, then ``plan/start`` and ``plan/stop``; ``client/l
 
 from __future__ import annotations
 
-from osvc_ha.planner.types import Follows, System
+from osvc_ha.planner.types import Execution, Follows, Reporting, System
 
 from .client import apply, observe
 from .config import KEYWORDS, Config, parse
@@ -23,7 +23,6 @@ SYSTEM: System[Config, Actual, Desired] = System(
     plan=plan,
     apply=apply,
     guard=guard,
-    notes=notes,
-    facts=facts,
-    stops_alone=True,
+    execution=Execution(stops_alone=True),
+    reporting=Reporting(notes=notes, facts=facts),
 )

@@ -4,13 +4,12 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from enum import Enum
 from typing import Any, Tuple
 
 from osvc_ha.planner import keyword
 from osvc_ha.planner.errors import ConfigError, Unfit
-from osvc_ha.planner.frozen import frozen
 from osvc_ha.planner.keyword import shaped
 from osvc_ha.planner.reader import read
 from osvc_ha.planner.values import truth
@@ -90,7 +89,7 @@ def _kills(written: str) -> str:
     return "always" if written.lower() == "always" else str(truth(written)).lower()
 
 
-@frozen
+@dataclass(frozen=True)
 class Config:
     """The keywords; times in seconds. ``device`` of a Gluster volume is always ``server:/volume``."""
 

@@ -12,6 +12,7 @@ import pytest
 from driver_services import ALONE, Services
 from ha_lab import HaLab
 
+from osvc_ha import PROGRAM
 from osvc_ha.install.places import site_drivers
 
 pytestmark = [pytest.mark.timeout(300), pytest.mark.parametrize("agent", ["2.1"], indirect=True)]
@@ -78,11 +79,14 @@ def services(installed: HaLab) -> Iterator[Services]:
 
 @pytest.fixture
 def package(services: Services) -> Iterator[str]:
-    """A copy of the package that a test may spoil, in place of the link to it."""
+    """A copy of the package that a test may spoil, for the agent and for the program."""
     place = f"{AGENT}/osvc_ha"
     services.sh(f"cp -rL {place} /tmp/copy; mv {place} /tmp/link; mv /tmp/copy {place}")
+    services.sh(f"mv {PROGRAM} /tmp/program")
+    services.write(ALONE, PROGRAM, f'#!/bin/sh\nPYTHONPATH={AGENT} exec /tmp/program "$@"\n')
+    services.sh(f"chmod +x {PROGRAM}")
     yield place
-    services.sh(f"rm -rf {place}; mv /tmp/link {place}")
+    services.sh(f"rm -rf {place}; mv /tmp/link {place}; mv /tmp/program {PROGRAM}")
 
 
 @pytest.fixture
@@ -120,7 +124,7 @@ def test_the_drivers_need_nothing_beside_python(services: Services) -> None:
 
 def test_a_system_that_cannot_be_imported_is_a_resource_all_the_same(services: Services, package: str) -> None:
     """The agent would drop it, and its start would be rc 0: it is undef and says why, and neither start nor stop succeeds."""
-    services.sh(f"echo 'import no_such_module' >{package}/systems/follow/plan.py")
+    services.sh(f"echo 'import no_such_module' >{package}/systems/follow/config.py")
     assert services.create("unloaded", FOLLOW.format("unloaded")).code == 0
     told = services.seen("unloaded")["resources"]["app#member"]
     assert told["status"] == "undef"

@@ -7,9 +7,10 @@ import pytest
 from osvc_ha.drill.patroni_lab import ETCD
 from osvc_ha.drill.processes import wait_until
 from osvc_ha.drill.scenes import run_under
-from osvc_ha.machine.http_api import Api, Tls
+from osvc_ha.machine.http_api import Api
 from osvc_ha.machine.psql import Login
 from osvc_ha.planner.errors import ApplyError, ObserveError
+from osvc_ha.planner.values import Tls
 
 pytestmark = pytest.mark.timeout(600)
 

@@ -2,78 +2,36 @@
 
 from __future__ import annotations
 
-import importlib
 import logging
-import sys
 from collections.abc import Iterator
-from types import ModuleType, SimpleNamespace
 from typing import Any
 
 import pytest
+from agent_2_modules import AgentError, imported
 
+from osvc_ha.agents.v2_program import serve
 from osvc_ha.host import Completed
 from osvc_ha.machine.output import note
 from osvc_ha.planner.errors import ObserveError
 
 READY = {"role:Primary": "role:Secondary"}
-OURS = ("osvc_ha.agents.v2", "osvc_ha.agents.v2_disk", "osvc_ha.site_opensvc.drivers.resource.disk.hadrbd")
-
-
-class AgentError(Exception):
-    """As core.exceptions has it: of any other kind, the agent shows a trace."""
-
-
-class AgentResource:
-    """What of the agent's own base class the drivers use (core/resource.py)."""
-
-    def __init__(self, type: str = "", rid: str = "", standby: bool = False, optional: bool = False, **_: Any) -> None:
-        self.rid, self.type, self.is_standby, self.optional = rid, type, standby, optional
-        self.can_rollback = self.rollback_even_if_standby = False
-        self.log = logging.getLogger("agent")
-        self.said: list[str] = []
-        self.svc: Any = SimpleNamespace(namespace="prod", kind="svc", name="db", options=SimpleNamespace(leader=False, dry_run=False))
-
-    def status_log(self, text: str, level: str = "warn") -> None:
-        self.said.append(f"{level}: {text}")
-
-    def action_main(self, action: str) -> None:
-        """The agent's."""
-
-
-def module(name: str, **content: Any) -> ModuleType:
-    """A module of the agent's."""
-    made = ModuleType(name)
-    vars(made).update(content)
-    return made
 
 
 @pytest.fixture
 def disk(monkeypatch: pytest.MonkeyPatch, told, seen_by) -> Iterator[Any]:
     """Make the driver: disk(node, local, alive, **keywords)."""
-    keys = SimpleNamespace(register_driver=lambda *_, **__: None)
-    stand_ins = {
-        "core": module("core", status=SimpleNamespace(UNDEF="undef", status_value=lambda word: word)),
-        "core.objects": module("core.objects"),
-        "core.exceptions": module("core.exceptions", Error=AgentError, OsvcException=AgentError),
-        "core.objects.svcdict": module("core.objects.svcdict", KEYS=keys),
-        "core.resource": module("core.resource", Resource=AgentResource),
-    }
-    stand_ins["core.status"] = stand_ins["core"].status
-    for name, made in stand_ins.items():
-        monkeypatch.setitem(sys.modules, name, made)
-    for name in OURS:
-        monkeypatch.delitem(sys.modules, name, raising=False)
-    driver = importlib.import_module(OURS[-1])
 
     def make(node: Any, local: str = "n2", alive: tuple[str, ...] = ("n1", "n2", "n3"), **keywords: Any) -> Any:
-        cluster = seen_by(local, alive)
-        monkeypatch.setattr("osvc_ha.sources.cluster.Source", lambda *_: SimpleNamespace(read=lambda: cluster))
-        monkeypatch.setattr(driver.HaDisk.__mro__[1], "_host", node.host)
+        def in_this_process(system, word, request):
+            events = []
+            serve(system, word, request, lambda: seen_by(local, alive), node.host, events.append)
+            yield from events
+
+        monkeypatch.setattr(v2, "run_program", in_this_process)
         return driver.DiskHadrbd(rid="disk#1", res="r0", **keywords)
 
-    yield make
-    for name in OURS:
-        sys.modules.pop(name, None)
+    with imported("disk.hadrbd") as (driver, v2):
+        yield make
 
 
 def promotes(node: Any, becomes: str = "connected_uptodate_primary") -> None:
@@ -98,18 +56,18 @@ def words(node: Any) -> list[str]:
     return [argv[1] for argv in node.host.ran]
 
 
-def test_a_start_of_the_agent_asks_the_kernel_twice_and_the_files_once(disk, told) -> None:
-    """abort_start, whether a rollback would be due, and START: each its own question to the agent, one process to DRBD."""
+def test_a_start_that_took_the_role_is_rolled_back(disk, told) -> None:
+    """With as few calls of DRBD's programs as each question needs."""
     node = told(change=READY)
     promotes(node)
     driver = disk(node)
     assert driver.abort_start() is False
     assert words(node) == ["dump", "show"]
     driver.start()
-    assert words(node)[2:] == ["show", "primary"]
+    assert words(node)[2:] == ["show", "show", "primary"]
     assert driver.can_rollback is True
     driver.rollback()
-    assert words(node)[4:] == ["show", "secondary", "show"]
+    assert words(node)[5:] == ["show", "secondary", "show"]
 
 
 def test_what_changed_since_abort_start_is_looked_at_again(disk, told) -> None:

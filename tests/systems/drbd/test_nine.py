@@ -40,13 +40,6 @@ def test_d10_9_is_asked_by_json(nine, seen_by) -> None:
     assert status(SYSTEM, CONFIG, seen_by("n1", ALL), node.host).status is Status.UP
 
 
-def test_a_role_of_9_is_never_a_glance(nine, seen_by) -> None:
-    """/proc/drbd says the same whatever the role: the last look does not hold."""
-    node = nine()
-    status(SYSTEM, CONFIG, seen_by("n1", ALL), node.host)
-    assert SYSTEM.glance is not None and SYSTEM.glance(CONFIG, seen_by("n1", ALL), node.host) is None
-
-
 def test_stop_of_9_demotes_by_name(nine, seen_by) -> None:
     """8.4 takes a minor; 9 the resource."""
     node = nine()

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from osvc_ha.systems.mongo.state.mongod_conf import for_clients
+from osvc_ha.machine.certificates import for_clients
 
 
 @pytest.mark.skipif(shutil.which("openssl") is None, reason="openssl is not installed")

@@ -22,7 +22,7 @@ def test_a_process_that_reads_on_is_waited_for(tmp_path, host: Host, monkeypatch
     """One that does nothing any more has ready_timeout from then on, and so has none at all."""
     now, work = [0.0], ["rchar: 1\nsyscr: 1\n"]
     monkeypatch.setattr(host, "monotonic", lambda: now[0])
-    monkeypatch.setattr(process, "has_port", lambda pid, port, host: False)
+    monkeypatch.setattr(process, "has_port", lambda pid, port: False)
     monkeypatch.setattr(host, "read", lambda path, lossy=False: work[0])
     given_up = process.patience(Config("prod/svc/db", "db", ready_timeout=10.0), host)
     for moment in range(0, 60, 6):
@@ -39,7 +39,7 @@ def test_a_process_that_listens_has_nothing_left_to_read(host: Host, monkeypatch
     """It cannot be reached all the same, so it listens elsewhere: what it reads is no reason to wait for longer."""
     now = [0.0]
     monkeypatch.setattr(host, "monotonic", lambda: now[0])
-    monkeypatch.setattr(process, "has_port", lambda pid, port, host: True)
+    monkeypatch.setattr(process, "has_port", lambda pid, port: True)
     monkeypatch.setattr(host, "read", lambda path, lossy=False: f"rchar: {now[0]}\n")
     given_up = process.patience(Config("prod/svc/db", "db", ready_timeout=10.0), host)
     answers = []

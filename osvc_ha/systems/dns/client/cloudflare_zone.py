@@ -8,12 +8,11 @@ from __future__ import annotations
 import contextlib
 import json
 from collections.abc import Iterable
-from dataclasses import asdict, replace
+from dataclasses import asdict, dataclass, replace
 from typing import Any, List, Optional, Tuple
 
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError, ObserveError
-from osvc_ha.planner.frozen import frozen
 from osvc_ha.systems.dns.config import Config
 
 from .cloudflare_calls import Calls
@@ -25,7 +24,7 @@ ACTIVE, WAITING = "active", ("pending", "initializing")
 ASKED_AGAIN = 3600.0
 
 
-@frozen
+@dataclass(frozen=True)
 class Zone:
     """One zone. batch_limit: the maximum number of changes in a batch, 0 if unknown. ours: ids of records, sorted.
 

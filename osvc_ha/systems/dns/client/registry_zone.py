@@ -7,7 +7,6 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Dict, List, NamedTuple, Optional, Tuple
 
 from osvc_ha.planner.errors import ConfigError
-from osvc_ha.planner.frozen import frozen
 from osvc_ha.systems.dns.state import Listing, Owner, Record
 from osvc_ha.systems.dns.state.canonical import canonical, txt_text
 from osvc_ha.systems.dns.state.registry import Key, in_registry, owner_of, registered, registry_name
@@ -18,11 +17,9 @@ if TYPE_CHECKING:
 # Records that a server creates when it signs a zone.
 SIGNING = frozenset(("RRSIG", "NSEC", "NSEC3", "NSEC3PARAM", "TYPE65534"))
 SOA = "SOA"
-# A difference of serials, modulo 2**32, that means an older one (RFC 1982 3.2).
-OLDER = range(2**31, 2**32)
 
 
-@frozen
+@dataclass(frozen=True)
 class Line:
     """One transferred record. value: as the server spells it, because a prerequisite has to repeat that."""
 
@@ -143,18 +140,6 @@ def serial_of(line: Line) -> int:
 def is_incremental(lines: List[Line]) -> bool:
     """Does an IXFR answer contain changes? Then its second record is the SOA that they start from."""
     return len(lines) > 2 and lines[1].type == SOA
-
-
-def ends(lines: List[Line], since: Optional[int]) -> bool:
-    """Is the transfer complete? since: the serial that an IXFR started from, None for an AXFR."""
-    newest = serial_of(lines[0])
-    if len(lines) == 1:
-        # RFC 1995 2: the server has nothing newer. RFC 1982: serials wrap around.
-        return since is not None and (newest == since or (newest - since) % 2**32 in OLDER)
-    if lines[-1].type != SOA or serial_of(lines[-1]) != newest:
-        return False
-    # In an answer with changes the newest SOA comes three times: first, before the last additions, and last.
-    return not is_incremental(lines) or sum(line.type == SOA and serial_of(line) == newest for line in lines) == 3
 
 
 def lines_of(message: dns.message.Message) -> Iterator[Line]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import base64
 import binascii
 import re
-from dataclasses import field
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Optional, Tuple
 
@@ -13,7 +13,6 @@ from osvc_ha.host import Host
 from osvc_ha.machine.output import note
 from osvc_ha.machine.secret_files import read_secret
 from osvc_ha.planner.errors import ConfigError
-from osvc_ha.planner.frozen import frozen
 
 ALGORITHMS = ("hmac-sha256", "hmac-sha512", "hmac-sha384", "hmac-sha224")
 WANTED = "it should contain <algorithm>:<name>:<base64>, or the output of tsig-keygen or keymgr -t"
@@ -21,7 +20,7 @@ _BIND = re.compile(r'key\s+"?([^\s"{]+)"?\s*\{(.*?)\}\s*;?', re.DOTALL)
 _WORDS = {name: re.compile(rf'\b{name}:?\s+"?([^\s";]+)"?') for name in ("algorithm", "secret", "id")}
 
 
-@frozen
+@dataclass(frozen=True)
 class TsigKey:
     """One key. secret: raw bytes."""
 

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, Dict, List, Set, Tuple
 
-from osvc_ha.planner.frozen import frozen
 from osvc_ha.systems.dns.state import Change, Do, Owner
 from osvc_ha.systems.dns.state.canonical import canonical, txt
 from osvc_ha.systems.dns.state.registry import Key, in_registry, mark, too_long
@@ -25,7 +25,7 @@ FRAME = 14
 MARK_BYTES = "-" * 60
 
 
-@frozen
+@dataclass(frozen=True)
 class Edit:
     """One RRset before and after the change. No values mean that it does not exist.
 

@@ -15,7 +15,6 @@ from __future__ import annotations
 from dataclasses import dataclass, field, replace
 from typing import Dict, List, Tuple, cast
 
-from osvc_ha.planner.frozen import frozen
 from osvc_ha.systems.dns.state import AUTOMATIC, Actual, Change, Do, Listing, Record
 from osvc_ha.systems.dns.state.names import is_wildcard
 from osvc_ha.systems.dns.state.wanted import Desired, Entry, Key, Kind
@@ -29,7 +28,7 @@ Reasoned = Tuple[Change, str]
 RANK = {ADDRESS: 0, "TXT": 1, "SRV": 2}
 
 
-@frozen
+@dataclass(frozen=True)
 class Outlook:
     """The changes to make, and the records of this cluster that the zone then has."""
 

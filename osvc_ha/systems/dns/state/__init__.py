@@ -16,7 +16,6 @@ from enum import Enum
 from typing import Any, Optional, Tuple
 
 from osvc_ha.cluster.seedlist import Seedlist
-from osvc_ha.planner.frozen import frozen
 from osvc_ha.planner.types import Step
 
 from .canonical import canonical, txt, txt_text
@@ -78,7 +77,7 @@ class Do(Enum):
     DELETE = "delete"
 
 
-@frozen
+@dataclass(frozen=True)
 class Change:
     """One change. ``record``: the new form (DELETE: the present one). ``before``: the old form, for UPDATE."""
 
@@ -87,7 +86,7 @@ class Change:
     before: Optional[Record] = None
 
 
-@frozen
+@dataclass(frozen=True)
 class Listing:
     """The records of a zone.
 
@@ -101,7 +100,7 @@ class Listing:
     notes: Tuple[str, ...] = ()
 
 
-@frozen
+@dataclass(frozen=True)
 class Turn:
     """Since when (seconds since the epoch) a node is alive or silent, or an ingress node in or out."""
 
@@ -109,7 +108,7 @@ class Turn:
     since: float
 
 
-@frozen
+@dataclass(frozen=True)
 class Actual:
     """The present state. listing: None when the provider was not asked, or failed; ``trouble`` then has the reason.
 

@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import field
+from dataclasses import dataclass, field
 from enum import Enum
 from typing import Any, List, Tuple
 
 from osvc_ha.cluster.seedlist import Seedlist
-from osvc_ha.planner.frozen import frozen
 from osvc_ha.planner.types import Verb
 from osvc_ha.systems.dns.config import Config
 
@@ -25,7 +24,7 @@ class Kind(Enum):
     BELOW = "below a wildcard"
 
 
-@frozen
+@dataclass(frozen=True)
 class Publics:
     """A node's public addresses. If they are unknown, ``trouble`` is a sentence that says so.
 
@@ -42,7 +41,7 @@ class Publics:
         return bool(self.addresses)
 
 
-@frozen
+@dataclass(frozen=True)
 class Want:
     """One wanted name, and the nodes whose addresses it gets.
 
@@ -66,7 +65,7 @@ class Want:
     asker: str = ""
 
 
-@frozen
+@dataclass(frozen=True)
 class Desired:
     """Everything that is wanted, before the zone is read.
 
@@ -112,7 +111,7 @@ def key_of(record: Record) -> Key:
     return record.name, family(record.type)
 
 
-@frozen
+@dataclass(frozen=True)
 class Entry:
     """The wanted records of one family at one name, each with its reason.
 

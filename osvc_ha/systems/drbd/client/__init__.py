@@ -12,10 +12,10 @@ from osvc_ha.planner.errors import ApplyError
 from osvc_ha.planner.types import Step
 from osvc_ha.systems.drbd.config import Config
 
-from .reading import glance, observe
+from .reading import observe
 from .steps import DO
 
-__all__ = ["apply", "glance", "observe"]
+__all__ = ["apply", "observe"]
 
 
 def apply(config: Config, step: Step, host: Host) -> None:

@@ -14,7 +14,7 @@ import shlex
 import threading
 import time
 from collections.abc import Callable
-from dataclasses import asdict
+from dataclasses import asdict, dataclass
 from datetime import datetime, timezone
 from pathlib import Path
 from typing import Any, Dict, FrozenSet, Optional, Tuple
@@ -23,7 +23,6 @@ from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.machine import processes
 from osvc_ha.planner.errors import ApplyError, HaError
-from osvc_ha.planner.frozen import frozen
 from osvc_ha.systems.drbd.plan.copies import HARMLESS_DISKS
 from osvc_ha.systems.drbd.plan.fence_peer import REFUSED, Answer, Evidence, Witness, Word, answer
 from osvc_ha.systems.drbd.state import DISKS, ROLES
@@ -47,7 +46,7 @@ WITNESS_SECONDS = 3.0
 LONGEST_LOG = 200_000
 
 
-@frozen
+@dataclass(frozen=True)
 class Case:
     """Which peer to fence from which resource, and by which means. spent: how many of ``seconds`` have passed."""
 
@@ -242,7 +241,7 @@ class Inquiry:
         return self._host.run(over(self._case.remote, address, command), seconds=self._case.seconds).out
 
 
-@frozen
+@dataclass(frozen=True)
 class State:
     """Of the peer, as its drbdadm printed it."""
 

@@ -15,7 +15,7 @@ from weakref import WeakKeyDictionary
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ObserveError
 from osvc_ha.systems.drbd.config import Config
-from osvc_ha.systems.drbd.state import Actual, Configured, Resource, Versions
+from osvc_ha.systems.drbd.state import Configured, Resource, Versions
 from osvc_ha.systems.drbd.state.configuration import parse_show
 from osvc_ha.systems.drbd.state.proc import AT_REST, Shape, parse_progress, resting, same_shape, shape_of, with_progress
 from osvc_ha.systems.drbd.state.status import parse_events, parse_status
@@ -30,8 +30,7 @@ BLOCK = Path("/sys/block")
 class Memory:
     """Of the last look at a resource: ``shown``, what `drbdsetup show` printed; ``shape``, its minors.
 
-    role_only: since then only its role was changed, so ``shown`` still holds. files: what `drbdadm dump` said, and when. look: the whole
-    reading, with its time and the text of /proc/drbd.
+    role_only: since then only its role was changed, so ``shown`` still holds. files: what `drbdadm dump` said, and when.
     """
 
     config: Config
@@ -39,7 +38,6 @@ class Memory:
     shape: Optional[Shape] = None
     role_only: bool = False
     files: Optional[Tuple[float, Optional[Configured], str]] = None
-    look: Optional[Tuple[float, str, Actual]] = None
 
     def changed(self) -> None:
         """drbdadm was run, which may have changed more than a role."""

@@ -51,14 +51,6 @@ def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
     return look(config, cluster.local, host)
 
 
-def glance(config: Config, cluster: Cluster, host: Host) -> Optional[Actual]:
-    """The last reading of this process, if that was a moment ago and /proc/drbd is still the same. Runs no program."""
-    at, proc, actual = kernel.memory(config, host).look or (0.0, "", None)
-    if actual is None or actual.local != cluster.local or host.monotonic() - at > HOLDS_SECONDS:
-        return None
-    return actual if proc and host.read(kernel.PROC) == proc else None
-
-
 def look(config: Config, local: str, host: Host, states: bool = False) -> Actual:
     """The same for a step that waits. states: only what changes by itself."""
     doubts, marks = Doubts(), Marks(config, host)
@@ -76,7 +68,7 @@ def look(config: Config, local: str, host: Host, states: bool = False) -> Actual
     noted: Noted = doubts.ask(Fenced(config.res, host).read) or frozenset()
     apart = split is not None or (resource is not None and any(peer.connection == STANDALONE for peer in resource.copies))
     lineage = _lineage(config, noted, local, apart, host)
-    found = Actual(
+    return Actual(
         local,
         versions=module,
         file=doubts.ask(lambda: host.read(Path(config.file), lossy=True)),
@@ -92,10 +84,6 @@ def look(config: Config, local: str, host: Host, states: bool = False) -> Actual
         outdone=tuple(sorted({node for node, _ in noted if apart and node != local and is_outdone(noted, node, lineage)})),
         doubts=tuple(doubts.sentences),
     )
-    # /proc/drbd of 9 has no states, so it cannot show that they are the same.
-    if not states and module.loaded and not module.nine:
-        kernel.memory(config, host).look = (host.monotonic(), proc, found)
-    return found
 
 
 def versions(proc: str, host: Host, drbdadm: str = "drbdadm") -> Versions:

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import shlex
 import time
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Optional, Tuple
 
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import HaError
-from osvc_ha.planner.frozen import frozen
 from osvc_ha.systems.drbd.config import Config
 from osvc_ha.systems.drbd.plan.copies import all_same, state_of
 
@@ -22,7 +22,7 @@ LOOK_SECONDS = 5.0
 REMOTE_SECONDS = 10.0
 
 
-@frozen
+@dataclass(frozen=True)
 class Reach:
     """How to find and ask the other nodes."""
 

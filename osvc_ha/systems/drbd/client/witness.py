@@ -4,14 +4,13 @@ from __future__ import annotations
 
 import json
 import time
-from dataclasses import asdict
+from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Any, Optional, Tuple
 
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import HaError, ObserveError
-from osvc_ha.planner.frozen import frozen
 from osvc_ha.sources.surroundings import load_cluster
 from osvc_ha.systems.drbd.state.metadata import Lineage
 
@@ -70,7 +69,7 @@ class Eyes:
         return cluster
 
 
-@frozen
+@dataclass(frozen=True)
 class Testimony:
     """A node's answer. fenced: (node, generation) as recorded there. noted: it has just recorded the peer as fenced."""
 

@@ -26,10 +26,9 @@ Theory.
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from enum import Enum
 from typing import Tuple
-
-from osvc_ha.planner.frozen import frozen
 
 OUTDATED = 4
 FENCED = 7
@@ -46,7 +45,7 @@ class Word(Enum):
     UNREACHABLE = "unreachable"
 
 
-@frozen
+@dataclass(frozen=True)
 class Witness:
     """Another node's answer since the handler began: whose heartbeats *it* hears. A node that has not answered is not in the list."""
 
@@ -55,7 +54,7 @@ class Witness:
     hears_us: bool = True
 
 
-@frozen
+@dataclass(frozen=True)
 class Evidence:
     """All that the answer rests on. Every part of it was read since the handler began.
 
@@ -77,7 +76,7 @@ class Evidence:
     noted: bool = False
 
 
-@frozen
+@dataclass(frozen=True)
 class Answer:
     """The exit code, and the reason in one sentence.
 

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from enum import Enum
 from typing import Dict, Optional
 
-from osvc_ha.planner.frozen import frozen
 from osvc_ha.planner.types import Step
 from osvc_ha.systems.drbd.state import CONNECTED, PRIMARY, STANDALONE, UP_TO_DATE, Actual, Desired, Peer, Resource
 
@@ -25,7 +25,7 @@ class Kind(Enum):
     REFUSED = "refused"
 
 
-@frozen
+@dataclass(frozen=True)
 class Outlook:
     """``why`` it is not READY, in one sentence with the way out. brief: a resync that takes no longer than connecting."""
 

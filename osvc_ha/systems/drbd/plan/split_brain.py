@@ -10,10 +10,10 @@ discarded, on the victim, by a person.
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from enum import Enum
 from typing import Optional, Tuple
 
-from osvc_ha.planner.frozen import frozen
 from osvc_ha.planner.types import Plan, Step
 from osvc_ha.systems.drbd.state import CONNECTED, RECEIVING, SENDING, STANDALONE, UP_TO_DATE, Actual, Peer, Resource, Split
 from osvc_ha.systems.drbd.state.holders import sentence
@@ -56,7 +56,7 @@ def _met(peer: Peer) -> bool:
     )
 
 
-@frozen
+@dataclass(frozen=True)
 class Side:
     """One node's copy; of the other node, as far as it answered, else ``trouble``. Tuples are by volume, None where unknown.
 
@@ -81,7 +81,7 @@ class Way(Enum):
     INVALIDATE = "invalidate"
 
 
-@frozen
+@dataclass(frozen=True)
 class Opinion:
     """The way, and the reason for it in one sentence; or why there is none (``way`` None)."""
 

@@ -10,11 +10,10 @@ States keep DRBD's own words, in the spelling of ``drbdsetup events2``, which 8.
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import field
+from dataclasses import dataclass, field
 from types import MappingProxyType
 from typing import Optional, Tuple
 
-from osvc_ha.planner.frozen import frozen
 from osvc_ha.planner.types import Verb
 from osvc_ha.systems.drbd.config import Config
 
@@ -38,7 +37,7 @@ NO_DISK = "none"
 _NONE: Mapping[str, str] = MappingProxyType({})
 
 
-@frozen
+@dataclass(frozen=True)
 class Holder:
     """A process, a mount or a device on top that keeps a DRBD device open. ``what``: one phrase that names it."""
 
@@ -46,7 +45,7 @@ class Holder:
     pid: int = 0
 
 
-@frozen
+@dataclass(frozen=True)
 class Volume:
     """One volume of a resource on this node. ``size`` in KiB, 0 when unknown. ``quorum``, ``open``: None when unknown (8.4).
 
@@ -63,7 +62,7 @@ class Volume:
     client: bool = False
 
 
-@frozen
+@dataclass(frozen=True)
 class PeerVolume:
     """One volume as it stands towards one peer. ``done`` in percent of a running resync or verify, ``left`` in seconds.
 
@@ -79,7 +78,7 @@ class PeerVolume:
     client: bool = False
 
 
-@frozen
+@dataclass(frozen=True)
 class Peer:
     """One connection. ``name`` is DRBD's for the peer: its host name, or on 8.4 its address when no host name is configured.
 
@@ -99,7 +98,7 @@ class Peer:
         return self.connection == CONNECTED
 
 
-@frozen
+@dataclass(frozen=True)
 class Resource:
     """A resource in the kernel. ``suspended``: why I/O is frozen, in DRBD's words ("fencing", "no-data"), or "".
 
@@ -123,7 +122,7 @@ class Resource:
         return tuple(peer for peer in self.peers if not peer.client)
 
 
-@frozen
+@dataclass(frozen=True)
 class OnHost:
     """One ``on`` section: an address with its port, and the node id of DRBD 9 ("" on 8.4). The tuples go by volume; numbers: theirs."""
 
@@ -141,7 +140,7 @@ class OnHost:
         return bool(self.disks) and set(self.disks) == {NO_DISK}
 
 
-@frozen
+@dataclass(frozen=True)
 class Configured:
     """A resource as ``drbdadm dump`` prints it, with the global and common sections merged in. Options by section: ``net``, ``disk``, ...
 
@@ -177,7 +176,7 @@ class Configured:
         return self.net.get("allow-two-primaries", "no") in ("yes", "")
 
 
-@frozen
+@dataclass(frozen=True)
 class Versions:
     """Of the kernel's module, such as ``(8, 4, 11)``; () when this node has none. ``loaded``: it runs.
 
@@ -200,7 +199,7 @@ class Versions:
         return not (self.kernel or self.loaded)
 
 
-@frozen
+@dataclass(frozen=True)
 class Metadata:
     """What is on the backing disk of one volume. ``text``: its generation identifiers, or the message of drbdmeta.
 
@@ -213,7 +212,7 @@ class Metadata:
     text: str = ""
 
 
-@frozen
+@dataclass(frozen=True)
 class Split:
     """The mark of a split brain, known or possible. It stays until both nodes have the same data, or a person has decided.
 
@@ -226,7 +225,7 @@ class Split:
     peer: str = ""
 
 
-@frozen
+@dataclass(frozen=True)
 class Actual:
     """One reading, on ``local``. ``resource`` None: not in the kernel. ``configured`` None: no such resource in the files.
 
@@ -253,7 +252,7 @@ class Actual:
     doubts: Tuple[str, ...] = ()
 
 
-@frozen
+@dataclass(frozen=True)
 class Desired:
     """What OpenSVC wants. ``alive``: nodes whose heartbeat is heard; ``majority``: of the cluster, as seen here.
 

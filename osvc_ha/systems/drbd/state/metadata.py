@@ -8,10 +8,9 @@
 from __future__ import annotations
 
 import re
+from dataclasses import dataclass
 from enum import Enum
 from typing import FrozenSet, Optional
-
-from osvc_ha.planner.frozen import frozen
 
 from . import Metadata
 
@@ -39,7 +38,7 @@ def parse_generations(out: str, err: str, volume: int = 0, code: int = 0) -> Met
     return Metadata(volume, "unreadable" if "open(" in words else "unknown", words)
 
 
-@frozen
+@dataclass(frozen=True)
 class Generations:
     """The identifiers of one volume. bitmap: "" while it does not write alone. text: as DRBD printed them."""
 
@@ -92,7 +91,7 @@ def compare(goes: Generations, stays: Generations) -> Verdict:
     return Verdict.SPLIT if (ours & theirs) - {JUST_CREATED} else Verdict.UNRELATED
 
 
-@frozen
+@dataclass(frozen=True)
 class Lineage:
     """The generations of a node's data over all volumes: the current ones, and those before it began to write alone."""
 
@@ -124,7 +123,7 @@ def parse_lineage(text: str) -> Lineage:
     return Lineage(current, before - {NOTHING})
 
 
-@frozen
+@dataclass(frozen=True)
 class Superblock:
     """kind: "ext", "xfs", "lvm", or "" for any other. written: seconds since the epoch, None when it has no such time."""
 

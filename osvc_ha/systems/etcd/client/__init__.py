@@ -10,7 +10,8 @@ from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.machine import logs, processes
 from osvc_ha.machine.etcd_api import call
-from osvc_ha.machine.http_api import Closed, of_each
+from osvc_ha.machine.http_api import Closed
+from osvc_ha.machine.parallel import of_each
 from osvc_ha.planner.errors import ObserveError
 from osvc_ha.planner.types import Step, Verb
 from osvc_ha.systems.etcd.config import IDENTITY, LOG, Config

@@ -6,16 +6,13 @@ the password can make new certificates anyway, and the nodes' clocks need not ag
 
 from __future__ import annotations
 
-import base64
 import hashlib
 from pathlib import Path
 
-from osvc_ha.cluster.addresses import is_address
 from osvc_ha.host import Host
 from osvc_ha.machine.accounts import own_folder
 from osvc_ha.machine.secret_files import read_password, trouble, write_secret
 from osvc_ha.machine.tls import utf16_trouble
-from osvc_ha.planner.errors import ApplyError
 from osvc_ha.planner.types import Step
 from osvc_ha.systems.etcd.config import CA, DATA, MEMBER, Config
 from osvc_ha.systems.etcd.state import Desired
@@ -23,45 +20,14 @@ from osvc_ha.systems.etcd.state import Desired
 MARK = "# Written by osvc_ha: "
 # Every client sees a signature of the CA, and could try passwords against it at home.
 SHORTEST = 32
-# What stands before the 32 bytes in a key file (RFC 8410).
-PKCS8 = bytes.fromhex("302e020100300506032b657004220420")
-# Of OpenSSL 3.0's commands only `ca` takes dates.
-SETTINGS = """\
-[ca]
-default_ca = signing
-[signing]
-database = index
-serial = serial
-new_certs_dir = .
-private_key = authority.key
-default_md = default
-default_startdate = 200101000000Z
-default_enddate = 99991231235959Z
-policy = names
-[names]
-commonName = supplied
-[authority]
-basicConstraints = critical,CA:true
-keyUsage = critical,keyCertSign
-subjectKeyIdentifier = hash
-[member]
-extendedKeyUsage = serverAuth,clientAuth
-authorityKeyIdentifier = keyid
-subjectAltName = {name},IP:127.0.0.1
-"""
-COMMANDS = (
-    "req -new -key authority.key -subj /CN=osvc_ha-etcd-ca -out authority.csr",
-    "ca -config settings -batch -notext -selfsign -extensions authority -in authority.csr -out authority.pem",
-    "req -new -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout member.key -subj /CN=osvc_ha-etcd -out member.csr",
-    "ca -config settings -batch -notext -rand_serial -cert authority.pem -extensions member -in member.csr -out member.pem",
-)
 
 
 def unfit(config: Config, host: Host) -> str:
     """What is wrong with the files that the keywords name; "" when nothing is."""
     if not config.issues:
-        missing = (f"{file}: no such file; etcd needs it for TLS" for file in config.tls if host.read(Path(file), lossy=True) is None)
-        return next(missing, "") or next(filter(None, map(utf16_trouble, ("tls_ca", "tls_cert", "tls_key"), config.tls)), "")
+        files = config.tls_files or ()
+        missing = (f"{file}: no such file; etcd needs it for TLS" for file in files if host.read(Path(file), lossy=True) is None)
+        return next(missing, "") or next(filter(None, map(utf16_trouble, ("tls_ca", "tls_cert", "tls_key"), files)), "")
     there = [config.file(name) for name in (MEMBER, CA) if name in host.names(config.file(""))]
     if there and not are_ours(config, host):
         return f"{there[0]} was not written by osvc_ha, so it stays; move it, or name it in tls_cert and tls_ca"
@@ -95,20 +61,12 @@ def is_issued(desired: Desired, host: Host) -> bool:
 
 def issue(desired: Desired, step: Step, host: Host) -> None:
     """Write the CA's certificate, and the member's with its key. The CA's key is not kept."""
-    import tempfile
+    # Not at the top: a status check does not need cryptography.
+    from osvc_ha.machine.issuing import Authority
 
-    config, address = desired.config, desired.addresses[desired.local]
-    key = f"-----BEGIN PRIVATE KEY-----\n{base64.b64encode(PKCS8 + _seed(config, host)).decode()}\n-----END PRIVATE KEY-----\n"
-    settings = SETTINGS.format(name=f"{'IP' if is_address(address) else 'DNS'}:{address}")
-    with tempfile.TemporaryDirectory(prefix="osvc_ha-") as folder:
-        for name, text in {"authority.key": key, "settings": settings, "index": "", "serial": "01\n"}.items():
-            host.replace(Path(folder, name), text, 0o600)
-        for command in COMMANDS:
-            done = host.run(["env", "-C", folder, "openssl", *command.split()])
-            if done.code:
-                raise ApplyError(f"openssl: {done.words}")
-        authority, *parts = (host.read(Path(folder, name)) or "" for name in ("authority.pem", "member.pem", "member.key"))
-    member = "".join(parts)
+    config = desired.config
+    signer = Authority("osvc_ha-etcd-ca", _seed(config, host))
+    authority, member = signer.certificate(), "".join(signer.issue("osvc_ha-etcd", (desired.addresses[desired.local], "127.0.0.1")))
     own_folder(config.file(DATA), config.user)
     write_secret(config.file(MEMBER), f"{_stamp(desired, authority, member, host)}\n{member}", config.user, host)
     host.replace(config.file(CA), authority, 0o644)

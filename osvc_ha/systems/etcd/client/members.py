@@ -9,12 +9,12 @@ from typing import Any, Dict
 
 from osvc_ha.host import Host
 from osvc_ha.machine.etcd_api import call
-from osvc_ha.machine.http_api import SECONDS, Api, Tls
+from osvc_ha.machine.http_api import SECONDS, Api
 from osvc_ha.machine.http_json import get_json
 from osvc_ha.machine.port_holders import who_listens
 from osvc_ha.planner.errors import ApplyError, ObserveError
 from osvc_ha.planner.types import Step
-from osvc_ha.planner.values import joined
+from osvc_ha.planner.values import Tls, joined
 from osvc_ha.systems.etcd.config import Config
 from osvc_ha.systems.etcd.state import Desired
 
@@ -25,7 +25,7 @@ SAY_SECONDS = 1.0
 
 def api(config: Config, url: str, seconds: float = SECONDS) -> Api:
     """A member, with this node's certificate."""
-    return Api(url, Tls(*config.tls), seconds)
+    return Api(url, config.tls_files or Tls(), seconds)
 
 
 def listens(desired: Desired) -> bool:

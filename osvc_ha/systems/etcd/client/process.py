@@ -10,7 +10,7 @@ from typing import Optional, Tuple
 from osvc_ha.host import Host
 from osvc_ha.machine import processes
 from osvc_ha.machine.accounts import own_folder
-from osvc_ha.machine.daemon import POLL, Start, after, end
+from osvc_ha.machine.daemon import POLL, Start, after, end_process
 from osvc_ha.machine.etcd_api import server_environment
 from osvc_ha.machine.logs import Logs, shorten
 from osvc_ha.planner.errors import ApplyError
@@ -68,7 +68,7 @@ def _remember(desired: Desired, step: Step, host: Host) -> None:
 
 def _end(desired: Desired, step: Step, host: Host) -> None:
     pid = find(desired.config, host)
-    end("etcd", lambda: [pid] if host.alive(pid) else [], host, (signal.SIGTERM, END_SECONDS))
+    end_process("etcd", pid, host, (signal.SIGTERM, END_SECONDS))
 
 
 def _shorten(desired: Desired, step: Step, host: Host) -> None:

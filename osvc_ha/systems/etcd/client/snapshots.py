@@ -52,7 +52,7 @@ def run(host: Host, *argv: str) -> str:
 
 def save(desired: Desired, file: Path, host: Host, url: str = "") -> None:
     """A snapshot of that member, by default of this node's."""
-    tls = (f"--{option}={value}" for option, value in zip(("cacert", "cert", "key"), desired.config.tls))
+    tls = (f"--{option}={value}" for option, value in zip(("cacert", "cert", "key"), desired.config.tls_files or ()))
     run(host, desired.config.etcdctl, f"--endpoints={url or desired.url(desired.local)}", *tls, "snapshot", "save", str(file))
 
 

@@ -41,7 +41,7 @@ def has_died(config: Config, host: Host) -> bool:
     if config.start_command or not processes.pid_in(config.pid_file, host) or master_pid(config, host):
         return False
     ours = {one.pid for one in processes.search(_ours(config), host)}
-    return not any(processes.parent_of(pid, host) in ours for pid in ours)
+    return not any(processes.parent_of(pid) in ours for pid in ours)
 
 
 def bury(config: Config, host: Host) -> None:
@@ -58,7 +58,7 @@ def bury(config: Config, host: Host) -> None:
 def stray_master(config: Config, host: Host) -> int:
     """A master whose start was killed before it wrote the pid file, 0 when there is none. A second one would share its ports."""
     ours = {one.pid for one in processes.search(_ours(config), host)}
-    return next((pid for pid in sorted(ours) if processes.parent_of(pid, host) not in ours and host.alive(pid)), 0)
+    return next((pid for pid in sorted(ours) if processes.parent_of(pid) not in ours and host.alive(pid)), 0)
 
 
 def living_master(config: Config, host: Host) -> int:
@@ -108,7 +108,7 @@ def end(config: Config, host: Host, pid: int, seconds: float) -> None:
     """
     if pid:
         gentle = [(signal.SIGTERM, seconds)] if seconds else []
-        daemon.end("haproxy", lambda: [pid] if host.alive(pid) else [], host, *gentle)
+        daemon.end_process("haproxy", pid, host, *gentle)
         host.remove(config.pid_file)
 
 

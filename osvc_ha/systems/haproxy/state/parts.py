@@ -4,10 +4,8 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Callable, Mapping
-from dataclasses import field
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, NamedTuple, Optional, Tuple
-
-from osvc_ha.planner.frozen import frozen
 
 if TYPE_CHECKING:
     from osvc_ha.systems.haproxy.plan.listeners import RedisGroup
@@ -51,7 +49,7 @@ class Fragment(NamedTuple):
         return digest_of(self.text)
 
 
-@frozen
+@dataclass(frozen=True)
 class Actual:
     """One look at HAProxy.
 
@@ -89,7 +87,7 @@ class Actual:
     round_trip: int = 0
 
 
-@frozen
+@dataclass(frozen=True)
 class Desired:
     """What the labels and the placement ask for. running: None leaves the process as it is. gone: remove the files, too.
 

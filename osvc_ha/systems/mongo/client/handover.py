@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Callable, Mapping, Sequence
-from concurrent.futures import ThreadPoolExecutor
-from itertools import repeat
+from functools import partial
 from typing import Dict
 
 from osvc_ha.host import Host
+from osvc_ha.machine.parallel import of_each
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.planner.types import Step
 from osvc_ha.systems.mongo.config import Config
@@ -56,9 +56,7 @@ def line_up(peers: Sequence[Peer], source: str, give_up: float, host: Host, each
         now = host.monotonic()
         ask = now >= due and now + ASK_AGAIN_SECONDS < give_up
         due = now + ASK_AGAIN_SECONDS if ask else due
-        with ThreadPoolExecutor(len(left)) as pool:
-            there = list(pool.map(_copies_from, left, repeat(source), repeat(ask)))
-        left = [peer for peer, done in zip(left, there) if not done]
+        left = [peer for peer, done in of_each(partial(_copies_from, source=source, ask=ask), left).items() if not done]
         each_time()
         if left:
             host.sleep(POLL)

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from typing import Any, Dict
 
 from osvc_ha.host import Host
+from osvc_ha.machine.parallel import of_each
 from osvc_ha.planner.types import Step
 from osvc_ha.systems.mongo.config import Config
 from osvc_ha.systems.mongo.state import Desired
@@ -46,8 +46,7 @@ def hellos(peers: Dict[str, Peer]) -> Dict[str, Mapping[str, Any]]:
 
 def ask(peers: Mapping[str, Peer]) -> Dict[str, Mapping[str, Any]]:
     """All of them at once."""
-    with ThreadPoolExecutor(len(peers)) as pool:
-        return dict(zip(peers, pool.map(_hello, peers.values())))
+    return of_each(lambda place: _hello(peers[place]), peers)
 
 
 def _hello(peer: Peer) -> Mapping[str, Any]:

@@ -7,12 +7,12 @@ import os
 import re
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 from urllib.parse import quote
 
 from osvc_ha.machine import distance
 from osvc_ha.machine.extras import preload
+from osvc_ha.machine.parallel import of_each
 from osvc_ha.planner.round_trips import NEAR
 
 from . import kept
@@ -74,8 +74,7 @@ class Session:
                 aside.end()
 
         if self._reused:
-            with ThreadPoolExecutor(AT_ONCE) as pool:
-                list(pool.map(beside, jobs))
+            of_each(beside, jobs)
         else:
             for job in jobs:
                 job(self)
@@ -197,7 +196,7 @@ def options_of(peer: Peer, seconds: float, login: bool) -> Mapping[str, Any]:
     if login and peer.username:
         options.update(username=peer.username, password=peer.password, authSource=peer.auth_source)
     if peer.tls is not None:
-        ca, certificate = peer.tls
+        ca, certificate, _ = peer.tls
         options.update(tls=True, **({"tlsCAFile": ca} if ca else {}), **({"tlsCertificateKeyFile": certificate} if certificate else {}))
         # No certificate names a socket, and only mongod's own account could have made another.
         options["tlsAllowInvalidHostnames"] = peer.host.startswith("/")

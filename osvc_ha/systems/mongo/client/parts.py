@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from dataclasses import field
+from dataclasses import dataclass, field
 from enum import Enum
-from typing import Optional, Tuple
+from typing import Optional
 
 from osvc_ha.cluster.addresses import is_loopback
 from osvc_ha.planner.errors import HaError
-from osvc_ha.planner.frozen import frozen
+from osvc_ha.planner.values import Tls
 
 # https://github.com/mongodb/mongo/blob/master/src/mongo/base/error_codes.yml
 UNAUTHORIZED, AUTHENTICATION_FAILED = 13, 18
@@ -46,11 +46,11 @@ class Trouble(HaError):
         return self.fault in (Fault.LOGIN, Fault.TLS) or self.code in DENIED
 
 
-@frozen
+@dataclass(frozen=True)
 class Peer:
     """Whom to ask, and as whom. host: also the path of a unix socket, then with port 0.
 
-    tls: (file with the CA, file with our certificate and key), both may be empty; None for no TLS.
+    tls: its cert has the key, too; None for no TLS.
     no_login: why there is no password to log in with, or "".
     """
 
@@ -59,7 +59,7 @@ class Peer:
     username: str = ""
     password: str = field(default="", repr=False)
     auth_source: str = "admin"
-    tls: Optional[Tuple[str, str]] = None
+    tls: Optional[Tls] = None
     no_login: str = ""
 
     @property

@@ -5,12 +5,13 @@ from __future__ import annotations
 import re
 from dataclasses import replace
 from pathlib import Path
-from typing import Optional, Tuple
+from typing import Optional
 
 from osvc_ha.host import Host
 from osvc_ha.machine.output import note
 from osvc_ha.machine.secret_files import read_password
 from osvc_ha.planner.errors import ConfigError, ObserveError
+from osvc_ha.planner.values import Tls
 from osvc_ha.systems.mongo.config import Config
 
 from .link import Peer
@@ -23,9 +24,9 @@ def peer_at(config: Config, at: str, host: Host) -> Peer:
     return _with_login(Peer(name.strip("[]"), int(port), auth_source=config.auth_source, tls=_tls(config, host)), config, host)
 
 
-def _tls(config: Config, host: Host) -> Optional[Tuple[str, str]]:
-    """(CA, our certificate): none where it is for servers only, since mongod refuses whoever shows such a one."""
-    return (config.tls_ca, config.tls_cert_key if presentable(config, host) else "") if config.tls else None
+def _tls(config: Config, host: Host) -> Optional[Tls]:
+    """Leave out a certificate that is for servers only, because mongod refuses a client that shows it."""
+    return Tls(config.tls_ca) if config.tls and not presentable(config, host) else config.tls_files
 
 
 def _with_login(peer: Peer, config: Config, host: Host) -> Peer:

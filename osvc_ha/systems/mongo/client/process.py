@@ -13,7 +13,7 @@ from typing import Optional
 from osvc_ha.host import Host
 from osvc_ha.machine import processes
 from osvc_ha.machine.child import exit_code
-from osvc_ha.machine.daemon import POLL, Ended, Idle, Start, end
+from osvc_ha.machine.daemon import POLL, Ended, Idle, Start, end_process
 from osvc_ha.machine.logs import Logs
 from osvc_ha.machine.port_holders import has_port
 from osvc_ha.planner.errors import ApplyError
@@ -99,7 +99,7 @@ def patience(config: Config, host: Host, least: float = 0.0) -> Callable[[int], 
 
     def work(pid: int) -> object:
         # One that listens has read its journal. If it cannot be reached, it listens elsewhere, and that does not change.
-        return processes.transferred(pid, host) if pid and not has_port(pid, config.port, host) else ()
+        return processes.transferred(pid) if pid and not has_port(pid, config.port) else ()
 
     return lambda pid: idle.seconds(lambda: work(pid)) >= seconds
 
@@ -153,7 +153,7 @@ def stop(config: Config, step: Step, host: Host) -> None:
             host.kill(pid, signal.SIGTERM)
         else:
             # Killed, it recovers from its journal at the next start.
-            end("mongod", lambda: [pid] if host.alive(pid) else [], host, (signal.SIGTERM, CLOSED_SECONDS))
+            end_process("mongod", pid, host, (signal.SIGTERM, CLOSED_SECONDS))
     if not host.wait(lambda: not host.alive(pid), TERMINATE_AFTER_SECONDS):
         host.kill(pid, signal.SIGTERM)
     if not host.wait(lambda: not host.alive(pid) and not listens(peer), END_SECONDS):

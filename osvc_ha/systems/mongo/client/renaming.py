@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from concurrent.futures import ThreadPoolExecutor
-from dataclasses import field
+from dataclasses import dataclass, field
 from typing import Any, Optional, Tuple
 
 from osvc_ha.cluster.addresses import is_loopback
 from osvc_ha.host import Host
+from osvc_ha.machine.parallel import of_each
 from osvc_ha.planner.errors import ApplyError, UnsafePlan
-from osvc_ha.planner.frozen import frozen
 from osvc_ha.systems.mongo.config import Config
 from osvc_ha.systems.mongo.state.documents import Document, parse_config, renamed
 
@@ -21,7 +20,7 @@ CHANGE_SECONDS = 30.0
 POLL = 0.2
 
 
-@frozen
+@dataclass(frozen=True)
 class Found:
     """What answers at a host:port. last: (term, seconds, counter) of its newest operation. process: tells one mongod from another."""
 
@@ -33,7 +32,7 @@ class Found:
     process: str = ""
 
 
-@frozen
+@dataclass(frozen=True)
 class Renaming:
     """What would be done. on: whom the new configuration is given. force: there is no primary to take it."""
 
@@ -93,8 +92,8 @@ def rename(config: Config, wanted: Renaming, host: Host) -> str:
 
 
 def _all(config: Config, places: Sequence[str], host: Host) -> Tuple[Found, ...]:
-    with ThreadPoolExecutor(8) as pool:
-        return tuple(pool.map(lambda at: _ask(config, at, host), places))
+    answers = of_each(lambda at: _ask(config, at, host), places)
+    return tuple(answers[at] for at in places)
 
 
 def _ask(config: Config, at: str, host: Host) -> Found:

@@ -8,9 +8,10 @@ from itertools import product
 from pathlib import Path
 
 from osvc_ha.host import Host
+from osvc_ha.machine.certificates import for_clients
 from osvc_ha.planner.errors import ObserveError
 from osvc_ha.systems.mongo.config import Config
-from osvc_ha.systems.mongo.state.mongod_conf import bind, for_clients, render_mongod
+from osvc_ha.systems.mongo.state.mongod_conf import bind, render_mongod
 
 from .aside import Aside
 

@@ -22,10 +22,10 @@ def renewals(wanted: Desired, host: Host) -> Tuple[Renewal, ...]:
     """Empty while it shows the certificate of ``tls_cert_key``, and where somebody else has configured it."""
     config = wanted.config
     text = host.read(configuration(config), lossy=True) if config.tls else None
-    if not text or config.named("tls_cert_key") not in text:
+    files = config.tls_files
+    if not files or not text or config.named("tls_cert_key") not in text:
         return ()
     mutual = "tlsWithholdClientCertificate" not in text
-    files = config.tls_ca, config.tls_cert_key, config.tls_cert_key
     return tuple(renewed("mongod", (wanted.hosts[wanted.local], config.port), files, mutual, host))
 
 

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from typing import Any, Tuple
 
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
+from osvc_ha.machine.parallel import of_each
 from osvc_ha.planner.types import Neighbours, Verb
 from osvc_ha.systems.mongo.config import Config
 from osvc_ha.systems.mongo.plan import desired
@@ -41,8 +41,7 @@ def unheard(config: Config, cluster: Cluster, node: str, host: Host) -> Tuple[in
     """
     wanted = desired(config, cluster, Verb.FOLLOW)
     others = [one for one in wanted.scope if one not in (node, cluster.local)]
-    with ThreadPoolExecutor(len(others) or 1) as pool:
-        told = list(pool.map(lambda one: _status(peer_at(config, wanted.member_at(one), host)), others))
+    told = of_each(lambda other: _status(peer_at(config, wanted.member_at(other), host)), others).values()
     deaf = sum(is_unheard(status, wanted.member_at(node), config.node_silence) for status in told)
     members = max((len(status.get("members", ())) for status in told), default=0)
     return 1 + deaf, members or len(wanted.scope)

@@ -7,12 +7,11 @@ of this service".
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import field
+from dataclasses import dataclass, field
 from enum import Enum
 from typing import Optional, Tuple
 
 from osvc_ha.cluster.seedlist import Seedlist
-from osvc_ha.planner.frozen import frozen
 from osvc_ha.planner.renewal import Renewal
 from osvc_ha.planner.tuning import Tuning
 from osvc_ha.planner.types import Verb
@@ -50,7 +49,7 @@ HEALTH_WORDS = {
 }
 
 
-@frozen
+@dataclass(frozen=True)
 class Peer:
     """A member as another one sees it (replSetGetStatus). ``trouble``: the error of the last heartbeat.
 
@@ -68,7 +67,7 @@ class Peer:
     heard: bool = True
 
 
-@frozen
+@dataclass(frozen=True)
 class MemberView:
     """The mongod of one node of the scope as it reports itself. Times in seconds since the epoch, 0 if unknown.
 
@@ -127,7 +126,7 @@ class MemberView:
         return self.answers and self.state in WELL
 
 
-@frozen
+@dataclass(frozen=True)
 class Disk:
     """What this node's directory has. has_data: data files, so a mongod ran there before.
 
@@ -150,7 +149,7 @@ class Disk:
     data_folder: bool = True
 
 
-@frozen
+@dataclass(frozen=True)
 class Actual:
     """One look at the whole set, from the node ``local`` at ``now`` (seconds since the epoch). One view for each node of the scope.
 
@@ -183,7 +182,7 @@ class Actual:
         return self.disk.process or (self.here.health is not Health.ABSENT and not self.disk.taken)
 
 
-@frozen
+@dataclass(frozen=True)
 class Desired:
     """What OpenSVC wants of the set. Node names in scope order.
 

@@ -7,11 +7,10 @@ from __future__ import annotations
 
 import copy
 from collections.abc import Mapping, Sequence
-from dataclasses import field
+from dataclasses import dataclass, field
 from typing import Any, Dict, List, Optional, Tuple
 
 from osvc_ha.planner.errors import ObserveError, UnsafePlan
-from osvc_ha.planner.frozen import frozen
 
 from . import HIGHEST
 from .setconfig import ADDED, HALF, MARK, MOST_MEMBERS, MOST_VOTERS, Member, SetConfig, same_host, voting_changes
@@ -25,7 +24,7 @@ HEARTBEAT_INTERVAL = 500
 """MongoDB's own default is 2000."""
 
 
-@frozen
+@dataclass(frozen=True)
 class Change:
     """One reconfig. do: add, vote, unvote, remove of one host:port; or priority of several. priorities: host:port -> priority.
 

@@ -2,18 +2,13 @@
 
 from __future__ import annotations
 
-import base64
 import json
-import re
 from collections.abc import Iterator, Mapping
 
 from osvc_ha.cluster.addresses import is_loopback
 from osvc_ha.systems.mongo.config import Config
 
 Tree = Mapping[str, object]
-CERTIFICATE = re.compile(r"-----BEGIN CERTIFICATE-----(.*?)-----END CERTIFICATE-----", re.DOTALL)
-# DER of the object identifiers (RFC 5280, 4.2.1.12): the extension extKeyUsage, and its values clientAuth and anyExtendedKeyUsage.
-EXTENDED_USAGE = bytes.fromhex("0603551d25")
 RECONNECTS = {
     # How often a secondary tries again to reach the one that it copied from, before it looks for another. Its pauses double from 1 ms, so
     # that it looks after 0.26 s, when a dead primary has been replaced. With mongod's own default, 1, it looks at once, finds nobody with
@@ -22,7 +17,6 @@ RECONNECTS = {
     # Seconds for which a new member waits for the one that it copies all data from, before it begins anew with another: by default a day.
     "initialSyncTransientErrorRetryPeriodSeconds": 60,
 }
-FOR_CLIENTS = (bytes.fromhex("06082b06010505070302"), bytes.fromhex("0604551d2500"))
 
 
 def render_mongod(config: Config, host: str, ipv6: bool = False, withhold: bool = False, reconnects: bool = True) -> str:
@@ -87,16 +81,3 @@ def _lines(tree: Tree, indent: str) -> Iterator[str]:
         elif value is not None:
             # JSON is YAML, and quotes what a path may hold.
             yield f"{indent}{key}: {json.dumps(value)}"
-
-
-def for_clients(pem: str) -> bool:
-    """Can a client use this certificate? Public authorities issue certificates for servers only, and mongod refuses a client that has one.
-
-    Also true when there is no certificate in the file: the program that loads it reports what is wrong.
-    """
-    found = CERTIFICATE.search(pem)
-    try:
-        binary = base64.b64decode("".join(found[1].split())) if found else b""
-    except ValueError:
-        return True
-    return EXTENDED_USAGE not in binary or any(usage in binary for usage in FOR_CLIENTS)

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from functools import lru_cache
 from typing import FrozenSet, Optional, Tuple
 
 from osvc_ha.planner.errors import ConfigError
-from osvc_ha.planner.frozen import frozen
 from osvc_ha.planner.values import host
 
 MARK = "osvc_ha"
@@ -24,7 +24,7 @@ MOST_MEMBERS = 50
 HIGHEST_ID = 255
 
 
-@frozen
+@dataclass(frozen=True)
 class Member:
     """One entry of ``members``. ``delay`` in seconds. ``tags`` sorted by name."""
 
@@ -71,7 +71,7 @@ class Member:
         return not (self.arbiter or self.hidden or self.delay)
 
 
-@frozen
+@dataclass(frozen=True)
 class SetConfig:
     """A replica set's configuration. The higher (term, version) is newer, as in MongoDB from 4.4 on; before, ``term`` is -1.
 

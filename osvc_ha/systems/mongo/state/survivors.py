@@ -7,10 +7,10 @@ from __future__ import annotations
 
 import copy
 from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
 from typing import Any, Optional, Tuple
 
 from osvc_ha.planner.errors import UnsafePlan
-from osvc_ha.planner.frozen import frozen
 
 from .documents import Document, parse_config
 from .setconfig import Member, SetConfig, same_host
@@ -18,7 +18,7 @@ from .setconfig import Member, SetConfig, same_host
 HAS_DATA = frozenset({"PRIMARY", "SECONDARY"})
 
 
-@frozen
+@dataclass(frozen=True)
 class Report:
     """One member as it reports itself. trouble: why it does not. there: its port answers all the same, so it can vote.
 
@@ -40,7 +40,7 @@ class Report:
         return parse_config(self.document) if self.document else None
 
 
-@frozen
+@dataclass(frozen=True)
 class Remains:
     """``survivors``: host:port of the members that are left, as a person says. ``reports``: what each member reports."""
 

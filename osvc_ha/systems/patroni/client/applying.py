@@ -7,7 +7,7 @@ from typing import Dict, List, NamedTuple
 
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
-from osvc_ha.machine.http_api import of_each
+from osvc_ha.machine.parallel import of_each
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.planner.types import Step, Verb
 from osvc_ha.systems.patroni.config import LOG, Config

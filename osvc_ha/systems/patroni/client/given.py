@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-import base64
 import json
 from contextlib import suppress
 from pathlib import Path
 from typing import Any, Dict
 
 from osvc_ha.host import Host
-from osvc_ha.machine.certificates import ca_trouble, refuse_unfit
+from osvc_ha.machine.certificates import ca_trouble, is_signed_with_ed25519, refuse_unfit
 from osvc_ha.machine.output import note
 from osvc_ha.machine.secret_files import read_password, trouble
 from osvc_ha.planner import yaml_checks
@@ -34,8 +33,6 @@ RESERVED = {
     **{f"bootstrap.dcs.{name}": name for name in ("ttl", "loop_wait", "retry_timeout")},
 }
 ABSENT = object()
-# In DER: that algorithm, followed by a signature. SCRAM binds a login to the certificate by a hash, and Ed25519 names none.
-ED25519 = bytes.fromhex("06032b6570034100")
 
 
 def read_given(config: Config, host: Host, address: str = "") -> Given:
@@ -71,7 +68,8 @@ def _refuse_unfit(config: Config, copies: Dict[str, str], address: str, host: Ho
         if TLS_CERT in new:
             text = copies[TLS_CERT]
             refuse_unfit(text, "", address, config.tls_ca)
-            if ED25519 in base64.b64decode(text.partition("BEGIN CERTIFICATE-----")[2].partition("-")[0]):
+            # SCRAM binds a login to the certificate by a hash, and Ed25519 names none.
+            if is_signed_with_ed25519(text):
                 raise Unfit("is signed with Ed25519, with which libpq cannot log in; get one from a CA with an RSA or ECDSA key")
     except Unfit as error:
         raise ConfigError(f"tls_cert={config.tls_cert}: {error}") from error

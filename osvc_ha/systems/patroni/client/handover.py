@@ -9,7 +9,7 @@ from dataclasses import replace
 from osvc_ha.host import Host
 from osvc_ha.machine import distance
 from osvc_ha.machine.daemon import POLL
-from osvc_ha.machine.http_api import of_each
+from osvc_ha.machine.parallel import of_each
 from osvc_ha.planner.errors import ApplyError, HaError
 from osvc_ha.planner.types import Step
 from osvc_ha.systems.patroni.state import Desired

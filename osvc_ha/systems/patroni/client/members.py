@@ -8,12 +8,13 @@ from contextlib import suppress
 from typing import Dict, Tuple, Union
 
 from osvc_ha.host import Host
-from osvc_ha.machine.http_api import Api, Closed, Tls, of_each
+from osvc_ha.machine.http_api import Api, Closed
+from osvc_ha.machine.parallel import of_each
 from osvc_ha.machine.psql import Login
 from osvc_ha.machine.secret_files import read_password
 from osvc_ha.planner.errors import ApplyError, HaError, ObserveError
 from osvc_ha.planner.types import Step
-from osvc_ha.planner.values import joined
+from osvc_ha.planner.values import Tls, joined
 from osvc_ha.systems.patroni.config import LOG, Config
 from osvc_ha.systems.patroni.state import Answer, Desired, Given, Server, parameters, parse_answer
 from osvc_ha.systems.patroni.state.parameters import InForce

@@ -14,7 +14,7 @@ from typing import List
 from osvc_ha.host import Host
 from osvc_ha.machine import processes
 from osvc_ha.machine.accounts import own_folder, plain_environment
-from osvc_ha.machine.daemon import KILL_SECONDS, POLL, Start, after, end
+from osvc_ha.machine.daemon import KILL_SECONDS, POLL, Start, after, end, end_process
 from osvc_ha.machine.logs import Logs, last_of, shorten
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.planner.types import Step
@@ -40,7 +40,7 @@ def find(config: Config, host: Host) -> int:
     """Patroni's pid; 0 when it does not run. An editor has the same file on its command line, and for a moment so has a child."""
     names, file = {"patroni", Path(config.patroni).name}, str(config.file(YML))
     found = processes.search(lambda one: one.argv[-1] == file and len(one.argv) > 1 and Path(one.argv[-2]).name in names, host)
-    return next((one.pid for one in found if processes.parent_of(one.pid, host) not in (0, *(other.pid for other in found))), 0)
+    return next((one.pid for one in found if processes.parent_of(one.pid) not in (0, *(other.pid for other in found))), 0)
 
 
 def postmaster(config: Config, host: Host) -> int:
@@ -92,7 +92,7 @@ def _end(desired: Desired, step: Step, host: Host) -> None:
         overdue = not host.wait(lambda: not all(map(host.alive, awaited)), config.stop_timeout)
         # Its group has initdb, pg_basebackup and the like. PostgreSQL has its own.
         host.kill(-pid, signal.SIGKILL)
-        end("Patroni", lambda: [pid] if host.alive(pid) else [], host)
+        end_process("Patroni", pid, host)
     end_postgres(config, 0.0 if overdue else config.stop_timeout, host)
 
 

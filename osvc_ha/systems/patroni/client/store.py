@@ -11,10 +11,11 @@ from typing import Any, Dict
 from osvc_ha.host import Host
 from osvc_ha.machine import distance
 from osvc_ha.machine.etcd_api import Keys, call
-from osvc_ha.machine.http_api import Api, Tls
+from osvc_ha.machine.http_api import Api
 from osvc_ha.planner.errors import ObserveError
 from osvc_ha.planner.round_trips import far_ones
 from osvc_ha.planner.types import Step, Verb
+from osvc_ha.planner.values import Tls
 from osvc_ha.systems.patroni.state import Desired, Given
 from osvc_ha.systems.patroni.state.keys import LEADER
 

@@ -8,7 +8,7 @@ from typing import Tuple
 from osvc_ha.cluster.addresses import address_of
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
-from osvc_ha.machine.http_api import of_each
+from osvc_ha.machine.parallel import of_each
 from osvc_ha.planner.errors import HaError
 from osvc_ha.planner.types import Neighbours, Verb
 from osvc_ha.systems.patroni.config import Config

@@ -6,7 +6,6 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple, Tuple
 
-from osvc_ha.planner.frozen import frozen
 from osvc_ha.planner.types import Verb
 from osvc_ha.systems.patroni.config import Config
 
@@ -80,7 +79,7 @@ class Given:
         return "/" + "".join(f"{word}/" for word in (str(part).strip("/") for part in parts) if word)
 
 
-@frozen
+@dataclass(frozen=True)
 class Disk:
     """The data directory. All but ``filled`` and ``free`` is read only while Patroni does not run.
 
@@ -96,7 +95,7 @@ class Disk:
     free: float = 1.0
 
 
-@frozen
+@dataclass(frozen=True)
 class Actual:
     """One look.
 
@@ -134,7 +133,7 @@ class Actual:
         return any(one.paused for one in self.answers.values()) if self.no_etcd else bool(self.stored.document(CONFIG).get("pause"))
 
 
-@frozen
+@dataclass(frozen=True)
 class Desired:
     """What OpenSVC wants.
 

@@ -4,9 +4,8 @@ from __future__ import annotations
 
 import json
 from collections.abc import Mapping
+from dataclasses import dataclass
 from typing import Any, Dict, NamedTuple, Optional, Tuple
-
-from osvc_ha.planner.frozen import frozen
 
 LEADER, INITIALIZE, CONFIG = "leader", "initialize", "config"
 # Until there is a first leader: what each node has, who starts first, to which time it restores a backup, and which.
@@ -61,7 +60,7 @@ class Checked(NamedTuple):
         return json.dumps(self._asdict())
 
 
-@frozen
+@dataclass(frozen=True)
 class Stored:
     """raw: key -> value, without the cluster's prefix."""
 

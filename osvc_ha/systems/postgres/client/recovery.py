@@ -51,11 +51,11 @@ class Recovery:
 
     def _work(self) -> Tuple[str, ...]:
         self._children = running(self._config, self._host, self._pid).children
-        self._at_disk = any(waits_for_device(pid, self._host) for pid in (self._pid, *(child.pid for child in self._children)))
-        return work_of(self._children, self._host)
+        self._at_disk = any(waits_for_device(pid) for pid in (self._pid, *(child.pid for child in self._children)))
+        return work_of(self._children)
 
 
-def work_of(children: Iterable[Process], host: Host) -> Tuple[str, ...]:
+def work_of(children: Iterable[Process]) -> Tuple[str, ...]:
     """What has been done for the recovery; equal to an earlier one when nothing has been since. One that waits for WAL does nothing."""
-    done = ((" ".join(one.command), *cpu_time(one.pid, host), *transferred(one.pid, host)) for one in works(children))
+    done = ((" ".join(one.command), str(cpu_time(one.pid)), str(transferred(one.pid))) for one in works(children))
     return tuple(word for words in done for word in words)

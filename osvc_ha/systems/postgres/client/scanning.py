@@ -29,7 +29,7 @@ def processes(config: Config, host: Host) -> Tuple[Process, ...]:
     """All of them, with whether they work in the data directory."""
     found = search(lambda one: True, host, NAMES)
     here = _working_in(config.directory, [one.pid for one in found], host)
-    return tuple(Process(one.pid, parent_of(one.pid, host), one.argv, one.pid in here) for one in found)
+    return tuple(Process(one.pid, parent_of(one.pid), one.argv, one.pid in here) for one in found)
 
 
 def running(config: Config, host: Host, noted: int = 0) -> Found:

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from enum import Enum
 from typing import Optional, Tuple
 
-from osvc_ha.planner.frozen import frozen
 from osvc_ha.planner.types import Verb
 from osvc_ha.systems.postgres.config import Config
 from osvc_ha.systems.postgres.state.pidfile import PidFile
@@ -40,7 +40,7 @@ class Kind(Enum):
     LOCALE = "locale"
 
 
-@frozen
+@dataclass(frozen=True)
 class Directory:
     """The data directory. mounted: its volume is, or no keyword mount is set. owner: uid. free, size: bytes of the file system.
 
@@ -64,7 +64,7 @@ class Directory:
     links: Tuple[Link, ...] = ()
 
 
-@frozen
+@dataclass(frozen=True)
 class Machine:
     """What this node has for the server. major: version of its programs, or "" and trouble. uid: of the account; -1 if it does not exist.
 
@@ -82,7 +82,7 @@ class Machine:
     data_directory: str = ""
 
 
-@frozen
+@dataclass(frozen=True)
 class Answer:
     """The answer of the server. words: its own message, for all but ANSWERS. Counts are -1 if unknown.
 
@@ -114,7 +114,7 @@ class Answer:
     waiting: Tuple[str, ...] = ()
 
 
-@frozen
+@dataclass(frozen=True)
 class Actual:
     """One look. postmaster: the pid of the one in this directory, 0 for none. orphans: processes that a dead one left running.
 
@@ -159,7 +159,7 @@ class Actual:
         return self.answer.kind in (Kind.FULL, Kind.DENIED) and self.noted.phase == "ready"
 
 
-@frozen
+@dataclass(frozen=True)
 class Desired:
     """The verb, and the keywords. moves: the service may also run on other nodes."""
 

@@ -2,16 +2,15 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from typing import List
-
-from osvc_ha.planner.frozen import frozen
 
 # A pid of Linux, at most (PID_MAX_LIMIT).
 LARGEST_PID = 4_194_304
 PHASES = frozenset({"starting", "stopping", "ready", "standby"})
 
 
-@frozen
+@dataclass(frozen=True)
 class PidFile:
     """pid: 0 if unknown. started: seconds since the epoch. phase: starting, stopping, ready, standby or "".
 

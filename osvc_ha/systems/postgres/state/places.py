@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
 from typing import Tuple
 
 from osvc_ha.machine.mounts import plain
-from osvc_ha.planner.frozen import frozen
 
 # Lost with the node.
 IN_MEMORY = frozenset({"tmpfs", "ramfs", "overlay", "rootfs", "devtmpfs"})
@@ -14,7 +14,7 @@ IN_MEMORY = frozenset({"tmpfs", "ramfs", "overlay", "rootfs", "devtmpfs"})
 ON_DISK = frozenset({"ext2", "ext3", "ext4", "xfs", "btrfs", "zfs", "f2fs", "jfs", "reiserfs"})
 
 
-@frozen
+@dataclass(frozen=True)
 class Link:
     """A link in the data directory that leads to data. name: "" for the directory itself. there: does its target exist?
 
@@ -27,7 +27,7 @@ class Link:
     stays: bool = False
 
 
-@frozen
+@dataclass(frozen=True)
 class Places:
     """The file systems of this node. mounts: (mount point, type), in the kernel's order. boot: mount points of its fstab."""
 

@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from dataclasses import dataclass
 from typing import Tuple
-
-from osvc_ha.planner.frozen import frozen
 
 # Every child gets this title at once, whatever update_process_title is (init_ps_display).
 CHILD = "postgres: "
@@ -14,7 +13,7 @@ RECOVERING = " recovering "
 WAITING = " waiting for "
 
 
-@frozen
+@dataclass(frozen=True)
 class Process:
     """A process named postgres. command: its arguments. here: the data directory is its working directory.
 
@@ -37,7 +36,7 @@ class Process:
         return any(flag in ("-D", "--pgdata") and value.rstrip("/") == directory for flag, value in pairs)
 
 
-@frozen
+@dataclass(frozen=True)
 class Found:
     """postmaster: 0 for none. children: its own. orphans: children of a dead one. others: postmasters of other directories."""
 

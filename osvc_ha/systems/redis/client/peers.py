@@ -37,7 +37,7 @@ def _password(file: str, host: Host) -> str:
 def _peer(config: Config, at: str, username: str, password: str) -> Peer:
     # As it was given: Sentinel takes a name in another spelling for another server.
     name, _, port = at.rpartition(":")
-    tls = (config.tls_ca, config.tls_cert, config.tls_key) if config.tls else None
+    tls = config.tls_files
     return Peer(name.strip("[]"), int(port), username, password, tls)
 
 

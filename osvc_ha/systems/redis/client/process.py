@@ -171,7 +171,7 @@ def _await_end(peer: Peer, pid: int, logs: Logs, host: Host) -> None:
         silent = silent if _answers(peer) else now
         if now - silent > END_SECONDS:
             raise ApplyError(f"{peer}: process {pid} still serves {END_SECONDS:g} s after SIGTERM: {logs.last_words()}")
-        if idle.seconds(lambda: processes.switches(pid, host)) > END_SECONDS:
+        if idle.seconds(lambda: processes.switches(pid)) > END_SECONDS:
             raise ApplyError(f"{peer}: process {pid} has done nothing for {END_SECONDS:g} s after SIGTERM; check whether its disk hangs")
         host.sleep(POLL)
 

@@ -39,7 +39,7 @@ def readdress(config: Config, step: Step, host: Host) -> None:
     # Redis shows its address and port on its command line.
     title = f"{former}:{config.port if what == 'server' else config.sentinel_port}"
     if processes.confirm(pid, lambda one: title in " ".join(one.argv).split(), host):
-        daemon.end(f"the {what} at {title}", lambda: [pid] if host.alive(pid) else [], host, (signal.SIGTERM, END_SECONDS))
+        daemon.end_process(f"the {what} at {title}", pid, host, (signal.SIGTERM, END_SECONDS))
     owner = os.stat(file)
     host.replace(file, readdressed(host.read(file) or "", former, step.arg("host"), step.arg("others").split()), 0o600)
     # A container may run as the account that a person has given the file.

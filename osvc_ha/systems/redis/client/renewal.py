@@ -31,14 +31,14 @@ TURN_SECONDS, VOTE_SECONDS = 30.0, 3.0
 def renewals(wanted: Desired, host: Host) -> Iterator[Renewal]:
     """Each that does not show the certificate of ``tls_cert``. Not one to which a person has given another file."""
     config, at = wanted.config, wanted.addresses[wanted.local]
-    files = config.tls_ca, config.tls_cert, config.tls_key
+    files = config.tls_files
 
     def reads_it(conf: Path) -> bool:
         return f"\ntls-cert-file {config.tls_cert}\n" in (host.read(conf, lossy=True) or "").replace('"', "")
 
-    if config.tls and reads_it(server_directory(config) / "redis.conf"):
+    if files and reads_it(server_directory(config) / "redis.conf"):
         yield from renewed(SERVER, (at, config.port), files, True, host)
-    if config.tls and reads_it(sentinel_directory(config) / "sentinel.conf"):
+    if files and reads_it(sentinel_directory(config) / "sentinel.conf"):
         for one in renewed(SENTINEL, (at, config.sentinel_port), files, True, host):
             yield one if config.launch or one.unfit else one._replace(unfit=f"needs a restart; run `osvc-ha restart {config.path} --yes`")
 

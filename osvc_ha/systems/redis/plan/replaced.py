@@ -29,9 +29,9 @@ Sentinel decides everything. Only the writes are held here, and REPLICAOF is sen
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator
+from dataclasses import dataclass
 from typing import Tuple
 
-from osvc_ha.planner.frozen import frozen
 from osvc_ha.planner.types import Plan, Step
 from osvc_ha.sentinel.authority import View, authority, named
 from osvc_ha.systems.redis.state import Actual, Desired, Door, Health, Server
@@ -40,7 +40,7 @@ from .steps import at_server
 from .stop import handover_plan, release
 
 
-@frozen
+@dataclass(frozen=True)
 class Next:
     """steps: to do now. over: look no more until the next event."""
 

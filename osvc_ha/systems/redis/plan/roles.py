@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from enum import Enum
 from typing import Tuple
 
-from osvc_ha.planner.frozen import frozen
 from osvc_ha.sentinel.authority import named
 from osvc_ha.systems.redis.state import Actual, Desired, Health, Sentinel, Server
 
@@ -21,7 +21,7 @@ class Move(Enum):
     REFUSE = "refuse"
 
 
-@frozen
+@dataclass(frozen=True)
 class Part:
     """The role of this node's server. master: whom it replicates from, or "". why: the reason, as a sentence.
 

@@ -7,11 +7,10 @@ means "not one of this service".
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import field
+from dataclasses import dataclass, field
 from enum import Enum
 from typing import Dict, Optional, Tuple
 
-from osvc_ha.planner.frozen import frozen
 from osvc_ha.planner.renewal import Renewal
 from osvc_ha.planner.tuning import Tuning
 from osvc_ha.planner.types import Verb
@@ -53,7 +52,7 @@ HEALTH_WORDS = {
 }
 
 
-@frozen
+@dataclass(frozen=True)
 class Server:
     """One redis-server as it reports itself. ``master``: the server that it replicates from. ``offset`` in bytes, ``uptime`` in seconds.
 
@@ -95,7 +94,7 @@ class Server:
         return self.health is Health.ANSWERS
 
 
-@frozen
+@dataclass(frozen=True)
 class Seen:
     """A replica or another Sentinel as one Sentinel sees it. ``down_for``: milliseconds since s_down, 0 when it is up.
 
@@ -115,7 +114,7 @@ class Seen:
         return not self.flags & {"s_down", "o_down", "disconnected"}
 
 
-@frozen
+@dataclass(frozen=True)
 class Sentinel:
     """One Sentinel as it reports itself. ``monitors`` is false when it does not know the group. Times in milliseconds.
 
@@ -158,7 +157,7 @@ class Sentinel:
         return self.health is Health.ANSWERS and self.monitors
 
 
-@frozen
+@dataclass(frozen=True)
 class Actual:
     """One look at the whole group, from the node ``local``. One Server and one Sentinel for each node of the scope.
 
@@ -205,7 +204,7 @@ class Actual:
         return View(tuple(votes), tuple(claims))
 
 
-@frozen
+@dataclass(frozen=True)
 class Desired:
     """What OpenSVC wants of the group. Node names in scope order.
 

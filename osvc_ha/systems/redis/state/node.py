@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import field
+from dataclasses import dataclass, field
 from typing import Tuple
 
 from osvc_ha.planner.between_members import InForce
-from osvc_ha.planner.frozen import frozen
 
 
-@frozen
+@dataclass(frozen=True)
 class Disk:
     """What this node's directory has: configurations, the master that its Sentinel remembers, and whether there is any data.
 
@@ -38,7 +37,7 @@ class Disk:
     torn: str = ""
 
 
-@frozen
+@dataclass(frozen=True)
 class Door:
     """The runtime socket of one local HAProxy, and this group's backends in it."""
 
@@ -46,7 +45,7 @@ class Door:
     backends: Tuple[str, ...] = ()
 
 
-@frozen
+@dataclass(frozen=True)
 class ReadBack:
     """What the servers have in force, by node. A server that does not tell is missing.
 

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
 from typing import Optional
 
-from osvc_ha.planner.frozen import frozen
 from osvc_ha.planner.values import joined
 from osvc_ha.sentinel.protocol import Reply, spelled
 from osvc_ha.systems.redis.state import NEVER, Health, Seen, Sentinel, Server
@@ -13,7 +13,7 @@ from osvc_ha.systems.redis.state import NEVER, Health, Seen, Sentinel, Server
 WRITTEN = {"aof_last_write_status": "its append-only file", "rdb_last_bgsave_status": "its dump"}
 
 
-@frozen
+@dataclass(frozen=True)
 class Names:
     """Finds the node of an address. ``nodes``: names and resolved addresses, as ``spelled`` writes them -> node."""
 

@@ -3,10 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import field
+from dataclasses import dataclass, field
 from typing import Any, NamedTuple, Optional, Tuple
-
-from osvc_ha.planner.frozen import frozen
 
 from .middlewares import Table
 
@@ -70,7 +68,7 @@ class Known(NamedTuple):
     refusals: Tuple[Refusal, ...] = ()
 
 
-@frozen
+@dataclass(frozen=True)
 class Route:
     """The way to one router of a service, for requests that arrive on this node and find no instance.
 
@@ -117,7 +115,7 @@ class Route:
     unheard: Tuple[str, ...] = ()
 
 
-@frozen
+@dataclass(frozen=True)
 class Settings:
     """What the keywords say about the way between the nodes.
 
@@ -137,7 +135,7 @@ class Settings:
     relay_to: Tuple[str, ...] = ()
 
 
-@frozen
+@dataclass(frozen=True)
 class Actual:
     """One look at the file and at Traefik.
 
@@ -163,7 +161,7 @@ class Actual:
     relayed: Tuple[str, ...] = ()
 
 
-@frozen
+@dataclass(frozen=True)
 class Desired:
     """What the labels and the placement ask for.
 

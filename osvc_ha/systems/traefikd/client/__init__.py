@@ -9,7 +9,7 @@ from collections.abc import Callable, Mapping
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.machine import processes
-from osvc_ha.machine.daemon import Start, after, end
+from osvc_ha.machine.daemon import Start, after, end_process
 from osvc_ha.machine.http_json import get_json
 from osvc_ha.machine.logs import Logs
 from osvc_ha.machine.port_holders import has_port
@@ -42,7 +42,7 @@ def _find(config: Config, host: Host) -> int:
 
 def _answers(config: Config, pid: int, host: Host) -> bool:
     """Another Traefik may have the port."""
-    return bool(pid) and get_json(config.api, "/api/version", host) is not None and has_port(pid, endpoint(config.api)[1], host)
+    return bool(pid) and get_json(config.api, "/api/version", host) is not None and has_port(pid, endpoint(config.api)[1])
 
 
 def _write(config: Config, step: Step, host: Host) -> None:
@@ -70,7 +70,7 @@ def _start(config: Config, step: Step, host: Host) -> None:
 
 def _end(config: Config, step: Step, host: Host) -> None:
     pid = _find(config, host)
-    end("Traefik", lambda: [pid] if host.alive(pid) else [], host, (signal.SIGTERM, END_SECONDS))
+    end_process("Traefik", pid, host, (signal.SIGTERM, END_SECONDS))
 
 
 DO: Mapping[str, Callable[[Config, Step, Host], None]] = {

@@ -7,12 +7,12 @@ import logging
 import os
 import signal
 from collections.abc import Callable, Mapping
+from dataclasses import dataclass
 from functools import partial
 from typing import List, Set, Tuple
 
 from osvc_ha.host import Completed, Host
 from osvc_ha.planner.errors import ApplyError, ObserveError
-from osvc_ha.planner.frozen import frozen
 from osvc_ha.planner.types import Step
 from osvc_ha.systems.volumes.config import Config, Kind
 
@@ -25,7 +25,7 @@ AGAIN_SECONDS = 0.1
 SHOWN = 5
 
 
-@frozen
+@dataclass(frozen=True)
 class Holder:
     """Who keeps a mount busy: pid 0 is the kernel. how: cwd, root, exe, open, map, a loop device, swap, or a mount namespace."""
 

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from typing import Optional, Tuple
 
-from osvc_ha.planner.frozen import frozen
 from osvc_ha.planner.types import Verb
 from osvc_ha.systems.volumes.config import Config
 
@@ -16,7 +16,7 @@ from .touched import Answer, Client, Device, Place
 __all__ = ["Actual", "Answer", "CephFs", "Client", "Desired", "Device", "Mount", "Place", "Volume"]
 
 
-@frozen
+@dataclass(frozen=True)
 class Actual:
     """One look at a volume.
 
@@ -44,7 +44,7 @@ class Actual:
     unheard: str = ""
 
 
-@frozen
+@dataclass(frozen=True)
 class Desired:
     """mounted: None when it may be either. others: living nodes where OpenSVC has the service up, this one not counted; in a flex
     service, none. moves: the service may run on other nodes than this one.

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import json
+from dataclasses import dataclass
 from typing import Tuple
 
 from osvc_ha.planner.errors import ObserveError
-from osvc_ha.planner.frozen import frozen
 
 
-@frozen
+@dataclass(frozen=True)
 class CephFs:
     """One filesystem. ranks: name and state of each metadata server that has one, ``m active``. clients: how many mount it."""
 

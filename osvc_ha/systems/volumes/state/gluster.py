@@ -5,17 +5,17 @@ from __future__ import annotations
 import re
 import xml.etree.ElementTree as Xml
 from collections.abc import Mapping
+from dataclasses import dataclass
 from typing import Optional, Tuple
 
 from osvc_ha.planner.errors import ObserveError
-from osvc_ha.planner.frozen import frozen
 
 # Names of files in split-brain are shown as far as they can be read.
 SHOWN = 5
 COUNTED = re.compile(r"Number of entries: *[0-9]+\Z")
 
 
-@frozen
+@dataclass(frozen=True)
 class Group:
     """Bricks that hold the same files, in order, as ``server:/folder``. needed: how many must be up to write."""
 
@@ -31,7 +31,7 @@ class Group:
         return len(there) >= self.needed or half
 
 
-@frozen
+@dataclass(frozen=True)
 class Volume:
     """A volume, as the servers know it. up: None when they did not tell.
 

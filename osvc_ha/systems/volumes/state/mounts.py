@@ -3,17 +3,17 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import dataclass
 from typing import Optional, Tuple
 
 from osvc_ha.machine.mounts import plain
 from osvc_ha.planner.errors import ObserveError
-from osvc_ha.planner.frozen import frozen
 
 # ext4 of Linux 6.15 and later says the second when errors=remount-ro has struck, and rw beside it.
 READ_ONLY = frozenset({"ro", "emergency_ro", "shutdown"})
 
 
-@frozen
+@dataclass(frozen=True)
 class Mount:
     """One row. device: ``major:minor``. root: the part of the filesystem that is mounted.
 

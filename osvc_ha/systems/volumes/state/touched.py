@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import json
 from collections.abc import Mapping
+from dataclasses import dataclass
 from typing import Any, Tuple
 
 from osvc_ha.planner.errors import ObserveError
-from osvc_ha.planner.frozen import frozen
 
 
-@frozen
+@dataclass(frozen=True)
 class Place:
     """The mount point. path: without symbolic links on the way. link: where it points, when it is one itself.
 
@@ -23,7 +23,7 @@ class Place:
     entries: Tuple[str, ...] = ()
 
 
-@frozen
+@dataclass(frozen=True)
 class Device:
     """What is to be mounted. number: ``major:minor`` of a block device. trouble: why it cannot be used, a sentence; "" when it can.
 
@@ -36,7 +36,7 @@ class Device:
     superblock: str = ""
 
 
-@frozen
+@dataclass(frozen=True)
 class Answer:
     """How a mount answered. hung: not in time. error: the errno's name and the system's words. same: a folder's mount is that folder.
 
@@ -58,7 +58,7 @@ class Answer:
         return not self.hung and not self.error
 
 
-@frozen
+@dataclass(frozen=True)
 class Client:
     """The FUSE process that serves a mount: pid 0 when there is none on this node."""
 
@@ -66,7 +66,7 @@ class Client:
     argv: Tuple[str, ...] = ()
 
 
-@frozen
+@dataclass(frozen=True)
 class Touched:
     """All of it."""
 

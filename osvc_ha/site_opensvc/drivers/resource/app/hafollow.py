@@ -16,4 +16,4 @@ class AppHafollow(HaDriver):
 
     def unprovisioner(self) -> None:
         """There is nothing to provision, but a log to take away."""
-        self._do("unprovision")
+        self.call("unprovision")

@@ -1,7 +1,6 @@
 """disk.hadrbd of agent 2.1: the drbd system as a resource. With ``standby = true`` the other nodes have it up, as Secondary."""
 
-from osvc_ha.agents.v2 import register
-from osvc_ha.agents.v2_disk import HaDisk
+from osvc_ha.agents.v2 import HaDisk, register
 
 DRIVER_GROUP = "disk"
 DRIVER_BASENAME = "hadrbd"

@@ -1,0 +1,19 @@
+"""Asks several nodes at once, so that their time-outs do not add up."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from typing import Dict, TypeVar
+
+KeyT = TypeVar("KeyT")
+ResultT = TypeVar("ResultT")
+
+
+def of_each(ask: Callable[[KeyT], ResultT], nodes: Iterable[KeyT]) -> Dict[KeyT, ResultT]:
+    """Return each node's answer, in the given order. ``ask`` needs a deadline of its own."""
+    # Not at the top: the status of a system on one node does not need it.
+    from concurrent.futures import ThreadPoolExecutor
+
+    asked = tuple(nodes)
+    with ThreadPoolExecutor(len(asked) or 1) as pool:
+        return dict(zip(asked, pool.map(ask, asked)))
