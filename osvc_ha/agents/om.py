@@ -12,7 +12,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, Dict, Optional
 
-from osvc_ha.agents.words import WORDS
+from osvc_ha.cluster.agent_words import WORDS
 from osvc_ha.cluster.reading import parse_json, strings
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError, ConfigError, ObserveError

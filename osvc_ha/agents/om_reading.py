@@ -7,7 +7,7 @@ from functools import partial
 from typing import Any, Dict, List, Tuple
 
 from osvc_ha.agents import raw, rest
-from osvc_ha.agents.words import WORDS
+from osvc_ha.cluster.agent_words import WORDS
 from osvc_ha.cluster.reading import parse_json
 from osvc_ha.cluster.types import Sections
 from osvc_ha.host import Host

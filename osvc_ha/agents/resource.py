@@ -13,8 +13,8 @@ from osvc_ha.agents import servers
 from osvc_ha.agents.last_keywords import Memory, without_mistakes
 from osvc_ha.agents.last_start import LastStart
 from osvc_ha.agents.sockets import local_name
-from osvc_ha.agents.words import FAILED_START, without_secrets
 from osvc_ha.backups import history
+from osvc_ha.cluster.agent_words import FAILED_START, without_secrets
 from osvc_ha.cluster.types import Cluster, Node
 from osvc_ha.host import Host
 from osvc_ha.machine.output import clean

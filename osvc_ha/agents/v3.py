@@ -18,7 +18,7 @@ from collections.abc import Mapping
 from typing import Any, Tuple
 
 from osvc_ha.agents.resource import Resource
-from osvc_ha.agents.words import without_secrets
+from osvc_ha.cluster.agent_words import without_secrets
 from osvc_ha.cluster.types import full_path
 from osvc_ha.machine.extras import missing
 from osvc_ha.machine.output import clean

@@ -9,7 +9,7 @@ from datetime import datetime, timezone
 from pathlib import Path
 from typing import Any, Dict, List
 
-from osvc_ha.agents.words import spelled
+from osvc_ha.cluster.agent_words import spelled
 from osvc_ha.cluster.types import Cluster, short_name
 from osvc_ha.host import Host
 from osvc_ha.machine import durable

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any, NamedTuple, Tuple
 
 from osvc_ha import PROGRAM
-from osvc_ha.agents.words import spelled
+from osvc_ha.cluster.agent_words import spelled
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 
@@ -57,7 +57,7 @@ def recovery_of(system: str) -> Recovery:
 
 
 def by_om(what: str, path: str, cluster: Cluster, nodes: Sequence[str], may_fail: bool = False) -> Iterator[Order]:
-    """A command of agents/words.py for the instance on each of these nodes."""
+    """A command of cluster/agent_words.py for the instance on each of these nodes."""
     return (Order(node, spelled(cluster.agent, what, path=path), may_fail) for node in nodes)
 
 

@@ -6,8 +6,7 @@ import re
 from collections.abc import Iterator
 from typing import NamedTuple, Optional, Tuple
 
-from osvc_ha.cluster.references import filled
-from osvc_ha.cluster.types import Object
+from osvc_ha.cluster.types import Object, filled
 from osvc_ha.planner.measures import Measure, Measures, spoken
 from osvc_ha.planner.types import Facts
 

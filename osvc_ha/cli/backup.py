@@ -21,8 +21,8 @@ from osvc_ha.cli.service import from_snapshot
 from osvc_ha.cli.targets import of_any_node
 from osvc_ha.cli.tree import KINDS
 from osvc_ha.cluster.types import short_name
-from osvc_ha.drill.live.target import STEP_SECONDS, Target
 from osvc_ha.machine import scratch
+from osvc_ha.operations.target import STEP_SECONDS, Target
 from osvc_ha.planner.errors import ApplyError, ConfigError, HaError, ObserveError
 from osvc_ha.planner.types import Verb
 from osvc_ha.registry import find_systems

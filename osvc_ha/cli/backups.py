@@ -11,11 +11,11 @@ from typing import Any, Optional, Tuple
 
 import click
 
-from osvc_ha.agents.words import without_secrets
 from osvc_ha.backups import history
 from osvc_ha.backups.kinds import Storage, backup_of
 from osvc_ha.backups.verdict import BACKUP
 from osvc_ha.cli import options
+from osvc_ha.cluster.agent_words import without_secrets
 from osvc_ha.cluster.types import full_path, short_name
 from osvc_ha.machine.output import clean
 from osvc_ha.machine.processes import identity

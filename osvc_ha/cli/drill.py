@@ -11,11 +11,11 @@ import click
 
 from osvc_ha.cli import options
 from osvc_ha.cli.targets import PATIENCE, of_service
-from osvc_ha.drill.live import course, loads
-from osvc_ha.drill.live.faults import FAULTS, Order, refuse_harmful
-from osvc_ha.drill.live.holder import hold
-from osvc_ha.drill.live.remote import answer
-from osvc_ha.drill.live.target import Target
+from osvc_ha.drill import course, loads
+from osvc_ha.drill.faults import FAULTS, Order, refuse_harmful
+from osvc_ha.operations.holder import hold
+from osvc_ha.operations.remote import answer
+from osvc_ha.operations.target import Target
 from osvc_ha.planner.errors import ConfigError
 from osvc_ha.planner.values import endpoint
 

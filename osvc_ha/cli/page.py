@@ -49,7 +49,7 @@ def group_rows(cluster: Cluster, evaluated: Evaluated, credentials: Path, host: 
 
     The login comes from the group's resource on this node, else from the labels.
     """
-    from osvc_ha.sentinel.access import groups_of
+    from osvc_ha.cli.redis_groups import groups_of
     from osvc_ha.sentinel.connections import links
     from osvc_ha.sentinel.groups import read_answers, view_of
 

@@ -6,8 +6,8 @@ import click
 
 from osvc_ha.cli import options
 from osvc_ha.cli.targets import PATIENCE, of_service
-from osvc_ha.drill.live.rolling import restart, turns
-from osvc_ha.drill.live.target import Target
+from osvc_ha.operations.rolling import restart, turns
+from osvc_ha.operations.target import Target
 
 
 @click.command()

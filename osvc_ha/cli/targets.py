@@ -14,10 +14,10 @@ import click
 from osvc_ha import PROGRAM
 from osvc_ha.cli import options
 from osvc_ha.cluster.types import full_path
-from osvc_ha.drill.live.target import Resource, Target
 from osvc_ha.follower.siblings import resources_in
 from osvc_ha.host import Host
 from osvc_ha.machine.ssh import ssh_to
+from osvc_ha.operations.target import Resource, Target
 from osvc_ha.planner.errors import ConfigError
 from osvc_ha.registry import find_systems
 

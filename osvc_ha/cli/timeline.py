@@ -9,8 +9,8 @@ import click
 
 from osvc_ha.cli import options
 from osvc_ha.cli.targets import of_service
-from osvc_ha.drill.live.target import Target
-from osvc_ha.drill.live.timeline import FOLLOWERS, all_events, last_failover, own_events
+from osvc_ha.drill.timeline import FOLLOWERS, all_events, last_failover, own_events
+from osvc_ha.operations.target import Target
 
 
 @click.command()

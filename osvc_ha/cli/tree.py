@@ -139,7 +139,7 @@ def _try(error: click.ClickException) -> str:
 
 
 def _fail(words: Sequence[str], kind: str, message: str, code: int, found: Optional[dict[str, object]] = None) -> None:
-    from osvc_ha.agents.words import without_secrets
+    from osvc_ha.cluster.agent_words import without_secrets
 
     line = " ".join(without_secrets(clean(message)).split())
     if _wants_json(words):

@@ -115,7 +115,7 @@ def _woken(
     The hook may come from Sentinel, so the fast paths look at once, without waiting for the agent.
     """
     from osvc_ha.agents.follow import follow_agent
-    from osvc_ha.follower.wakeups import follow_file, follow_pokes
+    from osvc_ha.machine.wakeups import follow_file, follow_pokes
 
     agent = follow_agent(host, watch.wake, sight) if snapshot is None else contextlib.nullcontext(watch.wake)
     with agent as look_closely:

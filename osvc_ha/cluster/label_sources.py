@@ -10,8 +10,8 @@ from osvc_ha.cluster.containers import RESOURCE_PREFIX, Container, arguments
 from osvc_ha.cluster.label_options import DNS_OPTIONS, DNS_PREFIX, OPTIONS, PREFIX
 from osvc_ha.cluster.listeners import Problem
 from osvc_ha.cluster.near_misses import may_hold, meant
-from osvc_ha.cluster.references import MOST_ADDED_IN_ALL, filled
-from osvc_ha.cluster.types import Object
+from osvc_ha.cluster.references import MOST_ADDED_IN_ALL
+from osvc_ha.cluster.types import Object, filled
 from osvc_ha.planner.errors import ConfigError
 
 # Of all our labels: osvc.l4., osvc.dns.

@@ -124,3 +124,19 @@ class Discovery(NamedTuple):
 
     listeners: Tuple[Listener, ...]
     problems: Tuple[Problem, ...] = ()
+
+
+class RedisGroup(NamedTuple):
+    """One Sentinel group behind HAProxy: its name here, Sentinel's name for it, where its parts are, and its single-writer backends.
+
+    tls: its servers and Sentinels speak TLS. cert: the file with the certificate and key to show them, if any.
+    """
+
+    id: str
+    master: str
+    servers: Tuple[Tuple[str, str, int], ...]
+    sentinel_port: int
+    auth: str
+    backends: Tuple[str, ...]
+    tls: bool = False
+    cert: str = ""

@@ -20,8 +20,7 @@ from osvc_ha.cluster.label_sources import MAIN, listener_of
 from osvc_ha.cluster.listeners import Listener, Problem
 from osvc_ha.cluster.listening import binds_of
 from osvc_ha.cluster.our_resources import HTTP_PORT, HTTPS_PORT, Binds, fronts_of, values_of
-from osvc_ha.cluster.references import filled
-from osvc_ha.cluster.types import Cluster, Object
+from osvc_ha.cluster.types import Cluster, Object, filled
 from osvc_ha.planner.errors import ConfigError
 from osvc_ha.planner.values import is_address, is_whole, same_host
 

@@ -10,8 +10,7 @@ from collections.abc import Iterator, Mapping
 from types import MappingProxyType
 from typing import Dict, Optional, Tuple
 
-from osvc_ha.cluster.references import filled
-from osvc_ha.cluster.types import Cluster, Object
+from osvc_ha.cluster.types import Cluster, Object, filled
 
 # System -> the keywords that decide about listeners, so a snapshot has them.
 SHOWN: Mapping[str, Tuple[str, ...]] = MappingProxyType(

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import NamedTuple, Optional, Tuple
 
-from osvc_ha.agents.words import FAILED_START, spelled
+from osvc_ha.cluster.agent_words import FAILED_START, spelled
 from osvc_ha.cluster.freezes import NODE, Report, Reports, by_the_agent, hindrance
 from osvc_ha.cluster.types import Cluster, Instance, Object
 

@@ -5,10 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Mapping
 from types import MappingProxyType
-from typing import TYPE_CHECKING, Optional, Tuple
-
-if TYPE_CHECKING:
-    from osvc_ha.cluster.types import Object, Sections
+from typing import Optional, Tuple
 
 _REFERENCE = re.compile(r"\{([^{}]*)\}")
 _DEEPEST = 4
@@ -17,21 +14,6 @@ MOST_ADDED = 65536
 # The same for all values of one service, so that many values cannot take the memory that other services need.
 MOST_ADDED_IN_ALL = 4 * MOST_ADDED
 _NO_WORDS: Mapping[str, str] = MappingProxyType({})
-
-
-def filled(value: str, owner: Object) -> str:
-    """A value with its references filled in.
-
-    {env.x}, {name}, {svcname} and {namespace} are the same on every node. Any other reference stays, and no option accepts its braces.
-    """
-    namespace, _, name = owner.path.split("/")
-    return referred(value, owner.referable, {"name": name, "svcname": name, "namespace": namespace})
-
-
-def settings_of(owner: Object, prefix: str) -> dict[str, str]:
-    """The keys of [env] with this prefix, without it and in lower case -> their values."""
-    own = ((key, value) for key, value in owner.env.items() if key.startswith(prefix))
-    return {key.removeprefix(prefix).lower(): filled(value, owner).strip("\"'") for key, value in own}
 
 
 def referred(value: str, env: Mapping[str, str], words: Mapping[str, str] = _NO_WORDS) -> str:
@@ -61,7 +43,7 @@ def expanded(value: str, look_up: Callable[[str], Optional[str]], deepest: int =
     return value, added
 
 
-def referable(config: Sections) -> Mapping[str, str]:
+def referable(config: Mapping[str, Mapping[str, str]]) -> Mapping[str, str]:
     """The [env] section for filling in references; empty if they would add more than MOST_ADDED_IN_ALL to this config."""
     env, left = config.get("env", _NO_WORDS), MOST_ADDED_IN_ALL
     values = [value for keys in config.values() for value in keys.values() if "{env." in value]

@@ -12,7 +12,7 @@ from functools import cached_property
 from types import MappingProxyType
 from typing import Optional, Tuple
 
-from osvc_ha.cluster.references import referable
+from osvc_ha.cluster.references import referable, referred
 from osvc_ha.planner.errors import ConfigError
 from osvc_ha.planner.values import address, is_address
 
@@ -248,3 +248,18 @@ def short_name(path: str) -> str:
     """``prod/svc/pg`` -> ``prod.pg``, for names of files and of groups."""
     namespace, *_, name = full_path(path).split("/")
     return f"{namespace}.{name}"
+
+
+def filled(value: str, owner: Object) -> str:
+    """A value with its references filled in.
+
+    {env.x}, {name}, {svcname} and {namespace} are the same on every node. Any other reference stays, and no option accepts its braces.
+    """
+    namespace, _, name = owner.path.split("/")
+    return referred(value, owner.referable, {"name": name, "svcname": name, "namespace": namespace})
+
+
+def settings_of(owner: Object, prefix: str) -> dict[str, str]:
+    """The keys of [env] with this prefix, without it and in lower case -> their values."""
+    own = ((key, value) for key, value in owner.env.items() if key.startswith(prefix))
+    return {key.removeprefix(prefix).lower(): filled(value, owner).strip("\"'") for key, value in own}

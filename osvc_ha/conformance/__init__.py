@@ -18,7 +18,7 @@ from osvc_ha.conformance.executed import Executed
 from osvc_ha.conformance.subject import Place
 from osvc_ha.conformance.subjects import find_subject, find_subjects
 from osvc_ha.conformance.verdict import FAIL, NEVER, PASS, SKIP, Failed, NotTried, Verdict
-from osvc_ha.drill.processes import Run, reserve
+from osvc_ha.lab.processes import Run, reserve
 from osvc_ha.planner.errors import ApplyError, ConfigError, HaError
 
 __all__ = [

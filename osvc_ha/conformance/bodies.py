@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import ContextManager, Protocol, Tuple
 
 from osvc_ha.conformance.verdict import Failed
-from osvc_ha.drill.process import Process, residents
+from osvc_ha.lab.process import Process, residents
 
 GONE_SECONDS = 5.0
 UMOUNT_SECONDS = 30.0

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from typing import Dict
 
 from osvc_ha.agents.sockets import find_door
-from osvc_ha.agents.words import UNITS
+from osvc_ha.cluster.agent_words import UNITS
 from osvc_ha.doctor.facts import AgentFacts, Boot
 from osvc_ha.host import Host
 from osvc_ha.machine.certificates import dns_names

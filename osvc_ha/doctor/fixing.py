@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import List, NamedTuple, Set, Tuple
 
 from osvc_ha.agents.feed import Feed
-from osvc_ha.agents.words import DAEMON_PIDS, spelled
+from osvc_ha.cluster.agent_words import DAEMON_PIDS, spelled
 from osvc_ha.doctor.facts import Change, Finding
 from osvc_ha.host import Host
 from osvc_ha.machine.processes import pid_in

@@ -15,7 +15,7 @@ from osvc_ha import __version__, install
 from osvc_ha.agents.feed import Feed
 from osvc_ha.agents.om import Om
 from osvc_ha.agents.sockets import find_door
-from osvc_ha.agents.words import DAEMON_PIDS
+from osvc_ha.cluster.agent_words import DAEMON_PIDS
 from osvc_ha.cluster.labels import discover
 from osvc_ha.cluster.needed_ports import clashes
 from osvc_ha.doctor import PART, dates, node, told
@@ -27,12 +27,12 @@ from osvc_ha.doctor.facts import AgentFacts, Bounds, Facts, Finding, Kept, NodeF
 from osvc_ha.doctor.links import read_links
 from osvc_ha.doctor.unused import unused_values
 from osvc_ha.doctor.used import Settings, Used, used_here
-from osvc_ha.follower.last_look import parse_seen, troubles
 from osvc_ha.host import Host
 from osvc_ha.machine import port_holders, ports
 from osvc_ha.machine.extras import command
 from osvc_ha.machine.secret_files import is_open
 from osvc_ha.planner.errors import HaError, ObserveError
+from osvc_ha.planner.last_check import parse_seen, troubles
 from osvc_ha.registry import SETTINGS, SYSTEMS, find_systems, load_system
 
 RUN = Path("/run/osvc_ha")

@@ -1,4 +1,4 @@
-"""Measured failover tests: real servers, clients from outside, and a record of every operation.
+"""``osvc-ha drill`` and ``osvc-ha timeline``: faults in a running service, and what its clients and logs show.
 
-No driver and no follower imports this.
+No server is started here. What differs between systems is in the file drill.py of each.
 """

@@ -7,13 +7,13 @@ from pathlib import Path
 from typing import Optional, Protocol, Tuple
 
 from osvc_ha.cluster.types import Cluster
+from osvc_ha.follower.fast_path import FastPaths
 from osvc_ha.follower.loop import Followed
 from osvc_ha.follower.old_workers import OldWorkers
 from osvc_ha.follower.survey import Surveyor
 from osvc_ha.follower.unfollowed import Unfollowed
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import HaError
-from osvc_ha.sentinel.fast_path import FastPaths
 
 
 class Companion(Protocol):
@@ -100,7 +100,7 @@ class Masters:
         """Run the threads of each redis resource. HaError when the addresses of one cannot be told."""
         if not self._parts and any(one.system.name == "redis" for one in followed):
             from osvc_ha.follower.cut_off import CutOffMasters
-            from osvc_ha.sentinel.old_master import OldMasters
+            from osvc_ha.follower.old_master import OldMasters
 
             self._parts = OldMasters(self._host), CutOffMasters(self._host)
         for part in self._parts:

@@ -11,12 +11,12 @@ from typing import Optional
 
 from osvc_ha.agents.push import Push, pushing
 from osvc_ha.cluster.types import Cluster
-from osvc_ha.follower.last_look import Seen, render_seen, troubles
 from osvc_ha.follower.last_words import heard
 from osvc_ha.follower.siblings import resources_in
 from osvc_ha.host import Host
 from osvc_ha.machine.output import clean
 from osvc_ha.planner.errors import ApplyError
+from osvc_ha.planner.last_check import Seen, render_seen, troubles
 from osvc_ha.planner.reconcile import Health
 from osvc_ha.planner.types import Status
 

@@ -8,8 +8,7 @@ from collections.abc import Collection, Mapping
 from pathlib import Path
 from typing import Dict, Tuple
 
-from osvc_ha.cluster.references import settings_of
-from osvc_ha.cluster.types import Object
+from osvc_ha.cluster.types import Object, settings_of
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import HaError
 from osvc_ha.planner.tuning import Tried, Tuning

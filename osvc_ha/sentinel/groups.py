@@ -1,6 +1,6 @@
 """The Redis groups behind the listeners: the addresses of their servers and Sentinels, and what each says about who is master.
 
-The logins are those that the listeners' labels name. ``osvc-ha status`` takes them from the redis resources instead (access.py).
+The logins are those that the listeners' labels name. ``osvc-ha status`` takes them from the redis resources instead (cli/redis_groups.py).
 """
 
 from __future__ import annotations
@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Dict, Optional, Tuple
 
+from osvc_ha.cluster.listeners import RedisGroup
 from osvc_ha.host import Host
 from osvc_ha.machine.secret_files import login_in
 from osvc_ha.planner.errors import ConfigError, ObserveError
@@ -17,7 +18,6 @@ from osvc_ha.planner.values import Tls
 from osvc_ha.sentinel.authority import Claim, View, Vote
 from osvc_ha.sentinel.connections import Answer, Command, Links, Peer
 from osvc_ha.sentinel.protocol import spelled
-from osvc_ha.systems.haproxy.plan import RedisGroup
 
 Spots = Mapping[Tuple[str, str], str]
 

@@ -7,8 +7,8 @@ import pytest
 
 from osvc_ha.agents.resource import Resource
 from osvc_ha.cluster.types import Cluster, Instance, Node, Object
-from osvc_ha.drill.processes import reserve
 from osvc_ha.host import Host
+from osvc_ha.lab.processes import reserve
 from osvc_ha.planner.types import Status
 from osvc_ha.registry import load_system
 

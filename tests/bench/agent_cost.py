@@ -14,7 +14,7 @@ from pathlib import Path
 from agent_stage import INGRESS, Agent, HaLab, agents, cpu_seconds, follower_of, inside, serving
 from stage import Say
 
-from osvc_ha.drill.report import Case
+from osvc_ha.lab.report import Case
 from osvc_ha.planner.errors import ApplyError
 
 LEAST_RUNS = 10

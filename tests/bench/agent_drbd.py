@@ -21,8 +21,8 @@ from agent_stage import AGENTS, Agent, AgentLab, Service, agents
 from drbd_promotion import TREE
 from stage import Say
 
-from osvc_ha.drill.report import Case
-from osvc_ha.drill.uml.lab import missing
+from osvc_ha.lab.report import Case
+from osvc_ha.lab.uml.lab import missing
 from osvc_ha.planner.errors import ApplyError
 
 LEAST_RUNS = 5

@@ -20,9 +20,9 @@ from stage import Say, sleep_until
 from web_stage import ADDRESS, HTTP, SHOP, VIP, Web, web_on, why_not
 
 from osvc_ha.drill.ledger import Ledger
-from osvc_ha.drill.load import collect, wait_flowing
-from osvc_ha.drill.processes import wait_until
-from osvc_ha.drill.report import Case
+from osvc_ha.lab.load import collect, wait_flowing
+from osvc_ha.lab.processes import wait_until
+from osvc_ha.lab.report import Case
 from osvc_ha.planner.errors import ApplyError
 
 LEAST_RUNS = 5

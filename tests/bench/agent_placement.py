@@ -15,8 +15,8 @@ from stage import Say
 
 from osvc_ha.agents import raw, rest
 from osvc_ha.cluster.types import full_path
-from osvc_ha.drill.report import Case
 from osvc_ha.host import Host
+from osvc_ha.lab.report import Case
 from osvc_ha.planner.errors import ApplyError
 
 LEAST_RUNS = 10

@@ -20,9 +20,9 @@ from stage import Say
 from writers import OutsideRun
 
 from osvc_ha.agents import rest
-from osvc_ha.drill.mongo_program import find_mongod
-from osvc_ha.drill.report import Case
 from osvc_ha.host import Host
+from osvc_ha.lab.mongo_program import find_mongod
+from osvc_ha.lab.report import Case
 from osvc_ha.planner.errors import ApplyError
 
 # With two agents and two settings, that is twenty power cuts for each system.

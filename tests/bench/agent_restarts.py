@@ -12,7 +12,7 @@ from dataclasses import replace
 from agent_stage import INGRESS, Agent, HaLab, agents, follower_of, inside, serving
 from stage import Say
 
-from osvc_ha.drill.report import Case
+from osvc_ha.lab.report import Case
 from osvc_ha.planner.errors import ApplyError
 
 LEAST_RUNS = 3

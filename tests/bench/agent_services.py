@@ -23,8 +23,8 @@ from agent_stage import INGRESS, LSNR, Agent, agents, cpu_seconds, daemon_of, fo
 from stage import Say
 
 from osvc_ha.agents import raw
-from osvc_ha.drill.report import Case
 from osvc_ha.host import Host
+from osvc_ha.lab.report import Case
 from osvc_ha.planner.errors import ApplyError, ObserveError
 from osvc_ha.planner.types import Status
 

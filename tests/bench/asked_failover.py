@@ -11,11 +11,11 @@ from dataclasses import replace
 
 from stage import TEMPLATES, Say, Seen, cluster, make_ready, settle, writers
 
-from osvc_ha.drill.client import Wire
-from osvc_ha.drill.lab import GROUP, Lab
-from osvc_ha.drill.load import wait_flowing
-from osvc_ha.drill.processes import wait_until
-from osvc_ha.drill.report import Case
+from osvc_ha.lab.client import Wire
+from osvc_ha.lab.load import wait_flowing
+from osvc_ha.lab.processes import wait_until
+from osvc_ha.lab.redis_lab import GROUP, Lab
+from osvc_ha.lab.report import Case
 
 LEAST_RUNS = 20
 READY_SECONDS = 60.0

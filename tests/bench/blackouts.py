@@ -22,7 +22,7 @@ from boot_lab import BootLab
 from boot_writers import SERVICES, Writer, durable_losses, writing
 from stage import Say
 
-from osvc_ha.drill.report import Case
+from osvc_ha.lab.report import Case
 from osvc_ha.planner.errors import ApplyError
 
 LEAST_RUNS = 20

@@ -13,9 +13,9 @@ from pathlib import Path
 
 from stage import DOWN_AFTER, SETTLE_SECONDS, Say, Seen, make_ready, outages_over, settle, sleep_until, writers
 
-from osvc_ha.drill.load import wait_flowing
-from osvc_ha.drill.processes import Run, wait_until
-from osvc_ha.drill.report import Case
+from osvc_ha.lab.load import wait_flowing
+from osvc_ha.lab.processes import Run, wait_until
+from osvc_ha.lab.report import Case
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lab"))
 

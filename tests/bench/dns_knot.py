@@ -18,7 +18,7 @@ from typing import Any, Optional
 
 from stage import Say
 
-from osvc_ha.drill.report import Case
+from osvc_ha.lab.report import Case
 from osvc_ha.planner.errors import ApplyError, HaError
 from osvc_ha.planner.types import Verb
 

@@ -12,9 +12,9 @@ from dataclasses import replace
 from drbd_promotion import STARTER, TREE
 from stage import Say
 
-from osvc_ha.drill.report import Case
-from osvc_ha.drill.uml.drbd import DrbdLab
-from osvc_ha.drill.uml.lab import SNAPSHOT, missing
+from osvc_ha.lab.report import Case
+from osvc_ha.lab.uml.drbd import DrbdLab
+from osvc_ha.lab.uml.lab import SNAPSHOT, missing
 
 LEAST_RUNS = 50
 OWN = Case("drbd promotion: what the guard adds, against drbdadm primary", "s", (), 2.0)

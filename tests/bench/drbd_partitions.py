@@ -17,9 +17,9 @@ from dataclasses import dataclass, replace
 
 from stage import Say
 
-from osvc_ha.drill.report import Case
-from osvc_ha.drill.uml.drbd import HANDLERS, NO_FENCE, DrbdLab
-from osvc_ha.drill.uml.lab import missing
+from osvc_ha.lab.report import Case
+from osvc_ha.lab.uml.drbd import HANDLERS, NO_FENCE, DrbdLab
+from osvc_ha.lab.uml.lab import missing
 from osvc_ha.planner.errors import ApplyError
 
 LEAST_RUNS = 50

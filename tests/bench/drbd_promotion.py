@@ -14,9 +14,9 @@ from pathlib import Path
 
 from stage import Say
 
-from osvc_ha.drill.report import Case
-from osvc_ha.drill.uml.drbd import DrbdLab
-from osvc_ha.drill.uml.lab import SNAPSHOT, missing
+from osvc_ha.lab.report import Case
+from osvc_ha.lab.uml.drbd import DrbdLab
+from osvc_ha.lab.uml.lab import SNAPSHOT, missing
 from osvc_ha.planner.errors import ApplyError
 
 LEAST_RUNS = 10

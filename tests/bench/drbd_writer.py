@@ -9,7 +9,7 @@ import os
 import sys
 import time
 
-from osvc_ha.drill.uml import writer
+from osvc_ha.lab.uml import writer
 
 if __name__ == "__main__":
     mount, first = sys.argv[1:]

@@ -14,9 +14,9 @@ from dataclasses import replace
 
 from stage import Say
 
-from osvc_ha.drill import far_lab
-from osvc_ha.drill.far_scenes import play
-from osvc_ha.drill.report import Case
+from osvc_ha.lab import far_lab
+from osvc_ha.lab.far_scenes import play
+from osvc_ha.lab.report import Case
 
 LEAST_RUNS = 3
 PROFILES = ("30", "100+1", "200", "far3")

@@ -18,12 +18,12 @@ from statistics import median
 
 from stage import Say, sleep_until
 
-from osvc_ha.drill.http_lab import HttpLab
-from osvc_ha.drill.http_programs import why_no_traefik
 from osvc_ha.drill.ledger import Ledger
-from osvc_ha.drill.load import collect, wait_flowing
-from osvc_ha.drill.processes import Run
-from osvc_ha.drill.report import Case
+from osvc_ha.lab.http_lab import HttpLab
+from osvc_ha.lab.http_programs import why_no_traefik
+from osvc_ha.lab.load import collect, wait_flowing
+from osvc_ha.lab.processes import Run
+from osvc_ha.lab.report import Case
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lab"))
 

@@ -14,8 +14,8 @@ from mongo_stage import MongoGroup, Writer, absent, group, make_first
 from stage import Say, timed, until_moved
 
 from osvc_ha.cluster.types import Cluster
-from osvc_ha.drill.processes import listening, wait_until
-from osvc_ha.drill.report import Case
+from osvc_ha.lab.processes import listening, wait_until
+from osvc_ha.lab.report import Case
 from osvc_ha.planner.reconcile import reconcile
 from osvc_ha.planner.types import Verb
 from osvc_ha.systems.haproxy import SYSTEM

@@ -13,7 +13,7 @@ from dataclasses import replace
 from mongo_stage import MongoGroup, Writer, absent, group, make_first
 from stage import Say
 
-from osvc_ha.drill.report import Case
+from osvc_ha.lab.report import Case
 
 LEAST_RUNS = 20
 CATCH_UP, STEP_DOWN = 10, 11

@@ -17,8 +17,8 @@ from typing import Any
 from mongo_stage import MongoGroup, absent, group
 from stage import Say
 
-from osvc_ha.drill.processes import wait_until
-from osvc_ha.drill.report import Case
+from osvc_ha.lab.processes import wait_until
+from osvc_ha.lab.report import Case
 from osvc_ha.planner.errors import NotConverged
 from osvc_ha.planner.types import Verb
 

@@ -9,8 +9,8 @@ from pathlib import Path
 
 from stage import Say
 
-from osvc_ha.drill.mongo_program import why_no_mongod
-from osvc_ha.drill.processes import Run, reserve, wait_until
+from osvc_ha.lab.mongo_program import why_no_mongod
+from osvc_ha.lab.processes import Run, reserve, wait_until
 from osvc_ha.systems.mongo.config import Config
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lab"))

@@ -12,7 +12,7 @@ from dataclasses import replace
 from mongo_stage import ELECTION_MILLISECONDS, absent, by_hand, group
 from stage import Say
 
-from osvc_ha.drill.report import Case
+from osvc_ha.lab.report import Case
 from osvc_ha.planner.errors import ApplyError
 
 LEAST_RUNS = 5

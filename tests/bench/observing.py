@@ -19,15 +19,15 @@ import yaml
 from stage import Say
 
 from osvc_ha.cli.options import Source
-from osvc_ha.drill.lab import Lab
 from osvc_ha.drill.ledger import Ledger
-from osvc_ha.drill.live.loads import Load
-from osvc_ha.drill.live.traffic import Traffic
-from osvc_ha.drill.processes import Run, reserve, wait_until
-from osvc_ha.drill.report import Case
+from osvc_ha.drill.loads import Load
+from osvc_ha.drill.traffic import Traffic
 from osvc_ha.follower.log_lines import Fields
 from osvc_ha.follower.loop import Followed
 from osvc_ha.follower.metrics import Meter
+from osvc_ha.lab.processes import Run, reserve, wait_until
+from osvc_ha.lab.redis_lab import Lab
+from osvc_ha.lab.report import Case
 from osvc_ha.planner.reconcile import judge, reconcile
 from osvc_ha.planner.types import Verb
 from osvc_ha.systems.redis import SYSTEM

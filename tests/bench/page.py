@@ -15,7 +15,7 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any, Optional
 
-from osvc_ha.drill.report import Case, Entry
+from osvc_ha.lab.report import Case, Entry
 
 CURRENT = Path(__file__).with_name("current.json")
 PAGE = Path(__file__).resolve().parents[2] / "docs" / "bench.md"

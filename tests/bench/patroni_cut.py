@@ -14,7 +14,7 @@ from dataclasses import replace
 from patroni_stage import cut_leader, measured, rows_of, serving
 from stage import Say
 
-from osvc_ha.drill.report import Case
+from osvc_ha.lab.report import Case
 
 LEAST_RUNS = 20
 WAYS = {"template": {}, "Patroni alone": {"followed": False, "ttl": 30, "loop_wait": 10, "retry_timeout": 10}}

@@ -13,7 +13,7 @@ from functools import partial
 from patroni_stage import measured, rows_of, serving
 from stage import Say, sleep_until
 
-from osvc_ha.drill.report import Case
+from osvc_ha.lab.report import Case
 from osvc_ha.systems.etcd.client.process import find
 from osvc_ha.systems.etcd.config import Config
 

@@ -15,7 +15,7 @@ from functools import partial
 from patroni_stage import cut_leader, measured, serving
 from stage import Say, timed, until_moved
 
-from osvc_ha.drill.report import Case
+from osvc_ha.lab.report import Case
 
 LEAST_RUNS = 20
 MOVE, KILL, CUT = "planned move", "the leader's PostgreSQL is killed", "the leader is cut off"

@@ -12,11 +12,11 @@ from pathlib import Path
 
 from stage import sleep_until
 
-from osvc_ha.drill.load import wait_flowing
-from osvc_ha.drill.postgres_programs import why_no_patroni
-from osvc_ha.drill.processes import Run
-from osvc_ha.drill.scenes import run_under
 from osvc_ha.follower.loop import UNWELL
+from osvc_ha.lab.load import wait_flowing
+from osvc_ha.lab.postgres_programs import why_no_patroni
+from osvc_ha.lab.processes import Run
+from osvc_ha.lab.scenes import run_under
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lab"))
 

@@ -14,9 +14,9 @@ from dataclasses import replace
 from patroni_stage import Nodes
 from stage import Say
 
-from osvc_ha.drill.postgres_programs import why_no_patroni
-from osvc_ha.drill.processes import Run, reserve
-from osvc_ha.drill.report import Case
+from osvc_ha.lab.postgres_programs import why_no_patroni
+from osvc_ha.lab.processes import Run, reserve
+from osvc_ha.lab.report import Case
 
 LEAST_RUNS = 20
 FIGURES = (

@@ -15,10 +15,10 @@ from dataclasses import replace
 
 from stage import DOWN_AFTER, SETTLE_SECONDS, Say, Seen, cluster, make_ready, outages_over, settle, sleep_until, writers
 
-from osvc_ha.drill.lab import Lab
-from osvc_ha.drill.load import wait_flowing
-from osvc_ha.drill.processes import wait_until
-from osvc_ha.drill.report import Case
+from osvc_ha.lab.load import wait_flowing
+from osvc_ha.lab.processes import wait_until
+from osvc_ha.lab.redis_lab import Lab
+from osvc_ha.lab.report import Case
 
 LEAST_RUNS = 10
 LONG_SECONDS = DOWN_AFTER / 1000 + 3.0

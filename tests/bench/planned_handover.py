@@ -10,8 +10,8 @@ from dataclasses import replace
 
 from stage import Say, Seen, cluster, settle, timed, until_moved, writers
 
-from osvc_ha.drill.load import wait_flowing
-from osvc_ha.drill.report import Case
+from osvc_ha.lab.load import wait_flowing
+from osvc_ha.lab.report import Case
 
 LEAST_RUNS = 20
 LOST = Case("planned handover: acknowledged writes lost", "writes", (), 0, 0)

@@ -18,10 +18,10 @@ from pgbench_writer import CLIENTS, SCRIPT, TABLES, Account, acknowledged, rows_
 from postgres_server import PROGRAMS, why_no_postgres
 from stage import Say
 
-from osvc_ha.drill.report import Case
-from osvc_ha.drill.uml.drbd import DrbdLab
-from osvc_ha.drill.uml.guest import addresses
-from osvc_ha.drill.uml.lab import SNAPSHOT, missing
+from osvc_ha.lab.report import Case
+from osvc_ha.lab.uml.drbd import DrbdLab
+from osvc_ha.lab.uml.guest import addresses
+from osvc_ha.lab.uml.lab import SNAPSHOT, missing
 from osvc_ha.planner.errors import ApplyError
 
 LEAST_RUNS = 20

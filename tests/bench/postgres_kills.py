@@ -20,8 +20,8 @@ from pgbench_writer import PgbenchWriter, crash
 from postgres_server import PATIENCE, PROGRAMS, Server, why_no_postgres
 from stage import Say
 
-from osvc_ha.drill.processes import Run, reserve
-from osvc_ha.drill.report import Case
+from osvc_ha.lab.processes import Run, reserve
+from osvc_ha.lab.report import Case
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.systems.postgres.client.account import as_owner, environment
 

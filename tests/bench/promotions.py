@@ -10,7 +10,7 @@ import time
 from types import TracebackType
 from typing import Optional
 
-from osvc_ha.drill.lab import Lab
+from osvc_ha.lab.redis_lab import Lab
 from osvc_ha.planner.errors import ApplyError
 
 EVENT = b"+promoted-slave"

@@ -20,10 +20,10 @@ from stage import Say, cluster
 
 from osvc_ha.cluster.snapshot import cluster_from_snapshot
 from osvc_ha.cluster.types import Cluster
-from osvc_ha.drill.lab import Lab
 from osvc_ha.drill.ledger import Outcome, summarise
-from osvc_ha.drill.load import collect, start_client, wait_flowing
-from osvc_ha.drill.report import Case
+from osvc_ha.lab.load import collect, start_client, wait_flowing
+from osvc_ha.lab.redis_lab import Lab
+from osvc_ha.lab.report import Case
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.planner.reconcile import reconcile
 from osvc_ha.planner.types import Verb

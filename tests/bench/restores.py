@@ -17,11 +17,11 @@ import pymongo
 import redis
 from stage import Say
 
-from osvc_ha.drill.lab import Lab
-from osvc_ha.drill.mongo_lab import MongoLab
-from osvc_ha.drill.processes import Run, reserve, wait_until
-from osvc_ha.drill.programs import find_program
-from osvc_ha.drill.report import Case
+from osvc_ha.lab.mongo_lab import MongoLab
+from osvc_ha.lab.processes import Run, reserve, wait_until
+from osvc_ha.lab.programs import find_program
+from osvc_ha.lab.redis_lab import Lab
+from osvc_ha.lab.report import Case
 
 LEAST_RUNS = 3
 THOUSAND, SECONDS = 1000, 900.0

@@ -60,8 +60,8 @@ import thousand_listeners
 import thousand_routes
 import watching_cost
 
-from osvc_ha.drill.report import Case, write_bench
 from osvc_ha.host import Host
+from osvc_ha.lab.report import Case, write_bench
 from osvc_ha.planner.errors import HaError
 
 REPORT = Path(__file__).resolve().parents[2] / "build" / "bench.json"

@@ -14,7 +14,7 @@ from redis.retry import Retry
 from redis.sentinel import MasterNotFoundError, Sentinel
 
 from osvc_ha.drill.ledger import Op, Outcome
-from osvc_ha.drill.worker import work
+from osvc_ha.lab.worker import work
 
 TIMEOUT = 1.0
 

@@ -17,9 +17,9 @@ from statistics import median
 from stage import Say
 
 from osvc_ha.cluster.types import Cluster, Instance, Node, Object
-from osvc_ha.drill.processes import Run, listening, reserve, wait_until
-from osvc_ha.drill.report import Case
 from osvc_ha.host import Host
+from osvc_ha.lab.processes import Run, listening, reserve, wait_until
+from osvc_ha.lab.report import Case
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.planner.reconcile import reconcile
 from osvc_ha.planner.types import Verb

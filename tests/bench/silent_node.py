@@ -18,11 +18,11 @@ from pathlib import Path
 
 from stage import SETTLE_SECONDS, Say, make_ready, settle, sleep_until, writers
 
-from osvc_ha.drill.load import wait_flowing
-from osvc_ha.drill.mongo_lab import SET
-from osvc_ha.drill.mongo_program import why_no_mongod
-from osvc_ha.drill.processes import Run, wait_until
-from osvc_ha.drill.report import Case
+from osvc_ha.lab.load import wait_flowing
+from osvc_ha.lab.mongo_lab import SET
+from osvc_ha.lab.mongo_program import why_no_mongod
+from osvc_ha.lab.processes import Run, wait_until
+from osvc_ha.lab.report import Case
 from osvc_ha.systems.mongo.config import Config as MongoConfig
 from osvc_ha.systems.redis.config import Config as RedisConfig
 

@@ -21,12 +21,12 @@ from pathlib import Path
 
 from stage import TEMPLATES, Say, Seen, settle, sleep_until, writers
 
-from osvc_ha.drill.client import Wire
-from osvc_ha.drill.lab import GROUP, Lab
-from osvc_ha.drill.load import wait_flowing
-from osvc_ha.drill.process import residents
-from osvc_ha.drill.processes import Run
-from osvc_ha.drill.report import Case
+from osvc_ha.lab.client import Wire
+from osvc_ha.lab.load import wait_flowing
+from osvc_ha.lab.process import residents
+from osvc_ha.lab.processes import Run
+from osvc_ha.lab.redis_lab import GROUP, Lab
+from osvc_ha.lab.report import Case
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lab"))
 

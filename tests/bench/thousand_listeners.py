@@ -17,9 +17,9 @@ from typing import Any
 import yaml
 from stage import Say
 
-from osvc_ha.drill.processes import Reserved, Run, reserve
-from osvc_ha.drill.report import Case
 from osvc_ha.host import Host
+from osvc_ha.lab.processes import Reserved, Run, reserve
+from osvc_ha.lab.report import Case
 from osvc_ha.planner.errors import ApplyError
 
 LEAST_RUNS = 10

@@ -14,12 +14,12 @@ import yaml
 from stage import Say, sleep_until
 
 from osvc_ha.cluster.types import Cluster, Instance, Node, Object
-from osvc_ha.drill.http_client import Visitor
-from osvc_ha.drill.http_lab import HttpLab
-from osvc_ha.drill.http_programs import DOMAIN, why_no_traefik
 from osvc_ha.drill.ledger import Outcome
-from osvc_ha.drill.processes import Run, reserve, wait_until
-from osvc_ha.drill.report import Case
+from osvc_ha.lab.http_client import Visitor
+from osvc_ha.lab.http_lab import HttpLab
+from osvc_ha.lab.http_programs import DOMAIN, why_no_traefik
+from osvc_ha.lab.processes import Run, reserve, wait_until
+from osvc_ha.lab.report import Case
 from osvc_ha.planner.reconcile import reconcile
 from osvc_ha.planner.types import Verb
 from osvc_ha.systems.traefik import SYSTEM

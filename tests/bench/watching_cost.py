@@ -12,7 +12,7 @@ from dataclasses import replace
 
 from stage import Say
 
-from osvc_ha.drill.report import Case
+from osvc_ha.lab.report import Case
 from osvc_ha.planner.errors import ApplyError
 
 LEAST_RUNS = 10

@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from osvc_ha.cli import drbd_asked, drbd_check, drbd_status
 from osvc_ha.systems.drbd.client import kernel, marks
+from osvc_ha.systems.drbd.commands import check, shared, status
 
 if TYPE_CHECKING:
     from conftest import Command
@@ -50,8 +50,8 @@ def node(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Node:
         monkeypatch.setenv("PATH", f"{programs}:{os.environ['PATH']}")
         monkeypatch.setattr(marks, "NOTES", tmp_path)
         monkeypatch.setattr(kernel, "PROC", now / "proc_drbd")
-        monkeypatch.setattr(drbd_status, "PROC", now / "proc_drbd")
-        for module in (drbd_asked, drbd_check, drbd_status):
+        monkeypatch.setattr(status, "PROC", now / "proc_drbd")
+        for module in (shared, check, status):
             monkeypatch.setattr(module, "local_name", lambda: local)
         return log
 
@@ -114,7 +114,7 @@ def test_status_knows_its_resources(osvc_ha: Command, node: Node) -> None:
 def test_status_says_that_the_module_is_missing(osvc_ha: Command, node: Node, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """drbdadm reads no file then, so the resource is known by the name of its own."""
     node("n2", "not_in_kernel")
-    for module in (kernel, drbd_status):
+    for module in (kernel, status):
         monkeypatch.setattr(module, "PROC", tmp_path / "nothing")
     (tmp_path / "bin" / "drbdadm").write_text("#!/bin/sh\necho 'modinfo: ERROR: Module drbd not found.' >&2\n[ $1 = --version ]\n")
     (tmp_path / "r0.res").write_text("resource r0 {}\n")

@@ -16,8 +16,8 @@ from osvc_ha.conformance.bodies import Processes
 from osvc_ha.conformance.executed import Executed
 from osvc_ha.conformance.held import held
 from osvc_ha.conformance.subject import Place, Subject, ready_at_once
-from osvc_ha.drill.processes import Run
 from osvc_ha.host import Host
+from osvc_ha.lab.processes import Run
 from osvc_ha.planner.errors import ConfigError
 from osvc_ha.registry import SYSTEMS, load_system
 

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from osvc_ha.agents.words import DAEMON_PIDS
+from osvc_ha.cluster.agent_words import DAEMON_PIDS
 from osvc_ha.doctor import examine
 from osvc_ha.doctor.facts import AgentFacts, Boot, Facts, Finding, Heartbeat, Links, NodeFacts, Program, Socket, Watcher
 from osvc_ha.install.state import EVENTS, rejoin_section

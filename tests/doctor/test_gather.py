@@ -14,9 +14,9 @@ import pytest
 from osvc_ha.doctor import find_checks, gather
 from osvc_ha.doctor.facts import AgentFacts, Facts, Program
 from osvc_ha.doctor.used import Used
-from osvc_ha.follower.last_look import Seen, render_seen
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ObserveError
+from osvc_ha.planner.last_check import Seen, render_seen
 from osvc_ha.planner.reconcile import Health
 from osvc_ha.planner.types import Status
 

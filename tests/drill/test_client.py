@@ -5,7 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from osvc_ha.drill import worker
+from osvc_ha.lab import worker
 
 
 def test_client_keeps_its_rate_and_never_hurries_to_catch_up(monkeypatch):

@@ -15,9 +15,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from osvc_ha.drill.process import Process, residents
-from osvc_ha.drill.processes import Reserved, Run, listening, reserve, wait_until
 from osvc_ha.host import Host
+from osvc_ha.lab.process import Process, residents
+from osvc_ha.lab.processes import Reserved, Run, listening, reserve, wait_until
 from osvc_ha.planner.errors import ApplyError
 
 
@@ -111,7 +111,7 @@ def test_a_costly_condition_leaves_the_cpu_to_the_servers(monkeypatch: pytest.Mo
     rests, answers = [], iter([False, True])
     script = "import time\nwhile time.process_time() < 0.1: pass"
     # Only this module's clock: threads of earlier tests sleep, too.
-    monkeypatch.setattr("osvc_ha.drill.processes.time", SimpleNamespace(**{**vars(time), "sleep": rests.append}))
+    monkeypatch.setattr("osvc_ha.lab.processes.time", SimpleNamespace(**{**vars(time), "sleep": rests.append}))
     wait_until("the second answer", lambda: subprocess.call([sys.executable, "-c", script]) == 0 and next(answers), 60)
     assert len(rests) == 1 and 0.4 <= rests[0] <= 1.0
 

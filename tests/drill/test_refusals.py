@@ -3,10 +3,10 @@
 import pytest
 
 from osvc_ha.cluster.types import Cluster, Instance, Node, Object
-from osvc_ha.drill.live.faults import Order, refuse_harmful
-from osvc_ha.drill.live.loads import of_page
-from osvc_ha.drill.live.rolling import turns
-from osvc_ha.drill.live.target import Target
+from osvc_ha.drill.faults import Order, refuse_harmful
+from osvc_ha.drill.loads import of_page
+from osvc_ha.operations.rolling import turns
+from osvc_ha.operations.target import Target
 from osvc_ha.planner.errors import HaError
 
 PATH, NODES = "prod/svc/a", ("n1", "n2", "n3")

@@ -12,14 +12,14 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from osvc_ha.drill.drbd_scenes import DRBD_SCENES
-from osvc_ha.drill.http_scenes import HTTP_SCENES
 from osvc_ha.drill.ledger import Ledger, Op, Outcome, summarise
-from osvc_ha.drill.mongo_scenes import MONGO_SCENES
-from osvc_ha.drill.patroni_scenes import PATRONI_SCENES
-from osvc_ha.drill.report import Case, SceneResult, entries, print_scenes, write_bench
-from osvc_ha.drill.scenes import DRILL_SCENES, SCENES
 from osvc_ha.host import Host
+from osvc_ha.lab.drbd_scenes import DRBD_SCENES
+from osvc_ha.lab.http_scenes import HTTP_SCENES
+from osvc_ha.lab.mongo_scenes import MONGO_SCENES
+from osvc_ha.lab.patroni_scenes import PATRONI_SCENES
+from osvc_ha.lab.report import Case, SceneResult, entries, print_scenes, write_bench
+from osvc_ha.lab.scenes import DRILL_SCENES, SCENES
 from osvc_ha.planner.errors import ApplyError, ConfigError
 
 runs = st.lists(st.floats(0.001, 1000), min_size=1, max_size=20).map(tuple)

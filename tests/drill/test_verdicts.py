@@ -8,11 +8,10 @@ from types import SimpleNamespace
 import pytest
 from click.testing import CliRunner
 
-from osvc_ha.cli import demo
-from osvc_ha.drill import drbd_scenes, mongo_scenes, patroni_scenes, scenes
-from osvc_ha.drill.events import Logs
 from osvc_ha.drill.ledger import Summary
-from osvc_ha.drill.scenes import UNNOTICED, Limits, judge, one_leader
+from osvc_ha.lab import cli, drbd_scenes, mongo_scenes, patroni_scenes, scenes
+from osvc_ha.lab.events import Logs
+from osvc_ha.lab.scenes import UNNOTICED, Limits, judge, one_leader
 from osvc_ha.planner.errors import ApplyError
 
 CALM = Summary(1, None, 0.02, 0.01, 0, 100, 0, 0, 0, {"ok": 100})
@@ -104,8 +103,8 @@ def test_a_drbd_scene_is_judged_by_its_writes_and_roles(lost, wrote_on, roles, w
 def test_the_exit_code_follows_the_verdicts(monkeypatch, lost, code):
     """A slow scene ends with 0, and an unsafe one with 1."""
     seen = replace(CALM, outage_persistent=9.0, lost=lost)
-    monkeypatch.setattr(demo, "_play_processes", lambda show: show.run([(1, scenes.SCENES[0])], lambda *_: judge("calm", Limits(), seen)))
-    done = CliRunner().invoke(demo.command)
+    monkeypatch.setattr(cli, "_play_processes", lambda show: show.run([(1, scenes.SCENES[0])], lambda *_: judge("calm", Limits(), seen)))
+    done = CliRunner().invoke(cli.command)
     assert done.exit_code == code and "remark: a writer waited 9.00 s" in done.output
 
 
@@ -116,6 +115,6 @@ def test_an_error_does_not_take_the_table_with_it(monkeypatch):
         show.run([(1, scenes.SCENES[0])], lambda *_: judge("calm", Limits(), CALM))
         raise ApplyError("timed out")
 
-    monkeypatch.setattr(demo, "_play_processes", play)
-    done = CliRunner().invoke(demo.command)
+    monkeypatch.setattr(cli, "_play_processes", play)
+    done = CliRunner().invoke(cli.command)
     assert isinstance(done.exception, ApplyError) and " 1  calm " in done.output and "Passed" not in done.output

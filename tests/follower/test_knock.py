@@ -8,8 +8,8 @@ from collections.abc import Iterator
 
 import pytest
 
-from osvc_ha.drill.processes import wait_until
 from osvc_ha.follower.knock import MOST, Door
+from osvc_ha.lab.processes import wait_until
 
 ADDRESS = "127.0.1.79"
 

@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from osvc_ha.follower.last_look import Seen, parse_seen, render_seen
+from osvc_ha.planner.last_check import Seen, parse_seen, render_seen
 from osvc_ha.planner.reconcile import Health
 from osvc_ha.planner.types import Status
 

@@ -13,8 +13,8 @@ import pytest
 
 from osvc_ha.cluster.types import Cluster, Node
 from osvc_ha.follower.loop import Followed, StoppableHost, Watch
-from osvc_ha.follower.wakeups import follow_file
 from osvc_ha.host import Host
+from osvc_ha.machine.wakeups import follow_file
 from osvc_ha.planner.errors import ApplyError, ObserveError
 from osvc_ha.planner.types import Follows, Step, System
 

@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 
 from osvc_ha.cluster.types import Cluster, Instance, Node, Object
-from osvc_ha.follower.last_look import Seen, parse_seen
 from osvc_ha.follower.report import Teller
 from osvc_ha.host import Host
+from osvc_ha.planner.last_check import Seen, parse_seen
 from osvc_ha.planner.reconcile import Health
 from osvc_ha.planner.types import Status
 from osvc_ha.testing import FakeHost

@@ -14,7 +14,7 @@ from typing import Any
 
 import pytest
 
-from osvc_ha.follower.wakeups import follow_pokes
+from osvc_ha.machine.wakeups import follow_pokes
 from osvc_ha.planner.errors import ConfigError
 
 HOOK = Path(__file__).parents[2] / "hooks" / "placement"

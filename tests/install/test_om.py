@@ -8,7 +8,7 @@ import pytest
 
 from osvc_ha.agents import om as module
 from osvc_ha.agents.om import Om, find_om
-from osvc_ha.agents.words import spelled
+from osvc_ha.cluster.agent_words import spelled
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError, ConfigError, ObserveError
 

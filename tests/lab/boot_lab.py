@@ -19,9 +19,9 @@ from ha_lab import TEMPLATES, HaLab
 from namespaces import Contents
 from pasted import NODES, Block, blocks, runbooks
 
-from osvc_ha.agents.words import spelled
-from osvc_ha.drill.mongo_program import find_mongod
+from osvc_ha.cluster.agent_words import spelled
 from osvc_ha.host import Completed
+from osvc_ha.lab.mongo_program import find_mongod
 
 PATIENCE = 300.0
 # What the vendor's package of agent 3 has in its unit, and a cluster notices: the order, the watchdog, and servers that outlive a stop.

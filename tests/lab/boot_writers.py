@@ -16,7 +16,7 @@ from typing import Any
 
 from boot_lab import BootLab
 
-from osvc_ha.drill.live.parts import LONG, drill_of
+from osvc_ha.drill.parts import LONG, drill_of
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import HaError
 from osvc_ha.registry import load_system

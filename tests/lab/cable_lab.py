@@ -11,11 +11,11 @@ import socket
 from collections.abc import Mapping
 from typing import Optional
 
-from osvc_ha.drill.apart import apart, why_not
-from osvc_ha.drill.lab import Lab
-from osvc_ha.drill.mongo_lab import MongoLab
-from osvc_ha.drill.processes import Reserved, Run, listening, wait_until
 from osvc_ha.host import Host
+from osvc_ha.lab.apart import apart, why_not
+from osvc_ha.lab.mongo_lab import MongoLab
+from osvc_ha.lab.processes import Reserved, Run, listening, wait_until
+from osvc_ha.lab.redis_lab import Lab
 from osvc_ha.planner.errors import ApplyError
 
 NETWORK = "10.0.0"

@@ -18,7 +18,7 @@ from typing import Any
 
 from signals import send
 
-from osvc_ha.drill.processes import reserve
+from osvc_ha.lab.processes import reserve
 
 PROGRAMS = ("ceph", "ceph-mon", "ceph-mgr", "ceph-osd", "ceph-mds", "ceph-fuse", "monmaptool")
 CONF = """[global]

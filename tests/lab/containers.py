@@ -11,8 +11,8 @@ from typing import Tuple
 
 from namespaces import Machines
 
-from osvc_ha.drill.mongo_program import find_mongod
 from osvc_ha.host import Host
+from osvc_ha.lab.mongo_program import find_mongod
 
 
 @dataclass(frozen=True)

@@ -24,8 +24,8 @@ import dns.query
 import dns.rcode
 import dns.rdatatype
 
-from osvc_ha.drill.process import Process
-from osvc_ha.drill.processes import Run, wait_until
+from osvc_ha.lab.process import Process
+from osvc_ha.lab.processes import Run, wait_until
 
 ZONE = "example.com"
 KEY = "osvc-ha"

@@ -26,9 +26,9 @@ from osvc_ha.cli.settings import settings_from
 from osvc_ha.cluster import snapshot, v2, v3
 from osvc_ha.cluster.reading import parse_json
 from osvc_ha.cluster.types import Cluster, Instance, Node, Object
-from osvc_ha.drill.http_lab import HttpLab
-from osvc_ha.drill.processes import Run, reserve
 from osvc_ha.host import Host
+from osvc_ha.lab.http_lab import HttpLab
+from osvc_ha.lab.processes import Run, reserve
 from osvc_ha.machine.text import decoded
 from osvc_ha.planner.errors import HaError
 from osvc_ha.planner.reconcile import reconcile

@@ -13,7 +13,7 @@ from typing import Any
 
 import pytest
 
-from osvc_ha.drill.uml.lab import missing, why_no_boot
+from osvc_ha.lab.uml.lab import missing, why_no_boot
 from osvc_ha.registry import SYSTEMS
 
 TESTS = Path(__file__).parents[1]

@@ -11,7 +11,7 @@ from mongods import NAME, Writer, ask, primary_of, small_mongod, states
 from placed_group import PlacedGroup
 from signals import send
 
-from osvc_ha.drill.processes import Run, listening, wait_until
+from osvc_ha.lab.processes import Run, listening, wait_until
 from osvc_ha.planner.types import Verb
 from osvc_ha.systems.mongo import SYSTEM
 from osvc_ha.systems.mongo.client import observe

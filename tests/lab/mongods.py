@@ -9,13 +9,13 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, Optional
 
-from osvc_ha.drill import mongo_client
 from osvc_ha.drill.ledger import Ledger, parse_ops
-from osvc_ha.drill.live.parts import SCRATCH
-from osvc_ha.drill.load import importable
-from osvc_ha.drill.mongo_program import find_mongod
-from osvc_ha.drill.process import Process
-from osvc_ha.drill.processes import Run, listening, wait_until
+from osvc_ha.drill.parts import SCRATCH
+from osvc_ha.lab import mongo_client
+from osvc_ha.lab.load import importable
+from osvc_ha.lab.mongo_program import find_mongod
+from osvc_ha.lab.process import Process
+from osvc_ha.lab.processes import Run, listening, wait_until
 
 PATIENCE = 60.0
 NAME = "grp"
@@ -125,7 +125,7 @@ def primary_of(addresses: Mapping[str, str], port: int, **client: Any) -> str:
 
 
 class Writer:
-    """The drill's client (osvc_ha/drill/mongo_client.py), which writes with w:majority while its context lasts."""
+    """The drill's client (osvc_ha/lab/mongo_client.py), which writes with w:majority while its context lasts."""
 
     def __init__(
         self,

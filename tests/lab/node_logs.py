@@ -15,7 +15,7 @@ from typing import Any
 import pytest
 from namespaces import Machines
 
-from osvc_ha.drill.processes import Run
+from osvc_ha.lab.processes import Run
 
 LAST_LINES, LAST_BYTES, LINE_WIDTH = 60, 1_000_000, 500
 # Most lines of mongod are about connections and checkpoints.

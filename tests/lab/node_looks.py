@@ -11,9 +11,9 @@ from agent_lab import Lab
 from ha_lab import PID_FILE
 
 from osvc_ha.agents import raw, rest
-from osvc_ha.follower.last_look import Seen, parse_seen
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError, ObserveError
+from osvc_ha.planner.last_check import Seen, parse_seen
 
 LSNR = {"2.1": "/var/lib/opensvc/lsnr/lsnr.sock", "3": "/var/lib/opensvc/lsnr/http.sock"}
 HAPROXY = "/run/osvc_ha/haproxy/haproxy.sock"

@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 import yaml
 
-from osvc_ha.drill.lab import Lab
-from osvc_ha.drill.shells import via
+from osvc_ha.lab.redis_lab import Lab
+from osvc_ha.lab.shells import via
 
 PATIENCE = 120
 

@@ -10,10 +10,10 @@ import yaml
 from operated import PATIENCE, Operated
 from signals import send
 
-from osvc_ha.drill.patroni_lab import PatroniLab
-from osvc_ha.drill.postgres_programs import find_programs, server_account
-from osvc_ha.drill.processes import wait_until
-from osvc_ha.drill.programs import find_program
+from osvc_ha.lab.patroni_lab import PatroniLab
+from osvc_ha.lab.postgres_programs import find_programs, server_account
+from osvc_ha.lab.processes import wait_until
+from osvc_ha.lab.programs import find_program
 from osvc_ha.machine.accounts import give, own_folder, run_as
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.systems.patroni.client.process import find

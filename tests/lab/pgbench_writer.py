@@ -14,8 +14,8 @@ from pathlib import Path
 from postgres_server import PATIENCE, Server
 
 from osvc_ha.drill.ledger import Ledger, Op, Outcome, lost
-from osvc_ha.drill.process import Process
-from osvc_ha.drill.processes import wait_until
+from osvc_ha.lab.process import Process
+from osvc_ha.lab.processes import wait_until
 
 CLIENTS = 4
 TABLES = """

@@ -8,8 +8,8 @@ import os
 from collections.abc import Mapping
 
 from osvc_ha.cluster.types import Cluster, Instance, Node, Object
-from osvc_ha.drill.processes import Run, wait_until
 from osvc_ha.host import Host
+from osvc_ha.lab.processes import Run, wait_until
 from osvc_ha.planner.reconcile import reconcile
 from osvc_ha.planner.types import Verb
 from osvc_ha.systems.haproxy import SYSTEM

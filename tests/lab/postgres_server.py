@@ -12,8 +12,8 @@ from pathlib import Path
 from signals import send
 
 from osvc_ha.cluster.types import Cluster, Instance, Node, Object
-from osvc_ha.drill.processes import Run
 from osvc_ha.host import Host
+from osvc_ha.lab.processes import Run
 from osvc_ha.planner.reconcile import Health, Outcome, reconcile, status
 from osvc_ha.planner.types import Step, Verb
 from osvc_ha.systems.postgres import SYSTEM

@@ -6,7 +6,7 @@ import signal
 import subprocess
 from collections.abc import Iterator
 
-from osvc_ha.drill.process import await_stopped
+from osvc_ha.lab.process import await_stopped
 
 
 def send(pid: int, number: int) -> None:

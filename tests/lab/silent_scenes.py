@@ -13,9 +13,9 @@ from cable_lab import CableLab, MongoCableLab
 from mongods import Writer, ask
 from node_logs import logs_in
 
-from osvc_ha.drill.mongo_lab import SET
-from osvc_ha.drill.processes import Run, wait_until
 from osvc_ha.host import Host
+from osvc_ha.lab.mongo_lab import SET
+from osvc_ha.lab.processes import Run, wait_until
 from osvc_ha.systems.mongo.client.handover import line_up
 from osvc_ha.systems.mongo.client.link import Peer
 

@@ -19,9 +19,9 @@ from agent_lab import OSVC_HA, Agent, Blueprint
 import osvc_ha
 from osvc_ha.cluster.snapshot import cluster_from_snapshot
 from osvc_ha.cluster.types import Cluster, Instance
-from osvc_ha.drill.uml import guest
-from osvc_ha.drill.uml.lab import Lab
 from osvc_ha.host import Completed
+from osvc_ha.lab.uml import guest
+from osvc_ha.lab.uml.lab import Lab
 from osvc_ha.planner.errors import HaError
 
 ROOT_MB = 512
@@ -121,7 +121,7 @@ class AgentLab(Lab):
     def start_daemons(self, name: str) -> None:
         """The stand-in for sshd, and the agent."""
         tree = Path(osvc_ha.__file__).resolve().parents[1]
-        self.nodes[name].must(f"PYTHONPATH={tree} setsid {sys.executable} -m osvc_ha.drill.uml.remote >/run/remote.log 2>&1 &")
+        self.nodes[name].must(f"PYTHONPATH={tree} setsid {sys.executable} -m osvc_ha.lab.uml.remote >/run/remote.log 2>&1 &")
         self.order(name, "run")
 
     def make(self) -> None:

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 
 from osvc_ha import PROGRAM
 from osvc_ha.conformance import PASS
-from osvc_ha.drill.uml.node import Node
+from osvc_ha.lab.uml.node import Node
 
 
 def assert_kept(node: Node, cases: Sequence[str], seconds: float, more: str = "") -> None:

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import time
 
-from osvc_ha.drill.uml.drbd import FOLDER, DrbdLab
-from osvc_ha.drill.uml.lab import SNAPSHOT
-from osvc_ha.drill.uml.writing import END
+from osvc_ha.lab.uml.drbd import FOLDER, DrbdLab
+from osvc_ha.lab.uml.lab import SNAPSHOT
+from osvc_ha.lab.uml.writing import END
 from osvc_ha.planner.errors import ApplyError
 
 SECONDS = 15.0

@@ -8,8 +8,8 @@ from pathlib import Path
 from uml_agents import AgentLab
 
 import osvc_ha
-from osvc_ha.drill.uml import writing
-from osvc_ha.drill.uml.drbd import said
+from osvc_ha.lab.uml import writing
+from osvc_ha.lab.uml.drbd import said
 
 TEMPLATES = "/usr/share/osvc-ha/service_templates"
 GOOD = "UpToDate/UpToDate"

@@ -10,10 +10,10 @@ import containers
 from ha_lab import HaLab
 from writers import OutsideRun
 
-from osvc_ha.drill.http_programs import DOMAIN, find_traefik, make_certificate, why_no_traefik
-from osvc_ha.drill.load import Client, start_module
-from osvc_ha.drill.processes import Run
 from osvc_ha.host import Host
+from osvc_ha.lab.http_programs import DOMAIN, find_traefik, make_certificate, why_no_traefik
+from osvc_ha.lab.load import Client, start_module
+from osvc_ha.lab.processes import Run
 
 HTTP, SHOP, VIP = "prod/svc/http", "prod/svc/shop", "prod/svc/vip"
 ADDRESS = "10.77.0.100"
@@ -103,7 +103,7 @@ class Web:
     def client(self, door: str, rate: float) -> Client:
         """Visitors of a node or an address."""
         words = (self.lab.machines.addresses.get(door, door), "443", f"shop.{DOMAIN}", str(self.certificate), str(rate), "GET", "/")
-        return start_module(self.run, f"{door}-{time.monotonic_ns()}", "osvc_ha.drill.http_client", words)
+        return start_module(self.run, f"{door}-{time.monotonic_ns()}", "osvc_ha.lab.http_client", words)
 
 
 @contextlib.contextmanager

@@ -12,10 +12,10 @@ import outsider
 from namespaces import Machines
 
 from osvc_ha.drill.ledger import Summary, summarise
-from osvc_ha.drill.load import Client, collect, start_client, wait_flowing
-from osvc_ha.drill.process import Process
-from osvc_ha.drill.processes import Run
 from osvc_ha.host import Host
+from osvc_ha.lab.load import Client, collect, start_client, wait_flowing
+from osvc_ha.lab.process import Process
+from osvc_ha.lab.processes import Run
 
 RATE = 20.0
 OUTSIDER = str(Path(outsider.__file__).resolve())

@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 from namespaces import OUTSIDER, Contents, Machines, why_not
 
-from osvc_ha.drill.processes import wait_until
 from osvc_ha.host import Host
+from osvc_ha.lab.processes import wait_until
 
 pytestmark = pytest.mark.skipif(bool(why_not()), reason=why_not())
 CONNECT = f"import socket; print(socket.socket().connect_ex(('{OUTSIDER}', 9)))"

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from osvc_ha.drill.http_programs import DOMAIN, make_certificate
+from osvc_ha.lab.http_programs import DOMAIN, make_certificate
 from osvc_ha.machine.certificates import refuse_unfit
 from osvc_ha.planner.errors import Unfit
 

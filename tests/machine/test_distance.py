@@ -28,7 +28,7 @@ NEAR = {
     "drill/": "clients, with the time-outs of an application",
     "follower/knock.py": "counts missing answers, however late the others come",
     "follower/log_lines.py": "this node's journal",
-    "follower/wakeups.py": "this node's follower",
+    "machine/wakeups.py": "this node's follower",
     "host.py": "its callers give the deadline",
     "machine/certificates.py": "this node's servers",
     "machine/hang_up.py": "itself",

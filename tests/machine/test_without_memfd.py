@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from osvc_ha.drill.http_programs import DOMAIN, make_certificate
+from osvc_ha.lab.http_programs import DOMAIN, make_certificate
 from osvc_ha.machine import certificates, tls
 from osvc_ha.planner.errors import ObserveError, Unfit
 

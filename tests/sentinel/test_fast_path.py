@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
+from osvc_ha.follower.subscriber import is_about
 from osvc_ha.host import Host
-from osvc_ha.sentinel.attendant import is_about
 from osvc_ha.sentinel.authority import Claim, Vote, authority
 from osvc_ha.sentinel.connections import Peer, Silence
 from osvc_ha.sentinel.groups import Group, login, view_of

@@ -10,9 +10,9 @@ from agreement import agree
 from groups import ERRORS, Mongo, Patroni, Redis
 from ha_lab import INGRESS, REDIS
 
-from osvc_ha.drill.live.network import slow
-from osvc_ha.drill.mongo_program import find_mongod
+from osvc_ha.drill.network import slow
 from osvc_ha.host import Host
+from osvc_ha.lab.mongo_program import find_mongod
 
 SERVERS = "redis-server|mongod|postgres"
 # [a]: the shell that looks for it is not found.

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import shlex
 
-from osvc_ha.agents.words import DAEMON_PIDS, UNITS, spelled
+from osvc_ha.cluster.agent_words import DAEMON_PIDS, UNITS, spelled
 from osvc_ha.doctor.facts import Change, Facts, Finding, advise, drop_in, ok, unknown, warn
 from osvc_ha.install.state import REJOIN, rejoin_section
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from typing import Tuple
 
-from osvc_ha.agents.words import spelled
+from osvc_ha.cluster.agent_words import spelled
 from osvc_ha.doctor.facts import AgentFacts, Change, Facts, Finding, fail, ok, unknown, warn
 
 # 2.1 waits this long before it crashes its own node (daemon/shared.py, NODE.suicide(delay=2)).

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from math import ceil
 
-from osvc_ha.agents.words import spelled
+from osvc_ha.cluster.agent_words import spelled
 from osvc_ha.doctor.facts import Change, Facts, Finding, advise, ok, unknown, warn
 from osvc_ha.planner.round_trips import NEAR
 

@@ -6,7 +6,7 @@ from dataclasses import replace
 from pathlib import PurePath
 from typing import Optional
 
-from osvc_ha.agents.words import UNITS
+from osvc_ha.cluster.agent_words import UNITS
 from osvc_ha.doctor.checks.systems import NUMBER
 from osvc_ha.doctor.facts import Change, Facts, Finding, Socket, drop_in, fail, ok, unknown, warn
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Tuple
 
-from osvc_ha.agents.words import spelled
+from osvc_ha.cluster.agent_words import spelled
 from osvc_ha.doctor.facts import AgentFacts, Facts, Finding, fail, ok, unknown, warn
 from osvc_ha.install.state import BROKEN, EVENTS, HOOK, STABLE
 

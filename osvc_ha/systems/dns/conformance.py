@@ -15,8 +15,8 @@ from collections.abc import Iterator
 
 from osvc_ha.conformance.bodies import Mark, stopped
 from osvc_ha.conformance.subject import Keywords, Place, Subject
-from osvc_ha.drill.process import residents
 from osvc_ha.host import Host
+from osvc_ha.lab.process import residents
 from osvc_ha.planner.errors import ApplyError
 
 ZONE, DOMAIN, KEY = "example.com", "ha.example.com", "osvc-ha"

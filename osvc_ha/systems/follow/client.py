@@ -7,14 +7,14 @@ from collections.abc import Callable, Mapping
 from typing import Tuple
 
 from osvc_ha.cluster.types import Cluster
-from osvc_ha.follower.last_look import parse_seen
-from osvc_ha.follower.wakeups import poke
 from osvc_ha.host import Host
 from osvc_ha.machine import processes
 from osvc_ha.machine.daemon import Start, after, end_process
 from osvc_ha.machine.logs import Logs
 from osvc_ha.machine.processes import Process
+from osvc_ha.machine.wakeups import poke
 from osvc_ha.planner.errors import ApplyError
+from osvc_ha.planner.last_check import parse_seen
 from osvc_ha.planner.types import Step
 from osvc_ha.systems.follow.config import Config
 from osvc_ha.systems.follow.state import Actual

@@ -86,7 +86,7 @@ class Config:
 
     @property
     def seen_file(self) -> Path:
-        """What it saw last: osvc_ha/follower/last_look.py."""
+        """What it saw last: osvc_ha/planner/last_check.py."""
         return self.runtime_dir / "watch.json"
 
     @property

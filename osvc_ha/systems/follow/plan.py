@@ -16,7 +16,7 @@ from __future__ import annotations
 from typing import Tuple
 
 from osvc_ha.cluster.types import Cluster
-from osvc_ha.follower.last_look import troubles
+from osvc_ha.planner.last_check import troubles
 from osvc_ha.planner.types import Facts, Plan, Step, Verb
 from osvc_ha.systems.follow.config import Config
 from osvc_ha.systems.follow.state import Actual, Desired

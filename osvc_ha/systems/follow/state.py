@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import Optional, Tuple
 
-from osvc_ha.follower.last_look import Seen
+from osvc_ha.planner.last_check import Seen
 
 
 @dataclass(frozen=True)

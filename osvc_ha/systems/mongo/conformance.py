@@ -5,7 +5,7 @@ from __future__ import annotations
 from osvc_ha.conformance.bodies import Processes
 from osvc_ha.conformance.held import unready
 from osvc_ha.conformance.subject import Keywords, Place, Subject
-from osvc_ha.drill.mongo_program import find_mongod, why_no_mongod
+from osvc_ha.lab.mongo_program import find_mongod, why_no_mongod
 
 
 def _keywords(place: Place) -> Keywords:

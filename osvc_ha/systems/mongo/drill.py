@@ -9,8 +9,8 @@ from typing import Tuple
 
 from pymongo.errors import PyMongoError
 
-from osvc_ha.drill.live.collection import Collection
-from osvc_ha.drill.live.parts import Drill
+from osvc_ha.drill.collection import Collection
+from osvc_ha.drill.parts import Drill
 from osvc_ha.host import Host
 from osvc_ha.planner.values import joined
 from osvc_ha.systems.mongo.client.link import options_of

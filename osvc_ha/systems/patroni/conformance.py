@@ -5,9 +5,9 @@ from __future__ import annotations
 from osvc_ha.conformance.bodies import Processes
 from osvc_ha.conformance.held import unready
 from osvc_ha.conformance.subject import Keywords, Place, Subject, with_password
-from osvc_ha.drill.postgres_programs import find_programs, server_account, why_no_patroni
-from osvc_ha.drill.programs import find_program
 from osvc_ha.host import Host
+from osvc_ha.lab.postgres_programs import find_programs, server_account, why_no_patroni
+from osvc_ha.lab.programs import find_program
 from osvc_ha.machine.etcd_api import server_environment
 from osvc_ha.planner.values import joined
 from osvc_ha.systems.patroni.config import YML

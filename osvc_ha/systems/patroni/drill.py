@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Tuple
 
-from osvc_ha.drill.live.parts import Drill
-from osvc_ha.drill.live.table import ERRORS, open_table
+from osvc_ha.drill.parts import Drill
+from osvc_ha.drill.table import ERRORS, open_table
 from osvc_ha.follower.log_lines import local_time
 from osvc_ha.systems.patroni.config import LOG
 

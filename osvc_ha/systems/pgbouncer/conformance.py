@@ -5,7 +5,7 @@ from __future__ import annotations
 from osvc_ha.conformance.bodies import Processes
 from osvc_ha.conformance.held import unready
 from osvc_ha.conformance.subject import Keywords, Place, Subject, with_password
-from osvc_ha.drill.postgres_programs import find_programs, server_account, why_no_postgres
+from osvc_ha.lab.postgres_programs import find_programs, server_account, why_no_postgres
 from osvc_ha.systems.pgbouncer.config import INI, USERS
 
 

@@ -12,8 +12,8 @@ from osvc_ha.cluster.types import Cluster, Node
 from osvc_ha.conformance.bodies import Processes
 from osvc_ha.conformance.held import held
 from osvc_ha.conformance.subject import Keywords, Place, Subject
-from osvc_ha.drill.postgres_programs import find_programs, server_account, why_no_postgres
 from osvc_ha.host import Host
+from osvc_ha.lab.postgres_programs import find_programs, server_account, why_no_postgres
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.planner.reconcile import reconcile
 from osvc_ha.planner.types import Verb

@@ -5,7 +5,7 @@ from __future__ import annotations
 from osvc_ha.conformance.bodies import Processes
 from osvc_ha.conformance.held import unready
 from osvc_ha.conformance.subject import Keywords, Place, Subject
-from osvc_ha.drill.http_programs import DOMAIN, find_traefik, make_certificate, why_no_traefik
+from osvc_ha.lab.http_programs import DOMAIN, find_traefik, make_certificate, why_no_traefik
 from osvc_ha.systems.traefikd.state import WRITTEN
 
 

@@ -11,7 +11,7 @@ from uml_agents import AgentLab
 from uml_contract import assert_kept
 from uml_service import PASSIVE, Service
 
-from osvc_ha.drill.uml.drbd import stand_down
+from osvc_ha.lab.uml.drbd import stand_down
 
 pytestmark = pytest.mark.timeout(1800)
 

@@ -16,9 +16,9 @@ from mongods import Writer
 from namespaces import Machines
 from writers import OutsideRun
 
-from osvc_ha.drill.mongo_program import find_mongod, why_no_mongod
-from osvc_ha.drill.process import Process
 from osvc_ha.host import Host
+from osvc_ha.lab.mongo_program import find_mongod, why_no_mongod
+from osvc_ha.lab.process import Process
 
 pytestmark = pytest.mark.timeout(420)
 MONGO, NAME, PORT, DOMAIN = "prod/svc/mongo", "mongo", 27017, "db.lab"

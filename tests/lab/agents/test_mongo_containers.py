@@ -14,7 +14,7 @@ import pytest
 from containers import MONGO as IMAGE
 from ha_lab import INGRESS, TEMPLATES, HaLab
 
-from osvc_ha.drill.mongo_program import why_no_mongod
+from osvc_ha.lab.mongo_program import why_no_mongod
 
 pytestmark = pytest.mark.timeout(900)
 MONGO, PORT, DOOR, DOMAIN = "prod/svc/mongo", 27017, 17017, "db.lab"

@@ -19,7 +19,7 @@ from dns_servers import why_not as why_no_dns
 from outside_knot import OutsideKnot, outside_knot
 from pasted import NODES, PAGE, Block, blocks
 
-from osvc_ha.drill.mongo_program import find_mongod, why_no_mongod
+from osvc_ha.lab.mongo_program import find_mongod, why_no_mongod
 
 pytestmark = pytest.mark.timeout(1500)
 REDIS = "prod/svc/redis"

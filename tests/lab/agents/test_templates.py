@@ -12,8 +12,8 @@ import pytest
 from agreement import agree
 from ha_lab import INGRESS, REDIS, SERVICES, TEMPLATES, HaLab
 
-from osvc_ha.follower.last_look import Seen, parse_seen
 from osvc_ha.host import Host
+from osvc_ha.planner.last_check import Seen, parse_seen
 
 pytestmark = pytest.mark.timeout(420)
 

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 from uml_reuse import ReusedLab
 
-from osvc_ha.drill.uml.drbd import HANDLERS, DrbdLab
+from osvc_ha.lab.uml.drbd import HANDLERS, DrbdLab
 
 
 @pytest.fixture(scope="package")

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from osvc_ha.drill.uml.drbd import DrbdLab
+from osvc_ha.lab.uml.drbd import DrbdLab
 
 pytestmark = pytest.mark.timeout(300)
 

@@ -11,8 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from osvc_ha.drill.uml.kernel import KERNEL, last_words, why_not
-from osvc_ha.drill.uml.lab import missing, roomy, why_no_boot
+from osvc_ha.lab.uml.kernel import KERNEL, last_words, why_not
+from osvc_ha.lab.uml.lab import missing, roomy, why_no_boot
 
 needs_programs = pytest.mark.skipif(bool(missing()), reason=f"not installed: {' '.join(missing())}")
 PANIC = "userspace - ptrace set fp regs failed, errno = 14"

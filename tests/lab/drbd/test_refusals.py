@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from osvc_ha.drill.uml.drbd import DrbdLab
+from osvc_ha.lab.uml.drbd import DrbdLab
 
 pytestmark = pytest.mark.timeout(300)
 AT_ONCE = "--set connect_timeout=1"

@@ -13,9 +13,9 @@ from pathlib import Path
 import pytest
 
 from osvc_ha.conformance import PASS, find_subjects
-from osvc_ha.drill.process import residents
-from osvc_ha.drill.processes import Run, wait_until
 from osvc_ha.host import Host
+from osvc_ha.lab.process import residents
+from osvc_ha.lab.processes import Run, wait_until
 
 SUBJECTS = find_subjects()
 CLI = (sys.executable, "-m", "osvc_ha.cli")

@@ -7,9 +7,9 @@ from dataclasses import dataclass
 
 import pytest
 
-from osvc_ha.drill.client import Failure, Wire
-from osvc_ha.drill.process import Process
-from osvc_ha.drill.processes import Reserved, Run, reserve
+from osvc_ha.lab.client import Failure, Wire
+from osvc_ha.lab.process import Process
+from osvc_ha.lab.processes import Reserved, Run, reserve
 
 
 @dataclass

@@ -14,8 +14,8 @@ from pathlib import Path
 
 import pytest
 
-from osvc_ha.drill.processes import wait_until
 from osvc_ha.host import Host
+from osvc_ha.lab.processes import wait_until
 
 # A run with one of each: a plain server, a paused one, one that ignores SIGTERM, one that forked itself and is
 # known by its pid file, one that nobody told the run about, one with a child in its group, and a load client.

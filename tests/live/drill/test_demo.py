@@ -14,8 +14,8 @@ from pathlib import Path
 
 import pytest
 
-from osvc_ha.drill.process import residents
-from osvc_ha.drill.processes import wait_until
+from osvc_ha.lab.process import residents
+from osvc_ha.lab.processes import wait_until
 
 pytestmark = pytest.mark.timeout(300)
 TREE = Path(__file__).resolve().parents[3]
@@ -46,7 +46,7 @@ def test_ctrl_c_leaves_nothing_behind(place: Path) -> None:
         assert demo.stderr is not None
         seen = next(line for line in demo.stderr if "[1/" in line)
         assert "calm" in seen
-        wait_until("load on the cluster", lambda: any("osvc_ha.drill.client" in words(pid) for pid in residents(place)), 60)
+        wait_until("load on the cluster", lambda: any("osvc_ha.lab.client" in words(pid) for pid in residents(place)), 60)
         demo.send_signal(signal.SIGINT)
         assert demo.wait(60) == 130
     finally:

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from osvc_ha.drill.lab import Lab
-from osvc_ha.drill.processes import Run, reserve
+from osvc_ha.lab.processes import Run, reserve
+from osvc_ha.lab.redis_lab import Lab
 from osvc_ha.planner.errors import ApplyError
 
 

@@ -9,10 +9,10 @@ from typing import Any
 
 import pytest
 
-from osvc_ha.drill import load, processes
 from osvc_ha.drill.ledger import Outcome, lost, summarise
-from osvc_ha.drill.load import Client, collect, survivors
-from osvc_ha.drill.processes import Run
+from osvc_ha.lab import load, processes
+from osvc_ha.lab.load import Client, collect, survivors
+from osvc_ha.lab.processes import Run
 from osvc_ha.planner.errors import ApplyError, ConfigError, ObserveError
 
 Start = Callable[..., Any]

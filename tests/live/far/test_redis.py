@@ -2,8 +2,8 @@
 
 import pytest
 
-from osvc_ha.drill import far_lab
-from osvc_ha.drill.far_scenes import play
+from osvc_ha.lab import far_lab
+from osvc_ha.lab.far_scenes import play
 
 pytestmark = [pytest.mark.skipif(bool(far_lab.why_not()), reason=far_lab.why_not()), pytest.mark.timeout(400)]
 

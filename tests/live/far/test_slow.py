@@ -10,11 +10,11 @@ import time
 
 import pytest
 
-from osvc_ha.drill import far_lab
-from osvc_ha.drill.apart import apart
-from osvc_ha.drill.live.network import DELAY, slow
-from osvc_ha.drill.processes import wait_until
+from osvc_ha.drill.network import DELAY, slow
 from osvc_ha.host import Host
+from osvc_ha.lab import far_lab
+from osvc_ha.lab.apart import apart
+from osvc_ha.lab.processes import wait_until
 
 pytestmark = pytest.mark.skipif(bool(far_lab.why_not()), reason=far_lab.why_not())
 PEERS = ("10.1.0.2", "fd00::2")

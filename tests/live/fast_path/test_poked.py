@@ -5,12 +5,12 @@ from __future__ import annotations
 import time
 from typing import TYPE_CHECKING
 
-from osvc_ha.drill.processes import wait_until
+from osvc_ha.lab.processes import wait_until
 
 if TYPE_CHECKING:
     from conftest import Three
 
-    from osvc_ha.sentinel.fast_path import FastPaths
+    from osvc_ha.follower.fast_path import FastPaths
 
 STORM = 2.0
 

@@ -14,10 +14,10 @@ import pytest
 from signals import send
 
 from osvc_ha.agents.resource import Resource
-from osvc_ha.drill.process import residents
-from osvc_ha.drill.processes import Reserved, Run, reserve, wait_until
-from osvc_ha.follower.last_look import Seen, parse_seen
 from osvc_ha.host import Host
+from osvc_ha.lab.process import residents
+from osvc_ha.lab.processes import Reserved, Run, reserve, wait_until
+from osvc_ha.planner.last_check import Seen, parse_seen
 from osvc_ha.planner.reconcile import Health, reconcile
 from osvc_ha.planner.types import Step, Verb
 from osvc_ha.sources.cluster import Source

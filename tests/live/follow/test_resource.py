@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from osvc_ha.drill.processes import wait_until
+from osvc_ha.lab.processes import wait_until
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.planner.types import Verb
 

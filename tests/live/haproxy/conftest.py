@@ -21,8 +21,8 @@ from pathlib import Path
 import pytest
 
 from osvc_ha.cluster.types import Cluster, Instance, Node, Object
-from osvc_ha.drill.processes import Reserved, Run, reserve, wait_until
 from osvc_ha.host import Host
+from osvc_ha.lab.processes import Reserved, Run, reserve, wait_until
 from osvc_ha.planner.errors import HaError, ObserveError
 from osvc_ha.planner.reconcile import Health, Outcome, reconcile, status
 from osvc_ha.planner.types import Verb

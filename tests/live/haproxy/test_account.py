@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from osvc_ha.drill.processes import wait_until
+from osvc_ha.lab.processes import wait_until
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="only root can become somebody else")
 PATIENCE = 30.0

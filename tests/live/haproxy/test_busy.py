@@ -6,7 +6,7 @@ import shutil
 
 import pytest
 
-from osvc_ha.drill.processes import wait_until
+from osvc_ha.lab.processes import wait_until
 
 PATIENCE = 30.0
 # Longer than three checks take. Redis says nothing in its first half, and -BUSY in the second.

@@ -9,7 +9,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
 
-from osvc_ha.drill.processes import wait_until
+from osvc_ha.lab.processes import wait_until
 
 PATIENCE = 60.0
 

@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from osvc_ha.drill.processes import wait_until
+from osvc_ha.lab.processes import wait_until
 from osvc_ha.planner.types import Status, Verb
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="podman here needs root")

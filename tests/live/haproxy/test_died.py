@@ -9,8 +9,8 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from osvc_ha.cluster.types import Instance, Object
-from osvc_ha.drill.process import residents
-from osvc_ha.drill.processes import wait_until
+from osvc_ha.lab.process import residents
+from osvc_ha.lab.processes import wait_until
 from osvc_ha.planner.types import Verb
 from osvc_ha.systems.haproxy import SYSTEM
 

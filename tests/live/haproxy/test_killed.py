@@ -9,9 +9,9 @@ from collections.abc import Callable
 
 import pytest
 
-from osvc_ha.drill.process import residents
-from osvc_ha.drill.processes import wait_until
 from osvc_ha.host import Host
+from osvc_ha.lab.process import residents
+from osvc_ha.lab.processes import wait_until
 from osvc_ha.planner.errors import NotConverged, ObserveError
 from osvc_ha.planner.types import Status, Verb
 

@@ -6,7 +6,7 @@ import socket
 
 import pytest
 
-from osvc_ha.drill.processes import wait_until
+from osvc_ha.lab.processes import wait_until
 
 PATIENCE = 30.0
 

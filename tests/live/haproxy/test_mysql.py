@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from osvc_ha.drill.processes import wait_until
+from osvc_ha.lab.processes import wait_until
 
 PATIENCE = 60.0
 

@@ -10,7 +10,7 @@ from functools import partial
 
 import pytest
 
-from osvc_ha.drill.processes import wait_until
+from osvc_ha.lab.processes import wait_until
 
 PATIENCE = 30.0
 CLIENT = "198.51.100.7"

@@ -9,7 +9,7 @@ import pytest
 from signals import send
 
 from osvc_ha.cluster.types import Instance, Object
-from osvc_ha.drill.processes import wait_until
+from osvc_ha.lab.processes import wait_until
 from osvc_ha.planner.errors import UnsafePlan
 from osvc_ha.planner.types import Status, Verb
 

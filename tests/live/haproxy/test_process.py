@@ -11,7 +11,7 @@ import threading
 
 import pytest
 
-from osvc_ha.drill.processes import wait_until
+from osvc_ha.lab.processes import wait_until
 from osvc_ha.planner.errors import ApplyError, HaError, ObserveError
 from osvc_ha.planner.types import Status, Verb
 

@@ -6,7 +6,7 @@ import time
 
 import pytest
 
-from osvc_ha.drill.processes import wait_until
+from osvc_ha.lab.processes import wait_until
 from osvc_ha.sentinel.haproxy_push import cut_old_workers, group_id
 
 PATIENCE = 30.0

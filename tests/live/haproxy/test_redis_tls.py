@@ -6,7 +6,7 @@ import shutil
 
 import pytest
 
-from osvc_ha.drill.processes import wait_until
+from osvc_ha.lab.processes import wait_until
 from osvc_ha.planner.types import Status
 
 PATIENCE = 30.0

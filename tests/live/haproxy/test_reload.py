@@ -9,8 +9,8 @@ from collections import Counter
 import pytest
 
 from osvc_ha.cluster.types import Instance
-from osvc_ha.drill.processes import wait_until
 from osvc_ha.host import Host
+from osvc_ha.lab.processes import wait_until
 from osvc_ha.systems.haproxy.state import parse_runtime
 
 PATIENCE = 30.0

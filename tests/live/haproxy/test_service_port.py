@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import socket
 
-from osvc_ha.drill.processes import wait_until
+from osvc_ha.lab.processes import wait_until
 
 PATIENCE = 30.0
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from osvc_ha.drill.processes import wait_until
+from osvc_ha.lab.processes import wait_until
 from osvc_ha.planner.errors import UnsafePlan
 from osvc_ha.planner.types import Status, Verb
 from osvc_ha.systems.haproxy.client.process import said

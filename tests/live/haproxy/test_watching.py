@@ -9,7 +9,7 @@ import urllib.request
 
 import pytest
 
-from osvc_ha.drill.processes import wait_until
+from osvc_ha.lab.processes import wait_until
 
 PATIENCE = 30.0
 

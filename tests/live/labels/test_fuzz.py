@@ -4,7 +4,7 @@ import pytest
 from fuzz_input import try_changed_input, try_huge_input
 from fuzz_targets import RENDERERS
 
-from osvc_ha.drill.http_programs import why_no_traefik
+from osvc_ha.lab.http_programs import why_no_traefik
 
 pytestmark = [pytest.mark.timeout(300), pytest.mark.skipif(bool(why_no_traefik()), reason=why_no_traefik())]
 

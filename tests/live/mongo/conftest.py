@@ -12,9 +12,9 @@ from pathlib import Path
 import pytest
 from mongo_group import MongoGroup
 
-from osvc_ha.drill.mongo_program import why_no_mongod
-from osvc_ha.drill.processes import Run, reserve
 from osvc_ha.host import Host
+from osvc_ha.lab.mongo_program import why_no_mongod
+from osvc_ha.lab.processes import Run, reserve
 from osvc_ha.planner.reconcile import reconcile
 from osvc_ha.planner.types import Verb
 from osvc_ha.systems.haproxy import SYSTEM as HAPROXY

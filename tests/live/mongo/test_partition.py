@@ -12,8 +12,8 @@ import pytest
 from mongods import small_mongod
 from namespaces import Contents, Machines, why_not
 
-from osvc_ha.drill.mongo_program import why_no_mongod
-from osvc_ha.drill.processes import wait_until
+from osvc_ha.lab.mongo_program import why_no_mongod
+from osvc_ha.lab.processes import wait_until
 
 pytestmark = pytest.mark.skipif(bool(why_not()), reason=why_not())
 SCRIPT = str(Path(mongo_node.__file__).resolve())

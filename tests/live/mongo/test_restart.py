@@ -8,12 +8,12 @@ import pymongo
 import pytest
 from mongo_door import Door
 
-from osvc_ha.cli.mongo import leads
-from osvc_ha.drill.mongo_program import find_mongod
-from osvc_ha.drill.processes import listening
+from osvc_ha.lab.mongo_program import find_mongod
+from osvc_ha.lab.processes import listening
 from osvc_ha.planner.errors import HaError
 from osvc_ha.planner.types import Status, Verb
 from osvc_ha.systems.mongo.client.folder import configuration
+from osvc_ha.systems.mongo.commands import leads
 
 
 @pytest.fixture

@@ -9,8 +9,8 @@ from dataclasses import replace
 
 import pytest
 
-from osvc_ha.drill.processes import listening
 from osvc_ha.host import Host
+from osvc_ha.lab.processes import listening
 from osvc_ha.planner.errors import HaError, NotConverged, ObserveError
 from osvc_ha.planner.types import Status, Verb
 from osvc_ha.systems.mongo.client import process, reading

@@ -5,7 +5,7 @@ import time
 
 import pytest
 
-from osvc_ha.drill.processes import listening
+from osvc_ha.lab.processes import listening
 from osvc_ha.planner.types import Status, Verb
 
 

@@ -6,7 +6,7 @@ import signal
 import pytest
 
 from osvc_ha.cluster.seedlist import seedlist_file, told_seedlist
-from osvc_ha.drill.processes import wait_until
+from osvc_ha.lab.processes import wait_until
 from osvc_ha.planner.errors import UnsafePlan
 from osvc_ha.planner.types import Status, Verb
 

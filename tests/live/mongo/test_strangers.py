@@ -3,7 +3,7 @@
 import pytest
 from mongods import Mongods
 
-from osvc_ha.drill.processes import listening
+from osvc_ha.lab.processes import listening
 from osvc_ha.planner.errors import HaError, UnsafePlan
 from osvc_ha.planner.types import Status, Verb
 

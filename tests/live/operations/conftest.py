@@ -4,10 +4,10 @@ import pytest
 import redis as redis_py
 from operated import Operated
 
-from osvc_ha.drill.lab import Lab
-from osvc_ha.drill.mongo_lab import MongoLab
-from osvc_ha.drill.mongo_program import find_mongod
-from osvc_ha.drill.processes import Run, reserve
+from osvc_ha.lab.mongo_lab import MongoLab
+from osvc_ha.lab.mongo_program import find_mongod
+from osvc_ha.lab.processes import Run, reserve
+from osvc_ha.lab.redis_lab import Lab
 
 
 class RedisNodes(Operated):

@@ -9,8 +9,8 @@ from pathlib import Path
 import pymongo
 import pytest
 
-from osvc_ha.drill.processes import wait_until
-from osvc_ha.drill.programs import why_missing
+from osvc_ha.lab.processes import wait_until
+from osvc_ha.lab.programs import why_missing
 
 pytestmark = pytest.mark.timeout(400)
 

@@ -7,8 +7,8 @@ import pymongo
 import pytest
 import redis as redis_py
 
-from osvc_ha.drill.processes import listening
-from osvc_ha.drill.programs import why_missing
+from osvc_ha.lab.processes import listening
+from osvc_ha.lab.programs import why_missing
 
 pytestmark = pytest.mark.timeout(400)
 

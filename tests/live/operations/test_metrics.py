@@ -12,8 +12,8 @@ import requests
 import yaml
 
 from osvc_ha.backups.verdict import Task, Verdict
-from osvc_ha.drill.processes import listening, wait_until
 from osvc_ha.host import Host
+from osvc_ha.lab.processes import listening, wait_until
 from osvc_ha.planner.measures import MEANINGS, Measure, render
 
 pytestmark = [

@@ -8,8 +8,8 @@ import pymongo
 import pytest
 import yaml
 
-from osvc_ha.drill.programs import why_missing
 from osvc_ha.host import Completed, Host
+from osvc_ha.lab.programs import why_missing
 from osvc_ha.planner.types import Verb
 from osvc_ha.sources.cluster import Source
 from osvc_ha.systems.mongo import SYSTEM

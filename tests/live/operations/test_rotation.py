@@ -5,9 +5,9 @@ from concurrent.futures import ThreadPoolExecutor
 import pymongo
 import pytest
 
-from osvc_ha.drill.client import Failure, Wire
-from osvc_ha.drill.load import start_client, wait_flowing
-from osvc_ha.drill.scenes import run_under
+from osvc_ha.lab.client import Failure, Wire
+from osvc_ha.lab.load import start_client, wait_flowing
+from osvc_ha.lab.scenes import run_under
 
 pytestmark = pytest.mark.timeout(400)
 

@@ -5,8 +5,8 @@ import os
 import pytest
 from released import unpack
 
-from osvc_ha.drill.load import start_client, survivors
-from osvc_ha.drill.scenes import run_under
+from osvc_ha.lab.load import start_client, survivors
+from osvc_ha.lab.scenes import run_under
 
 MIXED_SECONDS = int(os.environ.get("MIXED_SECONDS", "0"))
 

@@ -3,8 +3,8 @@
 import pytest
 from patroni_nodes import Nodes
 
-from osvc_ha.drill.postgres_programs import why_no_patroni
-from osvc_ha.drill.processes import Run, reserve
+from osvc_ha.lab.postgres_programs import why_no_patroni
+from osvc_ha.lab.processes import Run, reserve
 
 
 @pytest.fixture

@@ -5,7 +5,7 @@ import shutil
 
 import pytest
 
-from osvc_ha.drill.processes import wait_until
+from osvc_ha.lab.processes import wait_until
 
 pytestmark = pytest.mark.timeout(600)
 NOW = "SELECT (now() AT TIME ZONE 'UTC') || '+0000'"

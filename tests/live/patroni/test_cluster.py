@@ -4,9 +4,9 @@ import shutil
 
 import pytest
 
-from osvc_ha.drill.patroni_lab import ETCD
-from osvc_ha.drill.processes import wait_until
-from osvc_ha.drill.scenes import run_under
+from osvc_ha.lab.patroni_lab import ETCD
+from osvc_ha.lab.processes import wait_until
+from osvc_ha.lab.scenes import run_under
 from osvc_ha.machine.http_api import Api
 from osvc_ha.machine.psql import Login
 from osvc_ha.planner.errors import ApplyError, ObserveError

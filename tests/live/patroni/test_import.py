@@ -6,7 +6,7 @@ import shutil
 import pytest
 from postgres_server import Server
 
-from osvc_ha.drill.postgres_programs import find_programs
+from osvc_ha.lab.postgres_programs import find_programs
 from osvc_ha.machine.psql import Login
 
 pytestmark = pytest.mark.timeout(600)

@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 from dns_servers import dns_server
 
-from osvc_ha.drill.load import wait_flowing
-from osvc_ha.drill.postgres_programs import find_programs, server_account
-from osvc_ha.drill.scenes import run_under
+from osvc_ha.lab.load import wait_flowing
+from osvc_ha.lab.postgres_programs import find_programs, server_account
+from osvc_ha.lab.scenes import run_under
 from osvc_ha.machine.accounts import run_as
 
 pytestmark = pytest.mark.timeout(600)

@@ -4,8 +4,8 @@ import psycopg
 import pytest
 from operated import other_version
 
-from osvc_ha.drill.postgres_programs import find_programs
-from osvc_ha.drill.processes import wait_until
+from osvc_ha.lab.postgres_programs import find_programs
+from osvc_ha.lab.processes import wait_until
 
 pytestmark = pytest.mark.timeout(600)
 

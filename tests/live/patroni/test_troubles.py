@@ -12,8 +12,8 @@ import psycopg
 import pytest
 import yaml
 
-from osvc_ha.drill.postgres_programs import server_account
-from osvc_ha.drill.programs import find_program
+from osvc_ha.lab.postgres_programs import server_account
+from osvc_ha.lab.programs import find_program
 from osvc_ha.machine.psql import Login
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.planner.types import Verb

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from postgres_server import Server, why_no_postgres
 
-from osvc_ha.drill.processes import Reserved, Run, reserve
+from osvc_ha.lab.processes import Reserved, Run, reserve
 
 MakeServer = Callable[..., Server]
 

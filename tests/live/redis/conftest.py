@@ -15,7 +15,7 @@ import pytest
 from placed_group import PlacedGroup
 from signals import send
 
-from osvc_ha.drill.processes import Run, listening, reserve
+from osvc_ha.lab.processes import Run, listening, reserve
 from osvc_ha.planner.errors import HaError, ObserveError
 from osvc_ha.planner.types import Verb
 from osvc_ha.sentinel.connections import Peer, Refusal, Silence, links

@@ -9,8 +9,8 @@ import pytest
 
 from osvc_ha.cluster.types import Cluster, Instance, Node, Object
 from osvc_ha.doctor import exposed
-from osvc_ha.drill.processes import Run, reserve
 from osvc_ha.host import Host
+from osvc_ha.lab.processes import Run, reserve
 
 
 @pytest.fixture(scope="module")

@@ -5,8 +5,8 @@ import threading
 
 import pytest
 
-from osvc_ha.drill.processes import Run, reserve
 from osvc_ha.host import Host
+from osvc_ha.lab.processes import Run, reserve
 from osvc_ha.planner.errors import ApplyError, ObserveError
 from osvc_ha.sentinel.haproxy_push import backends_of, grant, group_id
 

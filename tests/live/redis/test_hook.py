@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from hooked_node import HOOKS, ear, node
 
-from osvc_ha.drill.processes import Run, reserve, wait_until
+from osvc_ha.lab.processes import Run, reserve, wait_until
 from osvc_ha.sentinel.connections import Peer, links
 
 __all__ = ["ear", "node"]

@@ -3,8 +3,8 @@
 import pytest
 from command_line import osvc_ha
 
-from osvc_ha.drill.mongo_program import why_no_mongod
-from osvc_ha.drill.postgres_programs import why_no_patroni
+from osvc_ha.lab.mongo_program import why_no_mongod
+from osvc_ha.lab.postgres_programs import why_no_patroni
 
 __all__ = ["osvc_ha"]
 # System -> why it cannot run, and its two scenes with an event of each.

@@ -21,10 +21,10 @@ from typing import Any, NamedTuple, Optional
 import pytest
 
 from osvc_ha.cluster.types import Cluster, Instance, Node, Object
-from osvc_ha.drill.http_programs import DOMAIN, find_traefik, make_certificate
-from osvc_ha.drill.processes import Reserved, Run, reserve, wait_until
-from osvc_ha.drill.programs import find_program
 from osvc_ha.host import Host
+from osvc_ha.lab.http_programs import DOMAIN, find_traefik, make_certificate
+from osvc_ha.lab.processes import Reserved, Run, reserve, wait_until
+from osvc_ha.lab.programs import find_program
 from osvc_ha.planner.reconcile import Health, Outcome, reconcile, status
 from osvc_ha.planner.types import Verb
 from osvc_ha.systems.traefik import SYSTEM

@@ -7,7 +7,7 @@ from dataclasses import replace
 
 import pytest
 
-from osvc_ha.drill.processes import wait_until
+from osvc_ha.lab.processes import wait_until
 from osvc_ha.planner.types import Verb
 from osvc_ha.systems.traefik.state import Settings
 from osvc_ha.systems.traefik.state.detours import name_for

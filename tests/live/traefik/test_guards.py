@@ -15,8 +15,8 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
 
-from osvc_ha.drill.http_programs import DOMAIN
-from osvc_ha.drill.processes import wait_until
+from osvc_ha.lab.http_programs import DOMAIN
+from osvc_ha.lab.processes import wait_until
 from osvc_ha.planner.types import Verb
 
 PATIENCE = 30.0

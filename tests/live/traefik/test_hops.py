@@ -9,7 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from osvc_ha.cluster.snapshot import snapshot_of
-from osvc_ha.drill.processes import wait_until
+from osvc_ha.lab.processes import wait_until
 from osvc_ha.planner.types import Verb
 
 PATIENCE = 30.0

@@ -15,7 +15,7 @@ import pytest
 from websockets.sync.client import connect
 from websockets.sync.server import serve
 
-from osvc_ha.drill.processes import listening, wait_until
+from osvc_ha.lab.processes import listening, wait_until
 from osvc_ha.planner.reconcile import reconcile
 from osvc_ha.planner.types import Verb
 from osvc_ha.systems.haproxy import SYSTEM as HAPROXY

@@ -6,7 +6,7 @@ import json
 
 import pytest
 
-from osvc_ha.drill.processes import wait_until
+from osvc_ha.lab.processes import wait_until
 from osvc_ha.planner.errors import UnsafePlan
 from osvc_ha.planner.types import Status, Verb
 from osvc_ha.systems.traefik.client import observe

@@ -9,9 +9,9 @@ from typing import Any, Optional
 
 import pytest
 
-from osvc_ha.drill.process import Process
-from osvc_ha.drill.processes import Reserved, Run, reserve, wait_until
 from osvc_ha.host import Host
+from osvc_ha.lab.process import Process
+from osvc_ha.lab.processes import Reserved, Run, reserve, wait_until
 from osvc_ha.planner.errors import ObserveError
 
 CLI = (sys.executable, "-m", "osvc_ha.cli")

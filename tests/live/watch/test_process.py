@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING
 import pytest
 
 import osvc_ha
-from osvc_ha.drill.process import residents
-from osvc_ha.drill.processes import wait_until
+from osvc_ha.lab.process import residents
+from osvc_ha.lab.processes import wait_until
 
 if TYPE_CHECKING:
     from conftest import Node

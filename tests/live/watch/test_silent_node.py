@@ -8,8 +8,8 @@ import pytest
 import silent_scenes
 from cable_lab import apart, why_not
 
-from osvc_ha.drill.mongo_program import why_no_mongod
 from osvc_ha.host import Host
+from osvc_ha.lab.mongo_program import why_no_mongod
 from osvc_ha.machine.hang_up import can_hang_up
 
 pytestmark = pytest.mark.skipif(bool(why_not()), reason=why_not())

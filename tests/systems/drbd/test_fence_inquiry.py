@@ -10,7 +10,6 @@ from pathlib import Path
 
 import pytest
 
-from osvc_ha.cli.drbd import command as drbd_command
 from osvc_ha.cluster.snapshot import snapshot_of
 from osvc_ha.cluster.types import Cluster, Node
 from osvc_ha.host import Host
@@ -18,6 +17,7 @@ from osvc_ha.machine import processes
 from osvc_ha.planner.errors import ObserveError
 from osvc_ha.systems.drbd.client import witness
 from osvc_ha.systems.drbd.client.fence_peer import Case, Inquiry, decide, parse_state
+from osvc_ha.systems.drbd.commands import command as drbd_command
 from osvc_ha.testing import FakeHost
 
 SAME = "49B262BA4CD71F34:0000000000000000:21A8E98897826A06:0000000000000004:1:1:0:1:0:0:0"

@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 
 from osvc_ha.cluster.types import Cluster, Node
-from osvc_ha.follower.last_look import Seen
+from osvc_ha.planner.last_check import Seen
 from osvc_ha.planner.reconcile import Health
 from osvc_ha.planner.types import Status, Verb
 from osvc_ha.systems.follow import SYSTEM

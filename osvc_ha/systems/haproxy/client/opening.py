@@ -11,7 +11,7 @@ from osvc_ha.planner.errors import HaError
 from osvc_ha.systems.haproxy.config import Config
 
 if TYPE_CHECKING:
-    from osvc_ha.systems.haproxy.plan import RedisGroup
+    from osvc_ha.cluster.listeners import RedisGroup
 
 LOOK_SECONDS = 0.1
 

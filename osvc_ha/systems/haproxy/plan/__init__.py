@@ -59,11 +59,11 @@ from osvc_ha.systems.haproxy.state import (
 
 from .claim import TAKES, claim, is_config, of_strangers, others, refusal, sentence, services_here
 from .leaderless import Peers, peers_of, relay_fragment, tried_through
-from .listeners import RedisGroup, fragments_of, groups_of, known_addresses, redis_groups, usual_checks
+from .listeners import fragments_of, groups_of, known_addresses, redis_groups, usual_checks
 from .service_port import needed_here
 from .write import candidate, judge, keeps_last, lowered, placements
 
-__all__ = ["RedisGroup", "candidate", "desired", "guard", "measures", "notes", "plan", "redis_groups"]
+__all__ = ["candidate", "desired", "guard", "measures", "notes", "plan", "redis_groups"]
 
 RUNNING = {Verb.START: True, Verb.TAKEOVER: True, Verb.STOP: False, Verb.UNPROVISION: False}
 

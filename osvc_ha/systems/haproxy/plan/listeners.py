@@ -22,10 +22,11 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
 from functools import lru_cache
-from typing import NamedTuple, Tuple
+from typing import Tuple
 
 from osvc_ha.cluster.addresses import address_of
 from osvc_ha.cluster.labels import Listener, Placement, discover
+from osvc_ha.cluster.listeners import RedisGroup
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.planner.errors import ConfigError
 from osvc_ha.planner.values import address, is_address
@@ -41,22 +42,6 @@ READERS_FALL = " fall 5"
 # After a client was refused the next check comes soon, and one failure is enough: otherwise clients would be sent to a dead server for some
 # tenths of a second while there is a new one.
 DOUBT = " observe layer4 error-limit 1 on-error sudden-death"
-
-
-class RedisGroup(NamedTuple):
-    """One Sentinel group behind HAProxy: its name here, Sentinel's name for it, where its parts are, and its single-writer backends.
-
-    tls: its servers and Sentinels speak TLS. cert: the file with the certificate and key to show them, if any.
-    """
-
-    id: str
-    master: str
-    servers: Tuple[Tuple[str, str, int], ...]
-    sentinel_port: int
-    auth: str
-    backends: Tuple[str, ...]
-    tls: bool = False
-    cert: str = ""
 
 
 def known_addresses(cluster: Cluster) -> Tuple[Mapping[str, str], Mapping[str, str]]:

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, NamedTuple, Optional, Tuple
 
 if TYPE_CHECKING:
-    from osvc_ha.systems.haproxy.plan.listeners import RedisGroup
+    from osvc_ha.cluster.listeners import RedisGroup
 
 
 # Begins each fragment in the file.

@@ -7,8 +7,8 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 
 from osvc_ha.cluster.seedlist import seedlist_file
-from osvc_ha.follower.wakeups import poke
 from osvc_ha.host import Host
+from osvc_ha.machine.wakeups import poke
 from osvc_ha.planner.types import Step
 from osvc_ha.systems.mongo.config import WITHDRAW_SECONDS, Config
 from osvc_ha.systems.mongo.state.setconfig import same_host

@@ -11,8 +11,7 @@ from collections.abc import Iterator
 from pathlib import PurePosixPath
 from typing import Optional
 
-from osvc_ha.cluster.references import filled
-from osvc_ha.cluster.types import Object
+from osvc_ha.cluster.types import Object, filled
 from osvc_ha.planner.types import Plan, Step
 from osvc_ha.systems.mongo.config import Config
 from osvc_ha.systems.mongo.state import Actual, Desired, Health

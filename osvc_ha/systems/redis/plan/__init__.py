@@ -31,8 +31,7 @@ from typing import Tuple
 
 from osvc_ha.cluster.addresses import address_of, refuse_loopback
 from osvc_ha.cluster.our_resources import down_after_of
-from osvc_ha.cluster.references import filled, settings_of
-from osvc_ha.cluster.types import Cluster, short_name
+from osvc_ha.cluster.types import Cluster, filled, settings_of, short_name
 from osvc_ha.planner.guard import refuse_unresolved
 from osvc_ha.planner.types import Plan, Verb
 from osvc_ha.planner.values import address, is_address

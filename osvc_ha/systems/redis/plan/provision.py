@@ -6,8 +6,7 @@ import re
 from collections.abc import Iterator, Mapping
 from pathlib import PurePosixPath
 
-from osvc_ha.cluster.references import filled
-from osvc_ha.cluster.types import Object
+from osvc_ha.cluster.types import Object, filled
 from osvc_ha.planner.types import Plan, Step
 from osvc_ha.systems.redis.config import Config
 from osvc_ha.systems.redis.state import Actual, Desired, Health

@@ -4,7 +4,7 @@ import boot_image
 import pytest
 from boot_lab import BootLab
 
-from osvc_ha.drill.mongo_program import why_no_mongod
+from osvc_ha.lab.mongo_program import why_no_mongod
 
 
 @pytest.fixture(scope="session", params=boot_image.SUITES, ids=lambda version: f"debian{version}")

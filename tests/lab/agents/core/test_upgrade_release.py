@@ -10,8 +10,8 @@ from agreement import agree
 from ha_lab import INGRESS, REDIS, SERVICES, HaLab
 from released import FIRST_RELEASE, unpack
 
-from osvc_ha.drill.mongo_program import find_mongod, why_no_mongod
 from osvc_ha.host import Host
+from osvc_ha.lab.mongo_program import find_mongod, why_no_mongod
 
 pytestmark = [pytest.mark.timeout(900), pytest.mark.skipif(bool(why_no_mongod()), reason=why_no_mongod())]
 MONGO = "prod/svc/mongo"

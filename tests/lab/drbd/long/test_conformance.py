@@ -6,7 +6,7 @@ import pytest
 from uml_contract import assert_kept
 
 from osvc_ha.conformance import CASES, find_subject, name_of
-from osvc_ha.drill.uml.drbd import DrbdLab
+from osvc_ha.lab.uml.drbd import DrbdLab
 
 pytestmark = pytest.mark.timeout(900)
 # By hand all of them: a node of this lab takes a second for each call of the driver.

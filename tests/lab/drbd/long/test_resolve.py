@@ -7,8 +7,8 @@ from collections.abc import Callable
 
 import pytest
 
-from osvc_ha.drill.uml.drbd import DrbdLab
 from osvc_ha.host import Completed
+from osvc_ha.lab.uml.drbd import DrbdLab
 
 pytestmark = pytest.mark.timeout(300)
 

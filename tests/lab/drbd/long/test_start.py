@@ -6,9 +6,9 @@ from collections.abc import Callable
 
 import pytest
 
-from osvc_ha.drill.uml.drbd import DrbdLab
-from osvc_ha.drill.uml.lab import SNAPSHOT
 from osvc_ha.host import Completed
+from osvc_ha.lab.uml.drbd import DrbdLab
+from osvc_ha.lab.uml.lab import SNAPSHOT
 
 pytestmark = pytest.mark.timeout(300)
 

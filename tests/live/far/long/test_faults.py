@@ -5,10 +5,10 @@ import sys
 
 import pytest
 
-from osvc_ha.drill import far_lab
-from osvc_ha.drill.apart import apart
-from osvc_ha.drill.far_scenes import play
-from osvc_ha.drill.processes import Run
+from osvc_ha.lab import far_lab
+from osvc_ha.lab.apart import apart
+from osvc_ha.lab.far_scenes import play
+from osvc_ha.lab.processes import Run
 
 pytestmark = [pytest.mark.skipif(bool(far_lab.why_not()), reason=far_lab.why_not()), pytest.mark.timeout(900)]
 REPLACES = {"20": False, "stall": False, "oneway": False, "move": True, "kill": True, "power": True}

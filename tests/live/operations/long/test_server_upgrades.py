@@ -4,9 +4,9 @@ import pymongo
 import pytest
 from operated import other_version
 
-from osvc_ha.drill.load import start_client, survivors
-from osvc_ha.drill.mongo_program import find_mongod
-from osvc_ha.drill.scenes import run_under
+from osvc_ha.lab.load import start_client, survivors
+from osvc_ha.lab.mongo_program import find_mongod
+from osvc_ha.lab.scenes import run_under
 
 pytestmark = pytest.mark.timeout(500)
 

@@ -1,0 +1,104 @@
+"""The course of a drill: load, one fault, the recovery, and the verdict."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable
+from contextlib import suppress
+from typing import Optional
+
+from osvc_ha.drill.ledger import Ledger
+from osvc_ha.operations.holder import holding
+from osvc_ha.operations.target import Target
+from osvc_ha.planner.errors import ApplyError, HaError, UnsafePlan
+
+from .faults import FAULTS, Order
+from .loads import Load
+from .timeline import SKEW, all_events
+from .traffic import Traffic
+from .verdict import Verdict, rates
+
+CALM = 2.0
+Say = Callable[[str], None]
+
+
+def run(target: Target, order: Order, load: Load, rate: float, say: Say) -> Verdict:
+    """HaError when no fault was made."""
+    host = target.host
+    _refuse_second(target, load)
+    with holding(target, order, load) as go_on:
+        with load.opened() as store:
+            store.drop()
+            store.prepare()
+        with Traffic(load, rate) as traffic:
+            if not _served(target, traffic, 5 * CALM):
+                raise ApplyError(f"the clients are not served, so no fault is made: {traffic.last_error}")
+            # Again, for the question may have waited long for its answer.
+            leader = target.leader()
+            zero, epoch = time.monotonic(), host.now()
+            served = _suffer(target, order, traffic, go_on, say)
+        writer, reader = Ledger.of("writer", traffic.writes), Ledger.of("reader", traffic.reads, writes=False)
+        lost = _lost(load, writer)
+        # The holder does that too, unless its node has lost its power.
+        load.tidy()
+    (events, notes), (successor, lacks) = all_events(target), target.state()
+    if abs(jump := host.now() - epoch - (time.monotonic() - zero)) > SKEW:
+        events, notes = [], [f"this node's clock jumped by {jump:+.0f} s, so the stages are left out"]
+    clients = (writer, reader) if load.writes else (reader,)
+    return Verdict(
+        target.path,
+        order.kind,
+        (leader, successor),
+        {one.client: round(one.outage, 3) for one in clients},
+        len(writer.acked),
+        lost,
+        traffic.stale,
+        lacks or ("" if served else f"clients are not served: {traffic.last_error}"),
+        [one._replace(at=round(one.at - epoch, 3)) for one in events if one.at >= epoch],
+        {one.client: rates(one, zero) for one in clients},
+        notes,
+    )
+
+
+def _suffer(target: Target, order: Order, traffic: Traffic, go_on: Callable[[], object], say: Say) -> bool:
+    """Are the clients served in the end?"""
+    host, fault, seconds = target.host, FAULTS[order.kind], order.seconds
+    say(str(order))
+    go_on()
+    host.sleep(fault.lasts)
+    if order.kind == "manual":
+        host.wait(lambda: not traffic.flows(time.monotonic() - CALM) or bool(traffic.last_error), seconds, 0.1)
+    say("clients are served" if _served(target, traffic, seconds) else f"clients are still not served: {traffic.last_error}")
+    say("the fault may end now; waiting until the service is whole")
+    try:
+        go_on()
+    except ApplyError:
+        # A node that was reset has nothing to undo.
+        if not fault.fatal and order.kind != "manual":
+            raise
+    else:
+        if order.kind == "power":
+            raise ApplyError(f"{order.node} has not rebooted, for it lacks CAP_SYS_BOOT; use --fault manual")
+    host.wait(lambda: not target.state()[1], seconds, 1.0)
+    return _served(target, traffic, seconds / 2)
+
+
+def _refuse_second(target: Target, load: Load) -> None:
+    """The lock of another drill may be on another node. Its numbers show it."""
+    with load.opened() as store:
+        before = list(store.newest(1))
+        if before and target.host.wait(lambda: list(store.newest(1)) != before, CALM, 0.1):
+            raise UnsafePlan(f"another drill runs on {target.path}; wait for its end")
+
+
+def _served(target: Target, traffic: Traffic, seconds: float) -> bool:
+    """Not at once: a listener closes only after its checks have failed."""
+    since = time.monotonic() + CALM
+    return target.host.wait(lambda: traffic.flows(since), CALM + seconds)
+
+
+def _lost(load: Load, writer: Ledger) -> Optional[int]:
+    with suppress(HaError), load.opened() as store:
+        # A write that was sent again may be there several times.
+        return len(writer.acked - set(store.newest(4 * len(writer.ops))))
+    return None

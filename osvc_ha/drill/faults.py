@@ -1,0 +1,152 @@
+"""The faults of a drill: when each is refused, how it is made on its node, and how it is undone."""
+
+from __future__ import annotations
+
+import ctypes
+import signal
+import socket
+import threading
+from collections.abc import Callable, Collection
+from contextlib import ExitStack, suppress
+from functools import partial
+from pathlib import Path
+from typing import NamedTuple, Tuple
+
+from osvc_ha.agents.raw import short
+from osvc_ha.cluster.addresses import address_of
+from osvc_ha.cluster.agent_words import DAEMON_PIDS, WORDS
+from osvc_ha.cluster.types import Cluster
+from osvc_ha.host import Host
+from osvc_ha.machine import processes
+from osvc_ha.operations.target import Resource, Target
+from osvc_ha.planner.errors import ApplyError, ConfigError, UnsafePlan
+
+from .network import cut, slow
+
+OM_SECONDS = 660.0
+RB_AUTOBOOT = 0x01234567
+
+
+class Order(NamedTuple):
+    """kind: of FAULTS. node: the victim. peers: the other side of a fault of the network. seconds: the patience for each recovery."""
+
+    kind: str
+    node: str
+    peers: Tuple[str, ...]
+    seconds: int
+
+    def __str__(self) -> str:
+        return FAULTS[self.kind].words.format(node=self.node, peers=" and ".join(self.peers))
+
+
+class Fault(NamedTuple):
+    """lasts: seconds, at least. of_node: it hits all services of the node. fatal: the node may reboot."""
+
+    words: str
+    make: Callable[[Target, Order, ExitStack], None]
+    lasts: float = 0.0
+    of_node: bool = False
+    fatal: bool = False
+
+
+def refuse_harmful(target: Target, order: Order) -> None:
+    """HaError for a fault that is not what the drill's user can have meant."""
+    cluster, fault = target.read(), FAULTS[order.kind]
+    if order.node not in cluster.object(target.path).placed():
+        raise ConfigError(f"--on {order.node}: {target.path} does not run there; name a node where it does")
+    for peer in set(order.peers) - (cluster.nodes.keys() - {order.node}):
+        raise ConfigError(f"--from {peer}: is no other node of the cluster; name one")
+    if fault.of_node and target.recorded:
+        raise UnsafePlan(f"--fault {order.kind} hits a whole machine, and a snapshot may be of another; run it without --snapshot")
+    if fault.fatal and order.node == cluster.local:
+        raise UnsafePlan(f"--fault {order.kind} on {order.node} would hit the drill itself; run it on another node")
+    for path, one in cluster.objects.items():
+        if one.topology == "failover" and one.orchestrate == "ha" and len(one.scope) > 1:
+            for node in set(one.placed()) & _taken_for_dead(order, cluster):
+                raise UnsafePlan(f"{path} runs on {node}, and OpenSVC would start it a second time; use --fault power instead")
+
+
+def _taken_for_dead(order: Order, cluster: Cluster) -> set[str]:
+    """The nodes whose services go on while another node's daemon misses them. A node that loses its quorum ends its own."""
+    if order.kind == "partition" and not (cluster.quorum_enabled and len(set(order.peers)) == len(cluster.nodes) - 1):
+        return {order.node, *order.peers}
+    return {order.node} if order.kind == "daemon" else set()
+
+
+def _must(target: Target, *argv: str) -> None:
+    done = target.host.run(argv, OM_SECONDS)
+    if done.code:
+        raise ApplyError(f"{' '.join(argv)}: {done.words}")
+
+
+def _move(target: Target, order: Order, undo: ExitStack) -> None:
+    cluster, om = target.read(), partial(_must, target, "om", short(target.path))
+    if cluster.object(target.path).topology != "flex":
+        om("switch", "--wait", "--time", f"{order.seconds}s")
+        undo.callback(om, "switch", "--to", order.node, "--wait", "--time", f"{order.seconds}s")
+        undo.callback(target.host.wait, lambda: not target.state()[1], order.seconds, 1.0)
+        return
+    words = WORDS[cluster.agent]
+    # A stop on one node freezes the instance.
+    undo.callback(om, *words["thaw_instance"])
+    undo.callback(om, *words["start_instance"])
+    om(*words["stop_instance"])
+
+
+def _servers(number: int, target: Target, order: Order, undo: ExitStack) -> None:
+    if target.system is None:
+        raise ConfigError(f"{target.path} has no database whose processes osvc_ha knows; choose another --fault")
+    _signal(number, target, (target.system, target.config), undo)
+
+
+def _haproxy(target: Target, order: Order, undo: ExitStack) -> None:
+    _signal(signal.SIGKILL, target, target.resource("haproxy"), undo)
+
+
+def _signal(number: int, target: Target, resource: Resource, undo: ExitStack) -> None:
+    system, config = resource
+    pids = system.failover.servers(system.observe(config, target.read(), target.host)) if system.failover.servers else ()
+    if not pids or not all(pids):
+        raise ApplyError(f"the processes of {system.name} are unknown; choose --fault move or manual")
+    for pid in pids:
+        undo.callback(target.host.kill, pid, signal.SIGCONT)
+        target.host.kill(pid, number)
+
+
+def _daemon(target: Target, order: Order, undo: ExitStack) -> None:
+    host = target.host
+    noted = (processes.pid_in(Path(file), host) for file in DAEMON_PIDS)
+    pid = max(processes.confirm(one, lambda found: "daemon" in " ".join(found.argv), host) for one in noted)
+    if not pid:
+        raise ApplyError(f"{DAEMON_PIDS[0]} names no daemon; choose --fault manual")
+    # With LOGNAME, agent 2.1 asks systemd, even one that does not run.
+    start = "test -d /run/systemd/system || unset LOGNAME; om daemon start >/dev/null 2>&1"
+    undo.callback(_must, target, "setsid", "--wait", "sh", "-c", start)
+    host.kill(pid, signal.SIGKILL)
+
+
+def _network(make: Callable[[Host, Collection[str], int, ExitStack], None], target: Target, order: Order, undo: ExitStack) -> None:
+    cluster, addresses = target.read(), set[str]()
+    # Heartbeats go to a node's name, and the servers' traffic to its address.
+    for name in (*order.peers, *(address_of(cluster.node(peer), cluster.resolved) for peer in order.peers)):
+        with suppress(OSError):
+            addresses.update(str(found[4][0]) for found in socket.getaddrinfo(name, None))
+    make(target.host, addresses, 2 * order.seconds, undo)
+
+
+def _power(target: Target, order: Order, undo: ExitStack) -> None:
+    """A moment later, so that the drill still gets the answer. Unlike sysrq, reboot(2) in a container ends only that container."""
+    threading.Timer(0.1, ctypes.CDLL(None).reboot, (RB_AUTOBOOT,)).start()
+
+
+FAULTS = {
+    "move": Fault("OpenSVC stops the instance on {node}, and starts it again", _move),
+    "kill": Fault("the servers on {node} get SIGKILL", partial(_servers, signal.SIGKILL)),
+    "pause": Fault("the servers on {node} get SIGSTOP, and SIGCONT afterwards", partial(_servers, signal.SIGSTOP)),
+    "haproxy": Fault("HAProxy on {node} gets SIGKILL", _haproxy, of_node=True),
+    "daemon": Fault("OpenSVC's daemon on {node} gets SIGKILL, and is started again", _daemon, 10.0, True),
+    "slow": Fault("{node} is 200 ms farther from {peers}, and 1 % of the packets is lost", partial(_network, slow), 10.0, True),
+    "partition": Fault("{node} is cut off from {peers}, and with cluster.quorum it may crash", partial(_network, cut), 10.0, True, True),
+    "power": Fault("{node} reboots at once, without writing anything to its disks", _power, 0.0, True, True),
+    "manual": Fault("you make the fault, such as a power cut of {node}", lambda *_: None),
+}

@@ -1,0 +1,141 @@
+"""What a drill's clients work on: a database behind its listener, a file on a volume, or a web page."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import closing, contextmanager, suppress
+from pathlib import Path
+from typing import NamedTuple, TextIO, Tuple, Type
+
+from osvc_ha.operations.remote import Remote
+from osvc_ha.operations.target import Door, Target
+from osvc_ha.planner.errors import ApplyError, ConfigError, HaError
+from osvc_ha.planner.values import joined
+
+from .parts import LONG, SCRATCH, Store, drill_of
+
+# The bytes of a number in the file.
+WIDTH = 16
+
+
+class Load(NamedTuple):
+    """option, where: as the command line names it. open: seconds for an operation -> a client. errors: what that raises."""
+
+    option: str
+    where: str
+    open: Callable[[float], Store]
+    errors: Tuple[Type[Exception], ...] = ()
+    writes: bool = True
+
+    @contextmanager
+    def opened(self, seconds: float = LONG) -> Iterator[Store]:
+        """A client. HaError for whatever fails in the context."""
+        try:
+            with closing(self.open(seconds)) as store:
+                yield store
+        except self.errors as error:
+            raise ApplyError(f"{self.where}: {error}") from error
+
+    def tidy(self) -> bool:
+        """Remove what a drill has written. False when the service does not take that now."""
+        with suppress(HaError), self.opened() as store:
+            store.drop()
+            return True
+        return False
+
+
+def of_database(target: Target, door: Door) -> Load:
+    """With the resource's own login."""
+    assert target.system
+    drill = drill_of(target.system.name)
+    return Load("--door", joined(*door), lambda seconds: drill.store(target.config, *door, seconds, target.host), drill.errors)
+
+
+def of_page(url: str) -> Load:
+    """Only GET: a drill cannot know what a web service would make of a write."""
+    if "@" in url.partition("//")[2].partition("/")[0]:
+        raise ConfigError("--url has a login, which the verdict would show; write that into ~/.netrc")
+    return Load("--url", url, lambda seconds: _Page(url, seconds), (OSError, ValueError), writes=False)
+
+
+def of_volume(target: Target, mount: Path, victim: str) -> Load:
+    """On a node that runs the service; on the victim only while no other does."""
+
+    def opened(seconds: float) -> Store:
+        cluster = target.read()
+        nodes = [node for node in cluster.object(target.path).placed() if cluster.node(node).alive]
+        if not nodes:
+            target.host.sleep(0.1)
+            raise ApplyError(f"{target.path} runs nowhere")
+        return _File(Remote(target, min(nodes, key=victim.__eq__), ("--serve", "--mount", str(mount))))
+
+    return Load("--mount", str(mount), opened)
+
+
+class _Page:
+    def __init__(self, url: str, seconds: float) -> None:
+        import requests
+
+        self._session, self._url, self._seconds = requests.Session(), url, seconds
+
+    def prepare(self) -> None:
+        """Nothing is written."""
+
+    drop = prepare
+
+    def write(self, number: int) -> None:
+        """Nothing is written."""
+
+    def newest(self, count: int) -> Iterable[int]:
+        self._session.get(self._url, timeout=self._seconds, allow_redirects=False).raise_for_status()
+        return ()
+
+    def close(self) -> None:
+        self._session.close()
+
+
+class _File:
+    def __init__(self, remote: Remote) -> None:
+        self._remote = remote
+
+    def prepare(self) -> None:
+        self._remote.ask("prepare 0", LONG)
+
+    def write(self, number: int) -> None:
+        self._remote.ask(f"write {number}", LONG)
+
+    def newest(self, count: int) -> Iterable[int]:
+        return map(int, self._remote.ask(f"newest {count}", LONG).split())
+
+    def drop(self) -> None:
+        self._remote.ask("drop 0", LONG)
+
+    def close(self) -> None:
+        self._remote.close(0.1)
+
+
+def serve(mount: Path, questions: TextIO) -> Iterator[str]:
+    """The answers for _File, on the volume's node. The file is open only for a moment, so that OpenSVC can unmount."""
+    file = mount / SCRATCH
+    for word, number in map(str.split, questions):
+        text = b""
+        if word == "newest":
+            with suppress(FileNotFoundError), open(file, "rb") as numbers:
+                numbers.seek(max(0, numbers.seek(0, os.SEEK_END) // WIDTH - int(number)) * WIDTH)
+                text = numbers.read().replace(b"\0", b" ")
+        # After the read, or an unmount in between would look like a lost file.
+        if str(mount.resolve()) not in (line.split()[4].replace("\\040", " ") for line in _mounts()):
+            raise ApplyError(f"--mount {mount}: nothing is mounted there; name the volume's mount point")
+        if word == "drop":
+            file.unlink(missing_ok=True)
+        elif word != "newest":
+            flags = os.O_WRONLY | os.O_APPEND | os.O_NOFOLLOW | (os.O_CREAT | os.O_EXCL if word == "prepare" else 0)
+            with open(os.open(file, flags, 0o600), "wb", 0) as written:
+                written.write(f"{number:>{WIDTH - 1}}\n".encode())
+                os.fsync(written.fileno())
+        yield " ".join(one.decode() for one in text.split() if one.isdigit())
+
+
+def _mounts() -> list[str]:
+    return Path("/proc/self/mountinfo").read_text("utf-8", "replace").splitlines()

@@ -1,0 +1,96 @@
+"""The events of a failover, from the logs of all nodes."""
+
+from __future__ import annotations
+
+import glob
+import json
+import re
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import List, NamedTuple, Tuple
+
+from osvc_ha.cluster.types import short_name
+from osvc_ha.follower.log_lines import parse_line
+from osvc_ha.machine.logs import last_lines
+from osvc_ha.machine.parallel import of_each
+from osvc_ha.operations.target import Target
+from osvc_ha.planner.errors import HaError
+
+from .parts import Drill, drill_of
+
+FOLLOWERS = "/run/osvc_ha/*/watch.log"
+# A failover's events lie within so many seconds of its promotion, and none is older than this many after the promotion before it.
+AROUND, AFTERMATH = 60.0, 2.0
+# A smaller difference between two clocks cannot be told from the time that an answer takes.
+SKEW = 2.0
+MOST, NODE_SECONDS = 2000, 30.0
+TOOK = re.compile(r"(.*?); (.*) \((\d+\.\d+) s\)\Z")
+
+
+class Event(NamedTuple):
+    """at: seconds since the epoch. stage: noticed, asked, promoted, proxy moved, DNS moved, or ""."""
+
+    at: float
+    node: str
+    stage: str
+    text: str
+
+
+def own_events(target: Target, node: str, followers: str) -> List[Event]:
+    """From this node's logs. followers: a pattern for theirs."""
+    found = list(_of_server(drill_of(target.system.name), target.config, node)) if target.system else []
+    # HAProxy's names have colons for slashes.
+    named = re.compile(re.escape(target.path).replace("/", "[/:]") + r"(?![\w.-])")
+    for log in map(Path, glob.glob(followers)):
+        lines, own = last_lines(log), log.parent.name == short_name(target.path)
+        for line in lines if own else filter(named.search, lines):
+            with suppress(ValueError):
+                found.extend(one for one in _of_follower(node, *parse_line(line)) if own or one.stage)
+    return sorted(found)[-MOST:]
+
+
+def _of_server(drill: Drill, config: object, node: str) -> Iterator[Event]:
+    for line in filter(re.compile("|".join(drill.stages)).search, last_lines(drill.log(config))):
+        with suppress(ValueError, LookupError, TypeError):
+            at, text = drill.parse(line)
+            yield Event(at, node, next(stage for pattern, stage in drill.stages.items() if re.search(pattern, line)), text)
+
+
+def _of_follower(node: str, at: float, logger: str, text: str) -> Iterator[Event]:
+    took = TOOK.match(text) if logger.endswith(".takeover") else None
+    if took:
+        # The line is written when all is done.
+        yield Event(at - float(took[3]), node, "noticed", took[1])
+        yield Event(at - float(took[3]) + 0.001, node, "" if took[2].startswith("nothing is asked") else "asked", took[2])
+    elif logger.endswith(".fast_path") and "failed" not in text and "refuses" not in text:
+        yield Event(at, node, "proxy moved", text.partition(": ")[2])
+    else:
+        yield Event(at, node, "DNS moved" if re.match("dns: (create|update|delete) ", text) else "", text)
+
+
+def all_events(target: Target) -> Tuple[List[Event], List[str]]:
+    """Those of the service's nodes, in order; and a sentence for each node that is missing or has another time."""
+    notes = []
+
+    def ask(node: str) -> List[Event]:
+        try:
+            told = json.loads(target.ask(node, ("timeline", target.path, "--own"), seconds=NODE_SECONDS))
+            ahead = told["now"] - target.host.now()
+            if abs(ahead) > SKEW:
+                notes.append(f"the clock of {node} differs by {ahead:+.0f} s; its times are corrected, roughly")
+            return [Event(at - ahead * (abs(ahead) > SKEW), *rest) for at, *rest in told["events"]]
+        except (HaError, ValueError, LookupError, TypeError) as error:
+            notes.append(f"the logs of {node} are missing ({' '.join(str(error).split())}); see --via")
+            return []
+
+    return sorted(one for events in of_each(ask, target.read().object(target.path).scope).values() for one in events), sorted(notes)
+
+
+def last_failover(events: Sequence[Event]) -> List[Event]:
+    """The events around the last promotion."""
+    times = [one.at for one in events if one.stage == "promoted"]
+    if not times:
+        return []
+    since = max([times[-1] - AROUND, *(at + AFTERMATH for at in times if at + AFTERMATH < times[-1])])
+    return [one for one in events if since <= one.at <= times[-1] + AROUND]

@@ -1,0 +1,28 @@
+"""Restarts the instances of a service one at a time, each when the service is whole again."""
+
+from __future__ import annotations
+
+from typing import List
+
+from osvc_ha.drill.faults import Order
+from osvc_ha.planner.errors import ApplyError, ConfigError
+
+from .holder import holding
+from .target import Target
+
+
+def turns(target: Target) -> List[str]:
+    """The leader comes last: a newer replica can follow an older leader, but not always the other way round."""
+    service = target.read().object(target.path)
+    if service.topology != "flex":
+        raise ConfigError(f"{target.path} runs on one node at a time; use `om {target.path} switch`")
+    return sorted(reversed(service.placed()), key=target.leader().__eq__)
+
+
+def restart(target: Target, node: str, seconds: int) -> None:
+    """The node starts its instance again even if this process is killed. ApplyError when the service stays degraded."""
+    with holding(target, Order("move", node, (), seconds)) as go_on:
+        go_on()
+        go_on()
+    if not target.host.wait(lambda: not target.state()[1], seconds, 1.0):
+        raise ApplyError(f"{target.path} is degraded after the restart on {node}: {target.state()[1]}; fix that, and repeat this command")
