@@ -19,7 +19,8 @@ SETTINGS = Path("/etc/osvc_ha/settings.yaml")
 def find_systems(part: str = "__init__") -> Tuple[str, ...]:
     """The names of all systems whose folder has this part, sorted. None of them is imported."""
     folders = (folder for root in osvc_ha.systems.__path__ for folder in os.scandir(root))
-    return tuple(sorted(folder.name for folder in folders if os.path.isfile(os.path.join(folder.path, f"{part}.py"))))
+    files = f"{part}.py", f"{part}/__init__.py"
+    return tuple(sorted(folder.name for folder in folders if any(os.path.isfile(os.path.join(folder.path, file)) for file in files)))
 
 
 SYSTEMS = find_systems()
@@ -47,3 +48,8 @@ def load_keywords(name: str) -> Tuple[Keyword, ...]:
         if keywords:
             return keywords
     return load_system(name).keywords
+
+
+def load_part(name: str, part: str) -> Any:
+    """Import a file of a system that only commands need."""
+    return importlib.import_module(f"osvc_ha.systems.{name}.{part}")

@@ -71,7 +71,7 @@ def test_a_unit_test_that_starts_a_server_fails(suite):
 
 FAILING = """
 import pytest
-from osvc_ha.drill.processes import Run
+from osvc_ha.lab.processes import Run
 
 def say(run, word):
     assert run.start("n1", ["sh", "-c", f"echo {word} | tr a-z A-Z"]).wait(60)

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import importlib
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
+from osvc_ha.registry import load_part
 
 PART = "backup"
 # For a program that copies all data. The command has a lower limit of its own, and poll(2) waits for 24 days at most.
@@ -46,5 +46,5 @@ class Backup(NamedTuple):
 
 def backup_of(system: str) -> Backup:
     """The record of a system that has one."""
-    found: Backup = importlib.import_module(f"osvc_ha.systems.{system}.{PART}").BACKUP
+    found: Backup = load_part(system, PART).BACKUP
     return found

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import importlib
 import os
 import shlex
 from collections.abc import Callable, Iterator, Sequence
@@ -14,6 +13,7 @@ from osvc_ha import PROGRAM
 from osvc_ha.cluster.agent_words import spelled
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
+from osvc_ha.registry import load_part
 
 PART = "recover"
 
@@ -52,7 +52,7 @@ class Recovery(NamedTuple):
 
 def recovery_of(system: str) -> Recovery:
     """The record of a system that has one."""
-    found: Recovery = importlib.import_module(f"osvc_ha.systems.{system}.{PART}").RECOVERY
+    found: Recovery = load_part(system, PART).RECOVERY
     return found
 
 

@@ -6,7 +6,7 @@ import contextlib
 
 import click
 
-from osvc_ha.cli import options
+from osvc_ha.cli import options, shape
 from osvc_ha.planner.reconcile import reconcile
 from osvc_ha.planner.types import Step
 
@@ -29,4 +29,4 @@ def command(asked: options.Asked) -> None:
     outcome = reconcile(asked.system, asked.config, asked.cluster, asked.verb, asked.host, report)
     done = [step.public() for step in outcome.steps]
     document = {"system": asked.system.name, "verb": asked.verb.value, "done": done, "notes": list(outcome.notes)}
-    options.show(asked.form, document, ["converged" if done else "nothing to do", *(f"! {note}" for note in outcome.notes)])
+    shape.show(asked.form, document, ["converged" if done else "nothing to do", *(f"! {note}" for note in outcome.notes)])

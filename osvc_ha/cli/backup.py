@@ -16,10 +16,9 @@ from osvc_ha.backups import history
 from osvc_ha.backups.files import take_cold
 from osvc_ha.backups.kinds import PART, Storage, backup_of
 from osvc_ha.backups.verdict import BACKUP, VERIFICATION
-from osvc_ha.cli import ages, backups, options
+from osvc_ha.cli import ages, backups, options, shape
 from osvc_ha.cli.service import from_snapshot
-from osvc_ha.cli.targets import of_any_node
-from osvc_ha.cli.tree import KINDS
+from osvc_ha.cli.targets import Unreached, answer_of, of_service
 from osvc_ha.cluster.types import short_name
 from osvc_ha.machine import scratch
 from osvc_ha.operations.target import STEP_SECONDS, Target
@@ -50,10 +49,10 @@ class Request(NamedTuple):
 @click.option("--keep", type=click.IntRange(1), help=f"How many stay there. Default: its backup_keep, else {Storage().keep}.")
 @click.option("--command", help="A shell command that gets the file as its last argument. Default: its backup_command.")
 @click.option("--scratch", type=FOLDER, help=f"The directory in which --verify restores. Default: {scratch.PARENT}.")
-@click.option("--seconds", type=click.IntRange(1, 1_000_000), default=backups.SECONDS, show_default=True, help="The time limit.")
+@shape.within(backups.SECONDS, "The time limit.", click.IntRange(1, 1_000_000))
 @click.option("--here", is_flag=True, help="For a schedule on every node: ask no other node, and do nothing when it is another's turn.")
 @click.option("--name", hidden=True)
-@of_any_node(PART)
+@of_service(PART, stays=lambda own: True)
 def command(target: Target, lists: bool, verify: bool, cold: bool, here: bool, form: str, **said: Any) -> None:
     """Take a backup of SERVICE on the node whose turn it is. For Redis, MongoDB, etcd and PostgreSQL.
 
@@ -87,12 +86,12 @@ def command(target: Target, lists: bool, verify: bool, cold: bool, here: bool, f
     else:
         found = _take_here(target, request) if here else _take(target, request)
         lines = [f"{found['backup']} on {found['node']} is complete" if found["backup"] else backups.left_to(found["node"], target.path)]
-    options.show(form, found, [*lines, *(f"! {note}" for note in found.get("notes", ()))])
+    shape.show(form, found, [*lines, *(f"! {note}" for note in found.get("notes", ()))])
 
 
 def _take(target: Target, request: Request) -> Document:
     """Any node of the service knows whose turn it is."""
-    nodes, troubles = _living(target), []
+    nodes, troubles = target.living(), []
     for node in nodes:
         try:
             found = _ask(target, node, (), request, _take_here)
@@ -102,6 +101,7 @@ def _take(target: Target, request: Request) -> Document:
     else:
         raise ObserveError("; ".join(troubles) or f"no node of {target.path} is alive; start one")
     if not found["backup"]:
+        click.echo(f"{found['node']} takes the backup", err=True)
         found = _ask(target, found["node"], (), request, _take_here)
     if not found["backup"]:
         raise ApplyError(f"the turn has just moved on to {found['node']}, so no backup was taken; repeat this command")
@@ -110,7 +110,7 @@ def _take(target: Target, request: Request) -> Document:
 
 def _list(target: Target, request: Request) -> Document:
     """A backup in a place that the nodes share is listed once."""
-    living = _living(target)
+    living = target.living()
     rows: Dict[str, Document] = {}
     notes = [f"{node} is down, so its backups are unknown" for node in target.read().object(target.path).scope if node not in living]
     errors: List[HaError] = []
@@ -130,17 +130,8 @@ def _verify(target: Target, request: Request) -> Document:
     if not found["backups"]:
         raise ConfigError("; ".join((f"{target.path} has no backup", *found["notes"], f"take one: `osvc-ha backup {target.path}`")))
     newest = found["backups"][-1]
+    click.echo(f"{newest['node']} restores {newest['backup']} into a scratch server", err=True)
     return {**_ask(target, newest["node"], ("--verify",), request._replace(name=newest["backup"]), _verify_here), "notes": found["notes"]}
-
-
-class Unreached(ObserveError):
-    """osvc-ha has not answered on another node."""
-
-
-def _living(target: Target) -> List[str]:
-    """This node first."""
-    cluster = target.read()
-    return sorted((node for node in cluster.object(target.path).scope if cluster.node(node).alive), key=lambda node: node != cluster.local)
 
 
 def _ask(target: Target, node: str, words: Sequence[str], request: Request, here: Callable[[Target, Request], Document]) -> Document:
@@ -149,13 +140,7 @@ def _ask(target: Target, node: str, words: Sequence[str], request: Request, here
     given = [f"--{name}={value}" for name, value in request._asdict().items() if value is not None]
     argv = target.command(node, ("backup", target.path, *words, *given, "--here", "--format=json"))
     done = target.host.run(argv, request.seconds + STEP_SECONDS)
-    found = options.document_in(done.out)
-    if found is None:
-        raise Unreached(f"{node}: {done.words}; see --via")
-    if "error" in found:
-        kind = next((kind for kind, word in KINDS.items() if word == found["error"]["kind"]), ApplyError)
-        raise kind(f"{node}: {found['error']['message']}")
-    return found
+    return answer_of(node, done.out, done.words)
 
 
 def _take_here(target: Target, request: Request) -> Document:

@@ -14,7 +14,7 @@ import click
 from osvc_ha.backups import history
 from osvc_ha.backups.kinds import Storage, backup_of
 from osvc_ha.backups.verdict import BACKUP
-from osvc_ha.cli import options
+from osvc_ha.cli import options, shape
 from osvc_ha.cluster.agent_words import without_secrets
 from osvc_ha.cluster.types import full_path, short_name
 from osvc_ha.machine.output import clean
@@ -43,7 +43,7 @@ def backup_command(system: str) -> click.Command:
     """The command ``SYSTEM backup``."""
     usual = Storage()
 
-    @click.command(help=HELP.format(system=system))
+    @click.command(help=HELP.format(system=system), hidden=True)
     @click.option(
         "--to", type=click.Path(path_type=Path, resolve_path=True), default=usual.folder, show_default=True, help="The directory."
     )
@@ -54,7 +54,7 @@ def backup_command(system: str) -> click.Command:
     @options.of_system(system)
     def backup(asked: options.Asked, to: Path, keep: int, command: str) -> None:
         node, file = take_here(asked, lambda: backup_of(system).take(asked.config, asked.cluster, Storage(to, keep, command), asked.host))
-        options.show(asked.form, {"node": node, "file": file}, [f"{file} is complete" if file else left_to(node, asked.config.path)])
+        shape.show(asked.form, {"node": node, "file": file}, [f"{file} is complete" if file else left_to(node, asked.config.path)])
 
     return backup
 
@@ -123,7 +123,7 @@ def _limited(word: str, seconds: int) -> Iterator[None]:
 
     def end(number: int, _: object) -> None:
         late = number == signal.SIGALRM
-        raise Interrupted(f"has not ended within {seconds} s; raise --seconds if it needs longer" if late else "was ended by a signal")
+        raise Interrupted(f"has not ended within {seconds} s; raise --within if it needs longer" if late else "was ended by a signal")
 
     before = {number: signal.signal(number, end) for number in (signal.SIGALRM, signal.SIGTERM)}
     signal.alarm(seconds)

@@ -19,8 +19,7 @@ def command(shell: str) -> None:
     osvc-ha completion bash > /etc/bash_completion.d/osvc-ha
     osvc-ha completion zsh > /usr/local/share/zsh/site-functions/_osvc-ha
     """
-    from osvc_ha.cli.tree import group
-
+    group = click.get_current_context().find_root().command
     made = get_completion_class(shell)
     if made is None:
         raise ConfigError(f"{shell}: the installed click has no completion for this shell; upgrade click")

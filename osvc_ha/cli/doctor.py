@@ -11,7 +11,7 @@ import click
 
 from osvc_ha.agents.feed import local_name
 from osvc_ha.agents.om import sections_in
-from osvc_ha.cli import listing, options
+from osvc_ha.cli import listing, options, shape
 from osvc_ha.cli.doctor_fix import fix
 from osvc_ha.cli.service import from_snapshot
 from osvc_ha.cluster.types import Cluster, Node, Object
@@ -33,9 +33,9 @@ if TYPE_CHECKING:
 )
 @click.option("--template", "templates", multiple=True, metavar="NAME", help="Check only that this node has what the template needs.")
 @click.option("--fix", "fixes", is_flag=True, help="Show the changes that it can make by itself, on all nodes.")
-@options.confirmed
+@shape.confirmed
 @click.option("--here", is_flag=True, hidden=True)
-@options.output
+@shape.output
 @click.pass_context
 def command(
     ctx: click.Context, settings: Optional[Path], templates: Tuple[str, ...], fixes: bool, yes: bool, here: bool, form: str
@@ -62,7 +62,7 @@ def command(
     findings = examine(gather(host, given, _planned(templates, host) if templates else None), programs_only=bool(templates))
     code = exit_code(findings)
     if form == "json":
-        options.show(form, _document(findings, code), [])
+        shape.show(form, _document(findings, code), [])
     else:
         listing.print_page(lambda console: _fill(console, findings))
     ctx.exit(code)

@@ -9,7 +9,7 @@ from typing import Any, Dict, List
 import click
 
 from osvc_ha import PROGRAM
-from osvc_ha.cli import options
+from osvc_ha.cli import options, shape
 from osvc_ha.doctor import examine
 from osvc_ha.doctor.facts import Facts, Verdict
 from osvc_ha.doctor.fixing import Fix, fixes_in, make
@@ -34,7 +34,7 @@ def fix(read: Callable[[], Facts], yes: bool, here: bool, form: str, host: Host)
     rows = [{"node": local, "check": one.check, "changes": list(map(str, one.changes)), "error": one.error} for one in fixes]
     for node in (name for name in members if name != local and not here):
         rows += _of_peer(node, yes, host) if node in facts.agent.nodes else [_unreached(node, "it is down; repeat this when it is back")]
-    options.show(form, {"fixes": rows, "done": yes}, list(_lines(rows, yes)))
+    shape.show(form, {"fixes": rows, "done": yes}, list(_lines(rows, yes)))
     if not yes:
         return NotConverged.exit_code if rows else 0
     return ApplyError.exit_code if any(row["error"] for row in rows) else 0
@@ -85,4 +85,4 @@ def _lines(rows: List[Row], yes: bool) -> Iterator[str]:
     if not rows:
         yield "nothing to change"
     elif not yes:
-        yield options.UNCONFIRMED
+        yield shape.UNCONFIRMED

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import sys
-import time
+from functools import partial
 from pathlib import Path
 from typing import Any, Optional, Tuple
 
 import click
 
-from osvc_ha.cli import options
+from osvc_ha.cli import shape
 from osvc_ha.cli.targets import PATIENCE, of_service
 from osvc_ha.drill import course, loads
 from osvc_ha.drill.faults import FAULTS, Order, refuse_harmful
@@ -24,16 +24,25 @@ from osvc_ha.planner.values import endpoint
 @click.option("--fault", type=click.Choice(list(FAULTS)), default="move", show_default=True, help="What happens.")
 @click.option("--on", default="", metavar="NODE", help="Where. Default: on the leader's node.")
 @click.option("--from", "peers", multiple=True, metavar="NODE", help="The other side of `partition` and `slow`. Default: all others.")
-@click.option("--door", default="", metavar="HOST:PORT", help="Where the clients connect. Default: the listener on another node.")
+@click.option(
+    "--listener",
+    "--door",
+    "door",
+    cls=shape.Renamed,
+    default="",
+    metavar="HOST:PORT",
+    help="Where the clients connect. Default: the listener on another node.",
+)
 @click.option("--mount", type=click.Path(path_type=Path), help="Write to a file on the volume that the service mounts there.")
 @click.option("--url", default="", help="Read this page, and write nothing.")
 @click.option("--rate", type=click.IntRange(1, 5000), default=100, show_default=True, help="Operations a second of each client.")
 @PATIENCE
 @click.option("--html", type=click.Path(dir_okay=False, path_type=Path), help="Write a page with a chart to this new file.")
-@click.option("--yes", is_flag=True, help="Do not ask.")
+@click.option("--yes", is_flag=True, help="Make the fault without asking.")
+@shape.dry_run
 @click.option("--hold", "holds", is_flag=True, hidden=True)
 @click.option("--serve", "serves", is_flag=True, hidden=True)
-@of_service
+@of_service(stays=lambda own: any(own[name] for name in ("url", "mount", "holds", "serves")))
 def command(target: Target, fault: str, on: str, peers: Tuple[str, ...], seconds: int, holds: bool, serves: bool, **more: Any) -> None:
     """Make one real fault in SERVICE, under a writer and a reader, and say what they saw.
 
@@ -52,9 +61,7 @@ def command(target: Target, fault: str, on: str, peers: Tuple[str, ...], seconds
     order = Order(fault, victim, peers or tuple(node for node in cluster.nodes if node != victim), seconds)
     load = _named_load(target, victim, more.pop("door"), more.pop("mount"), more.pop("url"))
     if holds:
-        if cluster.local != victim:
-            raise ConfigError(f"--via leads to {cluster.local} instead; it needs {{node}}")
-        hold(target, order, load)
+        hold(target, victim, seconds, partial(FAULTS[fault].make, target, order), load.tidy if load else None)
         return
     refuse_harmful(target, order)
     if load is None and target.system is None:
@@ -65,30 +72,29 @@ def command(target: Target, fault: str, on: str, peers: Tuple[str, ...], seconds
 
 def _named_load(target: Target, victim: str, door: str, mount: Optional[Path], url: str) -> Optional[loads.Load]:
     if sum(map(bool, (door, mount, url))) > 1:
-        raise ConfigError("--door, --mount and --url exclude each other; name one")
+        raise ConfigError("--listener, --mount and --url exclude each other; name one")
     if mount or url:
         return loads.of_volume(target, mount.absolute(), victim) if mount else loads.of_page(url)
     try:
         given = endpoint(door) if door and target.system else None
     except ConfigError as error:
-        raise ConfigError(f"--door {door} {error}") from error
+        raise ConfigError(f"--listener {door} {error}") from error
     return given and loads.of_database(target, given)
 
 
-def _drill(target: Target, order: Order, load: loads.Load, rate: int, html: Optional[Path], yes: bool, form: str) -> None:
+def _drill(target: Target, order: Order, load: loads.Load, rate: int, html: Optional[Path], yes: bool, dry_run: bool, form: str) -> None:
     if html and html.exists():
         raise ConfigError(f"--html {html}: exists, and is not overwritten; name a new file")
+    whose = "every service there" if FAULTS[order.kind].of_node else target.path
+    if dry_run:
+        shape.show(form, {"fault": str(order), "done": False}, [f"{order}. All clients of {whose} see that.", shape.UNCONFIRMED])
+        return
     if not yes:
-        whose = "every service there" if FAULTS[order.kind].of_node else target.path
         click.confirm(f"{order}. All clients of {whose} see that. Go on?", abort=True, err=True)
-    began = time.monotonic()
-
-    def say(line: str) -> None:
-        click.echo(f"{time.monotonic() - began:5.1f} s  {line}", err=True)
-
+    say = shape.progress()
     say(f"the clients begin at {load.where}")
     verdict = course.run(target, order, load, rate, say)
-    options.show(form, verdict.document(), [f"{name:22}{value}" for name, value in verdict.rows()])
+    shape.show(form, verdict.document(), [f"{name:22}{value}" for name, value in verdict.rows()])
     if html:
         target.host.replace(html, verdict.page(), 0o644)
     click.get_current_context().exit(0 if verdict.passed else 1)

@@ -10,7 +10,7 @@ import click
 
 from osvc_ha import __version__, install
 from osvc_ha.agents.feed import local_name
-from osvc_ha.cli import options
+from osvc_ha.cli import shape
 from osvc_ha.host import Host
 from osvc_ha.install.telling import summary
 from osvc_ha.machine import extras
@@ -19,9 +19,16 @@ from osvc_ha.registry import SYSTEMS, load_system
 
 
 @click.command()
-@click.option("--dry-run", "--check", "check", is_flag=True, help="Only show what would be done. Exit code 6 if there is something.")
+@click.option(
+    "--dry-run",
+    "--check",
+    "check",
+    cls=shape.Renamed,
+    is_flag=True,
+    help="Only show what would be done. Exit code 6 if there is something.",
+)
 @click.option("--uninstall", "gone", is_flag=True, help="Remove everything that an install has created.")
-@options.output
+@shape.output
 @click.pass_context
 def command(ctx: click.Context, check: bool, gone: bool, form: str) -> None:
     """Link hooks, templates, the program and (for agent 2.1) drivers to where the agent looks for them, and configure the agent.
@@ -43,7 +50,7 @@ def command(ctx: click.Context, check: bool, gone: bool, form: str) -> None:
     code = NotConverged.exit_code if answer.silent or answer.broken or (answer.foreign and not gone) or (check and answer.steps) else 0
     steps = [f"{step.do} {step.on}: {step.why}" for step in answer.steps] if check else summary(answer.steps, node.places)
     lines = (*steps, *_lines(node, answer, check, gone))
-    options.show(form, _document(node, answer), [f"{local_name()}: {line}" for line in lines])
+    shape.show(form, _document(node, answer), [f"{local_name()}: {line}" for line in lines])
     ctx.exit(code)
 
 

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, Optional
 
 import click
 
-from osvc_ha.cli import listing, options
+from osvc_ha.cli import listing, options, shape
 from osvc_ha.cluster.labels import discover
 from osvc_ha.cluster.needed_ports import clashes
 from osvc_ha.host import Host
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 @click.command()
 @options.source
-@options.output
+@shape.output
 @click.pass_context
 def command(ctx: click.Context, snapshot: Optional[Path], node: str, form: str) -> None:
     """List every opted-in listener and the place of its labels. Errors follow, with exit code 2.
@@ -34,7 +34,7 @@ def command(ctx: click.Context, snapshot: Optional[Path], node: str, form: str) 
     problems = found.problems + clashes(cluster, found.listeners) + reader.problems
     document = {"listeners": listing.listener_rows(found), "problems": listing.problem_rows(problems)}
     if form == "json":
-        options.show(form, document, [])
+        shape.show(form, document, [])
     else:
         listing.print_page(lambda console: _fill(console, document))
     ctx.exit(ConfigError.exit_code if any(not one.shared for one in problems) else 0)

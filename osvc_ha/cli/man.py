@@ -20,13 +20,13 @@ def command() -> None:
     osvc-ha man | man -l -
     osvc-ha man > /usr/local/share/man/man1/osvc-ha.1
     """
-    from osvc_ha.cli.tree import EPILOG, group
-
+    group = click.get_current_context().find_root().command
+    assert isinstance(group, click.Group)
     lines = [f'.TH OSVC-HA 1 "" "osvc-ha {__version__}"', ".SH NAME", f"{PROGRAM} \\- {_text(group.help or '')}"]
     lines += [".SH SYNOPSIS", f".B {_text(PROGRAM)}", "COMMAND [OPTIONS]", ".SH COMMANDS"]
     for names, one in _commands((PROGRAM,), group, click.Context(group)):
         lines += _section(names, one)
-    lines += [".SH EXAMPLES AND EXIT CODES", *_paragraphs(EPILOG)]
+    lines += [".SH EXAMPLES AND EXIT CODES", *_paragraphs(group.epilog or "")]
     click.echo("\n".join(lines))
 
 

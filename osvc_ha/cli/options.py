@@ -5,7 +5,7 @@ from __future__ import annotations
 import functools
 import json
 import re
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Optional, Tuple, TypeVar
@@ -13,6 +13,7 @@ from typing import Any, Optional, Tuple, TypeVar
 import click
 
 from osvc_ha.cli.settings import Settings, settings_from
+from osvc_ha.cli.shape import complete_service, complete_system, output
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ConfigError
@@ -29,13 +30,10 @@ __all__ = [
     "keywords",
     "load_system",
     "one_system",
-    "output",
-    "show",
     "source",
     "systems_of",
 ]
 
-UNCONFIRMED = "nothing was changed; add --yes to do this"
 FIRST_WORD = re.compile(r"[\w.-]*")
 F = TypeVar("F", bound=Callable[..., Any])
 
@@ -67,31 +65,10 @@ def sets(function: F) -> F:
     )(function)
 
 
-def output(function: F) -> F:
-    """--format json: a stable format, documented in docs/cli.md."""
-    return click.option("--format", "form", type=click.Choice(["text", "json"]), default="text", help="The output format.")(function)
-
-
-def confirmed(function: F) -> F:
-    """--yes: without it, a command is a dry run."""
-    return click.option("--yes", is_flag=True, help="Make the change. Without it, the change is only shown.")(function)
-
-
-def backup_file(required: bool, exists: bool = True) -> Callable[[F], F]:
-    """FILE: a backup. It is checked first and loaded afterwards, so it cannot be a pipe."""
-
-    def check(ctx: click.Context, parameter: click.Parameter, file: Optional[Path]) -> Optional[Path]:
-        refuse_pipe("FILE", file)
-        return file
-
-    kind = click.Path(exists=exists, dir_okay=not exists, path_type=Path)
-    return click.argument("file", type=kind, required=required, callback=check)
-
-
 def service(function: F) -> F:
     """--service: the service whose resource has the keywords."""
     text = "Take the keywords from this service's resource. Default: the only service on this node with such a resource."
-    return click.option("--service", "path", default="", metavar="PATH", help=text)(function)
+    return click.option("--service", "path", default="", metavar="PATH", help=text, shell_complete=complete_service)(function)
 
 
 def verb(function: F) -> F:
@@ -129,7 +106,9 @@ def one_system(function: Callable[[Asked], None]) -> click.Command:
         function(_asked(system_name, verb_of(verb_said, word), **common))
 
     command.__doc__ = function.__doc__
-    named = click.argument("system_name", metavar="SYSTEM")(verb(service(source(keywords(output(command))))))
+    named = click.argument("system_name", metavar="SYSTEM", shell_complete=complete_system)(
+        verb(service(source(keywords(output(command)))))
+    )
     return click.command("command")(named)
 
 
@@ -201,13 +180,14 @@ class Wanted:
         if self._is_told(system.name):
             return self._own(system.name)
         from osvc_ha.cli import service as services
+        from osvc_ha.follower.siblings import resources_of
 
         evaluated = services.from_snapshot(cluster) if self._frozen else reader.evaluated
         found: Tuple[Tuple[str, str], ...]
         if self._service:
             found = (services.named(system.name, self._service, cluster),)
         else:
-            every = services.resources_of(system.name, cluster)
+            every = resources_of(system.name, cluster)
             # A snapshot may contain only the type of a resource.
             every = tuple(one for one in every if not self._frozen or services.is_told(cluster, *one))
             found = tuple(one for one in every if not services.is_disabled(evaluated(*one))) if len(every) > 1 else every
@@ -259,12 +239,6 @@ def settings_in(path: Optional[Path], host: Host) -> Settings:
     return settings_from(path, host, SETTINGS)
 
 
-def refuse_pipe(name: str, file: Optional[Path]) -> None:
-    """ConfigError for a pipe in place of a file that has to be read more than once."""
-    if file is not None and file.is_fifo():
-        raise ConfigError(f"{name} {file}: is a pipe, and this command reads it more than once; save it to a file, and name that file")
-
-
 def document_in(output: str) -> Optional[dict[str, Any]]:
     """What `--format json` has printed on another node; None without a document. ssh and login scripts print lines, too."""
     try:
@@ -272,12 +246,3 @@ def document_in(output: str) -> Optional[dict[str, Any]]:
     except ValueError:
         return None
     return found
-
-
-def show(form: str, document: Mapping[str, Any], lines: Sequence[str]) -> None:
-    """Print a result in the requested format."""
-    if form == "json":
-        click.echo(json.dumps(document, indent=2, sort_keys=True))
-    else:
-        for line in lines:
-            click.echo(line)

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import json
 from contextlib import suppress
+from typing import Optional
 
 import click
 
 from osvc_ha.agents import service_login
-from osvc_ha.cli import options
+from osvc_ha.cli import options, shape
 from osvc_ha.cluster.types import full_path
 from osvc_ha.host import Host
 from osvc_ha.machine.output import unfiltered_stdout
@@ -15,13 +17,14 @@ from osvc_ha.planner.errors import ConfigError, ObserveError
 
 
 @click.command()
-@click.argument("service")
-@click.option(
-    "--write", "task", flag_value="write", help="Generate the password if there is none, and write the files that the service names."
-)
-@click.option("--forget", "task", flag_value="forget", help="Remove these files, and with the last instance the password.")
-@click.option("--open", "allowed", type=bool, default=False, help="With --write: true if the service runs without a password.")
-def command(service: str, task: str, allowed: bool) -> None:
+@shape.service
+@click.option("--write", "task", flag_value="write", hidden=True)
+@click.option("--forget", "task", flag_value="forget", hidden=True)
+@click.option("--open", "allowed", type=bool, default=False, hidden=True)
+@click.option("--forwarded", type=int, hidden=True)
+@shape.via
+@shape.output
+def command(service: str, task: str, allowed: bool, forwarded: Optional[int], via: str, form: str) -> None:
     """Show the password of SERVICE.
 
     \b
@@ -44,14 +47,21 @@ def command(service: str, task: str, allowed: bool) -> None:
         if options.Source(None, "", host).read().is_last(path):
             service_login.release(path, host)
     else:
-        click.echo(_shown(path, host), file=unfiltered_stdout())
+        password = _shown(path, via, host)
+        click.echo(json.dumps({"password": password}) if form == "json" else password, file=unfiltered_stdout())
 
 
-def _shown(path: str, host: Host) -> str:
+def _shown(path: str, via: str, host: Host) -> str:
     try:
         return service_login.show(path, host)
     except ConfigError:
+        # Not at the top: each start of a service runs --write.
+        from osvc_ha.cli.targets import forward_if_outside, target_of
+
+        target = None
         # A mistyped name is the likelier mistake, and its error lists the services.
         with suppress(ObserveError):
-            options.Source(None, "", host).read().object(path)
+            target = target_of(path, via, None, None, "", "operations")
+        if target:
+            forward_if_outside(target)
         raise

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from osvc_ha.cli import options
+from osvc_ha.cli import options, shape
 from osvc_ha.planner.reconcile import look
 
 
@@ -19,4 +19,4 @@ def command(asked: options.Asked) -> None:
     steps = [step.public() for step in outcome.steps]
     document = {"system": asked.system.name, "verb": asked.verb.value, "steps": steps, "notes": list(outcome.notes)}
     lines = [f"{number}. {step.do} {step.on}: {step.why}" for number, step in enumerate(outcome.steps, 1)]
-    options.show(asked.form, document, [*(lines or ["nothing to do"]), *(f"! {note}" for note in outcome.notes)])
+    shape.show(asked.form, document, [*(lines or ["nothing to do"]), *(f"! {note}" for note in outcome.notes)])

@@ -10,8 +10,8 @@ from typing import Dict, List
 import click
 
 from osvc_ha.backups.recovery import PART, Holding, Order, Recovery, by_om, recovery_of
-from osvc_ha.cli import options
-from osvc_ha.cli.targets import PATIENCE, of_any_node
+from osvc_ha.cli import options, shape
+from osvc_ha.cli.targets import PATIENCE, of_service
 from osvc_ha.cluster.agent_words import spelled
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.follower.siblings import resources_in
@@ -26,9 +26,9 @@ ORDER_SECONDS = 900.0
 
 @click.command("recover")
 @PATIENCE
-@options.confirmed
+@shape.confirmed
 @click.option("--here", is_flag=True, hidden=True)
-@of_any_node(PART)
+@of_service(PART)
 def command(target: Target, seconds: int, yes: bool, here: bool, form: str) -> None:
     """Go on with the survivors of SERVICE, after a majority of the nodes was lost for good. For Redis, MongoDB, etcd and Patroni.
 
@@ -40,10 +40,10 @@ def command(target: Target, seconds: int, yes: bool, here: bool, form: str) -> N
     lost nodes are off, and stay off: they are taken out of the cluster. docs/runbooks.md has the whole procedure.
     """
     if target.system is None:
-        raise ConfigError(f"{target.path}: has no resource of {', '.join(find_systems(PART))} on this node; run this on one of its nodes")
+        raise ConfigError(f"{target.path}: has no resource of {', '.join(find_systems(PART))}; name another service")
     recovery, cluster = recovery_of(target.system.name), target.read()
     if here:
-        return options.show("json", recovery.holding(target.config, cluster, target.host)._asdict(), [])
+        return shape.show("json", recovery.holding(target.config, cluster, target.host)._asdict(), [])
     lost = [node for node in cluster.nodes if not cluster.node(node).alive]
     _refuse(target, recovery, cluster, lost)
     held = _holdings(target, recovery, cluster)
@@ -54,12 +54,12 @@ def command(target: Target, seconds: int, yes: bool, here: bool, form: str) -> N
     leave = list(_leave(cluster)) if lost else []
     lines = list(_told(recovery, held, survivors[0], lost, [*leave, *orders]))
     if form == "text":
-        options.show(form, {}, lines)
+        shape.show(form, {}, lines)
     if yes:
         _recover(target, leave, orders, lost, seconds)
     shown = {"survivors": {node: one.words for node, one in held.items()}, "first": survivors[0], "lost": lost, "done": yes}
-    last = f"done: {target.path} takes writes on {' '.join(survivors)}" if yes else options.UNCONFIRMED
-    return options.show(form, {**shown, "commands": [{"node": one.node, "command": one.command} for one in (*leave, *orders)]}, [last])
+    last = f"done: {target.path} takes writes on {' '.join(survivors)}" if yes else shape.UNCONFIRMED
+    return shape.show(form, {**shown, "commands": [{"node": one.node, "command": one.command} for one in (*leave, *orders)]}, [last])
 
 
 def _leave(cluster: Cluster) -> Iterator[Order]:

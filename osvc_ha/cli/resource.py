@@ -7,7 +7,7 @@ from typing import Optional
 
 import click
 
-from osvc_ha.cli import driver, options
+from osvc_ha.cli import driver, options, shape
 from osvc_ha.cli.driver import WITHIN
 from osvc_ha.planner.types import Keyword
 from osvc_ha.registry import SYSTEMS
@@ -48,10 +48,16 @@ def _about(keyword: Keyword) -> str:
 
 
 @click.command(cls=Described)
-@click.argument("system_name", metavar="SYSTEM")
+@click.argument("system_name", metavar="SYSTEM", shell_complete=shape.complete_system)
 @click.argument("word", metavar="VERB", type=click.Choice(tuple(WITHIN)))
 @click.option(
-    "--service", "--path", "path", default="", metavar="PATH", help="The service. Default: the one that the agent is running this for."
+    "--service",
+    "--path",
+    "path",
+    cls=shape.Renamed,
+    default="",
+    metavar="PATH",
+    help="The service. Default: the one that the agent is running this for.",
 )
 @click.option(
     "--within",
@@ -60,6 +66,7 @@ def _about(keyword: Keyword) -> str:
 )
 @options.source
 @options.sets
+@shape.output_as_lines
 def command(
     system_name: str,
     word: str,
@@ -72,8 +79,8 @@ def command(
     """Do for SYSTEM what OpenSVC asks of a resource: VERB is start, stop, status, info, provision, unprovision or check.
 
     \b
-    osvc-ha resource redis status --path prod/svc/redis
-    OSVC_HA_PORT=6380 osvc-ha resource redis start --path prod/svc/redis
+    osvc-ha resource redis status --service prod/svc/redis
+    OSVC_HA_PORT=6380 osvc-ha resource redis start --service prod/svc/redis
     osvc-ha resource redis --help      lists the keywords of redis
 
     Keywords are read from the environment, as OSVC_HA_<KEYWORD>, and from --set, which wins. Facts are printed on standard

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import click
 
-from osvc_ha.cli import options
+from osvc_ha.cli import options, shape
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError, ConfigError
 
@@ -12,8 +12,8 @@ OM_SECONDS, ACCEPT_SECONDS = 60.0, 60.0
 
 
 @click.command()
-@click.argument("service")
-@options.output
+@shape.service
+@shape.output
 def command(service: str, form: str) -> None:
     """End the order that has failed for SERVICE, clear the failure, and order the start again.
 
@@ -37,4 +37,4 @@ def command(service: str, form: str) -> None:
                 raise ApplyError(f"{' '.join(argv)}: still refused after {ACCEPT_SECONDS:g} s: {done.words}; see `om mon`")
             host.sleep(1.0)
     lines = [" ".join(argv) for argv in orders]
-    options.show(form, {"commands": lines}, [*lines, f"the agents start it now; see `osvc-ha status {found.path}`"])
+    shape.show(form, {"commands": lines}, [*lines, f"the agents start it now; see `osvc-ha status {found.path}`"])

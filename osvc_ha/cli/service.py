@@ -10,7 +10,7 @@ import click
 from osvc_ha.agents.last_keywords import Memory
 from osvc_ha.cluster.references import MOST_ADDED, MOST_ADDED_IN_ALL, expanded
 from osvc_ha.cluster.types import Cluster, Object, full_path
-from osvc_ha.follower.siblings import keywords_of, resources_in
+from osvc_ha.follower.siblings import keywords_of, resources_of
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ConfigError
 from osvc_ha.planner.types import System
@@ -20,12 +20,6 @@ Keywords = Mapping[str, str]
 # (service, resource) -> its section, evaluated for this node.
 Evaluated = Callable[[str, str], Keywords]
 DEEPEST = 5
-
-
-def resources_of(system: str, cluster: Cluster, service: str = "") -> Tuple[Tuple[str, str], ...]:
-    """(service, resource) for each resource of the system on this node, or only in one service."""
-    here = ((path, one) for path, one in sorted(cluster.objects_here().items()) if path == service or not service)
-    return tuple((path, rid) for path, one in here for rid, name in resources_in(one.config).items() if name == system)
 
 
 def keywords_in_service(system: System[Any, Any, Any], path: str, rid: str, evaluated: Evaluated, host: Optional[Host]) -> Keywords:

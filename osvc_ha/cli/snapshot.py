@@ -10,7 +10,7 @@ from typing import Any, Optional
 import click
 
 from osvc_ha.agents.feed import local_name
-from osvc_ha.cli import options
+from osvc_ha.cli import options, shape
 from osvc_ha.cluster.snapshot import snapshot_of
 from osvc_ha.cluster.types import Cluster, full_path
 from osvc_ha.cluster.v2 import cluster_from_v2
@@ -28,7 +28,7 @@ READERS = {"2.1": cluster_from_v2, "3": cluster_from_v3}
 @click.option("--agent", type=click.Choice(sorted(READERS)), default="2.1", show_default=True, help="The agent that wrote --status.")
 @click.option("--config", "configs", multiple=True, metavar="PATH=FILE", help="With --status: a saved `print config --format json`.")
 @options.source
-@options.output
+@shape.output
 def command(
     out: Optional[Path], status: Optional[Path], agent: str, configs: tuple[str, ...], snapshot: Optional[Path], node: str, form: str
 ) -> None:
@@ -48,7 +48,7 @@ def command(
         click.echo(text, nl=False)
     else:
         host.replace(out, text)
-        options.show(form, {"written": str(out)}, [])
+        shape.show(form, {"written": str(out)}, [])
 
 
 def _saved(status: Path, agent: str, configs: tuple[str, ...], node: str, host: Host) -> Cluster:

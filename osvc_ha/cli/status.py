@@ -11,7 +11,7 @@ import click
 from osvc_ha.agents import moments
 from osvc_ha.agents.monitors import reports_in
 from osvc_ha.backups.history import with_backups
-from osvc_ha.cli import again, ages, listing, options, page, serving, stores
+from osvc_ha.cli import again, ages, listing, options, page, serving, shape, stores
 from osvc_ha.cli.service import from_snapshot
 from osvc_ha.cluster.labels import discover
 from osvc_ha.cluster.links import broken
@@ -32,11 +32,16 @@ Systems = List[Tuple[System[Any, Any, Any], Any]]
 
 
 @click.command()
-@click.argument("names", metavar="[SERVICE|SYSTEM]...", nargs=-1)
+@click.argument(
+    "names",
+    metavar="[SERVICE|SYSTEM]...",
+    nargs=-1,
+    shell_complete=lambda *asked: shape.complete_service(*asked) + shape.complete_system(*asked),
+)
 @options.service
 @options.source
 @options.keywords
-@options.output
+@shape.output
 @again.option
 @click.pass_context
 def command(
@@ -84,7 +89,7 @@ def command(
     if watch:
         again.watch_page(lambda: look()[0], text, form)
     document, worst = look()
-    options.show(form, document, [] if form == "json" else [text(document)])
+    shape.show(form, document, [] if form == "json" else [text(document)])
     ctx.exit(worst)
 
 

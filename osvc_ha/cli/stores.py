@@ -9,11 +9,11 @@ from typing import Any, Dict, List, Optional, Tuple
 
 from osvc_ha.backups import history
 from osvc_ha.backups.verdict import BACKUP
-from osvc_ha.cli.service import is_disabled, keywords_in_service, resources_of
+from osvc_ha.cli.service import is_disabled, keywords_in_service
 from osvc_ha.cluster.freezes import Reports
 from osvc_ha.cluster.listeners import Listener
 from osvc_ha.cluster.types import Cluster
-from osvc_ha.follower.siblings import Evaluated, resources_in
+from osvc_ha.follower.siblings import Evaluated, resources_in, resources_of
 from osvc_ha.host import Host
 from osvc_ha.machine.extras import missing
 from osvc_ha.machine.parallel import of_each

@@ -1,52 +1,158 @@
-"""The options of commands that work on all nodes of one service."""
+"""How a command finds its service, and runs on the service's other nodes."""
 
 from __future__ import annotations
 
 import functools
+import os
 import shlex
+import shutil
+import subprocess
 import sys
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, nullcontext
 from pathlib import Path
-from typing import Any, List, Optional
+from typing import Any, Dict, List, NoReturn, Optional
 
 import click
 
 from osvc_ha import PROGRAM
-from osvc_ha.cli import options
+from osvc_ha.cli import options, shape
 from osvc_ha.cluster.types import full_path
 from osvc_ha.follower.siblings import resources_in
 from osvc_ha.host import Host
+from osvc_ha.machine import scratch
 from osvc_ha.machine.ssh import ssh_to
+from osvc_ha.operations.records import refuse_pipe
 from osvc_ha.operations.target import Resource, Target
-from osvc_ha.planner.errors import ConfigError
+from osvc_ha.planner.errors import KINDS, ApplyError, ConfigError, ObserveError
 from osvc_ha.registry import find_systems
 
-PATIENCE = click.option(
-    "--seconds", type=click.IntRange(20, 3600), default=180, show_default=True, help="How long to wait for each recovery."
-)
+PATIENCE = shape.within(180, "The time limit for each step.", click.IntRange(20, 3600))
+# These options describe the node on which they were typed.
+LOCAL = ("settings", "snapshot", "node", "forwarded")
+# The parameter that names a file of this node. Another node gets the content.
+UPLOAD = "file"
+SSH_FAILED = 255
+Command = Callable[..., None]
 
 
-def of_any_node(part: str) -> Callable[[Callable[..., None]], Callable[..., None]]:
-    """As ``of_service``, for the systems whose folder has this part. On a node that is none of the service's, the Target has no system."""
-    return functools.partial(of_service, part=part, anywhere=True)
+def of_service(part: str = "drill", stays: Callable[[Mapping[str, Any]], object] = lambda own: False) -> Callable[[Command], Command]:
+    """Add SERVICE and the ways to its nodes. The function gets the Target, then its own options.
+
+    The Target has the service's system if that has this part. On a node that is none of the service's, the command runs on one that is,
+    unless ``stays`` is true of its options. The Target then has no system.
+    """
+
+    def decorate(function: Command) -> Command:
+        @shape.service
+        @shape.via
+        @click.option(
+            "--settings", type=click.Path(path_type=Path), help="Keywords by system, for a service without a resource of osvc_ha."
+        )
+        @click.option("--forwarded", type=int, hidden=True)
+        @options.source
+        @shape.output
+        @functools.wraps(function)
+        def command(
+            service: str, via: str, settings: Optional[Path], snapshot: Optional[Path], node: str, forwarded: Optional[int], **own: Any
+        ) -> None:
+            target = target_of(full_path(service), via, settings, snapshot, node, part)
+            if not stays(own):
+                forward_if_outside(target)
+            if forwarded is None or not own.get(UPLOAD):
+                return function(target, **own)
+            with _received(Path(own[UPLOAD]).name, forwarded, target.host) as file:
+                click.get_current_context().params[UPLOAD] = file
+                return function(target, **{**own, UPLOAD: file})
+
+        return command
+
+    return decorate
 
 
-def of_service(function: Callable[..., None], part: str = "drill", anywhere: bool = False) -> Callable[..., None]:
-    """The function gets the Target, then its own options."""
+def forward_if_outside(target: Target) -> None:
+    """On a node that is none of the service's, run the current command on one that is, and exit."""
+    cluster = target.read()
+    if cluster.local in cluster.object(target.path).scope:
+        return
+    if click.get_current_context().params.get("forwarded") is not None:
+        raise ConfigError(f"--via leads to {cluster.local}, which is no node of {target.path}; it needs {{node}}")
+    if click.get_current_context().params.get("here"):
+        raise ConfigError(f"--here: {cluster.local} is no node of {target.path}; run this on one of its nodes")
+    if not (nodes := target.living()):
+        raise ObserveError(f"no node of {target.path} is alive; start one")
+    click.echo(f"{cluster.local} is no node of {target.path}, so the command runs on {nodes[0]}", err=True)
+    forward(target, nodes[0])
 
-    @click.argument("service")
-    @click.option("--via", default="", help="The command that runs osvc-ha on {node}, as root. Default: ssh, for other nodes.")
-    @click.option("--settings", type=click.Path(path_type=Path), help="Keywords by system, for a service without a resource of osvc_ha.")
-    @options.source
-    @options.output
-    @functools.wraps(function)
-    def command(service: str, via: str, settings: Optional[Path], snapshot: Optional[Path], node: str, **own: Any) -> None:
-        function(_target(full_path(service), via, settings, snapshot, node, part, anywhere), **own)
 
-    return command
+def forward(target: Target, node: str, **changed: Any) -> NoReturn:
+    """Run the current command on another node with our streams, and exit with its code. changed: parameters with other values there."""
+    click.get_current_context().exit(_run_on(target, node, changed, None).returncode)
 
 
-def _target(path: str, via: str, settings: Optional[Path], snapshot: Optional[Path], node: str, part: str, anywhere: bool) -> Target:
+def ask(target: Target, node: str, **changed: Any) -> Dict[str, Any]:
+    """Run the current command on another node, and return its JSON. Raises that node's error."""
+    done = _run_on(target, node, {**changed, "form": "json"}, subprocess.PIPE)
+    return answer_of(node, done.stdout, f"exit code {done.returncode}")
+
+
+class Unreached(ObserveError):
+    """osvc-ha has not answered on another node."""
+
+
+def answer_of(node: str, output: str, otherwise: str) -> Dict[str, Any]:
+    """Return the JSON in a node's output, or raise the error in it. otherwise: the reason, if there is no JSON."""
+    found = options.document_in(output)
+    if found is None:
+        raise Unreached(f"{node}: {otherwise}; see --via")
+    if "error" in found:
+        kind = next((kind for kind, word in KINDS.items() if word == found["error"]["kind"]), ApplyError)
+        raise kind(f"{node}: {found['error']['message']}")
+    return found
+
+
+def _run_on(target: Target, node: str, changed: Mapping[str, Any], output: Optional[int]) -> subprocess.CompletedProcess[str]:
+    """The other node keeps the time limit, and ssh notices when that node dies."""
+    ctx = click.get_current_context()
+    values = {**ctx.params, **changed}
+    file = Path(values[UPLOAD]).absolute() if values.get(UPLOAD) else None
+    if file and not file.is_file():
+        raise ConfigError(f"{file}: is no file on this node; name one")
+    words = [
+        *ctx.command_path.split()[1:],
+        *_words(ctx.command, {**values, UPLOAD: file}),
+        f"--forwarded={file.stat().st_size if file else 0}",
+    ]
+    with file.open("rb") if file else nullcontext() as content:
+        done = subprocess.run(target.command(node, words), stdin=content, stdout=output, encoding="utf-8", errors="replace", check=False)
+    if done.returncode == SSH_FAILED or done.returncode < 0:
+        raise Unreached(f"{node}: the connection has failed, so the command's result is unknown; `osvc-ha doctor` checks ssh")
+    return done
+
+
+def _words(command: click.Command, values: Mapping[str, Any]) -> Iterator[str]:
+    for parameter in command.params:
+        given = None if parameter.name in LOCAL else values.get(parameter.name or "")
+        for value in given if isinstance(given, tuple) else (given,):
+            if value is True:
+                yield parameter.opts[0]
+            elif value:
+                yield str(value) if isinstance(parameter, click.Argument) else f"{parameter.opts[0]}={value}"
+
+
+@contextmanager
+def _received(name: str, size: int, host: Host) -> Iterator[Path]:
+    """Keep our standard input in a file, while the command runs."""
+    with scratch.folder(host, scratch.PARENT, "osvc-ha-received.") as folder:
+        with open(os.open(folder / name, os.O_WRONLY | os.O_CREAT, 0o600), "wb") as sink:
+            shutil.copyfileobj(sys.stdin.buffer, sink)
+            if sink.tell() != size:
+                raise ApplyError(f"{name}: {sink.tell()} of {size} bytes have arrived; repeat this command")
+        yield folder / name
+
+
+def target_of(path: str, via: str, settings: Optional[Path], snapshot: Optional[Path], node: str, part: str) -> Target:
+    """Find a service, and its system among those with this part."""
     host, known = Host(), find_systems(part)
     try:
         remote = shlex.split(via) or [*ssh_to("{node}"), PROGRAM]
@@ -56,10 +162,8 @@ def _target(path: str, via: str, settings: Optional[Path], snapshot: Optional[Pa
     cluster = reader.read()
     own = [name for name in resources_in(cluster.object(path).config).values() if name in known]
     names = own or [name for name, said in options.settings_in(settings, host).items() if name in known and said.get("path") == path]
-    if anywhere and cluster.local not in cluster.object(path).scope:
+    if cluster.local not in cluster.object(path).scope:
         names = []
-    if names:
-        cluster.own_scope(path)
 
     def resource(name: str, service: str = "") -> Resource:
         return options.Wanted([name], settings, (), service, host, snapshot is not None).of(cluster, reader)[0]
@@ -69,8 +173,8 @@ def _target(path: str, via: str, settings: Optional[Path], snapshot: Optional[Pa
 
     def command(where: str, words: Sequence[str]) -> List[str]:
         if where == cluster.local and not via:
-            options.refuse_pipe("--settings", settings)
-            options.refuse_pipe("--snapshot", snapshot)
+            refuse_pipe("--settings", settings)
+            refuse_pipe("--snapshot", snapshot)
             return [sys.executable, "-m", "osvc_ha.cli", *words, *same]
         return [*(word.replace("{node}", where) for word in remote), *(map(shlex.quote, words) if remote[0] == "ssh" else words)]
 

@@ -7,7 +7,7 @@ from datetime import datetime
 
 import click
 
-from osvc_ha.cli import options
+from osvc_ha.cli import shape
 from osvc_ha.cli.targets import of_service
 from osvc_ha.drill.timeline import FOLLOWERS, all_events, last_failover, own_events
 from osvc_ha.operations.target import Target
@@ -16,7 +16,7 @@ from osvc_ha.operations.target import Target
 @click.command()
 @click.option("--own", is_flag=True, hidden=True)
 @click.option("--followers", default=FOLLOWERS, envvar="OSVC_HA_FOLLOWER_LOGS", hidden=True)
-@of_service
+@of_service(stays=lambda own: own["own"])
 def command(target: Target, own: bool, followers: str, form: str) -> None:
     """Tell the last failover of SERVICE, one event a line: who died, who noticed, who asked, who was promoted.
 
@@ -32,4 +32,4 @@ def command(target: Target, own: bool, followers: str, form: str) -> None:
     events = last_failover(every)
     lines = [f"{datetime.fromtimestamp(one.at).isoformat(' ', 'milliseconds')}  {one.node}  {one.stage:11}  {one.text}" for one in events]
     lines = [*(lines or [f"the logs show no failover of {target.path}"]), *(f"! {note}" for note in notes)]
-    options.show(form, {"events": [one._asdict() for one in events], "notes": notes}, lines)
+    shape.show(form, {"events": [one._asdict() for one in events], "notes": notes}, lines)

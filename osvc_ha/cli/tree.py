@@ -1,4 +1,4 @@
-"""The tree of commands. Each command has a file, which is imported only when it is called, so that hooks stay fast."""
+"""The tree of commands. A command's module is imported only when it is called, so that hooks stay fast."""
 
 from __future__ import annotations
 
@@ -12,36 +12,58 @@ import click
 
 import osvc_ha
 from osvc_ha.machine.output import clean
-from osvc_ha.planner.errors import ApplyError, ConfigError, HaError, NotConverged, ObserveError, UnsafePlan
+from osvc_ha.planner.errors import KINDS, ApplyError, HaError
+from osvc_ha.registry import find_systems
 
-COMMANDS = {
-    "plan": "Show the steps that a start, stop or follow would take, with reasons. Changes nothing.",
-    "apply": "Take the steps that plan shows.",
-    "status": "Show whether each service is serving, and if not, why.",
-    "watch": "Follow placement changes until stopped.",
-    "resource": "Run a resource for OpenSVC, or by hand: start, stop, status, info, provision, unprovision, check.",
-    "labels": "List the services that opted in to L4 load balancing, with their labels' errors.",
-    "dns": "Show or remove the DNS records that osvc_ha manages.",
-    "drill": "Make one fault in a running service under load, and measure what its clients see.",
-    "restart": "Restart the instances of a service one at a time, the leader last.",
-    "recover": "Go on with the survivors of a service that has lost its majority for good.",
-    "retry": "Let the agents try a failed start again.",
-    "thaw": "Undo the freeze that the agent has made at its start, once a majority of the nodes is up. A hook runs it.",
-    "backup": "Take a backup of a service, list its backups, or verify that the newest one restores.",
-    "timeline": "Tell the last failover of a service, from the logs of all nodes.",
-    "redis": "Back up or restore a Redis group, or change its password.",
-    "mongo": "Back up or restore a replica set, or force or rename its members.",
-    "patroni": "Import, back up or restore a Patroni cluster, or name the node with the newest data.",
-    "etcd": "Back up an etcd cluster, or restore one that has lost its majority.",
-    "password": "Show the generated password of a service. Requires root.",
-    "drbd": "Show, check and repair DRBD resources; also the handlers that DRBD calls.",
-    "snapshot": "Write the cluster's state to a file that the other commands can read.",
-    "install": "Install hooks, templates and drivers for OpenSVC on this node, or remove them.",
-    "doctor": "Find problems on this node and in the cluster that would break a failover, with the command that fixes each.",
-    "conformance": "Test a driver on this machine: repeated starts, programs that hang, drivers killed half way.",
-    "demo": "Run Redis, MongoDB, PostgreSQL and a web service on three local nodes, inject faults, and measure.",
-    "completion": "Print the completion script for bash, zsh or fish.",
-    "man": "Print the manual page.",
+TASKS = {
+    "See what is going on": {
+        "status": "Show whether each service is serving, and if not, why.",
+        "timeline": "Tell the last failover of a service, from the logs of all nodes.",
+        "labels": "List the services that opted in to L4 load balancing, with their labels' errors.",
+        "password": "Show the generated password of a service. Requires root.",
+        "snapshot": "Write the cluster's state to a file that the other commands can read.",
+    },
+    "Maintain a service": {
+        "switchover": "Move the leader of a service to another node.",
+        "restart": "Restart the instances of a service one at a time, the leader last.",
+        "upgrade": "Bring a service to the version that is installed now.",
+        "rotate-password": "Change the password of a service while it serves.",
+        "backup": "Take a backup of a service, list its backups, or verify that the newest one restores.",
+    },
+    "Repair a service": {
+        "retry": "Let the agents try a failed start again.",
+        "restore": "Replace the data of a service with a backup.",
+        "recover": "Go on with the survivors of a service that has lost its majority for good.",
+    },
+    "Set up a node": {
+        "install": "Install hooks, templates and drivers for OpenSVC on this node, or remove them.",
+        "doctor": "Find problems on this node and in the cluster that would break a failover, with the command that fixes each.",
+        "completion": "Print the completion script for bash, zsh or fish.",
+        "man": "Print the manual page.",
+    },
+    "Try failures": {
+        "demo": "Run Redis, MongoDB, PostgreSQL and a web service on three local nodes, inject faults, and measure.",
+        "drill": "Make one fault in a running service under load, and measure what its clients see.",
+        "conformance": "Test a driver on this machine: repeated starts, programs that hang, drivers killed half way.",
+    },
+    "Run one system on this node": {
+        "plan": "Show the steps that a start, stop or follow would take, with reasons. Changes nothing.",
+        "apply": "Take the steps that plan shows.",
+        "resource": "Run a resource for OpenSVC, or by hand: start, stop, status, info, provision, unprovision, check.",
+        "watch": "Follow placement changes until stopped.",
+    },
+}
+# These have commands of their own, in their folder.
+SYSTEMS = {name: f"`osvc-ha {name} --help` lists them." for name in find_systems("commands")}
+COMMANDS = {name: text for commands in (*TASKS.values(), SYSTEMS) for name, text in commands.items()}
+# Only programs call these.
+HANDLERS = ("thaw",)
+# Module and name of the commands that are not `command` in the file of their name.
+PLACES = {
+    **{verb: ("cli.verbs", verb.replace("-", "_")) for verb in ("switchover", "restart", "upgrade", "rotate-password", "restore")},
+    **{name: (f"systems.{name}.commands", "command") for name in SYSTEMS},
+    "demo": ("lab.cli", "command"),
+    "conformance": ("conformance.cli", "command"),
 }
 
 EPILOG = """\b
@@ -50,11 +72,11 @@ Start here, without a cluster:
 Preview the changes on a node, or with a colleague's snapshot:
   osvc-ha plan haproxy
   osvc-ha plan haproxy --snapshot bug.json --node n2
+--dry-run shows a change, --yes makes it, --within limits its time, --via reaches other nodes.
 Exit codes: 0 done or nothing to do, 2 wrong input or configuration, 3 the state is unknown,
 4 refused as unsafe, 5 a step failed, 6 steps done but not converged.
 Messages name pages as docs/...; they are in /usr/share/osvc-ha/docs after `osvc-ha install`."""
 
-KINDS = {ConfigError: "config", ObserveError: "observe", UnsafePlan: "unsafe", ApplyError: "apply", NotConverged: "not-converged"}
 USAGE = 2
 STOPPED = 130
 
@@ -68,16 +90,22 @@ class Lazy(click.Group):
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> Optional[click.Command]:
         """Import the command's module."""
-        if cmd_name not in COMMANDS:
-            return None
-        module = importlib.import_module(f"osvc_ha.cli.{cmd_name}")
-        command: click.Command = module.command
+        command = None
+        if cmd_name in (*COMMANDS, *HANDLERS):
+            module, name = PLACES.get(cmd_name, (f"cli.{cmd_name}", "command"))
+            command = getattr(importlib.import_module(f"osvc_ha.{module}"), name)
+        if cmd_name in find_systems("operations"):
+            from osvc_ha.cli.former import add_former
+
+            command = command or click.Group(cmd_name, help="The commands for this system are `osvc-ha VERB SERVICE`.", hidden=True)
+            add_former(command, cmd_name)
         return command
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         """List the commands from the table above, so that --help imports none of them."""
-        with formatter.section("Commands"):
-            formatter.write_dl(list(COMMANDS.items()))
+        for task, commands in {**TASKS, "Commands that only one system has": SYSTEMS}.items():
+            with formatter.section(task):
+                formatter.write_dl([(name.ljust(max(map(len, COMMANDS))), text) for name, text in commands.items()])
 
 
 def _show_version(ctx: click.Context, _: click.Parameter, asked: bool) -> None:

@@ -12,7 +12,7 @@ import click
 
 from osvc_ha.agents.settled import SettledFeed
 from osvc_ha.agents.sight import Sight
-from osvc_ha.cli import options
+from osvc_ha.cli import options, shape
 from osvc_ha.follower.companions import Companions
 from osvc_ha.follower.log_lines import begin_log
 from osvc_ha.follower.loop import Followed, StoppableHost, Watch
@@ -33,7 +33,7 @@ if TYPE_CHECKING:
 @click.argument("system_names", metavar="[SYSTEM]...", nargs=-1)
 @options.source
 @options.keywords
-@options.output
+@shape.output
 @click.option("--resync", default=60.0, show_default=True, help="Seconds after which to check without a wake-up.")
 @click.option("--poll", default=0.2, show_default=True, help="Seconds between two checks of the snapshot file.")
 @click.option("--poke", type=click.Path(path_type=Path), help="The socket for hooks. Default: <runtime_dir>/watch.sock with haproxy.")

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Optional
 
 import click
 
-from osvc_ha.cli import options
+from osvc_ha.cli import options, shape
 from osvc_ha.planner.errors import ApplyError, ConfigError
 
 if TYPE_CHECKING:
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 @click.option(
     "--kills", default=3, show_default=True, type=click.IntRange(1, 100), help="How often to kill each start and stop, at random moments."
 )
-@options.output
+@shape.output
 def command(name: str, pairs: tuple[str, ...], inside: bool, names: tuple[str, ...], listing: bool, kills: int, form: str) -> None:
     """Test whether SYSTEM's driver keeps its contract: start and stop twice, status while stopped, a missing program,
     a broken config, a program that hangs, a driver that is killed.
@@ -48,7 +48,7 @@ def command(name: str, pairs: tuple[str, ...], inside: bool, names: tuple[str, .
     cases = find_cases(names)
     if listing:
         listed = [{"case": name_of(case), "text": text_of(case)} for case in cases]
-        options.show(form, {"cases": listed}, [f"{one['case']}: {one['text']}" for one in listed])
+        shape.show(form, {"cases": listed}, [f"{one['case']}: {one['text']}" for one in listed])
         return
     system = find_subject(name).system
     given = options.pairs_of((system,), pairs)[system]

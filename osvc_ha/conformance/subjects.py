@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-import importlib
 from typing import Dict
 
 from osvc_ha.conformance.subject import Subject
 from osvc_ha.planner.errors import ConfigError
-from osvc_ha.registry import find_systems
+from osvc_ha.registry import find_systems, load_part
 
 PART = "conformance"
 
@@ -27,5 +26,5 @@ def find_subject(name: str) -> Subject:
 
 
 def _subjects_of(system: str) -> Dict[str, Subject]:
-    subjects: Dict[str, Subject] = importlib.import_module(f"osvc_ha.systems.{system}.{PART}").SUBJECTS
+    subjects: Dict[str, Subject] = load_part(system, PART).SUBJECTS
     return subjects

@@ -5,7 +5,6 @@ Only this node's own address is tested, at the ports in its services' resources.
 
 from __future__ import annotations
 
-import importlib
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Tuple
@@ -16,7 +15,7 @@ from osvc_ha.doctor.used import Keywords
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ConfigError
 from osvc_ha.planner.values import joined
-from osvc_ha.registry import find_systems, load_system
+from osvc_ha.registry import find_systems, load_part, load_system
 from osvc_ha.sources.surroundings import resolve_addresses
 
 PART = "strangers"
@@ -73,5 +72,5 @@ def _own_address(cluster: Cluster, host: Host) -> str:
 
 
 def _answers(door: Door, address: str, host: Host) -> bool:
-    asked: bool = importlib.import_module(f"osvc_ha.systems.{door.system}.{PART}").answers(door.server, address, door.port, host)
+    asked: bool = load_part(door.system, PART).answers(door.server, address, door.port, host)
     return asked

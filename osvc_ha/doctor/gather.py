@@ -33,7 +33,7 @@ from osvc_ha.machine.extras import command
 from osvc_ha.machine.secret_files import is_open
 from osvc_ha.planner.errors import HaError, ObserveError
 from osvc_ha.planner.last_check import parse_seen, troubles
-from osvc_ha.registry import SETTINGS, SYSTEMS, find_systems, load_system
+from osvc_ha.registry import SETTINGS, SYSTEMS, find_systems, load_part, load_system
 
 RUN = Path("/run/osvc_ha")
 KERNEL = {
@@ -173,7 +173,7 @@ def _own(agent: AgentFacts, used: Used, host: Host) -> Dict[str, Finding]:
     """The findings of the own doctor.py of each system in use."""
     found: Dict[str, Finding] = {}
     for name in set(agent.systems) & set(find_systems(PART)):
-        finding = importlib.import_module(f"osvc_ha.systems.{name}.{PART}").examine(used.resources.get(name, ()), agent.kind, host)
+        finding = load_part(name, PART).examine(used.resources.get(name, ()), agent.kind, host)
         if finding is not None:
             found[name] = finding
     return found

@@ -26,7 +26,9 @@ def run(target: Target, order: Order, load: Load, rate: float, say: Say) -> Verd
     """HaError when no fault was made."""
     host = target.host
     _refuse_second(target, load)
-    with holding(target, order, load) as go_on:
+    words = ["drill", target.path, "--hold", f"--fault={order.kind}", f"--on={order.node}", f"--seconds={order.seconds}"]
+    words += [*(f"--from={peer}" for peer in order.peers), *((load.option, load.where) if load.writes else ())]
+    with holding(target, order.node, words) as go_on:
         with load.opened() as store:
             store.drop()
             store.prepare()

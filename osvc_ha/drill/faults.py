@@ -12,18 +12,18 @@ from functools import partial
 from pathlib import Path
 from typing import NamedTuple, Tuple
 
-from osvc_ha.agents.raw import short
 from osvc_ha.cluster.addresses import address_of
-from osvc_ha.cluster.agent_words import DAEMON_PIDS, WORDS
+from osvc_ha.cluster.agent_words import DAEMON_PIDS
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.machine import processes
+from osvc_ha.operations.rolling import stop_instance
+from osvc_ha.operations.switchover import switch
 from osvc_ha.operations.target import Resource, Target
 from osvc_ha.planner.errors import ApplyError, ConfigError, UnsafePlan
 
 from .network import cut, slow
 
-OM_SECONDS = 660.0
 RB_AUTOBOOT = 0x01234567
 
 
@@ -73,24 +73,13 @@ def _taken_for_dead(order: Order, cluster: Cluster) -> set[str]:
     return {order.node} if order.kind == "daemon" else set()
 
 
-def _must(target: Target, *argv: str) -> None:
-    done = target.host.run(argv, OM_SECONDS)
-    if done.code:
-        raise ApplyError(f"{' '.join(argv)}: {done.words}")
-
-
 def _move(target: Target, order: Order, undo: ExitStack) -> None:
-    cluster, om = target.read(), partial(_must, target, "om", short(target.path))
-    if cluster.object(target.path).topology != "flex":
-        om("switch", "--wait", "--time", f"{order.seconds}s")
-        undo.callback(om, "switch", "--to", order.node, "--wait", "--time", f"{order.seconds}s")
-        undo.callback(target.host.wait, lambda: not target.state()[1], order.seconds, 1.0)
+    if target.read().object(target.path).topology == "flex":
+        stop_instance(target, undo)
         return
-    words = WORDS[cluster.agent]
-    # A stop on one node freezes the instance.
-    undo.callback(om, *words["thaw_instance"])
-    undo.callback(om, *words["start_instance"])
-    om(*words["stop_instance"])
+    switch(target, "", order.seconds)
+    undo.callback(switch, target, order.node, order.seconds)
+    undo.callback(target.host.wait, lambda: not target.state()[1], order.seconds, 1.0)
 
 
 def _servers(number: int, target: Target, order: Order, undo: ExitStack) -> None:
@@ -121,7 +110,7 @@ def _daemon(target: Target, order: Order, undo: ExitStack) -> None:
         raise ApplyError(f"{DAEMON_PIDS[0]} names no daemon; choose --fault manual")
     # With LOGNAME, agent 2.1 asks systemd, even one that does not run.
     start = "test -d /run/systemd/system || unset LOGNAME; om daemon start >/dev/null 2>&1"
-    undo.callback(_must, target, "setsid", "--wait", "sh", "-c", start)
+    undo.callback(target.run, "setsid", "--wait", "sh", "-c", start)
     host.kill(pid, signal.SIGKILL)
 
 

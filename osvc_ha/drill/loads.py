@@ -68,7 +68,7 @@ def of_volume(target: Target, mount: Path, victim: str) -> Load:
         if not nodes:
             target.host.sleep(0.1)
             raise ApplyError(f"{target.path} runs nowhere")
-        return _File(Remote(target, min(nodes, key=victim.__eq__), ("--serve", "--mount", str(mount))))
+        return _File(Remote(target, min(nodes, key=victim.__eq__), ("drill", target.path, "--serve", "--mount", str(mount))))
 
     return Load("--mount", str(mount), opened)
 

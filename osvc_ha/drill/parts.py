@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import importlib
 from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
 from typing import Any, NamedTuple, Protocol, Tuple, Type
 
 from osvc_ha.host import Host
+from osvc_ha.registry import load_part
 
 # The key, database or table that a drill writes to, and removes.
 SCRATCH = "osvc_ha_drill"
@@ -49,5 +49,5 @@ class Drill(NamedTuple):
 
 def drill_of(system: str) -> Drill:
     """That of a system."""
-    found: Drill = importlib.import_module(f"osvc_ha.systems.{system}.drill").DRILL
+    found: Drill = load_part(system, "drill").DRILL
     return found

@@ -81,3 +81,9 @@ class Siblings:
 
 def _variables(text: str) -> dict[str, str]:
     return {name: value for name, equals, value in (word.partition("=") for word in shlex.split(text)) if equals}
+
+
+def resources_of(system: str, cluster: Cluster, service: str = "") -> Tuple[Tuple[str, str], ...]:
+    """(service, resource) for each resource of the system on this node, or only in one service."""
+    here = ((path, one) for path, one in sorted(cluster.objects_here().items()) if path == service or not service)
+    return tuple((path, rid) for path, one in here for rid, name in resources_in(one.config).items() if name == system)

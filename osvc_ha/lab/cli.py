@@ -12,7 +12,7 @@ from typing import Any, NamedTuple
 
 import click
 
-from osvc_ha.cli import options
+from osvc_ha.cli import shape
 from osvc_ha.planner.errors import ApplyError, ConfigError, HaError
 
 # The programs of the Redis scenes, and their Debian packages.
@@ -21,7 +21,7 @@ Chosen = Sequence[tuple[int, Any]]
 
 
 @click.command()
-@options.output
+@shape.output
 @click.option("--scene", "only", multiple=True, type=int, help="Run only the scene with this number. May be repeated.")
 @click.option("--drbd", is_flag=True, help="Run the DRBD scenes, with real DRBD between User-Mode-Linux nodes.")
 @click.option("--keep-going/--stop-at-failure", default=True, show_default=True, help="Continue after a failed scene.")

@@ -1,4 +1,4 @@
-"""A process of ``osvc-ha drill`` on another node, which answers each line with one line. It ends when its input does."""
+"""A process of osvc-ha on another node, which answers each line with one line. It ends when its input does."""
 
 from __future__ import annotations
 
@@ -18,16 +18,16 @@ MARK = b"drill:"
 
 
 def answer(text: str = "") -> None:
-    """In that process. The drill may be gone."""
+    """Answer, in that process. The caller may be gone."""
     with suppress(OSError), open(sys.stdout.fileno(), "wb", closefd=False) as out:
         out.write(MARK + text.encode() + b"\n")
 
 
 class Remote:
-    """The drill's side. words: the options of that process."""
+    """The caller's side. words: the command of that process."""
 
     def __init__(self, target: Target, node: str, words: Sequence[str]) -> None:
-        argv, pipe = target.command(node, ("drill", target.path, *words)), subprocess.PIPE
+        argv, pipe = target.command(node, words), subprocess.PIPE
         self._node = node
         self._child = subprocess.Popen(argv, 0, stdin=pipe, stdout=pipe, stderr=subprocess.STDOUT, start_new_session=True)
 

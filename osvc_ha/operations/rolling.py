@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+from contextlib import ExitStack
 from typing import List
 
-from osvc_ha.drill.faults import Order
+from osvc_ha.cluster.agent_words import WORDS
 from osvc_ha.planner.errors import ApplyError, ConfigError
 
 from .holder import holding
@@ -15,14 +16,23 @@ def turns(target: Target) -> List[str]:
     """The leader comes last: a newer replica can follow an older leader, but not always the other way round."""
     service = target.read().object(target.path)
     if service.topology != "flex":
-        raise ConfigError(f"{target.path} runs on one node at a time; use `om {target.path} switch`")
+        raise ConfigError(f"{target.path} runs on one node at a time; use `osvc-ha switchover {target.path}`")
     return sorted(reversed(service.placed()), key=target.leader().__eq__)
 
 
 def restart(target: Target, node: str, seconds: int) -> None:
     """The node starts its instance again even if this process is killed. ApplyError when the service stays degraded."""
-    with holding(target, Order("move", node, (), seconds)) as go_on:
+    with holding(target, node, ("restart", target.path, f"--hold={node}", f"--within={seconds}")) as go_on:
         go_on()
         go_on()
     if not target.host.wait(lambda: not target.state()[1], seconds, 1.0):
         raise ApplyError(f"{target.path} is degraded after the restart on {node}: {target.state()[1]}; fix that, and repeat this command")
+
+
+def stop_instance(target: Target, undo: ExitStack) -> None:
+    """Stop this node's instance until ``undo`` ends."""
+    words = WORDS[target.read().agent]
+    # A stop on one node freezes the instance.
+    undo.callback(target.om, *words["thaw_instance"])
+    undo.callback(target.om, *words["start_instance"])
+    target.om(*words["stop_instance"])

@@ -1,4 +1,4 @@
-"""What the commands ``rotate-password`` share.
+"""Changes the password of a service while it serves.
 
 Each step runs on all nodes before the next begins, and may be repeated. The new password comes from a file, so a rotation that was
 interrupted is ended by the same command. It reaches the other nodes on their standard input.
@@ -7,25 +7,22 @@ interrupted is ended by the same command. It reaches the other nodes on their st
 from __future__ import annotations
 
 import re
-import sys
 from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any, Dict
 
-import click
-
 from osvc_ha.agents import service_login
-from osvc_ha.cli import options
-from osvc_ha.cli.service import resources_of
-from osvc_ha.cli.targets import of_service
 from osvc_ha.cluster.labels import discover
+from osvc_ha.follower.siblings import resources_of
 from osvc_ha.host import Host
 from osvc_ha.machine.output import note
-from osvc_ha.machine.secret_files import read_password, trouble
+from osvc_ha.machine.secret_files import read_password
 from osvc_ha.operations.target import Target
 from osvc_ha.planner.errors import ApplyError, ConfigError, UnsafePlan
 from osvc_ha.planner.reconcile import reconcile
 from osvc_ha.planner.types import Verb
+
+from .records import Result
 
 STEPS = {
     "check": "every node is asked whether it can take part",
@@ -35,67 +32,48 @@ STEPS = {
     "proxy": "HAProxy's checks log in with it",
     "retire": "the old password ends",
 }
-HELP = """Give SERVICE the password in the file of --new, while it serves. Repeat the command if it was interrupted.
-
-\b
-osvc-ha {system} rotate-password prod/svc/db --new /root/new --yes
-
-docs/security.md says when clients have to change.
-"""
 # (desired, the new password, host)
 Step = Callable[[Any, str, Host], None]
 
 
-def rotation_command(system: str, own: Mapping[str, Step]) -> click.Command:
-    """own: the system's part of STEPS. With `retire`, both passwords work until --finish."""
-
-    @click.command("rotate-password", help=HELP.format(system=system))
-    @click.option("--new", "file", default="", metavar="FILE", help="A file (mode 0600) with the new password.")
-    @click.option("--finish", is_flag=True, hidden="retire" not in own, help="Also end the old password.")
-    @click.option("--step", type=click.Choice(list(STEPS)), hidden=True)
-    @options.confirmed
-    @of_service
-    def rotate(target: Target, file: str, finish: bool, step: str, yes: bool, form: str) -> None:
-        if not target.system or target.system.name != system or not target.config.password_file:
-            raise ConfigError(f"{target.path}: is no service of {system} with a password_file; name another")
-        if step:
-            return _step_here(target, step, own, _fit(sys.stdin.read()))
-        wrong = trouble("--new", file, target.host) if file else "--new is missing; name a file with the new password"
-        if wrong:
-            raise ConfigError(wrong)
-        password = _fit(read_password(file, target.host))
-        wanted = {"check", "store", "use", *own, *(["proxy"] if _proxy_files(target) else [])} - (set() if finish else {"retire"})
-        steps = [name for name in STEPS if name in wanted]
-        for name in steps if yes else steps[:1]:
-            _step_everywhere(target, system, name, password)
-        last = "done; the old password works until you repeat this with --finish" if "retire" in own and not finish else "done"
-        return options.show(form, {"steps": steps, "done": yes}, [*(STEPS[name] for name in steps), last if yes else options.UNCONFIRMED])
-
-    return rotate
+def rotate(
+    target: Target, own: Mapping[str, Step], password: str, finish: bool, yes: bool, seconds: int, say: Callable[[str], None]
+) -> Result:
+    """Run each step on all nodes. own: the system's part of STEPS. With its step `retire`, both passwords work until ``finish``."""
+    wanted = {"check", "store", "use", *own, *(["proxy"] if _proxy_files(target) else [])} - (set() if finish else {"retire"})
+    steps = [name for name in STEPS if name in wanted]
+    for name in steps if yes else steps[:1]:
+        say(STEPS[name])
+        _step_everywhere(target, name, password, seconds)
+    then = "the old password works until you repeat this with --finish" if "retire" in own and not finish else ""
+    return Result({"steps": steps}, [STEPS[name] for name in steps], then)
 
 
-def _fit(password: str) -> str:
-    """Sentinel writes a password into its file without quotes, and SCRAM changes what is not ASCII."""
+def checked(password: str) -> str:
+    """Refuse an unfit password. Sentinel writes it into its file without quotes, and SCRAM changes what is not ASCII."""
     note(password)
     if not re.fullmatch(r"[!-~]+", password) or set(password) & set("\"'\\"):
         raise ConfigError("the new password may have only ASCII, without spaces, quotes and backslashes; take `openssl rand -hex 20`")
     return password
 
 
-def _step_everywhere(target: Target, system: str, step: str, password: str) -> None:
-    words = (system, "rotate-password", target.path, "--step", step)
+def _step_everywhere(target: Target, step: str, password: str, seconds: int) -> None:
+    assert target.system
+    # Nodes with an older release know only this spelling.
+    words = (target.system.name, "rotate-password", target.path, "--step", step)
     if step == "store" and target.config.password_file in service_login.files_of(target.path):
         # First, because each start writes the files anew from there.
         service_login.change(target.path, password, target.host)
     for node in target.read().object(target.path).scope:
         try:
-            target.ask(node, ("apply", "haproxy") if step == "proxy" else words, password)
+            target.ask(node, ("apply", "haproxy") if step == "proxy" else words, password, seconds)
         except ApplyError as error:
             then = "nothing was changed" if step == "check" else "fix that, and repeat this command"
             raise ApplyError(f"{node}: {step}: {error}; {then}") from error
 
 
-def _step_here(target: Target, step: str, own: Mapping[str, Step], password: str) -> None:
+def step_here(target: Target, step: str, own: Mapping[str, Step], password: str) -> None:
+    """Run one step on this node."""
     assert target.system
     cluster, host, file = target.read(), target.host, target.config.password_file
     instance = cluster.object(target.path).instances.get(cluster.local)

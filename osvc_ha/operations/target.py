@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any, List, Optional, Tuple
 
+from osvc_ha.agents.raw import short
 from osvc_ha.cluster.addresses import address_of
 from osvc_ha.cluster.labels import discover
 from osvc_ha.cluster.listening import binds_of
@@ -19,6 +20,7 @@ from osvc_ha.planner.types import Status, System, Verb
 Door = Tuple[str, int]
 Resource = Tuple[System[Any, Any, Any], Any]
 STEP_SECONDS = 120.0
+OM_SECONDS = 660.0
 
 
 @dataclass(frozen=True)
@@ -44,6 +46,23 @@ class Target:
         if done.code:
             raise ApplyError(done.words.removeprefix("osvc-ha: "))
         return done.out.strip().rpartition("\n")[2]
+
+    def run(self, *argv: str, seconds: float = OM_SECONDS) -> None:
+        """Run a program on this node. ApplyError with its message."""
+        done = self.host.run(argv, seconds)
+        if done.code:
+            raise ApplyError(f"{' '.join(argv)}: {done.words}")
+
+    def om(self, *words: str, seconds: float = OM_SECONDS) -> None:
+        """Run a command of the agent for this service."""
+        self.run("om", short(self.path), *words, seconds=seconds)
+
+    def living(self) -> List[str]:
+        """List the service's nodes that are alive, this node first."""
+        cluster = self.read()
+        return sorted(
+            (node for node in cluster.object(self.path).scope if cluster.node(node).alive), key=lambda node: node != cluster.local
+        )
 
     def leader(self) -> str:
         """Its node. UnsafePlan when one more fault might be too many."""

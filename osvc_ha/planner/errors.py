@@ -47,3 +47,7 @@ class NotConverged(HaError):
     """All steps succeeded, but something is still to do."""
 
     exit_code = 6
+
+
+# An error's `kind` in JSON.
+KINDS = {ConfigError: "config", ObserveError: "observe", UnsafePlan: "unsafe", ApplyError: "apply", NotConverged: "not-converged"}

@@ -118,7 +118,7 @@ def test_every_command_that_a_message_advises_exists_and_names_its_service() -> 
 def names(command: click.Command, name: str = "") -> Iterator[str]:
     """Each command that does something, as it is typed."""
     if not isinstance(command, click.Group):
-        yield name
+        yield from () if command.hidden else (name,)
         return
     context = click.Context(command)
     for word in command.list_commands(context):

@@ -1,5 +1,6 @@
 """What a person does on the nodes of any lab."""
 
+import json
 import sys
 from pathlib import Path
 
@@ -67,6 +68,17 @@ class Operated(Lab):
 
     def via(self):
         return via(self)
+
+    def switch_over(self, node, *more):
+        """The result of `osvc-ha switchover` on that node."""
+        return json.loads(self.must(node, f"switchover {self.path} --format json", self.via(), *more))
+
+    def outside(self, words, *more):
+        """Run a command on a node of the cluster that is none of the service's."""
+        cluster = json.loads(self.must("n1", "snapshot"))
+        cluster["nodes"]["n9"] = cluster["nodes"]["n1"]
+        file = self.write("outside.json", json.dumps(cluster))
+        return self.host.run([*self.program("n1"), *words.split(), *map(str, more), self.via(), f"--snapshot={file}", "--node=n9"], 300)
 
     def certify(self, node, names=""):
         """Give the node a new certificate for its address, with the key in one file. Returns the CA's file and that."""

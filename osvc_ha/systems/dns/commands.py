@@ -9,7 +9,7 @@ from typing import Optional
 
 import click
 
-from osvc_ha.cli import options
+from osvc_ha.cli import options, shape
 from osvc_ha.cluster.types import Sections
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import UnsafePlan
@@ -29,7 +29,7 @@ def command() -> None:
 @click.option("--whole", is_flag=True, help="Add an SOA and NS record, so that a server can load the output as a zone.")
 @options.source
 @options.keywords
-@options.output
+@shape.output
 def export(whole: bool, snapshot: Optional[Path], node: str, settings: Optional[Path], pairs: tuple[str, ...], form: str) -> None:
     """Print every wanted record as BIND zone text. Changes neither the zone nor this node.
 
@@ -51,16 +51,17 @@ def export(whole: bool, snapshot: Optional[Path], node: str, settings: Optional[
     notes = [*wanted.problems, *found.notes]
     records = [{"name": one.name, "type": one.type, "value": one.value, "ttl": one.ttl, "proxied": one.proxied} for one in found.records]
     text = zone_text(config.zone, found.records, whole)
-    options.show(form, {"zone": config.zone, "records": records, "notes": notes}, [text])
+    shape.show(form, {"zone": config.zone, "records": records, "notes": notes}, [text])
     for note in notes if form == "text" else ():
         click.echo(f"! {note}", err=True)
 
 
 @command.command()
-@click.option("--yes", is_flag=True, help="Remove the records. Without it, they are only listed.")
+@shape.confirmed
+@shape.output
 @options.source
 @options.keywords
-def remove(yes: bool, snapshot: Optional[Path], node: str, settings: Optional[Path], pairs: tuple[str, ...]) -> None:
+def remove(yes: bool, snapshot: Optional[Path], node: str, settings: Optional[Path], pairs: tuple[str, ...], form: str) -> None:
     """Remove this cluster's records at and below the domain, after the service was purged. Other records stay.
 
     \b
@@ -80,9 +81,9 @@ def remove(yes: bool, snapshot: Optional[Path], node: str, settings: Optional[Pa
     ours = [record for record in listing.ours if is_below(record.name, config.domain)]
     if yes and ours:
         provider.write([Change(Do.DELETE, record) for record in ours])
-    for record in ours:
-        click.echo(f"{'removed' if yes else 'would remove'} {record}")
-    click.echo(f"{len(ours)} records of this cluster{'' if yes or not ours else '; remove them with --yes'}")
+    lines = [f"{'removed' if yes else 'would remove'} {record}" for record in ours]
+    lines.append(f"{len(ours)} records of this cluster{'' if yes or not ours else '; remove them with --yes'}")
+    shape.show(form, {"records": [str(record) for record in ours], "done": yes}, lines)
 
 
 def _writes(config: Sections, domain: str) -> bool:

@@ -1,42 +1,28 @@
-"""osvc-ha etcd: backups, and what only a person may order."""
+"""What people can do to an etcd cluster."""
 
 from __future__ import annotations
 
 from pathlib import Path
 from typing import Optional
 
-import click
-
-from osvc_ha.cli import options
-from osvc_ha.cli.backups import backup_command
+from osvc_ha.cluster.types import Cluster
+from osvc_ha.host import Host
+from osvc_ha.operations.records import FILE, Action, Operations, Result
 from osvc_ha.planner.errors import UnsafePlan
+from osvc_ha.planner.types import Verb
 from osvc_ha.systems.etcd.client import observe, patroni_keys, snapshots
 from osvc_ha.systems.etcd.client.copies import opened
 from osvc_ha.systems.etcd.config import DATA, SNAPSHOTS
 from osvc_ha.systems.etcd.plan import desired
 
-
-@click.group(commands=[backup_command("etcd")])
-def command() -> None:
-    """Back up or restore an etcd cluster."""
+from .config import Config
 
 
-@command.command()
-@options.backup_file(required=False, exists=False)
-@options.confirmed
-@options.of_system("etcd")
-def restore(asked: options.Asked, file: Optional[Path], yes: bool) -> None:
-    """Begin a new cluster on this node, with the keys of the snapshot FILE. Without FILE: with those that this node has.
-
-    \b
-    osvc-ha etcd restore
-    osvc-ha etcd restore /var/backups/etcd.db --yes
-
-    For a cluster that has lost its majority for good. Stop the service on all nodes first, and every Patroni that uses it.
-    This node's old data is kept.
+def restore(config: Config, cluster: Cluster, host: Host, yes: bool, file: Optional[Path]) -> Result:
+    """Begin a new cluster on this node, with the keys of the snapshot FILE, or else with this node's own keys. Stop the service and every
+    Patroni that uses it first. The old data is kept beside the new.
     """
-    config, host = asked.config, asked.host
-    actual, wanted = observe(config, asked.cluster, host), desired(config, asked.cluster, asked.verb)
+    actual, wanted = observe(config, cluster, host), desired(config, cluster, Verb.START)
     source = file.absolute() if file else snapshots.own_database(config)
     running = sorted({*actual.answers, *wanted.running, *([wanted.local] if actual.pid else [])})
     if running:
@@ -46,9 +32,12 @@ def restore(asked: options.Asked, file: Optional[Path], yes: bool) -> None:
     lines += [f"{config.file(DATA)} moves to {config.file(SNAPSHOTS)}"] if actual.has_data else []
     with opened(config, source, host) as copy:
         clusters = patroni_keys.clusters(copy)
-        patroni_keys.refuse_running(clusters, copy, asked.cluster)
+        patroni_keys.refuse_running(clusters, copy, cluster)
         lines += [f"Patroni's keys below {one} are left out: its nodes compare their data at their next start" for one in clusters]
         if yes:
             snapshots.restore(wanted, copy.without(clusters) if clusters else source, host)
-    then = f"done; move {config.file(DATA)} away on the other nodes, then start the service" if yes else options.UNCONFIRMED
-    options.show(asked.form, {"snapshot": str(source), "revision": revision, "done": yes}, [*lines, then])
+    then = f"move {config.file(DATA)} away on the other nodes, then start the service"
+    return Result({"snapshot": str(source), "revision": revision}, lines, then)
+
+
+OPERATIONS = Operations(restore=Action(restore, (FILE,)))

@@ -1,4 +1,4 @@
-"""osvc-ha mongo: backups, and the changes of a replica set that only a person may order."""
+"""osvc-ha mongo: the changes of a replica set that only a person may order."""
 
 from __future__ import annotations
 
@@ -13,24 +13,19 @@ from typing import Any, Optional
 import click
 
 from osvc_ha.agents import service_login
-from osvc_ha.cli import options
-from osvc_ha.cli.backups import backup_command
+from osvc_ha.cli import options, shape
 from osvc_ha.cli.targets import PATIENCE, of_service
 from osvc_ha.host import Host
 from osvc_ha.machine.output import note
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.machine.secret_files import read_secret
 from osvc_ha.operations.rolling import restart, turns
-from osvc_ha.operations.rotation import rotation_command
 from osvc_ha.operations.target import Target
 from osvc_ha.planner.errors import ApplyError, ConfigError, UnsafePlan
-from osvc_ha.systems.mongo.client import backups, observe, rotation, upgrade
 from osvc_ha.systems.mongo.client.link import Fault, Trouble, is_writable, session
 from osvc_ha.systems.mongo.client.peers import keys_in, peer_at
 from osvc_ha.systems.mongo.client.renaming import prepare, rename
 from osvc_ha.systems.mongo.config import Config
-from osvc_ha.systems.mongo.plan import desired
-from osvc_ha.systems.mongo.plan.topology import primary
 from osvc_ha.systems.mongo.state.setconfig import same_host
 from osvc_ha.systems.mongo.state.survivors import Remains, Report, dropped, forced, leader
 
@@ -47,8 +42,8 @@ OLD, NEW = "old", "new"
 @click.option("--new", "file", type=click.Path(path_type=Path), help="A file (mode 0600) with the new key.")
 @click.option("--step", type=click.Choice(["check", "store"]), hidden=True)
 @PATIENCE
-@options.confirmed
-@of_service
+@shape.confirmed
+@of_service(stays=lambda own: own["step"])
 def rotate_keyfile(target: Target, file: Path, step: str, seconds: int, yes: bool, form: str) -> None:
     """Give the members of SERVICE the key in the file of --new, by two rolling restarts. Repeat the command if it was interrupted.
 
@@ -77,7 +72,7 @@ def rotate_keyfile(target: Target, file: Path, step: str, seconds: int, yes: boo
         for node in nodes:
             restart(target, node, seconds)
     lines = [f"each member restarts with {name}" for name in rounds]
-    return options.show(form, {"steps": list(rounds), "done": yes}, [*lines, "done" if yes else options.UNCONFIRMED])
+    return shape.show(form, {"steps": list(rounds), "done": yes}, [*lines, "done" if yes else shape.UNCONFIRMED])
 
 
 def _everywhere(target: Target, step: str, text: str) -> list[str]:
@@ -114,68 +109,23 @@ SERVICE = click.option(
     "--service",
     "--path",
     "path",
+    cls=shape.Renamed,
     default="",
     help="Take the keywords (port, login, TLS) from this service's resource.",
 )
 
 
-@click.group(commands=[backup_command("mongo"), rotation_command("mongo", rotation.STEPS), rotate_keyfile])
+@click.group(commands=[rotate_keyfile])
 def command() -> None:
-    """Back up, restore, upgrade or repair a MongoDB replica set."""
-
-
-@command.command()
-@options.backup_file(required=True)
-@options.confirmed
-@options.of_system("mongo")
-def restore(asked: options.Asked, file: Path, yes: bool) -> None:
-    """Load the backup FILE into a replica set that runs, and has no databases yet.
-
-    \b
-    osvc-ha mongo restore backup.archive --service prod/svc/mongo --yes
-    """
-    actual, wanted = observe(asked.config, asked.cluster, asked.host), desired(asked.config, asked.cluster, asked.verb)
-    head = actual.views.get(primary(actual, wanted))
-    if head is None:
-        raise UnsafePlan(f"{asked.config.path} has no primary; start it first")
-    if head.has_data is not False:
-        there = " ".join(head.databases) or "which cannot be listed"
-        raise UnsafePlan(f"{asked.config.path} has databases ({there}), and none is overwritten; drop them, or restore into a new service")
-    backups.refuse_unfit(file)
-    if yes:
-        backups.restore(wanted, head.node, file, asked.host)
-    lines = [
-        f"the primary on {head.node} gets the databases of {file}",
-        "users of the same name are overwritten; osvc_ha's keeps its password",
-    ]
-    options.show(asked.form, {"done": yes}, [*lines, "done" if yes else options.UNCONFIRMED])
-
-
-@command.command("finish-upgrade")
-@options.confirmed
-@options.of_system("mongo")
-def finish_upgrade(asked: options.Asked, yes: bool) -> None:
-    """Raise featureCompatibilityVersion to the version that all members run. The next major version needs that.
-
-    \b
-    osvc-ha mongo finish-upgrade --service prod/svc/mongo --yes
-    """
-    wanted = desired(asked.config, asked.cluster, asked.verb)
-    _, old, new = upgrade.versions(wanted, asked.host)
-    lines = [f"featureCompatibilityVersion goes from {old} to {new}; after that, {old} cannot read the data", options.UNCONFIRMED]
-    if yes:
-        upgrade.finish(wanted, asked.host)
-    options.show(
-        asked.form, {"from": old, "to": new, "done": yes}, [f"featureCompatibilityVersion is {new}"] if yes or old == new else lines
-    )
+    """Change the members or the keyfile of a MongoDB replica set."""
 
 
 @command.command("force-reconfig")
 @click.option("--survivors", required=True, metavar="HOST:PORT,…", help="All remaining members, with the names that the set uses.")
 @SERVICE
-@options.confirmed
+@shape.confirmed
 @options.keywords
-@options.output
+@shape.output
 def force_reconfig(survivors: str, path: str, yes: bool, settings: Optional[Path], pairs: tuple[str, ...], form: str) -> None:
     """Continue with a minority: make the SURVIVORS the whole replica set after the other members were lost for good.
 
@@ -192,24 +142,24 @@ def force_reconfig(survivors: str, path: str, yes: bool, settings: Optional[Path
     remains = ask_all(config, _hosts(survivors), host)
     lines = list(_told(remains))
     if form == "text":
-        options.show(form, {}, lines)
+        shape.show(form, {}, lines)
     head, document = leader(remains), forced(remains)
     kept, gone = [str(entry["host"]) for entry in document["members"]], dropped(remains)
     shown = {"on": head, "members": kept, "dropped": list(gone), "primary": ""}
     if not yes:
         what = f"would make {' '.join(kept)} the whole replica set, by force on {head}, and remove {' '.join(gone)}"
-        options.show(form, shown, [what, "nothing was changed; make sure that the removed members are off, then add --yes"])
+        shape.show(form, shown, [what, "nothing was changed; make sure that the removed members are off, then add --yes"])
         return
     shown["primary"] = force(config, head, document, host)
-    options.show(form, shown, [f"{shown['primary']} is the primary of {' '.join(kept)}; removed: {' '.join(gone)}"])
+    shape.show(form, shown, [f"{shown['primary']} is the primary of {' '.join(kept)}; removed: {' '.join(gone)}"])
 
 
 @command.command("rename")
 @click.argument("names", nargs=-1, required=True, metavar="OLD=NEW…")
 @click.option("--service", "path", default="", help="Take the keywords (port, login, TLS) from this service's resource.")
-@options.confirmed
+@shape.confirmed
 @options.keywords
-@options.output
+@shape.output
 def rename_members(names: tuple[str, ...], path: str, yes: bool, settings: Optional[Path], pairs: tuple[str, ...], form: str) -> None:
     """Rename members: OLD=NEW, each as host:port. Data, votes and clients' writes are not affected.
 
@@ -225,11 +175,11 @@ def rename_members(names: tuple[str, ...], path: str, yes: bool, settings: Optio
     wanted = prepare(config, _renamings(names), host)
     shown = {"on": wanted.on, "force": wanted.force, "members": [str(entry["host"]) for entry in wanted.document["members"]], "primary": ""}
     if not yes:
-        options.show(form, shown, [*wanted.lines, "nothing was changed; add --yes to rename"])
+        shape.show(form, shown, [*wanted.lines, "nothing was changed; add --yes to rename"])
         return
     shown["primary"] = rename(config, wanted, host)
     led = f"{shown['primary']} is the primary" if shown["primary"] else f"there is no primary yet; {NO_PRIMARY}"
-    options.show(form, shown, [*wanted.lines, f"done: {led}"])
+    shape.show(form, shown, [*wanted.lines, f"done: {led}"])
 
 
 def _renamings(names: Sequence[str]) -> list[tuple[str, str]]:
@@ -248,7 +198,7 @@ def _config(path: str, settings: Optional[Path], pairs: Sequence[str], host: Hos
         assert isinstance(found, Config)
         return found
     if pairs:
-        raise ConfigError("--path: the keywords have to be read from the agent; without one, give all of them with --set")
+        raise ConfigError("--service: the keywords have to be read from the agent; without one, give all of them with --set")
     from osvc_ha.cluster.types import full_path
     from osvc_ha.follower.siblings import Siblings, resources_in
 
@@ -256,7 +206,7 @@ def _config(path: str, settings: Optional[Path], pairs: Sequence[str], host: Hos
     cluster, service = source.read(), full_path(path)
     rids = [rid for rid, name in resources_in(cluster.object(service).config).items() if name == "mongo"]
     if len(rids) != 1:
-        raise ConfigError(f"--path {service}: has {len(rids)} resources of the mongo system; exactly one is required")
+        raise ConfigError(f"--service {service}: has {len(rids)} resources of the mongo system; exactly one is required")
     (followed,) = Siblings(service, rids, source.evaluated)(cluster)
     assert isinstance(followed.config, Config)
     return followed.config

@@ -3,7 +3,7 @@
 import os
 
 import pytest
-from released import unpack
+from released import RELEASES, unpack
 
 from osvc_ha.lab.load import start_client, survivors
 from osvc_ha.lab.scenes import run_under
@@ -12,12 +12,13 @@ MIXED_SECONDS = int(os.environ.get("MIXED_SECONDS", "0"))
 
 
 @pytest.mark.timeout(500 + MIXED_SECONDS)
-def test_nodes_with_the_first_release_of_osvc_ha_work_beside_newer_ones(redis):
+@pytest.mark.parametrize("release", RELEASES)
+def test_nodes_with_a_release_of_osvc_ha_work_beside_newer_ones(redis, release):
     """One node after the other gets this version and new followers, while the master is moved again and again."""
     folder, old = redis.run.directory, set(redis.nodes)
-    unpack("osvc_ha", folder)
+    unpack("osvc_ha", folder, release)
     redis.inside = lambda node: ["env", "-C", str(folder)] if node in old else []
-    assert "No such command" in redis.cli("n1", "restart").err
+    assert "No such command" in redis.cli("n1", "switchover").err
     redis.bring_up("n1")
     client = start_client(redis.run, "writer", redis.addresses["n2"], redis.write_port, rate=5)
     for node in redis.nodes:

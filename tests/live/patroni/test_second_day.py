@@ -52,8 +52,7 @@ def test_postgresql_15_becomes_17_from_the_last_leaders_data(lab):
     lab.stop(last)
     assert f"run this on {last} first" in lab.cli(first, command, "--yes").err
     assert "nothing was changed" in lab.must(last, command)
-    for node in (last, first):
-        lab.must(node, command, "--yes")
+    assert f"{last}: pg_upgrade" in lab.must(first, command.replace("patroni upgrade", f"upgrade {lab.path}"), "--yes", lab.via())
     assert "has version 17" in lab.cli(last, command, "--yes").err
     lab.start(*lab.nodes)
     lab.stop(last)

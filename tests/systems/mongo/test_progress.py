@@ -20,15 +20,15 @@ def test_what_is_copied_and_what_is_made_up_for_is_progress():
 
 def test_a_process_that_reads_on_is_waited_for(tmp_path, host: Host, monkeypatch):
     """One that does nothing any more has ready_timeout from then on, and so has none at all."""
-    now, work = [0.0], ["rchar: 1\nsyscr: 1\n"]
+    now, work = [0.0], [1]
     monkeypatch.setattr(host, "monotonic", lambda: now[0])
     monkeypatch.setattr(process, "has_port", lambda pid, port: False)
-    monkeypatch.setattr(host, "read", lambda path, lossy=False: work[0])
+    monkeypatch.setattr("osvc_ha.machine.processes.transferred", lambda pid: tuple(work))
     given_up = process.patience(Config("prod/svc/db", "db", ready_timeout=10.0), host)
     for moment in range(0, 60, 6):
-        now[0], work[0] = float(moment), f"rchar: {moment}\nsyscr: {moment}\n"
+        now[0], work[0] = float(moment), moment
         assert not given_up(1)
-    now[0], work[0] = 63.0, "rchar: 54\nsyscr: 99\n"
+    now[0] = 63.0
     assert not given_up(1)
     now[0] = 64.0
     assert given_up(1)
@@ -40,7 +40,7 @@ def test_a_process_that_listens_has_nothing_left_to_read(host: Host, monkeypatch
     now = [0.0]
     monkeypatch.setattr(host, "monotonic", lambda: now[0])
     monkeypatch.setattr(process, "has_port", lambda pid, port: True)
-    monkeypatch.setattr(host, "read", lambda path, lossy=False: f"rchar: {now[0]}\n")
+    monkeypatch.setattr("osvc_ha.machine.processes.transferred", lambda pid: tuple(now))
     given_up = process.patience(Config("prod/svc/db", "db", ready_timeout=10.0), host)
     answers = []
     for now[0] in (3.0, 6.0, 9.0, 10.0):

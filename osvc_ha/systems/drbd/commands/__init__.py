@@ -10,20 +10,22 @@ from typing import Any, Optional, TypeVar
 
 import click
 
+from osvc_ha.cli import shape
 from osvc_ha.planner.errors import ConfigError
-from osvc_ha.systems.drbd.client.programs import REMOTE
 from osvc_ha.systems.drbd.config import node_name
+
+from .reaching import reaching
 
 F = TypeVar("F", bound=Callable[..., Any])
 
 
 # Imported only when they are called, because DRBD waits for its handlers.
 FOR_PEOPLE = {
-    "status": ("drbd_status", "command"),
-    "check": ("drbd_check", "command"),
-    "resolve": ("drbd_resolve", "command"),
-    "verify": ("drbd_verify", "verify"),
-    "invalidate": ("drbd_verify", "invalidate"),
+    "status": ("status", "command"),
+    "check": ("check", "command"),
+    "resolve": ("resolve", "command"),
+    "verify": ("verify", "verify"),
+    "invalidate": ("verify", "invalidate"),
 }
 
 
@@ -39,13 +41,13 @@ class Group(click.Group):
         if cmd_name not in FOR_PEOPLE:
             return super().get_command(ctx, cmd_name)
         module, name = FOR_PEOPLE[cmd_name]
-        found: click.Command = getattr(importlib.import_module(f"osvc_ha.cli.{module}"), name)
+        found: click.Command = getattr(importlib.import_module(f"{__name__}.{module}"), name)
         return found
 
 
 @click.group(cls=Group)
 def command() -> None:
-    """DRBD: its handlers, and what only a person may do."""
+    """Show, check and repair DRBD resources."""
 
 
 def seen_by(function: F) -> F:
@@ -56,14 +58,7 @@ def seen_by(function: F) -> F:
     return click.option("--snapshot", type=click.Path(path_type=Path), help=file)(function)
 
 
-def reaching(function: F) -> F:
-    """--remote, --program: how to run a command on another node."""
-    program = "osvc-ha, on the other nodes."
-    function = click.option("--program", default="/usr/share/osvc-ha/bin/osvc-ha", show_default=True, help=program)(function)
-    return click.option("--remote", default=REMOTE, show_default=True, help="Runs a command on another node.")(function)
-
-
-@command.command("fence-peer")
+@command.command("fence-peer", hidden=True)
 @click.argument("resource", required=False, default="")
 @click.option("--peer", default="", help="The peer, by its name in the cluster. Default: what DRBD says (DRBD_PEER).")
 @click.option("--within", "--seconds", "seconds", default=30.0, show_default=True, help="The time limit in seconds.")
@@ -103,7 +98,7 @@ def fence_peer(
     return found.code
 
 
-@command.command("witness")
+@command.command("witness", hidden=True)
 @click.argument("resource")
 @click.option("--peer", required=True, help="The peer in question.")
 @click.option("--by", required=True, help="The node that asks.")
@@ -132,6 +127,7 @@ def testify(resource: str, peer: str, by: str, lineage: str, seconds: float, not
 )
 @seen_by
 @reaching
+@shape.output_as_lines
 def unfence(
     resource: str,
     nodes: tuple[str, ...],

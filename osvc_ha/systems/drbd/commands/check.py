@@ -6,6 +6,7 @@ from dataclasses import replace
 
 import click
 
+from osvc_ha.cli import shape
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import HaError
 from osvc_ha.planner.types import Verb
@@ -20,9 +21,18 @@ EVERY = 0.2
 
 @click.command()
 @click.argument("res")
-@click.option("--within", "--wait", "wait", default=10.0, show_default=True, help="Seconds to wait for peers that may still connect.")
+@click.option(
+    "--within",
+    "--wait",
+    "wait",
+    cls=shape.Renamed,
+    default=10.0,
+    show_default=True,
+    help="Seconds to wait for peers that may still connect.",
+)
 @click.option("--fencing", type=click.Choice(["auto", "off"]), default="auto", help="off: neither fencing nor quorum is asked for.")
 @click.option("--config-dir", default="/etc/drbd.d", show_default=True, help="Where the .res files are.")
+@shape.output_as_lines
 @click.pass_context
 def command(ctx: click.Context, res: str, wait: float, fencing: str, config_dir: str) -> None:
     """May the agent's disk.drbd start RES on this node? For its blocking_pre_start.

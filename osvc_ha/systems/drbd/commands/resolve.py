@@ -8,18 +8,20 @@ from typing import Optional, Tuple
 
 import click
 
-from osvc_ha.cli import listing
+from osvc_ha.cli import listing, shape
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ConfigError, UnsafePlan
 from osvc_ha.systems.drbd.client.marks import Marks
 from osvc_ha.systems.drbd.client.reading import look
 from osvc_ha.systems.drbd.client.split_brain import Resolver, given, look_here, look_there, with_holders
 from osvc_ha.systems.drbd.client.steps import drbdadm
-from osvc_ha.systems.drbd.commands.shared import config_of, confirmed, go_on, local_host, progress, remote
+from osvc_ha.systems.drbd.commands.shared import config_of, confirmed, go_on, local_host, progress
 from osvc_ha.systems.drbd.config import Config, node_name
 from osvc_ha.systems.drbd.plan.split_brain import Side, Way, opinion, peer_of, refusal, steps
 from osvc_ha.systems.drbd.state import STANDALONE, Actual
 from osvc_ha.systems.drbd.state.metadata import Superblock
+
+from .reaching import reaching
 
 
 @click.command()
@@ -27,10 +29,15 @@ from osvc_ha.systems.drbd.state.metadata import Superblock
 @click.option("--keep", required=True, metavar="NODE", help="The node whose copy stays.")
 @click.option("--save", default="", metavar="DIR", help="First save this node's copy there: a sparse image for each volume.")
 @click.option("--peer-gi", multiple=True, metavar="WORDS", help="What `drbdadm get-gi` prints on NODE, if it cannot be asked from here.")
-@click.option("--within", "--patience", "patience", default=30.0, show_default=True, help="Seconds to wait for NODE to connect.")
+@click.option(
+    "--within", "--patience", "patience", cls=shape.Renamed, default=30.0, show_default=True, help="Seconds to wait for NODE to connect."
+)
 @confirmed
-@remote
-def command(res: str, keep: str, save: str, peer_gi: Tuple[str, ...], patience: float, yes: bool, dry_run: bool, remote: str) -> None:
+@reaching
+@shape.output_as_lines
+def command(
+    res: str, keep: str, save: str, peer_gi: Tuple[str, ...], patience: float, yes: bool, dry_run: bool, remote: str, program: str
+) -> None:
     """Discard this node's data and copy it from NODE, after a split brain of RES.
 
     \b

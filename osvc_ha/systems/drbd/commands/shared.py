@@ -11,10 +11,10 @@ from typing import Any, Tuple, TypeVar
 
 import click
 
+from osvc_ha.cli import shape
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ConfigError
 from osvc_ha.planner.types import Verb
-from osvc_ha.systems.drbd.client.programs import REMOTE
 from osvc_ha.systems.drbd.config import RESOURCE, Config, node_name
 from osvc_ha.systems.drbd.state import Desired
 
@@ -24,16 +24,9 @@ LINE_SECONDS = 5.0
 Tell = Callable[[str, float], None]
 
 
-def remote(function: F) -> F:
-    """--remote: how to run a command on the other node."""
-    return click.option("--remote", default=REMOTE, show_default=True, help="Runs a command on another node; {address} is its name.")(
-        function
-    )
-
-
 def confirmed(function: F) -> F:
     """--yes and --dry-run."""
-    function = click.option("--dry-run", is_flag=True, help="Only show what would be done.")(function)
+    function = shape.dry_run(function)
     return click.option("--yes", is_flag=True, help="Do it without asking. Without a terminal and without this, it is only shown.")(
         function
     )
@@ -63,7 +56,7 @@ def go_on(question: str, yes: bool, dry_run: bool) -> bool:
         return False
     if yes:
         return True
-    if not sys.stdin.isatty():
+    if not sys.stdin.isatty() or click.get_current_context().params.get("form") == "json":
         click.echo("nothing was changed; add --yes")
         return False
     return click.confirm(question)

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, Tuple
 
 import click
 
-from osvc_ha.cli import again, listing, options
+from osvc_ha.cli import again, listing, shape
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ConfigError, HaError, NotConverged, ObserveError
 from osvc_ha.systems.drbd.client.kernel import PROC
@@ -28,7 +28,7 @@ Rows = Tuple[dict[str, Any], int]
 
 @click.command()
 @click.argument("resources", metavar="[RES]...", nargs=-1)
-@options.output
+@shape.output
 @again.option
 @click.option("--config-dir", default="/etc/drbd.d", show_default=True, help="Where the .res files are.")
 @click.pass_context
@@ -46,7 +46,7 @@ def command(ctx: click.Context, resources: tuple[str, ...], form: str, watch: bo
     if watch:
         again.watch_page(lambda: _look(resources, config_dir, host)[0], _text, form)
     document, worst = _look(resources, config_dir, host)
-    options.show(form, document, [_text(document)])
+    shape.show(form, document, [_text(document)])
     ctx.exit(worst)
 
 

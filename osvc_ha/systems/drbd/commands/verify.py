@@ -6,6 +6,7 @@ import time
 
 import click
 
+from osvc_ha.cli import shape
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError, NotConverged, UnsafePlan
 from osvc_ha.systems.drbd.client.reading import look
@@ -24,6 +25,7 @@ DIFFERENT = 1
 
 @click.command()
 @click.argument("res")
+@shape.output_as_lines
 @click.pass_context
 def verify(ctx: click.Context, res: str) -> None:
     """Compare both copies of RES, block by block, while it is in use. Changes nothing, but loads disks and network.
@@ -62,9 +64,16 @@ def _verified(config: Config, local: str, tell: Tell, host: Host) -> Actual:
 @click.command()
 @click.argument("res")
 @click.option(
-    "--within", "--patience", "patience", default=30.0, show_default=True, help="Seconds to wait for the peer when it is lost meanwhile."
+    "--within",
+    "--patience",
+    "patience",
+    cls=shape.Renamed,
+    default=30.0,
+    show_default=True,
+    help="Seconds to wait for the peer when it is lost meanwhile.",
 )
 @confirmed
+@shape.output_as_lines
 def invalidate(res: str, patience: float, yes: bool, dry_run: bool) -> None:
     """Discard this node's copy of RES, and copy all of it from the peer. Only while that is connected and UpToDate.
 

@@ -17,7 +17,7 @@ from osvc_ha.systems.mongo.state.setconfig import same_host, spelled
 
 from .hello import HELLO_SECONDS, hellos, members
 from .link import Fault, Peer, Trouble, is_writable, session
-from .peers import own_peer
+from .peers import own_peer, peer_at
 from .reconfig import NOT_PRIMARY, POLL
 
 LINE_UP_SECONDS = 6.0
@@ -113,6 +113,12 @@ def wait_primary(config: Config, step: Step, host: Host) -> None:
         raise ApplyError(f"no new primary instead of {before} was elected within {limit:g} s ({told})")
 
 
+def freeze(config: Config, step: Step, host: Host) -> None:
+    """Keep a member from standing for election; 0 seconds ends that. A refusal is no error, because the new primary is checked later."""
+    with contextlib.suppress(Trouble), session(peer_at(config, step.arg("host"), host)) as talk:
+        talk.ask("replSetFreeze", int(step.arg("seconds")))
+
+
 def drain(config: Config, step: Step, host: Host) -> None:
     """Wait."""
     host.sleep(float(step.arg("seconds")))
@@ -122,5 +128,6 @@ DO: Mapping[str, Callable[[Config, Step, Host], None]] = {
     "sync-from": sync_from,
     "step-down": step_down,
     "wait-primary": wait_primary,
+    "freeze": freeze,
     "drain": drain,
 }

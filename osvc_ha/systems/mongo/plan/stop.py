@@ -16,9 +16,10 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import Tuple
 
+from osvc_ha.planner.errors import UnsafePlan
 from osvc_ha.planner.round_trips import far_ones
 from osvc_ha.planner.types import Plan, Step
-from osvc_ha.systems.mongo.state import Actual, Desired, Health
+from osvc_ha.systems.mongo.state import Actual, Desired, Health, Member
 
 from . import problems
 from .steps import at, group_step, resolve
@@ -66,9 +67,49 @@ def hand_over(actual: Actual, desired: Desired) -> Plan:
         reasons = "; ".join(filter(None, (_unfit(other, actual, desired) for other in desired.staying)))
         why = f"{node} is the primary, and no secondary can take over: {reasons or 'there are no secondaries'}"
         return (resolve(desired, why, OVERRIDE),)
-    budget = desired.config
+    return (*_line_up(_heir(actual, desired), actual, desired), *_step_down(actual, desired))
+
+
+def switchover(actual: Actual, desired: Desired, to: str) -> Plan:
+    """Plan a handover that a person has asked for. The other secondaries are frozen meanwhile, so only the heir can be elected.
+
+    A freeze ends by itself if this run is killed. UnsafePlan when the heir cannot take over, or would lose the role again.
+    """
+    config, fit, node = configuration(actual, desired), takers(actual, desired), desired.local
+    if config is None or actual.here.state != "PRIMARY":
+        return ()
+    if not fit or (to and to not in fit):
+        asked = [to] if to else [other for other in desired.scope if other != node]
+        reasons = "; ".join(_unfit(other, actual, desired) or f"the instance on {other} is not up" for other in asked)
+        raise UnsafePlan(
+            f"{node} is the primary, and {f'{to} cannot' if to else 'no secondary can'} take over: {reasons or 'there is none'}"
+        )
+    members = {where(member, actual, desired): member for member in config.members if member.electable}
+    to = to or where(_heir(actual, desired), actual, desired)
+    for place in (node, *fit):
+        if members[place].priority > members[to].priority:
+            raise UnsafePlan(f"{place} has a higher priority than {to}, and would take the role back; set prefer_first=false")
+
+    def freeze(place: str, seconds: int, why: str) -> Step:
+        return Step("freeze", place, why, (("host", members[place].host), ("seconds", str(seconds))), always=not seconds)
+
+    others, seconds = [place for place in fit if place != to], desired.config.step_down
+    step_down, wait_primary, _ = _step_down(actual, desired)
     return (
-        *_line_up(actual, desired),
+        *_line_up(members[to], actual, desired),
+        *(freeze(place, seconds, f"{place} does not stand for election, for at most {seconds} s") for place in others),
+        step_down,
+        group_step(
+            "elect", desired.config.replica_set, f"{to} is asked to stand for election", desired, (("order", f"{to}={members[to].host}"),)
+        ),
+        wait_primary,
+        *(freeze(place, 0, f"{place} may stand for election again") for place in (*others, node)),
+    )
+
+
+def _step_down(actual: Actual, desired: Desired) -> Plan:
+    budget, node = desired.config, desired.local
+    return (
         group_step(
             "step-down",
             node,
@@ -92,16 +133,19 @@ def hand_over(actual: Actual, desired: Desired) -> Plan:
     )
 
 
-def _line_up(actual: Actual, desired: Desired) -> Iterator[Step]:
-    """mongod hands over to the caught-up secondary with the highest priority, among equals the first (chooseElectionHandoffCandidate).
-
-    While clients write, only the heir has caught up, because the others copy from it.
-    """
+def _heir(actual: Actual, desired: Desired) -> Member:
+    """mongod hands over to the caught-up secondary with the highest priority, among equals the first (chooseElectionHandoffCandidate)."""
     config, fit = configuration(actual, desired), takers(actual, desired)
-    if config is None or sum(one.visible for one in config.members) < 3:
+    assert config is not None
+    far, able = far_ones(fit, actual.round_trips), (member for member in config.members if where(member, actual, desired) in fit)
+    return max(able, key=lambda member: (member.priority, where(member, actual, desired) not in far))
+
+
+def _line_up(heir: Member, actual: Actual, desired: Desired) -> Iterator[Step]:
+    """While clients write, only the heir then has caught up, because the others copy from it."""
+    config = configuration(actual, desired)
+    if config is None or sum(member.visible for member in config.members) < 3:
         return
-    far, able = far_ones(fit, actual.round_trips), (one for one in config.members if where(one, actual, desired) in fit)
-    heir = max(able, key=lambda one: (one.priority, where(one, actual, desired) not in far))
     yield group_step(
         "sync-from",
         desired.config.replica_set,

@@ -98,11 +98,20 @@ def restart(desired: Desired, node: str, host: Host) -> None:
     with suppress(HaError):
         # The shutdown then has little left to write.
         login(config, host).ask(desired.addresses[node], config.port, "CHECKPOINT", host, config.stop_timeout)
-    api, headers = _logged_in(desired, node, host)
-    with api._replace(seconds=config.stop_timeout + config.ready_timeout).stream("POST", "/restart", {}, headers) as (status, answer):
+    _post(desired, node, "/restart", {}, f"PostgreSQL on {node} has not restarted", host)
+
+
+def _switchover(desired: Desired, step: Step, host: Host) -> None:
+    body = {"leader": desired.local, "candidate": step.on}
+    _post(desired, desired.local, "/switchover", body, f"Patroni on {desired.local} has not handed over", host)
+
+
+def _post(desired: Desired, node: str, route: str, body: object, failure: str, host: Host) -> None:
+    config, (api, headers) = desired.config, _logged_in(desired, node, host)
+    with api._replace(seconds=config.stop_timeout + config.ready_timeout).stream("POST", route, body, headers) as (status, answer):
         if status != 200:
             words = answer.read(200).decode(errors="replace").strip()
-            raise ApplyError(f"PostgreSQL on {node} has not restarted ({status} {words}); {config.file(LOG)} there says why")
+            raise ApplyError(f"{failure} ({status} {words}); {config.file(LOG)} there says why")
 
 
 def _logged_in(desired: Desired, node: str, host: Host) -> Tuple[Api, Dict[str, str]]:
@@ -120,4 +129,4 @@ def _wake(desired: Desired, step: Step, host: Host) -> None:
         raise ApplyError(f"{api.url}/config: answers {status}")
 
 
-DO = {"wake": _wake}
+DO = {"wake": _wake, "switchover": _switchover}

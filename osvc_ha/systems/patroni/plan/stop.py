@@ -6,6 +6,8 @@ second before it frees its key. Once PostgreSQL has ended, that wait protects no
 
 from __future__ import annotations
 
+from osvc_ha.planner.errors import UnsafePlan
+from osvc_ha.planner.round_trips import far_ones
 from osvc_ha.planner.types import Plan
 from osvc_ha.systems.patroni.config import DATA, STARTED
 from osvc_ha.systems.patroni.state import Actual, Desired
@@ -44,7 +46,31 @@ def _hand_over(to: str, actual: Actual, desired: Desired) -> Plan:
     # A Patroni that is killed runs no callback, and its watchdog resets the node.
     gently = "watchdog" in settings or "callbacks" in settings.get("postgresql", {})
     found = step("end" if gently else "end-at-once", "patroni", f"OpenSVC stops the leader, and {to} can take over", desired)
-    found += release("PostgreSQL has ended", actual, desired) + step("await", "leader", "wait until another member takes writes", desired)
+    found += release("PostgreSQL has ended", actual, desired)
+    return _as_move(found, desired)
+
+
+def switchover(actual: Actual, desired: Desired, to: str) -> Plan:
+    """Plan a switchover by Patroni itself, which makes the old leader a replica. UnsafePlan when it is not possible."""
+    config, here = desired.config, actual.answers.get(desired.local)
+    if actual.no_etcd:
+        raise UnsafePlan(f"no majority of etcd answers ({actual.no_etcd}); start etcd first")
+    if not (here and here.primary):
+        return ()
+    if not config.launch:
+        raise UnsafePlan(f"with launch=false the container has Patroni's login; there, run {config.patronictl('switchover')}")
+    if actual.paused:
+        raise UnsafePlan(f"Patroni is paused; run {config.patronictl('resume')}")
+    able = [node for node in heirs(actual) if node in here.streaming and node in desired.staying]
+    if not able or (to and to not in able):
+        then = f"choose {' or '.join(able)}" if able else f"see `osvc-ha status {config.path}`"
+        raise UnsafePlan(f"{f'{to} is no' if to else 'there is no'} replica in sync that Patroni would promote; {then}")
+    to = to or min(able, key=far_ones(able, actual.round_trips).__contains__)
+    return _as_move(step("switchover", to, f"Patroni makes {to} the leader, and {desired.local} a replica", desired), desired)
+
+
+def _as_move(found: Plan, desired: Desired) -> Plan:
+    found += step("await", "leader", "wait until another member takes writes", desired)
     if desired.config.pooler_port:
         found = step("pause", "poolers", "their clients wait during the move", desired) + found
         found += step("resume", "poolers", "the move is over", desired, always=True)

@@ -25,6 +25,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Tuple
 
+from osvc_ha.planner.errors import UnsafePlan
 from osvc_ha.planner.round_trips import far_ones
 from osvc_ha.planner.types import Plan, Step
 from osvc_ha.systems.redis.state import Actual, Desired, Health, Seen, Sentinel
@@ -80,6 +81,17 @@ def handover_plan(actual: Actual, desired: Desired, to: str = "") -> Plan:
     heir = to or heirs[0]
     switch = (*_switch(heir, heirs, actual, desired), *_finish(actual, desired, heir))
     return (*_prefer(to, heirs, desired), *switch, *_restore(to, heirs, desired))
+
+
+def switchover(actual: Actual, desired: Desired, to: str) -> Plan:
+    """Plan a handover that a person has asked for. UnsafePlan when it is not possible."""
+    if actual.here.role != "master":
+        return ()
+    if to and to not in desired.staying:
+        raise UnsafePlan(f"the instance on {to} is not up; start it, or choose another node")
+    if refusal := "" if _risen(actual) else _refusal(actual, desired, to):
+        raise UnsafePlan(refusal)
+    return handover_plan(actual, desired, to)
 
 
 def takers(actual: Actual, desired: Desired) -> Tuple[str, ...]:

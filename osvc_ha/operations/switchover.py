@@ -1,0 +1,67 @@
+"""A planned change of the leader, after which the old leader's instance runs on as a replica."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from osvc_ha.planner.errors import ConfigError, NotConverged, UnsafePlan
+from osvc_ha.planner.reconcile import one_by_one
+from osvc_ha.planner.types import Plan, Step, Verb
+
+from .records import offering, operations_of
+from .target import OM_SECONDS, Target
+
+
+def hands_over(target: Target) -> bool:
+    """Does the service's system move the role? Otherwise OpenSVC moves the whole service."""
+    return bool(target.system and operations_of(target.system.name).switchover)
+
+
+def leader_of(target: Target, to: str) -> str:
+    """Return the leader's node. HaError when there is no leader to move, or when ``to`` is no living node of the service."""
+    cluster = target.read()
+    service = cluster.object(target.path)
+    if service.topology == "flex" and not hands_over(target):
+        raise ConfigError(f"{target.path} has no leader to move; name a failover service, or one of {', '.join(offering('switchover'))}")
+    if to and to not in service.scope:
+        raise ConfigError(f"--to {to}: is no node of {target.path}; choose one of {' '.join(service.scope)}")
+    if to and not cluster.node(to).alive:
+        raise UnsafePlan(f"--to {to}: that node is down; start it, or choose another")
+    leader, lacks = target.state()
+    if leader not in service.scope:
+        raise UnsafePlan(f"{target.path} has no leader on its nodes{lacks and f' ({lacks})'}; see `osvc-ha status {target.path}`")
+    return leader
+
+
+def plan(target: Target, leader: str, to: str) -> Plan:
+    """Return the steps. A system's plan is made on the leader's node. UnsafePlan when nobody can take over."""
+    system, cluster = target.system, target.read()
+    planner = system and operations_of(system.name).switchover
+    if not (system and planner):
+        if target.living() == [leader]:
+            raise UnsafePlan(f"{target.path} has no other living node; start one")
+        return (Step("switch", target.path, f"OpenSVC stops the service on {leader}, and starts it on {to or 'its next node'}"),)
+    steps = planner(system.observe(target.config, cluster, target.host), system.desired(target.config, cluster, Verb.STOP), to)
+    if not steps:
+        raise UnsafePlan(f"{cluster.local} does not lead {target.path} now; repeat this command")
+    return steps
+
+
+def carry_out(target: Target, steps: Plan, leader: str, to: str, seconds: int, say: Callable[[str], None]) -> str:
+    """Do the steps, and return the new leader. NotConverged when that is not the wanted one."""
+    if not (target.system and hands_over(target)):
+        say(steps[0].why)
+        switch(target, to, seconds)
+    elif failure := one_by_one(target.system, target.config, steps, target.host, lambda step: say(step.why)):
+        raise failure
+    give_up = target.host.monotonic() + seconds
+    while (heir := target.state()[0]) in ("", leader) and target.host.monotonic() < give_up:
+        target.host.sleep(0.2)
+    if heir in ("", leader) or to not in ("", heir):
+        raise NotConverged(f"{heir or 'nobody'} leads {target.path} after the switchover; see `osvc-ha status {target.path}`")
+    return heir
+
+
+def switch(target: Target, to: str, seconds: int) -> None:
+    """Have OpenSVC move a failover service."""
+    target.om("switch", *(("--to", to) if to else ()), "--wait", "--time", f"{seconds}s", seconds=seconds + OM_SECONDS)
