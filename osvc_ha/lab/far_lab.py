@@ -1,4 +1,4 @@
-"""The labs with nodes that are far apart, and with the templates' time-outs. Make them in a network namespace of their own (lab/apart.py)."""
+"""The labs with nodes that are far apart, and with the templates' time-outs. Make them in a network namespace of their own (apart.py)."""
 
 from __future__ import annotations
 

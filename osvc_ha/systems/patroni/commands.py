@@ -91,7 +91,7 @@ def import_(asked: options.Asked, directory: Path, config_file: Optional[Path], 
     shape.show(asked.form, {"md5_roles": weak, "done": yes}, [*lines, "done; provision the service" if yes else shape.UNCONFIRMED])
 
 
-@command.command()
+@command.command(hidden=True)
 @click.option("--type", "kind", type=click.Choice(["full", "diff", "incr"]), default="full", show_default=True, help="As in pgBackRest.")
 @options.of_system("patroni")
 def backup(asked: options.Asked, kind: str) -> None:
