@@ -5,6 +5,7 @@ from __future__ import annotations
 import ast
 from collections.abc import Callable, Iterator
 from functools import cache
+from graphlib import TopologicalSorter
 from pathlib import Path
 
 import pytest
@@ -22,15 +23,31 @@ PURE = sorted(
     + [folder / f"{name}.py" for folder in SLICES for name in ("config", "state", "plan") if (folder / f"{name}.py").exists()]
     + [file for folder in SLICES for name in ("state", "plan") for file in (folder / name).glob("*.py")]
     + [PACKAGE / "sentinel" / "authority.py", PACKAGE / "sentinel" / "protocol.py", PACKAGE / "machine" / "mounts.py"]
-    + [PACKAGE / "follower" / "last_look.py", PACKAGE / "backups" / "verdict.py"]
-    + [PACKAGE / "install" / "state.py", PACKAGE / "install" / "plan.py", PACKAGE / "doctor" / "facts.py", PACKAGE / "doctor" / "told.py"]
-    + [*(PACKAGE / "doctor" / "checks").glob("*.py"), PACKAGE / "agents" / "words.py", PACKAGE / "agents" / "algebra.py"]
+    + [PACKAGE / "backups" / "verdict.py"]
+    + [
+        PACKAGE / "install" / "state.py",
+        PACKAGE / "install" / "plan.py",
+        PACKAGE / "doctor" / "facts.py",
+        PACKAGE / "doctor" / "parsing.py",
+    ]
+    + [*(PACKAGE / "doctor" / "checks").glob("*.py")]
 )
 
 # A part with several jobs becomes a folder of the same name: the imports, and where to look, stay the same.
 FIVE_PARTS = {"__init__", "config", "state", "plan", "client"}
-# What a command finds in a system's folder, and no driver imports.
-FOR_COMMANDS = {"conformance", "doctor", "strangers", "drill", "backup", "recover"}
+# What a command finds in a system's folder, and the layer that each belongs to.
+FOR_COMMANDS = {
+    **dict.fromkeys(("backup", "recover", "operations"), "operations"),
+    **dict.fromkeys(("doctor", "strangers"), "doctor"),
+    "drill": "drill",
+    "commands": "cli",
+    "conformance": "conformance",
+}
+# From the bottom up. A module imports only from its own layer and from those before it. No node needs the last three.
+LAYERS = (
+    "__init__+version+former_names planner cluster registry machine+host sentinel backups agents site_opensvc sources systems follower "
+    "operations install doctor drill cli testing lab conformance"
+)
 # What a pure file may import beside its own kind: no clock, no chance, no file, no network.
 PURE_MODULES = """
     __future__ ast base64 bisect collections collections.abc copy dataclasses enum fnmatch functools graphlib hashlib heapq
@@ -43,11 +60,8 @@ DOORS_IN_PATHS = """
     absolute chmod cwd exists expanduser glob home is_dir is_file is_mount is_socket is_symlink iterdir lstat mkdir open
     owner read_bytes read_text readlink resolve rglob rmdir samefile stat symlink_to touch unlink write_bytes write_text
 """
-PRINTING = {"cli", "drill"}
+PRINTING = {"cli", "drill", "lab", "cli.py"}
 CATCHING = {"agents"}
-# Commands, and the drills behind one of them: run by people, in a virtualenv with the libraries that setup.cfg names.
-FOR_PEOPLE = {"cli", "drill", "drill.py", "blocking.py"}
-PARTS_FOR_COMMANDS = tuple(f"osvc_ha.systems.{folder.name}.{part}" for folder in SLICES for part in FOR_COMMANDS)
 FORBIDDEN_NAMES = {"utils", "util", "helpers", "helper", "manager", "data", "info"}
 
 
@@ -119,7 +133,7 @@ def is_pure(module: str) -> bool:
 def test_pure_files_import_no_way_out() -> None:
     """Planning can be tested, replayed and trusted because it cannot reach a clock, a file or a network."""
     # The version is a constant, which only a source tree has to look up.
-    allowed = {PACKAGE / "__init__.py": {"osvc_ha.version"}}
+    allowed = {PACKAGE / "__init__.py": {"sys", "osvc_ha.version", "osvc_ha.former_names"}}
     assert broken(PURE, lambda path: sorted(module for module in imported(path) - allowed.get(path, set()) if not is_pure(module))) == {}
 
 
@@ -138,7 +152,7 @@ def test_pure_files_open_nothing() -> None:
 @pytest.mark.parametrize("folder", SLICES, ids=lambda folder: folder.name)
 def test_every_system_has_the_same_five_parts(folder: Path) -> None:
     """Who has read one system finds everything in the next."""
-    assert {file.stem for file in folder.iterdir() if file.name != "__pycache__"} - FOR_COMMANDS == FIVE_PARTS
+    assert {file.stem for file in folder.iterdir() if file.name != "__pycache__"} - set(FOR_COMMANDS) == FIVE_PARTS
 
 
 @pytest.mark.parametrize("folder", SLICES, ids=lambda folder: folder.name)
@@ -148,6 +162,41 @@ def test_a_system_knows_no_other(folder: Path) -> None:
     assert [
         (file.name, module) for file in folder.glob("*.py") for module in sorted(imported(file)) if f"{module}.".startswith(others)
     ] == []
+
+
+def layer_of(module: str) -> int:
+    """Its place in LAYERS."""
+    top, _, part, *_ = *(module.split(".")[1:] or ["__init__"]), "", ""
+    name = FOR_COMMANDS.get(part, top) if top == "systems" else top
+    return next(number for number, layer in enumerate(LAYERS.split()) if name in layer.split("+"))
+
+
+def graph() -> dict[str, set[str]]:
+    """Module -> the modules of ours that it imports. ``from . import sibling`` takes nothing from the folder's own __init__."""
+    found = {}
+    for path in SOURCES:
+        package, own = path.relative_to(TREE).parent.parts, set()
+        for node in run_time_nodes(parsed(path)):
+            if isinstance(node, ast.Import):
+                own.update(alias.name for alias in node.names)
+            elif isinstance(node, ast.ImportFrom):
+                base = ".".join((*(package[: len(package) - node.level + 1] if node.level else ()), *filter(None, (node.module,))))
+                own.update(f"{base}.{alias.name}" if is_ours(f"{base}.{alias.name}") else base for alias in node.names)
+        found[".".join((*package, path.stem)).removesuffix(".__init__")] = {name for name in own if name.startswith("osvc_ha.")}
+    return found
+
+
+def test_no_import_runs_upwards() -> None:
+    """So a driver loads no command, a restart no drill, and nothing on a node a lab. `systems` itself is only the list of folders."""
+    pairs = [(module, other) for module, others in graph().items() for other in others - {"osvc_ha.systems"}]
+    assert [pair for pair in pairs if layer_of(pair[1]) > layer_of(pair[0])] == []
+    assert [pair for pair in pairs if not is_ours(pair[1])] == [], "nothing of the project uses a former name"
+
+
+def test_no_import_runs_in_a_circle() -> None:
+    """Imports inside functions count too. The sorter's error names the circle."""
+    order = list(TopologicalSorter(graph()).static_order())
+    assert order.index("osvc_ha.planner.errors") < order.index("osvc_ha.host")
 
 
 def test_only_the_command_line_prints() -> None:
@@ -201,14 +250,6 @@ def test_every_test_states_what_a_user_would_notice() -> None:
 def test_site_drivers_share_their_namespace() -> None:
     """An __init__.py in site_opensvc would hide the drivers of every other distribution from agent 2.1."""
     assert list((PACKAGE / "site_opensvc").rglob("__init__.py")) == []
-
-
-def test_only_a_command_imports_the_doctor() -> None:
-    """So no driver pays for its import."""
-    doctor = lambda path: [module for module in sorted(imported(path)) if module.startswith("osvc_ha.doctor")]  # noqa: E731
-    assert broken(outside(FOR_PEOPLE | {"doctor", "doctor.py"}), doctor) == {}
-    found = lambda path: [module for module in sorted(imported(path)) if module.startswith(PARTS_FOR_COMMANDS)]  # noqa: E731
-    assert broken(outside(FOR_PEOPLE | {"doctor", "conformance"}), found) == {}
 
 
 def test_there_is_something_to_judge() -> None:

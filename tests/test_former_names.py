@@ -2,19 +2,24 @@
 
 from __future__ import annotations
 
-import importlib
+import importlib.util
 
 import pytest
 
+from osvc_ha.former_names import MOVED
+
 FORMER = {
     "authority": ("osvc_ha.sentinel.authority", "authority"),
-    "fast_path": ("osvc_ha.sentinel.fast_path", "FastPaths"),
+    "fast_path": ("osvc_ha.follower.fast_path", "FastPaths"),
     "frontdoor": ("osvc_ha.sentinel.haproxy_push", "grant"),
     "http_unix": ("osvc_ha.machine.unix_http", "ask"),
     "redis_dial": ("osvc_ha.sentinel.endpoints", "resolve"),
     "redis_groups": ("osvc_ha.sentinel.groups", "read_answers"),
     "redis_link": ("osvc_ha.sentinel.connections", "Links"),
     "redis_resp": ("osvc_ha.sentinel.protocol", "parse"),
+    "drill.uml.node": ("osvc_ha.lab.uml.node", "Node"),
+    "drill.live.faults": ("osvc_ha.drill.faults", "Order"),
+    "drill.processes": ("osvc_ha.lab.processes", "Run"),
     "watch": ("osvc_ha.follower.loop", "Followed"),
 }
 
@@ -24,3 +29,10 @@ def test_a_former_name_still_leads_to_the_module(name: str) -> None:
     """The very same objects, so that an exception raised under one name is caught under the other."""
     module, member = FORMER[name]
     assert getattr(importlib.import_module(f"osvc_ha.{name}"), member) is getattr(importlib.import_module(module), member)
+
+
+def test_the_table_has_no_dead_row() -> None:
+    """Each former name can be found, and a name that never existed stays an error."""
+    assert [name for name in MOVED if not importlib.util.find_spec(f"osvc_ha.{name}")] == []
+    with pytest.raises(ModuleNotFoundError, match="osvc_ha.drill.nothing"):
+        importlib.import_module("osvc_ha.drill.nothing")

@@ -1,4 +1,4 @@
-"""Reads the cluster from this node's agent: through the unix socket (raw.py for 2.1, rest.py for 3), else with ``om`` (om_reading.py).
+"""Reads the cluster from this node's agent: through the unix socket (raw.py for 2.1, rest.py for 3), else with ``om`` (om.py).
 
 For 2.1, polling the socket (1-2 ms per call) is cheaper and faster than its event stream.
 """
@@ -7,22 +7,73 @@ from __future__ import annotations
 
 import logging
 import shlex
+import threading
+import time
 from collections.abc import Mapping
 from functools import partial
 from pathlib import Path
-from typing import Any, Dict, Tuple
+from typing import Any, Dict, Optional, Tuple
 
-from osvc_ha.agents import om_reading, raw, rest
+from osvc_ha.agents import om, raw, rest
 from osvc_ha.agents.config_memory import ConfigMemory
+from osvc_ha.agents.moments import moment
 from osvc_ha.agents.peer_configs import PeerConfigs, is_of_peers
-from osvc_ha.agents.sight import Sight
-from osvc_ha.agents.sockets import ONLY_ROOT, Door, find_door, local_name
+from osvc_ha.agents.sockets import ONLY_ROOT, AgentSocket, find_door, local_name
 from osvc_ha.cluster.reading import some, strings
 from osvc_ha.cluster.types import Cluster, Sections
 from osvc_ha.cluster.v2 import Objects, cluster_from_v2
 from osvc_ha.cluster.v3 import cluster_from_v3
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ConfigError, HaError, ObserveError
+
+# Shares the agent's status between two threads of a process: the one that follows the agent and the one that acts.
+#
+# Both need the same document within a tenth of a second, and each question makes the daemon copy its whole status (23 ms with 200
+# services on 3 nodes). So the following thread leaves its document for the acting one.
+
+# Seconds for which a left document is valid. A later change causes another wake-up.
+FRESH = 0.25
+Document = Mapping[str, Any]
+
+
+class Sight:
+    """Reads the agent's status. May be used by several threads."""
+
+    def __init__(self, host: Host) -> None:
+        self._host = host
+        self._lock = threading.Lock()
+        self._left: Optional[Tuple[float, AgentSocket, Document]] = None
+        self._marked: Tuple[object, Mapping[str, str]] = (None, {})
+
+    def status(self, door: AgentSocket) -> Document:
+        """Read the status. ObserveError when the agent does not answer."""
+        if door.agent == "2.1":
+            return raw.status(self._host, door.socket)
+        return rest.status(self._host, door.socket)
+
+    def marks(self, door: AgentSocket, status: Document) -> Mapping[str, str]:
+        """Path -> a mark that changes with the config. For 2.1 it is the same object as long as no config changes."""
+        if door.agent != "2.1":
+            return rest.marks(status, local_name())
+        told = raw.told_configs(status)
+        with self._lock:
+            if told != self._marked[0]:
+                self._marked = told, raw.marks_of(told, local_name())
+            return self._marked[1]
+
+    def leave(self, door: AgentSocket, status: Document) -> None:
+        """Leave a document for the thread that is woken because of it."""
+        with self._lock:
+            self._left = time.monotonic(), door, status
+
+    def take(self, door: AgentSocket) -> Optional[Document]:
+        """The document that was left a moment ago. It can be taken once."""
+        with self._lock:
+            found, self._left = self._left, None
+        if found is None or found[1] != door or time.monotonic() - found[0] > FRESH:
+            return None
+        return found[2]
+
 
 __all__ = ["Feed", "Glimpse", "local_name"]
 
@@ -73,11 +124,11 @@ class Feed:
             return strings(_words(rest.evaluated(self._host, door.socket, path, section, keywords, local)))
         except HaError as error:
             try:
-                return strings(_words(om_reading.evaluated(self._host, path, section, local)))
+                return strings(_words(om.evaluated(self._host, path, section, local)))
             except HaError as second:
                 raise _both(error, second) from error
 
-    def _through(self, door: Door) -> Cluster:
+    def _through(self, door: AgentSocket) -> Cluster:
         self.status = status = self.sight.take(door) or self.sight.status(door)
         marks = self.sight.marks(door, status)
         if marks is not self._marks:
@@ -92,7 +143,7 @@ class Feed:
     def _otherwise(self, error: HaError) -> Cluster:
         """Read with ``om``. It also works with an agent in another directory, or with agent 3's network listener."""
         try:
-            agent, status, ask = om_reading.reading(self._host)
+            agent, status, ask = om.reading(self._host)
             self.status = status
             marks = (raw if agent == "2.1" else rest).marks(status, local_name())
             self._recall(agent, status, marks)
@@ -122,7 +173,7 @@ class Feed:
         about = about if agent == "2.1" else some(about, f"agent {agent} status: cluster", "config")
         self._configs.update(self._memory.recall(agent, str(about.get("id") or about.get("name") or ""), marks))
 
-    def _config(self, door: Door, path: str, mark: str) -> Tuple[str, Sections]:
+    def _config(self, door: AgentSocket, path: str, mark: str) -> Tuple[str, Sections]:
         source = raw if door.agent == "2.1" else rest
         before = self._configs.get(path)
         if is_of_peers(mark):
@@ -145,10 +196,10 @@ class Glancer:
     def __init__(self, sight: Sight) -> None:
         self._sight = sight
         self._objects = Objects()
-        self._door = Door("", Path())
+        self._door = AgentSocket("", Path())
         self._status: Mapping[str, Any] = {}
 
-    def glance(self, door: Door) -> Glimpse:
+    def glance(self, door: AgentSocket) -> Glimpse:
         """The cluster without its configs, and the configs' checksums. ObserveError when the agent does not answer."""
         self._door, self._status = door, self._sight.status(door)
         return _parsed(door.agent, self._status, {}, self._objects), self._sight.marks(door, self._status)
@@ -174,3 +225,45 @@ def _both(first: HaError, second: HaError) -> HaError:
     if ONLY_ROOT in str(first):
         return first
     return (ConfigError if isinstance(first, ConfigError) else ObserveError)(f"{first}; om failed too: {second}")
+
+
+# Reads the cluster for FOLLOW, which must not act on the half-filled status of a daemon that has just started.
+#
+# Both daemons answer before they have read their configs and heard their peers. Such a status looks as if services were deleted and nodes
+# were dead, and following it would close listeners and cut sessions at each `om daemon restart`. Drivers read it all the same: the daemon
+# runs them while it starts.
+
+# Seconds from the daemon's start. Until LEAST, a service that only this node has may be missing without any sign.
+# MOST is longer than both agents' default heartbeat time-out, so a node that is still silent then is dead.
+LEAST, MOST = 3.0, 20.0
+
+
+class SettledFeed(Feed):
+    """A Feed that does not return a cluster which the daemon is still learning."""
+
+    def read(self) -> Cluster:
+        """As for any Feed. ObserveError also while the daemon starts."""
+        # The status may be as old as the question: on a busy node the answer takes many seconds.
+        asked = self._host.now()
+        cluster = super().read()
+        started = _started(self.status, cluster)
+        # A start in the future means that the clock was set back.
+        age = MOST if started is None or started > self._host.now() else asked - started
+        if age < LEAST or (age < MOST and _has_gaps(cluster)):
+            raise ObserveError(f"OpenSVC's daemon has just started and may not know all nodes and services; that takes {MOST:g} s at most")
+        return cluster
+
+
+def _started(status: Mapping[str, Any], cluster: Cluster) -> Optional[float]:
+    """When this node's daemon started, in seconds since the epoch."""
+    if cluster.agent == "2.1":
+        created = status["monitor"].get("created")
+        return created if isinstance(created, (int, float)) else None
+    own = status["cluster"]["node"][cluster.local]
+    return moment(str(some(own, "agent 3 status: ", "daemon").get("started_at")))
+
+
+def _has_gaps(cluster: Cluster) -> bool:
+    if len(cluster.alive()) < len(cluster.nodes) or not cluster.objects:
+        return True
+    return any(not one.config or cluster.untold(path) for path, one in cluster.objects.items())

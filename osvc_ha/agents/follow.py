@@ -1,4 +1,4 @@
-"""Wakes the follower when the cluster changes. Agent 2.1 is polled (polls.py), agent 3 sends events (stream.py).
+"""Wakes the follower when the cluster changes. Agent 2.1 is polled (follow.py), agent 3 sends events (follow.py).
 
 An event only causes a quick look at the cluster, and only a difference to the last look wakes the follower. So a storm of
 irrelevant events has no effect, and an event that arrives before the status has changed is not lost.
@@ -10,19 +10,362 @@ import contextlib
 import logging
 import random
 import threading
-from collections.abc import Callable, Iterator
-from typing import Dict, Optional
+import time
+from collections import deque
+from collections.abc import Callable, Iterator, Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING, Deque, Dict, List, Optional, Tuple
+from urllib.parse import urlencode
 
-from osvc_ha.agents.feed import Glancer
-from osvc_ha.agents.glances import Bell, Glances, Wake
-from osvc_ha.agents.polls import follow_polls
-from osvc_ha.agents.sight import Sight
-from osvc_ha.agents.sockets import Door, find_door
-from osvc_ha.agents.stream import follow_stream
+from osvc_ha.agents import raw
+from osvc_ha.agents.feed import Glancer, Glimpse, Sight
+from osvc_ha.agents.sockets import AgentSocket, find_door, moved
+from osvc_ha.cluster.alphabets import shown
+from osvc_ha.cluster.types import Cluster, Instance
 from osvc_ha.host import Host
-from osvc_ha.planner.errors import HaError
+from osvc_ha.planner.errors import HaError, ObserveError
+
+if TYPE_CHECKING:
+    from osvc_ha.machine.unix_http import Stream
+
+# What following needs for both agents: a bell that wakes the thread, and the last look at the cluster.
 
 LOG = logging.getLogger("osvc_ha.follow")
+Wake = Callable[[], None]
+
+
+class Bell:
+    """Wakes or ends the waiting thread. Call it from any thread, but not from a signal handler: an Event's lock is not re-entrant."""
+
+    def __init__(self) -> None:
+        self._rung = threading.Event()
+        self.ended = False
+
+    def ring(self) -> None:
+        """Look closely for a while."""
+        self._rung.set()
+
+    def end(self) -> None:
+        """Stop waiting for ever."""
+        self.ended = True
+        self._rung.set()
+
+    def wait(self, seconds: float) -> bool:
+        """Wait until the bell rings or the time is up. Returns whether it has rung since the last wait."""
+        rung = self._rung.wait(max(0.0, seconds))
+        self._rung.clear()
+        if self.ended:
+            # ``end`` may have been called just before the flag was cleared.
+            self._rung.set()
+        return rung
+
+
+class Glances:
+    """Remembers the last look at the cluster, and wakes the follower when the next one differs.
+
+    cost: seconds that the last look took. ours: did it find a new status of an instance on this node?
+    peers: the other nodes that were alive.
+    """
+
+    def __init__(self, glancer: Glancer, wake: Wake) -> None:
+        self._glancer = glancer
+        self._wake = wake
+        self._last: Optional[Glimpse] = None
+        self.failures = 0
+        self.cost = 0.0
+        self.ours = False
+        self.peers: Tuple[str, ...] = ()
+
+    def look(self, door: AgentSocket) -> bool:
+        """Look, and wake the follower after a difference or a failure. HaError when the agent does not answer."""
+        began = time.monotonic()
+        now = self._glancer.glance(door)
+        self.cost = time.monotonic() - began
+        if self.failures:
+            LOG.info("agent %s answers again", door.agent)
+        self.failures = 0
+        self.ours = False
+        if now == self._last:
+            return False
+        self.ours = self._last is not None and _instances_here(now[0]) != _instances_here(self._last[0])
+        self.peers = tuple(name for name in now[0].alive() if name != now[0].local)
+        self._last = now
+        self._glancer.leave()
+        self._wake()
+        return True
+
+    def failed(self, words: str) -> None:
+        """Report a failed look, once. The follower is not woken, because an unknown state is not a change."""
+        if not self.failures:
+            LOG.warning("%s; the last known state stays in use until the agent answers", words)
+        self.failures += 1
+        self._last = None
+
+
+def _instances_here(cluster: Cluster) -> Dict[str, Optional[Instance]]:
+    return {path: found.instances.get(cluster.local) for path, found in cluster.objects.items()}
+
+
+# Follows agent 2.1 by polling: a small question frequently, and the full status when the small answer has changed.
+#
+# The agent's event stream is too slow. Its listener sends events once a second, and delays an event that follows another one within
+# 0.3 s (daemon/listener.py, janitor_events; journaled_data.py, emit).
+
+# Seconds between two questions: normally, and for a while after a poke.
+CALM = 0.18
+CLOSE = 0.025
+CLOSE_FOR = 1.0
+SLOWEST = 1.0
+RECENT = 20
+# The share of the daemon's time that polling may use: normally, and while looking closely.
+CALM_SHARE = 0.03
+CLOSE_SHARE = 0.2
+# Seconds after which the full status is read even without a change in the small answer.
+BACKSTOP = 5.0
+# When the peers are woken after a change here: our heartbeat has probably arrived by then, and if not, the next call helps.
+CALL_AFTER = (0.03, 0.1, 0.3)
+# Per second, because each call costs the peers' monitors some work.
+MOST_CALLS = 6
+
+
+def follow_polls(host: Host, door: AgentSocket, glances: Glances, bell: Bell) -> None:
+    """Run until the bell ends it, or another agent takes over. HaError when the agent does not answer."""
+    seen: Optional[Tuple[object, ...]] = None
+    close_until = backstop = 0.0
+    # The minimum of the last costs counts: on a busy machine a question takes longer than its CPU time.
+    costs: Deque[float] = deque(maxlen=RECENT)
+    calls = Calls(host, door.socket)
+    while not bell.ended and not moved(door):
+        began = time.monotonic()
+        # Read the mark before the full status, so that a change between the two is seen next time.
+        found = raw.mark(host, door.socket)
+        costs.append(time.monotonic() - began)
+        if found != seen or began >= backstop or raw.tells_nothing(found):
+            if glances.look(door) and glances.ours:
+                calls.plan(time.monotonic())
+            seen, backstop = found, began + BACKSTOP
+        calls.make(time.monotonic(), glances.peers)
+        if bell.wait(min(pause(min(costs), time.monotonic() < close_until), calls.left(time.monotonic()))):
+            close_until = time.monotonic() + CLOSE_FOR
+
+
+class Calls:
+    """Makes the peers' daemons process our heartbeat at once after an instance on this node has changed.
+
+    A heartbeat is sent immediately, but the receiver puts it into a queue (daemon/hb/hb.py), which the monitor reads up to half a second
+    later. The agent's own wake_monitor call ends that wait. It is a call between daemons and changes nothing.
+    """
+
+    def __init__(self, host: Host, socket: Path) -> None:
+        self._host = host
+        self._socket = socket
+        self._due: List[float] = []
+        self._made: Deque[float] = deque([-1.0] * MOST_CALLS, maxlen=MOST_CALLS)
+
+    def plan(self, now: float) -> None:
+        """Schedule calls after a change here. The next scheduled call stays, otherwise constant changes would postpone it for ever."""
+        self._due = [*self._due[:1], *(now + delay for delay in CALL_AFTER)]
+
+    def make(self, now: float, peers: Sequence[str]) -> None:
+        """Make the scheduled calls, within the limit per second. There is no waiting for a peer that does not answer."""
+        if not self._due or now < self._due[0]:
+            return
+        self._due = [moment for moment in self._due if moment > now]
+        if peers and now - self._made[0] >= 1.0:
+            self._made.append(now)
+            with contextlib.suppress(ObserveError):
+                raw.wake(self._host, self._socket, peers)
+
+    def left(self, now: float) -> float:
+        """Seconds until the next call."""
+        return max(0.0, self._due[0] - now) if self._due else SLOWEST
+
+
+def pause(cost: float, close: bool) -> float:
+    """Seconds until the next question, if one question costs the daemon ``cost`` seconds."""
+    least, share = (CLOSE, CLOSE_SHARE) if close else (CALM, CALM_SHARE)
+    return min(SLOWEST, max(least, cost / share))
+
+
+# Follows agent 3 through server-sent events on its unix socket. Events only cause a look at the cluster; their content is ignored.
+
+ROUTE = "/api/node/name/localhost/daemon/event"
+# The events about parts of a Cluster. An agent that does not know one of them refuses the request, and is then asked for all events.
+KINDS = (
+    "ClusterConfigUpdated",
+    # The status shows a lost or returned heartbeat only with this event, which may come seconds after HeartbeatStale and HeartbeatAlive.
+    "DaemonHeartbeatUpdated,changed=true",
+    "ForgetPeer",
+    "HeartbeatAlive",
+    "HeartbeatStale",
+    "InstanceConfigDeleted",
+    "InstanceConfigUpdated",
+    "InstanceMonitorDeleted",
+    "InstanceMonitorUpdated",
+    "InstanceStatusDeleted",
+    "InstanceStatusUpdated",
+    "NodeAlive",
+    "NodeConfigUpdated",
+    "NodeFrozen",
+    "NodeLabelsUpdated",
+    "NodeStale",
+    "NodeStatusUpdated",
+    "ObjectCreated",
+    "ObjectDeleted",
+    "ObjectStatusUpdated",
+)
+SECONDS = 5.0
+LARGEST_EVENT = 16 * 1024 * 1024
+CLOSEST = 0.02
+# The maximum share of time that looking may take in a storm of events.
+SHARE = 0.05
+# A placement change is a few events in a row, and the last one counts. So looks at events may be this many seconds ahead of their share.
+CREDIT = 20.0
+GRACE = 1.0
+
+
+class Events:
+    """Splits the stream into events and counts them. The events' data is not parsed."""
+
+    def __init__(self) -> None:
+        self._rest = b""
+        self._id: Optional[int] = None
+
+    @property
+    def cut(self) -> bool:
+        """Is the last event incomplete?"""
+        return bool(self._rest.strip())
+
+    def take(self, chunk: bytes) -> int:
+        """The number of events that end in this chunk. ObserveError when an event before them is missing, or an event is too large."""
+        *whole, self._rest = (self._rest + chunk).replace(b"\r\n", b"\n").split(b"\n\n")
+        if len(self._rest) > LARGEST_EVENT:
+            raise ObserveError(f"agent 3 events: an event is larger than {LARGEST_EVENT} bytes")
+        return sum(self._one(event) for event in whole)
+
+    def _one(self, event: bytes) -> bool:
+        fields = dict(line.partition(b":")[::2] for line in event.split(b"\n") if line and not line.startswith(b":"))
+        number = fields.get(b"id", b"").strip()
+        if number.isdigit():
+            before, self._id = self._id, int(number)
+            if before is not None and self._id != before + 1:
+                raise ObserveError(f"agent 3 events: events between {before} and {self._id} are missing")
+        return bool(fields)
+
+
+class Pace:
+    """When to look next: at once after an event, then after 20, 40, 80 ms and so on for a second, then rarely."""
+
+    def __init__(self, now: float) -> None:
+        self._gap = 0.0
+        self._last = now - BACKSTOP
+        self._close_until = 0.0
+        self._least = CLOSEST
+        # When the looks so far are within their share.
+        self._paid = now
+        self._costs: Deque[float] = deque(maxlen=RECENT)
+        self.at = now
+
+    def heard(self, now: float) -> None:
+        """Something happened."""
+        self._close_until = now + CLOSE_FOR
+        self._gap = CLOSEST
+        self.at = min(self.at, max(now, self._last + CLOSEST, min(self._last + self._least, self._paid - CREDIT)))
+
+    def looked(self, now: float, cost: float) -> None:
+        """A glance ended."""
+        # The minimum of the last costs counts: on a busy machine a look takes longer than its CPU time.
+        self._costs.append(cost)
+        # One look alone says nothing. The first is slow while a node starts its services, and events would wait twenty times as long.
+        self._last, self._least = now, max(CLOSEST, min(self._costs) / SHARE if len(self._costs) > 1 else 0.0)
+        self._paid = min(max(self._paid, now), now + CREDIT) + self._least
+        close = now - cost < self._close_until
+        self.at = now + (max(self._gap, self._least) if close else BACKSTOP)
+        self._gap *= 2
+
+
+def follow_stream(host: Host, door: AgentSocket, glances: Glances, bell: Bell) -> None:
+    """Run until the bell ends it. HaError when the agent does not answer, and when the stream ends or has a gap."""
+    with _listening(door, bell) as ear:
+        pace = Pace(time.monotonic())
+        missed = 0.0
+        while not bell.ended:
+            rung = bell.wait(pace.at - time.monotonic())
+            heard, now = ear.heard(), time.monotonic()
+            if rung:
+                pace.heard(now)
+            if missed and heard < missed and now > missed + GRACE:
+                raise ObserveError("agent 3 events: the cluster changed, but no event came")
+            if now >= pace.at:
+                quiet = now > heard + CLOSE_FOR
+                if glances.look(door) and quiet and heard:
+                    missed = now
+                    pace.heard(now)
+                pace.looked(time.monotonic(), glances.cost)
+
+
+@contextlib.contextmanager
+def _listening(door: AgentSocket, bell: Bell) -> Iterator[_Ear]:
+    """A listener that rings the bell for each event of a new stream."""
+    stream = _opened(door)
+    ear = _Ear(stream, bell)
+    thread = threading.Thread(target=ear.listen, name="agent 3 events", daemon=True)
+    thread.start()
+    try:
+        yield ear
+    finally:
+        stream.end()
+        thread.join()
+        stream.close()
+        # Clear the ring that announced the end of this stream. It would shorten the pause before the next one.
+        bell.wait(0.0)
+
+
+class _Ear:
+    """Listens in a thread of its own. The HTTP client reads ahead, so select() on the socket could miss an event."""
+
+    def __init__(self, stream: Stream, bell: Bell) -> None:
+        self._stream = stream
+        self._bell = bell
+        self._heard = 0.0
+        self._trouble: Optional[Exception] = None
+
+    def heard(self) -> float:
+        """When the last event ended (time.monotonic). Raises the error that ended the listening."""
+        if self._trouble is not None:
+            raise self._trouble
+        return self._heard
+
+    def listen(self) -> None:
+        """Until the stream ends."""
+        events = Events()
+        try:
+            for chunk in iter(self._stream.read, b""):
+                if events.take(chunk):
+                    self._heard = time.monotonic()
+                    self._bell.ring()
+            raise ObserveError(f"agent 3 events: the stream has ended{' in the middle of an event' if events.cut else ''}")
+        except Exception as error:
+            # Catch everything: without this, a thread that died would look like an agent without events.
+            self._trouble = error
+            self._bell.ring()
+
+
+def _opened(door: AgentSocket) -> Stream:
+    """A stream whose subscription is active, so that it contains every change from now on."""
+    from osvc_ha.machine.unix_http import Stream
+
+    for kinds in (KINDS, ()):
+        query = urlencode([("replay", "true"), *(("filter", kind) for kind in kinds)])
+        stream = Stream(str(door.socket), f"{ROUTE}?{query}", SECONDS, "text/event-stream")
+        if stream.status == 200:
+            return stream
+        stream.close()
+        if stream.status != 400:
+            break
+    raise ObserveError(f"agent 3 events: HTTP {stream.status}: {shown(stream.refusal)}")
+
+
 FIRST_BACK_OFF = 0.2
 LONGEST_BACK_OFF = 2.0
 
@@ -46,7 +389,7 @@ def follow_agent(host: Host, wake: Wake, sight: Optional[Sight] = None) -> Itera
         thread.join()
 
 
-Follow = Callable[[Host, Door, Glances, Bell], None]
+Follow = Callable[[Host, AgentSocket, Glances, Bell], None]
 
 
 class _Follower:
@@ -73,7 +416,7 @@ class _Follower:
                 self._glances.failed("internal error while following the agent")
                 self._bell.wait(LONGEST_BACK_OFF)
 
-    def _meet(self, door: Door) -> None:
+    def _meet(self, door: AgentSocket) -> None:
         if self._agent and self._agent != door.agent:
             LOG.info("agent %s has replaced agent %s; following it", door.agent, self._agent)
         self._agent = door.agent

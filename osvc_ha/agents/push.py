@@ -1,6 +1,6 @@
 """Reports new statuses of resources to the agent at once. By itself it evaluates them only every ten minutes, or as status_schedule says.
 
-Agent 2.1 accepts the status of a whole instance, which algebra.py computes. Only its daemon knows it then. `om print status` on this node
+Agent 2.1 accepts the status of a whole instance, which push.py computes. Only its daemon knows it then. `om print status` on this node
 reads a file of the agent's last evaluation, so an evaluation is requested too, a little later: it costs half a second of CPU. Agent 3
 accepts no status. It is only asked to evaluate.
 """
@@ -13,17 +13,98 @@ import json
 import logging
 import threading
 import time
-from collections.abc import Iterator, Mapping
-from typing import Any, Callable, Dict, Optional, Tuple
+from collections.abc import Iterable, Iterator, Mapping
+from typing import Any, Callable, Dict, FrozenSet, Optional, Tuple
 
 from osvc_ha.agents import raw, rest
-from osvc_ha.agents.algebra import recomputed, standby
-from osvc_ha.agents.sockets import Door, find_door, local_name
+from osvc_ha.agents.sockets import AgentSocket, find_door, local_name
 from osvc_ha.cluster.reading import some
 from osvc_ha.cluster.types import full_path
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError, HaError, ObserveError
 from osvc_ha.planner.reconcile import Health
+
+# Computes an instance's avail and overall from its resources, as agent 2.1 does (core/status, core/objects/svc.py group_status).
+#
+# It takes 0.1 ms. Asking the agent to evaluate (`om print status --refresh`) costs half a second of CPU and more, so status changes would
+# reach the other nodes late.
+
+UP, DOWN, WARN, NA, UNDEF = "up", "down", "warn", "n/a", "undef"
+STDBY_UP, STDBY_DOWN = "stdby up", "stdby down"
+# Intermediate results: what standby resources become in combination with others is decided at the end.
+UP_MIX, DOWN_MIX = "stdby up with up", "stdby up with down"
+
+# Any other pair of different statuses is a warning.
+PAIRS: Mapping[FrozenSet[str], str] = {
+    frozenset((UP, STDBY_UP)): UP_MIX,
+    frozenset((UP, UP_MIX)): UP_MIX,
+    frozenset((STDBY_UP, UP_MIX)): UP_MIX,
+    frozenset((DOWN, STDBY_UP)): DOWN_MIX,
+    frozenset((DOWN, DOWN_MIX)): DOWN_MIX,
+    frozenset((STDBY_UP, DOWN_MIX)): DOWN_MIX,
+    frozenset((DOWN, STDBY_DOWN)): STDBY_DOWN,
+}
+
+
+def merged(first: str, second: str) -> str:
+    """Combine two statuses. undef and n/a yield to the other one. An unknown word counts as a difference."""
+    for neutral in (UNDEF, NA):
+        if first == neutral:
+            return second
+        if second == neutral:
+            return first
+    return first if first == second else PAIRS.get(frozenset((first, second)), WARN)
+
+
+def standby(word: str, is_standby: bool) -> str:
+    """The agent's name for the status of a standby resource."""
+    return {UP: STDBY_UP, DOWN: STDBY_DOWN}.get(word, word) if is_standby else word
+
+
+def recomputed(instance: Mapping[str, Any]) -> Dict[str, Any]:
+    """status_group, avail, optional and overall for the present resources of an instance."""
+    groups: Dict[str, str] = dict.fromkeys(instance.get("status_group") or {}, NA)
+    avail = optional = overall = NA
+    for rid, resource in _counted(instance):
+        word = str(resource.get("status", UNDEF))
+        if str(resource.get("type", "")).startswith("sync"):
+            word = {UP: NA, DOWN: WARN}.get(word, word)
+        group = str(resource.get("type", rid)).partition(".")[0]
+        groups[group] = merged(groups.get(group, NA), word)
+        if resource.get("optional"):
+            optional = merged(optional, word)
+        else:
+            avail = merged(avail, word)
+        if _warns(resource):
+            overall = merged(overall, WARN)
+    if avail == UP_MIX and optional == STDBY_UP:
+        optional = UP
+    avail, optional = _told(avail), _told(optional)
+    overall = merged(merged(overall, avail), optional)
+    for nested in _nested(instance):
+        overall, avail = merged(overall, str(nested.get("overall", NA))), merged(avail, str(nested.get("avail", NA)))
+    told = {name: _told(word) for name, word in groups.items()}
+    return {"status_group": told, "avail": avail, "optional": optional, "overall": _told(overall)}
+
+
+def _counted(instance: Mapping[str, Any]) -> Iterable[Tuple[str, Mapping[str, Any]]]:
+    resources = instance.get("resources") or {}
+    return [(rid, one) for rid, one in resources.items() if isinstance(one, Mapping) and not one.get("disable") and not one.get("encap")]
+
+
+def _nested(instance: Mapping[str, Any]) -> Iterable[Mapping[str, Any]]:
+    """The instances in its containers, as they report themselves."""
+    found = instance.get("encap")
+    return [one for one in found.values() if isinstance(one, Mapping)] if isinstance(found, Mapping) else ()
+
+
+def _warns(resource: Mapping[str, Any]) -> bool:
+    return any(str(line).startswith(("warn:", "error:")) for line in resource.get("log") or ())
+
+
+def _told(word: str) -> str:
+    return {UP_MIX: UP, DOWN_MIX: STDBY_UP}.get(word, word)
+
 
 LOG = logging.getLogger("osvc_ha.push")
 OM_SECONDS = 20.0
@@ -61,7 +142,7 @@ def push(host: Host, path: str, resources: Resources, seen_at: Optional[float] =
     return _tell(host, door, path, resources, host.now() if seen_at is None else seen_at)
 
 
-def _tell(host: Host, door: Door, path: str, resources: Resources, seen_at: float) -> bool:
+def _tell(host: Host, door: AgentSocket, path: str, resources: Resources, seen_at: float) -> bool:
     told = raw.ask(host, door.socket, "object_status", {"path": raw.short(path)})
     node = some(some(told, f"agent 2.1 status of {path}: ", "nodes"), f"agent 2.1 status of {path}: nodes", local_name())
     instance = some(node, f"agent 2.1 status of {path}: nodes.{local_name()}", "status")
@@ -109,7 +190,7 @@ def _resource(told: Mapping[str, Any], health: Health) -> Mapping[str, Any]:
     return {**now, **({"log": log} if log else {}), **({"info": dict(health.facts)} if health.facts else {})}
 
 
-def _ask_to_evaluate(host: Host, door: Door, path: str, resources: Resources) -> bool:
+def _ask_to_evaluate(host: Host, door: AgentSocket, path: str, resources: Resources) -> bool:
     """Ask only if the agent's status differs, because it runs all checks of the instance, each in a process."""
     told = rest.instance_resources(host, door.socket, path, local_name())
     if all(_says(told[rid], health) for rid, health in resources.items() if rid in told):

@@ -9,7 +9,7 @@ import stat
 from pathlib import Path
 from typing import NamedTuple
 
-from osvc_ha.machine.text import decoded
+from osvc_ha.machine.whole_files import decoded
 from osvc_ha.planner.errors import ConfigError, ObserveError
 
 ROOTS = ("/var/lib/opensvc", "/usr/share/opensvc/var")
@@ -20,14 +20,14 @@ CONNECT_SECONDS = 1.0
 ONLY_ROOT = "only root can use the agent; use sudo, or --snapshot FILE to read a snapshot"
 
 
-class Door(NamedTuple):
+class AgentSocket(NamedTuple):
     """The agent's socket. ``agent`` is "2.1" or "3"."""
 
     agent: str
     socket: Path
 
 
-def find_door() -> Door:
+def find_door() -> AgentSocket:
     """This node's agent. ConfigError without an agent, ObserveError when its daemon does not run.
 
     Agent 3 has precedence, because a replaced 2.1 leaves its socket behind. A killed agent 3 leaves its socket too. If both sockets exist,
@@ -36,19 +36,19 @@ def find_door() -> Door:
     directory = _directory()
     http, raw = directory / "http.sock", directory / "lsnr.sock"
     if http.is_socket() and not (raw.is_socket() and not _listens(http)):
-        return _allowed(Door("3", http))
+        return _allowed(AgentSocket("3", http))
     if raw.is_socket():
-        return _allowed(Door("2.1", raw))
+        return _allowed(AgentSocket("2.1", raw))
     raise ObserveError(f"{directory}: no socket; OpenSVC's daemon is not running: om daemon start")
 
 
-def _allowed(door: Door) -> Door:
+def _allowed(door: AgentSocket) -> AgentSocket:
     if not os.access(door.socket, os.W_OK):
         raise ConfigError(f"{door.socket}: {ONLY_ROOT}")
     return door
 
 
-def moved(door: Door) -> bool:
+def moved(door: AgentSocket) -> bool:
     """Has agent 3 replaced the 2.1 at this socket? Costs one stat, so it may be called often."""
     return door.agent == "2.1" and door.socket.with_name("http.sock").is_socket()
 

@@ -16,7 +16,7 @@ from osvc_ha.backups import history
 from osvc_ha.backups.files import take_cold
 from osvc_ha.backups.kinds import PART, Storage, backup_of
 from osvc_ha.backups.verdict import BACKUP, VERIFICATION
-from osvc_ha.cli import ages, backups, options, shape
+from osvc_ha.cli import backups, options, page, shape
 from osvc_ha.cli.service import from_snapshot
 from osvc_ha.cli.targets import Unreached, answer_of, of_service
 from osvc_ha.cluster.types import short_name
@@ -70,7 +70,7 @@ def command(target: Target, lists: bool, verify: bool, cold: bool, here: bool, f
         raise ConfigError(f"{target.path}: has no resource of {', '.join(find_systems(PART))} on this node; name another service")
     if lists:
         found = _list_here(target, request) if here else _list(target, request)
-        rows = [f"{ages.written(one['time'])}  {one['node']}  {one['bytes']} bytes  {one['backup']}" for one in found["backups"]]
+        rows = [f"{page.written(one['time'])}  {one['node']}  {one['bytes']} bytes  {one['backup']}" for one in found["backups"]]
         lines = rows or [f"{target.path} has no backup"]
     elif verify:
         found = _verify_here(target, request) if here else _verify(target, request)

@@ -13,8 +13,7 @@ from osvc_ha.cli import shape
 from osvc_ha.cli.targets import PATIENCE, of_service
 from osvc_ha.drill import course, loads
 from osvc_ha.drill.faults import FAULTS, Order, refuse_harmful
-from osvc_ha.operations.holder import hold
-from osvc_ha.operations.remote import answer
+from osvc_ha.operations.holder import answer, hold
 from osvc_ha.operations.target import Target
 from osvc_ha.planner.errors import ConfigError
 from osvc_ha.planner.values import endpoint

@@ -2,13 +2,143 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
-from typing import Any
+import shutil
+import textwrap
+from collections.abc import Callable, Iterator, Sequence
+from typing import Any, List, Tuple
 
 import click
 
-from osvc_ha.cli.sheet import Sheet, Table
 from osvc_ha.cluster.listeners import Discovery, Problem
+from osvc_ha.machine.output import clean
+
+# Tables and text for terminals of any width. Names are never cut: columns that do not fit get lines of their own.
+#
+# 5,000 rows take 0.1 s. A table of rich took 20 s, and cut names.
+
+GAP = "   "
+INDENT = "    "
+# A text column narrower than this is harder to read than separate lines.
+LEAST_PROSE = 34
+# In a pipe each row is one line, for grep. Only the rule below the titles has this width.
+PIPED_WIDTH = 160
+UNLIMITED = 1 << 20
+COMMAND = "> "
+
+
+class Table:
+    """Rows under titles. A cell may have several lines. A line that begins with ``> `` is a command, and is never broken."""
+
+    def __init__(self, titles: Sequence[str]) -> None:
+        self._titles = tuple(titles)
+        self._rows: List[Tuple[str, ...]] = []
+
+    def add_row(self, *cells: str) -> None:
+        """Add a row. Missing cells are empty."""
+        # Before wrapping, which could break a secret into two lines.
+        self._rows.append(tuple(map(clean, cells)) + ("",) * (len(self._titles) - len(cells)))
+
+    def lines(self, width: int) -> Iterator[str]:
+        """The lines for a width in columns."""
+        *fixed, last = (max(map(_widest, column)) for column in zip(self._titles, *self._rows))
+        left = width - 1 - sum(fixed) - len(GAP) * len(fixed)
+        if last > left and not self._fits(left):
+            yield from self._stacked(width)
+            return
+        yield ""
+        yield self._joined(self._titles, fixed)
+        yield " " + "─" * min(sum(fixed) + len(GAP) * len(fixed) + min(last, left), max(PIPED_WIDTH, len(fixed)) - 1)
+        for row in self._rows:
+            first, *more = _wrapped(row[-1], left)
+            yield self._joined((*row[:-1], first), fixed)
+            yield from (self._joined((*("" for _ in fixed), line), fixed) for line in more)
+        yield ""
+
+    def _fits(self, left: int) -> bool:
+        """Can the last column be wrapped between words?"""
+        return left >= LEAST_PROSE and all(
+            _width(word) <= left
+            for row in self._rows
+            for line in row[-1].split("\n")
+            if not line.startswith(COMMAND)
+            for word in line.split()
+        )
+
+    def _joined(self, cells: Sequence[str], widths: Sequence[int]) -> str:
+        padded = [cell + " " * (width - _width(cell)) for cell, width in zip(cells, widths)]
+        return (" " + GAP.join((*padded, cells[-1]))).rstrip()
+
+    def _stacked(self, width: int) -> Iterator[str]:
+        """Each row as its first cell, followed by the others with their titles, several per line if they fit."""
+        yield ""
+        yield f"{self._titles[0]}:"
+        for row in self._rows:
+            if row[0]:
+                yield f" {row[0]}"
+            line = ""
+            for title, cell in zip(self._titles[1:], row[1:]):
+                first, *more = cell.split("\n")
+                if not cell:
+                    continue
+                part = f"{title}: {first}" if title else first
+                if line and _width(line) + len(GAP) + _width(part) + len(INDENT) <= width:
+                    line += GAP + part
+                else:
+                    yield from _indented(line, width)
+                    line = part
+                for each in more:
+                    yield from _indented(line, width)
+                    line = ""
+                    yield from _indented(each, width)
+            yield from _indented(line, width)
+        yield ""
+
+
+class Sheet:
+    """The output of a page. width: 0 for the terminal's (or COLUMNS); unlimited in a pipe."""
+
+    def __init__(self, width: int = 0) -> None:
+        self._width = width or shutil.get_terminal_size((UNLIMITED, 24)).columns
+        self._lines: List[str] = []
+
+    def print(self, what: Any, soft_wrap: bool = True) -> None:
+        """Add a table or a text. A text is never wrapped, so that a command in it can be copied."""
+        self._lines.extend(what.lines(self._width) if isinstance(what, Table) else [str(what)])
+
+    def text(self) -> str:
+        """The whole page."""
+        lines = [line.rstrip() for line in self._lines]
+        # Tables have an empty line before and after; adjacent tables share one.
+        return "\n".join(line for line, before in zip(lines, ["", *lines]) if line or before).rstrip("\n")
+
+
+def _indented(text: str, width: int) -> Iterator[str]:
+    for line in _wrapped(text, width - len(INDENT)) if text else ():
+        yield INDENT + line
+
+
+def _wrapped(text: str, width: int) -> List[str]:
+    found: List[str] = []
+    for line in text.split("\n"):
+        if line.startswith(COMMAND) or _width(line) <= width:
+            found.append(line)
+        else:
+            found += textwrap.wrap(line, max(width, 1), break_long_words=False, break_on_hyphens=False) or [""]
+    return found
+
+
+def _widest(cell: str) -> int:
+    if "\n" not in cell:
+        return _width(cell)
+    return max(_width(line) for line in cell.split("\n") if not line.startswith(COMMAND))
+
+
+def _width(text: str) -> int:
+    if text.isascii():
+        return len(text)
+    from rich.cells import cell_len
+
+    return cell_len(text)
 
 
 def listener_rows(found: Discovery) -> list[dict[str, Any]]:

@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from datetime import datetime, timezone
 from pathlib import Path
-from typing import Any, Optional
+from typing import Any, Dict, Optional, Tuple
 
+from osvc_ha.agents.moments import moment
+from osvc_ha.agents.monitors import at
 from osvc_ha.cli import listing, serving
-from osvc_ha.cli.ages import Ages
 from osvc_ha.cluster.links import Link
+from osvc_ha.cluster.reading import actor_path
 from osvc_ha.cluster.reasons import SERVING
 from osvc_ha.cluster.seedlist import SEEDLISTS, seedlist_file, told_seedlist
 from osvc_ha.cluster.types import Cluster
@@ -18,6 +21,35 @@ from osvc_ha.planner.errors import ObserveError
 from osvc_ha.planner.measures import spoken
 from osvc_ha.registry import find_systems
 from osvc_ha.sentinel.authority import View, named
+
+# The age of the agent's statuses: when each node last evaluated its instances.
+
+# Service -> node -> seconds.
+Ages = Dict[str, Dict[str, int]]
+
+
+def ages_in(agent: str, document: Mapping[str, Any], now: float) -> Ages:
+    """From either agent's status document. If a node's clock is ahead, its age is 0."""
+    found: Ages = {}
+    for path, node, told in _stamps(agent, document):
+        looked = told if isinstance(told, float) else moment(str(told))
+        if looked is not None:
+            found.setdefault(path, {})[node] = max(0, round(now - looked))
+    return found
+
+
+def written(seconds: float) -> str:
+    """A time for people, to the minute."""
+    return datetime.fromtimestamp(seconds, timezone.utc).strftime("%Y-%m-%d %H:%M UTC")
+
+
+def _stamps(agent: str, document: Mapping[str, Any]) -> Iterator[Tuple[str, str, Any]]:
+    nodes = at(document, "monitor", "nodes") if agent == "2.1" else at(document, "cluster", "node")
+    for node in nodes:
+        told = at(nodes, node, "services", "status") if agent == "2.1" else at(nodes, node, "instance")
+        for short in filter(actor_path, told):
+            yield actor_path(short), node, at(told, short).get("updated") if agent == "2.1" else at(told, short, "status").get("updated_at")
+
 
 LOOK_SECONDS = 0.3
 # Twice the templates' interval of one status per minute.

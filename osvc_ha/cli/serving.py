@@ -1,16 +1,30 @@
-"""For `status`: is each service serving? By its instances, its servers and this node's HAProxy."""
+"""For `status`: what this node's resources find, and whether each service is serving."""
 
 from __future__ import annotations
 
+import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from typing import Any, Dict, List, Tuple
+from contextlib import suppress
+from typing import Any, Dict, List, Optional, Tuple
 
+from osvc_ha.backups import history
+from osvc_ha.backups.verdict import BACKUP
 from osvc_ha.cli import listing
+from osvc_ha.cli.service import is_disabled, keywords_in_service
 from osvc_ha.cluster.freezes import Reports
+from osvc_ha.cluster.listeners import Listener
 from osvc_ha.cluster.reasons import DEGRADED, DOWN, SERVING, STOPPED, Reason, of_instances, of_nodes, state_of
 from osvc_ha.cluster.types import Cluster
-from osvc_ha.planner.errors import NotConverged, ObserveError
-from osvc_ha.planner.measures import spoken
+from osvc_ha.follower.siblings import Evaluated, resources_in, resources_of
+from osvc_ha.host import Host
+from osvc_ha.machine.extras import missing
+from osvc_ha.machine.parallel import of_each
+from osvc_ha.planner.errors import HaError, NotConverged, ObserveError
+from osvc_ha.planner.measures import UNITS, Group, spoken
+from osvc_ha.planner.types import System, Verb
+from osvc_ha.registry import find_systems, load_system
+
+# For `status`: is each service serving? By its instances, its servers and this node's HAProxy.
 
 UNKNOWN = "unknown"
 # The first state that a service has decides.
@@ -76,3 +90,90 @@ def reason_lines(reasons: Sequence[Row]) -> Iterator[str]:
         yield f"! {' on '.join(filter(None, (', '.join(same), node)))}: {why}"
         if command:
             yield f"  > {command}"
+
+
+# For `status`: what this node's resources find when they ask their servers. One row for each data service, and HAProxy's listeners.
+
+StoreRow = Dict[str, Any]
+# The beginning of a check's name -> the scheme of its clients.
+SCHEMES = {"redis": "redis", "mongo": "mongodb", "patroni": "postgresql", "postgres": "postgresql"}
+# The fact of backups/verdict.py. Only the node that took a backup has its record, and the agents carry the fact to the others.
+LAST_BACKUP = re.compile(rf"last good {BACKUP}: (\d+) (\w+) ago")
+
+
+def store_rows(
+    cluster: Cluster, paths: Collection[str], listeners: Sequence[Listener], reports: Reports, evaluated: Evaluated, host: Host
+) -> List[StoreRow]:
+    """As in `--format json`. The services are asked side by side, because each waits for a dead node."""
+    stores = find_systems("backup")
+    found = {
+        path: (rid, name) for path in sorted(paths) for rid, name in resources_in(cluster.object(path).config).items() if name in stores
+    }
+
+    def row(path: str) -> StoreRow:
+        rid, name = found[path]
+        group, taken, error = _ask(load_system(name), path, rid, cluster, evaluated, host)
+        return {
+            "service": path,
+            "system": name,
+            "leader": group and group.leader,
+            "serving": group and bool(group.leader and group.takes_writes),
+            "in_sync": group and group.healthy,
+            "members": group and group.expected,
+            "lag": max(group.lags.values(), default=None) if group else None,
+            "lag_unit": group and group.unit,
+            "url": (group and group.url) or _url(path, listeners, cluster),
+            "backup_age": min((*taken, *_backup_ages(path, reports)), default=None),
+            "error": error,
+        }
+
+    return list(of_each(row, list(found)).values())
+
+
+def _ask(
+    system: System[Any, Any, Any], path: str, rid: str, cluster: Cluster, evaluated: Evaluated, host: Host
+) -> Tuple[Optional[Group], Tuple[int, ...], str]:
+    """The group, the age of this node's last backup, and why the group is unknown."""
+    service = cluster.object(path)
+    if system.reporting.group is None:
+        placed = service.placed()
+        return Group(placed[0] if placed else "", bool(placed), 1, len(placed)), (), ""
+    if cluster.local not in service.scope:
+        return None, (), ""
+    try:
+        config = system.parse(keywords_in_service(system, path, rid, evaluated, host))
+        ended = history.read(config, BACKUP, host).ended
+        group = system.reporting.group(system.observe(config, cluster, host), system.desired(config, cluster, Verb.FOLLOW))
+    except HaError as error:
+        return None, (), str(error)
+    except ModuleNotFoundError as error:
+        return None, (), missing(error)
+    return group, (max(0, round(host.now() - ended)),) if ended else (), ""
+
+
+def _backup_ages(path: str, reports: Reports) -> Iterator[int]:
+    for report in reports.values():
+        for found in filter(None, (LAST_BACKUP.match(text) for _, text in report.lines.get(path, ()))):
+            yield int(found[1]) * UNITS.get(found[2], 1)
+
+
+def _url(path: str, listeners: Sequence[Listener], cluster: Cluster) -> str:
+    """Of the listener for writers, on this node. Every node has the same port."""
+    for one in listeners:
+        scheme = SCHEMES.get(one.check.name.partition("-")[0])
+        if one.path == path and scheme and not one.check.replicas:
+            return f"{scheme}{'s' * (scheme == 'redis' and one.check_tls)}://{cluster.local}:{one.port}"
+    return ""
+
+
+def listeners_here(cluster: Cluster, evaluated: Evaluated, host: Host) -> Dict[str, str]:
+    """Listener -> why this node's HAProxy refuses its clients, in the words of the metric listener_closed; "" for an open one."""
+    system, found = load_system("haproxy"), {}
+    for path, rid in resources_of(system.name, cluster):
+        # The resource's own status says what cannot be read.
+        with suppress(HaError):
+            if system.reporting.measures and cluster.is_placed(path) and not is_disabled(evaluated(path, rid)):
+                config = system.parse(keywords_in_service(system, path, rid, evaluated, host))
+                measures = system.reporting.measures(system.observe(config, cluster, host), system.desired(config, cluster, Verb.FOLLOW))
+                found.update({one.labels["listener"]: one.labels["reason"] for one in measures})
+    return found

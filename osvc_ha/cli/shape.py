@@ -8,10 +8,11 @@ from __future__ import annotations
 import functools
 import io
 import json
+import sys
 import time
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import redirect_stdout, suppress
-from typing import Any, List, TypeVar
+from typing import Any, List, NoReturn, TypeVar
 
 import click
 
@@ -113,3 +114,29 @@ def complete_service(ctx: click.Context, parameter: click.Parameter, typed: str)
 
 
 service = click.argument("service", shell_complete=complete_service)
+
+
+# The option --watch of `status` and `drbd status`, which refreshes a page.
+
+EVERY = 2.0
+watch = click.option("--watch", is_flag=True, help=f"Refresh every {EVERY:g} s until stopped. In a pipe, print only changes.")
+
+
+def watch_page(look: Callable[[], dict[str, Any]], as_text: Callable[[dict[str, Any]], str], form: str) -> NoReturn:
+    """Show the page until stopped: in place on a terminal, otherwise after each change. Errors are shown, and the next refresh tries again.
+
+    form: text, or json for one document per line.
+    """
+    before = ""
+    while True:
+        try:
+            document = look()
+            text = json.dumps(document, sort_keys=True) if form == "json" else as_text(document)
+        except HaError as error:
+            text = json.dumps({"error": str(error)}) if form == "json" else f"osvc-ha: {error}"
+        if text != before:
+            if form == "text" and sys.stdout.isatty():
+                click.clear()
+            click.echo(text)
+            before = text
+        time.sleep(EVERY)

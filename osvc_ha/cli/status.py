@@ -11,14 +11,14 @@ import click
 from osvc_ha.agents import moments
 from osvc_ha.agents.monitors import reports_in
 from osvc_ha.backups.history import with_backups
-from osvc_ha.cli import again, ages, listing, options, page, serving, shape, stores
+from osvc_ha.cli import listing, options, page, serving, shape
 from osvc_ha.cli.service import from_snapshot
 from osvc_ha.cluster.labels import discover
 from osvc_ha.cluster.links import broken
 from osvc_ha.cluster.needed_ports import clashes
 from osvc_ha.cluster.types import Cluster, full_path
+from osvc_ha.follower.probes import links_of
 from osvc_ha.follower.siblings import Evaluated
-from osvc_ha.follower.survey import links_of
 from osvc_ha.host import Host
 from osvc_ha.machine.extras import missing
 from osvc_ha.planner.errors import ConfigError, HaError, NotConverged, ObserveError
@@ -42,7 +42,7 @@ Systems = List[Tuple[System[Any, Any, Any], Any]]
 @options.source
 @options.keywords
 @shape.output
-@again.option
+@shape.watch
 @click.pass_context
 def command(
     ctx: click.Context,
@@ -87,7 +87,7 @@ def command(
         return listing.page_text(lambda console: page.fill_page(console, document, _taken(reader.taken, host)))
 
     if watch:
-        again.watch_page(lambda: look()[0], text, form)
+        shape.watch_page(lambda: look()[0], text, form)
     document, worst = look()
     shape.show(form, document, [] if form == "json" else [text(document)])
     ctx.exit(worst)
@@ -121,14 +121,14 @@ def _page(
 ) -> dict[str, Any]:
     """live: the cluster is this node's, so its servers are asked."""
     reports = reports_in(cluster.agent, reader.status, cluster.local)
-    closed = stores.listeners_here(cluster, evaluated, host) if live else {}
+    closed = serving.listeners_here(cluster, evaluated, host) if live else {}
     found = discover(cluster, cluster.containers, (key for key, why in closed.items() if why not in ("labels", "config")))
-    data = stores.store_rows(cluster, paths, found.listeners, reports, evaluated, host) if live else []
+    data = serving.store_rows(cluster, paths, found.listeners, reports, evaluated, host) if live else []
     # A listener for replicas closes when none is left, and the service still serves.
     for_replicas = {one.key for one in found.listeners if one.check.replicas}
     states, reasons = serving.judge(cluster, paths, reports, data, {key: closed[key] for key in closed.keys() - for_replicas})
     links = links_of(cluster) if live else ()
-    told = (ages.ages_in(cluster.agent, reader.status, host.now()), page.warnings(cluster, evaluated, host)) if live else ()
+    told = (page.ages_in(cluster.agent, reader.status, host.now()), page.warnings(cluster, evaluated, host)) if live else ()
     return {
         **page.cluster_rows(cluster, *told),
         "states": states,
@@ -171,4 +171,4 @@ def _health(system: System[Any, Any, Any], config: Any, cluster: Cluster, host: 
 def _taken(taken: str, host: Host) -> str:
     """The time and age of a snapshot; "" without a time. Computed once for each snapshot, or --watch would print a page every second."""
     moment = moments.moment(taken) if taken else None
-    return "" if moment is None else f"{ages.written(moment)}, {spoken(max(0.0, host.now() - moment))} old"
+    return "" if moment is None else f"{page.written(moment)}, {spoken(max(0.0, host.now() - moment))} old"

@@ -9,7 +9,7 @@ import click
 from osvc_ha.agents.om import find_om
 from osvc_ha.agents.sockets import local_name
 from osvc_ha.agents.thaw import Thaw
-from osvc_ha.doctor.told import longest_timeout
+from osvc_ha.doctor.parsing import longest_timeout
 from osvc_ha.host import Host
 from osvc_ha.install.places import agent_python
 from osvc_ha.planner.errors import ConfigError, NotConverged

@@ -62,6 +62,8 @@ HANDLERS = ("thaw",)
 PLACES = {
     **{verb: ("cli.verbs", verb.replace("-", "_")) for verb in ("switchover", "restart", "upgrade", "rotate-password", "restore")},
     **{name: (f"systems.{name}.commands", "command") for name in SYSTEMS},
+    **{name: ("cli.plan", name) for name in ("plan", "apply")},
+    **{name: ("cli.shell", name) for name in ("man", "completion")},
     "demo": ("lab.cli", "command"),
     "conformance": ("conformance.cli", "command"),
 }

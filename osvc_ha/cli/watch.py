@@ -10,8 +10,7 @@ from typing import TYPE_CHECKING, Optional
 
 import click
 
-from osvc_ha.agents.settled import SettledFeed
-from osvc_ha.agents.sight import Sight
+from osvc_ha.agents.feed import SettledFeed, Sight
 from osvc_ha.cli import options, shape
 from osvc_ha.follower.companions import Companions
 from osvc_ha.follower.log_lines import begin_log

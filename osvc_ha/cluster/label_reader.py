@@ -10,9 +10,8 @@ from typing import Any, Dict, List, Optional, Tuple
 from osvc_ha.cluster.alphabets import LONGEST_NAME, NAME, is_of, shown
 from osvc_ha.cluster.checks import DEFAULT, Check
 from osvc_ha.cluster.label_options import NO_NAMES, OPTIONS, PREFIX, SHARED
-from osvc_ha.cluster.label_sources import Labelled, unquoted
+from osvc_ha.cluster.label_sources import LEAST_NEAR, Labelled, is_near, unquoted
 from osvc_ha.cluster.listeners import Listener, Placement, Problem
-from osvc_ha.cluster.near_misses import LEAST_NEAR, is_near
 from osvc_ha.planner.errors import ConfigError
 
 Placed = Tuple[Tuple[str, Placement], ...]

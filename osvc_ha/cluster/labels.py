@@ -8,19 +8,52 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from typing import Any, List, Set, Tuple
+from typing import Any, Dict, List, Optional, Set, Tuple
 
 from osvc_ha.cluster.alphabets import NODE, OBJECT_PATH, is_of, shown
 from osvc_ha.cluster.checks import DEFAULT
-from osvc_ha.cluster.claims import Claims
 from osvc_ha.cluster.containers import Container, containers_in, names_of_resources, owner_of
 from osvc_ha.cluster.label_options import PREFIX
 from osvc_ha.cluster.label_reader import is_closed, listeners_of
 from osvc_ha.cluster.label_sources import source_of_container, sources_of
-from osvc_ha.cluster.listeners import Discovery, Listener, Placement, Problem
-from osvc_ha.cluster.listening import unbound
+from osvc_ha.cluster.listeners import Discovery, Listener, Placement, Problem, unbound
 from osvc_ha.cluster.our_resources import REDIS_PORT, values_of
 from osvc_ha.cluster.types import Cluster, Node, Object
+
+# Who has a port: one listener, or several that clients tell apart by a TLS name.
+
+
+class Claims:
+    """The listeners so far, by what they claim. keys: listener by its key."""
+
+    def __init__(self) -> None:
+        self.keys: Dict[str, Listener] = {}
+        self._ports: Dict[int, Listener] = {}
+        self._names: Dict[Tuple[int, str], Listener] = {}
+
+    def add(self, listener: Listener) -> None:
+        """It gets what it claims."""
+        self.keys[listener.key] = self._ports[listener.port] = listener
+        self._names.update({(listener.port, name): listener for name in _names(listener)})
+
+    def rival(self, listener: Listener) -> Tuple[Optional[Listener], str]:
+        """The listener that has a part of the claim already, and which part that is. None when there is none."""
+        first = self._ports.get(listener.port)
+        if first is not None and not (listener.shares and listener.sharing == first.sharing):
+            return first, f"port {listener.port}"
+        for name in _names(listener):
+            if (listener.port, name) in self._names:
+                return self._names[listener.port, name], f"port {listener.port} for {name or 'all other names'}"
+        return self.keys.get(listener.key), "the name"
+
+
+def _names(listener: Listener) -> Iterator[str]:
+    """The TLS names that lead to it, "" for all others."""
+    if listener.sni:
+        yield listener.sni
+    if listener.sni_default:
+        yield ""
+
 
 __all__ = ["Discovery", "Listener", "Placement", "Problem", "closed_services", "discover", "placement_of"]
 

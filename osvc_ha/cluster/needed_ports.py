@@ -1,7 +1,7 @@
 """Listeners on a port that their own service needs, or Traefik: ``clashes``. Pure.
 
 HAProxy listens on every node, also where the service does not run yet. On the service's own port it can keep the service from
-starting, so it uses that port only while the service runs elsewhere (systems/haproxy/plan/service_port.py). Traefik's ports it never
+starting, so it uses that port only while the service runs elsewhere (systems/haproxy/plan/__init__.py). Traefik's ports it never
 uses. The addresses count, too: a listener on a VIP does not clash with a server on the node's own address.
 """
 
@@ -17,8 +17,7 @@ from osvc_ha.cluster.alphabets import shown
 from osvc_ha.cluster.containers import RESOURCE_PREFIX, arguments, containers_in
 from osvc_ha.cluster.label_options import PREFIX
 from osvc_ha.cluster.label_sources import MAIN, listener_of
-from osvc_ha.cluster.listeners import Listener, Problem
-from osvc_ha.cluster.listening import binds_of
+from osvc_ha.cluster.listeners import Listener, Problem, binds_of
 from osvc_ha.cluster.our_resources import HTTP_PORT, HTTPS_PORT, Binds, fronts_of, values_of
 from osvc_ha.cluster.types import Cluster, Object, filled
 from osvc_ha.planner.errors import ConfigError

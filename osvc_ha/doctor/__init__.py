@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Tuple
 
-from osvc_ha.doctor.checks import boot, cluster, links, machine, ours, services, systems
+from osvc_ha.doctor.checks import boot, cluster, machine, ours, services
 from osvc_ha.doctor.facts import Check, Facts, Finding, Verdict
 from osvc_ha.registry import SYSTEMS, find_systems, load_system
 
@@ -27,7 +27,7 @@ FIRST: Tuple[Check, ...] = (
     Check("split action", cluster.split_action),
     Check("stonith", cluster.stonith),
     Check("heartbeat", cluster.heartbeat),
-    Check("links", links.links),
+    Check("links", cluster.links),
     Check("frozen nodes", cluster.frozen),
     Check("blackout", boot.blackout),
     Check("flex_min", boot.flex_min),
@@ -44,7 +44,7 @@ FIRST: Tuple[Check, ...] = (
     Check("open files", machine.files),
 )
 LAST: Tuple[Check, ...] = (
-    Check("other programs", systems.others),
+    Check("other programs", machine.others),
     Check("backups", services.backups),
     Check("podman", services.podman),
     Check("strangers", services.strangers),
@@ -65,9 +65,9 @@ def _of_systems() -> Iterator[Check]:
     own = find_systems(PART)
     for name in SYSTEMS:
         programs = [one for one in load_system(name).requires.programs if one.row]
-        yield from (systems.of_program(name, one) for one in programs)
+        yield from (machine.of_program(name, one) for one in programs)
         if name in own and name not in [one.row for one in programs]:
-            yield systems.of_system(name)
+            yield machine.of_system(name)
 
 
 def examine(facts: Facts, programs_only: bool = False) -> Tuple[Tuple[str, Finding], ...]:

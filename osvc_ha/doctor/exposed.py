@@ -24,7 +24,7 @@ SYSTEMS = find_systems(PART)
 
 
 @dataclass(frozen=True)
-class Door:
+class ServerPort:
     """One port to test. server: the program. keyword: the one that enables the login."""
 
     system: str
@@ -34,12 +34,12 @@ class Door:
     keyword: str
 
 
-def doors(system: str, service: str, keywords: Keywords) -> Iterator[Door]:
+def doors(system: str, service: str, keywords: Keywords) -> Iterator[ServerPort]:
     """The ports of one resource."""
     for port in load_system(system).requires.ports:
         number = keywords.get(port.keyword, "")
         if port.login and number.isascii() and number.isdigit():
-            yield Door(system, service, port.server, int(number), port.login)
+            yield ServerPort(system, service, port.server, int(number), port.login)
 
 
 def open_to_strangers(cluster: Cluster, found: Mapping[str, Mapping[str, Tuple[Keywords, ...]]], host: Host) -> Tuple[str, ...]:
@@ -71,6 +71,6 @@ def _own_address(cluster: Cluster, host: Host) -> str:
         return ""
 
 
-def _answers(door: Door, address: str, host: Host) -> bool:
+def _answers(door: ServerPort, address: str, host: Host) -> bool:
     asked: bool = load_part(door.system, PART).answers(door.server, address, door.port, host)
     return asked

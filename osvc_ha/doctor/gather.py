@@ -18,13 +18,13 @@ from osvc_ha.agents.sockets import find_door
 from osvc_ha.cluster.agent_words import DAEMON_PIDS
 from osvc_ha.cluster.labels import discover
 from osvc_ha.cluster.needed_ports import clashes
-from osvc_ha.doctor import PART, dates, node, told
+from osvc_ha.doctor import PART, network, node, parsing
 from osvc_ha.doctor.backups import verdicts
-from osvc_ha.doctor.boot import read_boot
 from osvc_ha.doctor.checks.machine import HUGE_PAGES, OVERCOMMIT, SOMAXCONN
 from osvc_ha.doctor.exposed import open_to_strangers
 from osvc_ha.doctor.facts import AgentFacts, Bounds, Facts, Finding, Kept, NodeFacts, Program, Socket, Watcher
-from osvc_ha.doctor.links import read_links
+from osvc_ha.doctor.network import read_links
+from osvc_ha.doctor.node import read_boot
 from osvc_ha.doctor.unused import unused_values
 from osvc_ha.doctor.used import Settings, Used, used_here
 from osvc_ha.host import Host
@@ -109,17 +109,17 @@ def _agent(facts: Facts, om: Om, settings: Settings, host: Host) -> Tuple[Facts,
     cluster = feed.read()
     config = om.cluster_config()
     listeners = discover(cluster, ())
-    agent = told.from_cluster(cluster, config, listeners, TYPES)
+    agent = parsing.from_cluster(cluster, config, listeners, TYPES)
     if om.version == "3":
-        agent = told.from_v3(agent, status, config)
+        agent = parsing.from_v3(agent, status, config)
     else:
         ready, grace, split = (om.node_value(f"node.{name}", True) or default for name, default in DEFAULTS_2.items())
-        agent = told.from_v2(agent, status, NodeFacts(ready=told.seconds(ready), grace=told.seconds(grace), split=split))
+        agent = parsing.from_v2(agent, status, NodeFacts(ready=parsing.seconds(ready), grace=parsing.seconds(grace), split=split))
     used = used_here(cluster, feed.evaluated, settings)
     problems = (*(one for one in listeners.problems if one.closes), *clashes(cluster, listeners.listeners))
     return replace(
         facts,
-        agent=told.with_clocks(agent, _clocks(agent, host)),
+        agent=parsing.with_clocks(agent, _clocks(agent, host)),
         links=read_links(cluster, host),
         boot=read_boot(agent, host),
         open_doors=open_to_strangers(cluster, used.services, host),
@@ -135,12 +135,12 @@ def _clocks(facts: AgentFacts, host: Host) -> Dict[str, Bounds]:
     peers = [name for name in facts.nodes if name != facts.local]
     found: Dict[str, Optional[Bounds]] = {}
     if facts.kind == "3":
-        found = {name: dates.clock_of_v3(name, facts.ports.get(LISTENER, 0), host) for name in peers}
+        found = {name: network.clock_of_v3(name, facts.ports.get(LISTENER, 0), host) for name in peers}
     else:
         # With an agent that can only be read with om there is no socket.
         with contextlib.suppress(HaError):
             socket = find_door().socket
-            found = {name: dates.clock_of_v2(name, socket, host) for name in peers}
+            found = {name: network.clock_of_v2(name, socket, host) for name in peers}
     return {name: bounds for name, bounds in found.items() if bounds is not None}
 
 
@@ -155,7 +155,7 @@ def _files(host: Host) -> Optional[int]:
         if pid.isdecimal():
             with contextlib.suppress(ObserveError):
                 limits = host.read(Path("/proc", pid, "limits"))
-                return told.hard_limit(limits) if limits else None
+                return parsing.hard_limit(limits) if limits else None
     return None
 
 

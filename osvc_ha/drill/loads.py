@@ -8,8 +8,8 @@ from contextlib import closing, contextmanager, suppress
 from pathlib import Path
 from typing import NamedTuple, TextIO, Tuple, Type
 
-from osvc_ha.operations.remote import Remote
-from osvc_ha.operations.target import Door, Target
+from osvc_ha.operations.holder import Remote
+from osvc_ha.operations.target import Endpoint, Target
 from osvc_ha.planner.errors import ApplyError, ConfigError, HaError
 from osvc_ha.planner.values import joined
 
@@ -45,7 +45,7 @@ class Load(NamedTuple):
         return False
 
 
-def of_database(target: Target, door: Door) -> Load:
+def of_database(target: Target, door: Endpoint) -> Load:
     """With the resource's own login."""
     assert target.system
     drill = drill_of(target.system.name)

@@ -10,7 +10,7 @@ from osvc_ha.cluster.types import Cluster
 from osvc_ha.follower.fast_path import FastPaths
 from osvc_ha.follower.loop import Followed
 from osvc_ha.follower.old_workers import OldWorkers
-from osvc_ha.follower.survey import Surveyor
+from osvc_ha.follower.probes import Surveyor
 from osvc_ha.follower.unfollowed import Unfollowed
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import HaError

@@ -1,7 +1,7 @@
 """Holds the writes of this node's Redis master while it is cut off from its replicas: one thread for each followed group.
 
 Redis goes on to acknowledge writes for min-replicas-max-lag, and all of them are lost when the others choose a new master. So the master's
-node knocks at the other nodes (knock.py). While too few of them answer, writes are paused:
+node knocks at the other nodes (probes.py). While too few of them answer, writes are paused:
 
 - *A pause decides nothing.* If the network was only slow, the writes go on, and none has failed.
 - *It ends by itself*, and is renewed. So a follower that dies leaves none behind, and the longer pause of a handover is never cut short.
@@ -21,8 +21,8 @@ from collections.abc import Collection, Mapping, Sequence
 from typing import Dict, Tuple
 
 from osvc_ha.cluster.types import Cluster
-from osvc_ha.follower.knock import Door
 from osvc_ha.follower.loop import Followed
+from osvc_ha.follower.probes import Probe
 from osvc_ha.follower.silence import CALM_SECONDS, Hearing, hear
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import HaError
@@ -94,11 +94,11 @@ class _Guard(threading.Thread):
                         return
                     held = self._hold(held) if (cut_off or held) and holds(replication, wanted.min_replicas, cut_off) else False
 
-    def _doors(self) -> list[Door]:
+    def _doors(self) -> list[Probe]:
         doors = []
         for node, at in self._wanted.addresses.items():
             with contextlib.suppress(OSError):
-                doors += [Door(resolve(at, self._wanted.config.port))] if node != self._wanted.local else []
+                doors += [Probe(resolve(at, self._wanted.config.port))] if node != self._wanted.local else []
         return doors
 
     def _hold(self, held: bool) -> bool:

@@ -26,7 +26,7 @@ from osvc_ha.systems.redis.client.peers import sentinel_peer, server_peer
 from osvc_ha.systems.redis.client.reading import channel
 from osvc_ha.systems.redis.plan import desired
 from osvc_ha.systems.redis.plan.replaced import leaders, next_steps
-from osvc_ha.systems.redis.state import Desired, Door
+from osvc_ha.systems.redis.state import Desired, Proxy
 
 if TYPE_CHECKING:
     from osvc_ha.follower.loop import Followed
@@ -71,7 +71,7 @@ class OldMaster(Attendant):
             if now >= (awake_until if over else give_up) or self.ended.wait(AWAKE_EVERY if over else LOOK_EVERY):
                 return
 
-    def _act(self, only: Collection[Peer], front: Tuple[Door, ...]) -> bool:
+    def _act(self, only: Collection[Peer], front: Tuple[Proxy, ...]) -> bool:
         """Look, and do what is next. True when it is over."""
         began = time.monotonic()
         answers = self.ask(only)

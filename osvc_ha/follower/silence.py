@@ -1,7 +1,7 @@
 """A node that loses its power: its silence is a guess, so a majority of the group has to share it.
 
 The thread of ``Listener`` knocks ten times a second at the node that has a followed group's role (master, primary), if that is another
-one (knock.py). When it has been silent for the group's ``node_silence``, the members that are left are asked when they last heard from it.
+one (probes.py). When it has been silent for the group's ``node_silence``, the members that are left are asked when they last heard from it.
 If a majority of all members, the silent one counted, has heard nothing either, the system's TAKEOVER runs, as for a server that has died
 (takeover.py). It only asks: Sentinel, or the replica set, decides.
 
@@ -41,8 +41,8 @@ from dataclasses import dataclass, replace
 from typing import Any, Dict, Optional, Tuple
 
 from osvc_ha.cluster.types import Cluster
-from osvc_ha.follower.knock import Door
 from osvc_ha.follower.loop import Followed
+from osvc_ha.follower.probes import Probe
 from osvc_ha.host import Host
 from osvc_ha.machine.hang_up import hang_up
 from osvc_ha.planner.errors import HaError
@@ -104,7 +104,7 @@ class _Node:
         self.replacing = self.shared = False
         self._missed = False
         self._where = resolve(*place)
-        self._door = Door(self._where)
+        self._door = Probe(self._where)
 
     @property
     def turn(self) -> int:

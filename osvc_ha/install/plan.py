@@ -6,6 +6,7 @@ if it differs, and removed with the last node that has osvc_ha, which the nodes'
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterator
 from pathlib import Path, PurePath
 from typing import Dict, Tuple
@@ -140,3 +141,30 @@ def _tell(actual: Actual, wanted: Desired) -> Iterator[Step]:
         return
     why = f"the agent here cannot import {', '.join(broken)}" if broken else f"version {label} is installed here"
     yield Step("label", f"labels.{LABEL}", f"tells the other nodes that {why}", (("value", label),))
+
+
+# Summarises an install in a few sentences, with the number of links per directory.
+
+DONE = {"link": "linked", "unlink": "removed"}
+TOLD: Dict[str, str] = {
+    "hook": "wrote {on} in the cluster's config; with it the agents wake the followers",
+    "hook-rejoin": "wrote {on} in the cluster's config; with it a majority comes back by itself after a blackout",
+    "unhook": "removed {on} from the cluster's config",
+    "label": "set {on}={value}, which tells the other nodes the version here",
+    "unlabel": "removed {on}",
+    "executable": "made {on} executable",
+}
+
+
+def summary(steps: Plan, places: Places) -> Tuple[str, ...]:
+    """One sentence per kind of step, in the order of the steps."""
+    counted = Counter(_of(step, places) for step in steps)
+    return tuple(words.format(count=count, s="" if count == 1 else "s") for words, count in counted.items())
+
+
+def _of(step: Step, places: Places) -> str:
+    if step.do in TOLD:
+        return TOLD[step.do].format(on=step.on, value=dict(step.args).get("value", ""))
+    ours = PurePath(step.on).is_relative_to(places.stable) or PurePath(step.on) == places.command
+    what, where = ("program, hooks, templates and manual", places.stable) if ours else ("drivers for agent 2.1", places.agent_root)
+    return f"{DONE[step.do]} {what} {'in' if step.do == 'link' else 'from'} {where} ({{count}} link{{s}})"

@@ -11,7 +11,7 @@ import threading
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 
-from osvc_ha.machine.http_json import get_json
+from osvc_ha.machine.http_api import get_json
 from osvc_ha.machine.processes import pid_in
 from osvc_ha.machine.psql import Login
 from osvc_ha.planner.errors import ApplyError

@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import List, Optional
 
 from osvc_ha.host import Host
-from osvc_ha.machine.handles import Handle
+from osvc_ha.machine.deaths import Handle
 from osvc_ha.machine.processes import command_line
 from osvc_ha.planner.errors import ApplyError
 

@@ -8,12 +8,14 @@ from __future__ import annotations
 import pwd
 import re
 import shlex
-from typing import Dict, NamedTuple, Optional, Set
+from typing import Dict, NamedTuple, Optional, Set, Tuple
 
 from osvc_ha.host import Host
 from osvc_ha.machine.ports import Listening, sockets
 from osvc_ha.machine.processes import parent_of, read, text_of
 from osvc_ha.planner.errors import ObserveError
+
+from .processes import identity
 
 CONTAINER = re.compile(r"\b(docker|libpod)(?:-conmon)?[-/]([0-9a-f]{12})[0-9a-f]*")
 # Without these the node cannot be reached, or has no network.
@@ -135,3 +137,18 @@ def _account(uid: str) -> str:
         return pwd.getpwuid(int(uid)).pw_name
     except (KeyError, ValueError):
         return f"user {uid}"
+
+
+# The process of a server that may run in a container. There it has another pid, which is the one that it says of itself.
+
+# Address and port -> process and its identity. The search reads /proc of every process, and a follower looks often.
+_FOUND: Dict[Tuple[str, int], Tuple[int, str]] = {}
+
+
+def pid_at(address: str, port: int, host: Host) -> int:
+    """The process that listens on this address and port, by its pid on the node. 0 when there is none, or not as root."""
+    pid, was = _FOUND.get((address, port), (0, ""))
+    if not was or identity(pid, host) != was:
+        pid = listener(address, port, host)
+        _FOUND[address, port] = pid, identity(pid, host)
+    return pid

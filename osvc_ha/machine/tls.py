@@ -8,8 +8,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from osvc_ha.machine.text import MARKS
-from osvc_ha.machine.whole_files import read_text
+from osvc_ha.machine.whole_files import MARKS, read_text
 from osvc_ha.planner.errors import ObserveError
 
 if TYPE_CHECKING:

@@ -2,11 +2,23 @@
 
 from __future__ import annotations
 
+import codecs
 from pathlib import Path
+from typing import Union
 
 from osvc_ha.machine import output
-from osvc_ha.machine.text import decoded
 from osvc_ha.planner.errors import ObserveError
+
+# Bytes of a file to text, also as an editor of Windows saves it: with a mark in front, or in UTF-16.
+
+MARKS = (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)
+
+
+def decoded(raw: Union[bytes, bytearray], lossy: bool = False) -> str:
+    """The text, with newlines as Python has them. UnicodeDecodeError when the bytes are no text; lossy: those bytes are replaced."""
+    coding = "utf-16" if raw.startswith(MARKS) else "utf-8-sig"
+    return raw.decode(coding, "replace" if lossy else "strict").replace("\r\n", "\n").replace("\r", "\n")
+
 
 LARGEST = 100_000_000
 PIECE = 65536

@@ -9,7 +9,7 @@ from typing import Any, List, Optional, Tuple
 from osvc_ha.agents.raw import short
 from osvc_ha.cluster.addresses import address_of
 from osvc_ha.cluster.labels import discover
-from osvc_ha.cluster.listening import binds_of
+from osvc_ha.cluster.listeners import binds_of
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.follower.siblings import resources_in
 from osvc_ha.host import Host
@@ -17,7 +17,7 @@ from osvc_ha.planner.errors import ApplyError, ConfigError, HaError, UnsafePlan
 from osvc_ha.planner.reconcile import judge
 from osvc_ha.planner.types import Status, System, Verb
 
-Door = Tuple[str, int]
+Endpoint = Tuple[str, int]
 Resource = Tuple[System[Any, Any, Any], Any]
 STEP_SECONDS = 120.0
 OM_SECONDS = 660.0
@@ -112,7 +112,7 @@ class Target:
         if health.status is not Status.UP:
             yield "; ".join(health.lines) or health.status.value
 
-    def door(self, node: str) -> Door:
+    def door(self, node: str) -> Endpoint:
         """The listener for writers, on that node."""
         cluster, group = self.read(), self.system and self.system.failover.neighbours
         for one in discover(cluster).listeners:

@@ -6,17 +6,209 @@ connections, parallel questions and no hidden retries. Every exchange ends at it
 
 from __future__ import annotations
 
+import errno
+import os
 import select
+import socket
 import threading
 import time
 from collections.abc import Mapping, Sequence
-from typing import Dict, List, Tuple
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Dict, List, Optional, Tuple, Union
 
 from osvc_ha.machine import distance
 from osvc_ha.planner.errors import ObserveError
+from osvc_ha.planner.values import Tls, joined
 
-from .link import Answer, Command, Link, Peer, Silence
-from .protocol import Refusal, Reply
+from .endpoints import resolve, secured, waits_to
+from .protocol import Incomplete, Refusal, Reply, encode, parse
+
+if TYPE_CHECKING:
+    import ssl
+
+# One connection to a Redis server or a Sentinel, which never blocks.
+
+Command = Tuple[str, ...]
+
+
+@dataclass(frozen=True)
+class Peer:
+    """One server and how to log in to it. ``secret`` is in no log or error. tls: (ca, cert, key) files or None.
+
+    lane: any text. The same server in two lanes has two connections.
+    """
+
+    host: str
+    port: int
+    username: str = ""
+    secret: str = ""
+    tls: Optional[Tls] = None
+    lane: str = ""
+
+    def __repr__(self) -> str:
+        return joined(self.host, self.port)
+
+    __str__ = __repr__
+
+
+@dataclass(frozen=True)
+class Silence:
+    """No answer. refused: nothing listens there; otherwise the server may be running. closed: it closed an open connection.
+
+    reached: a connection was made.
+    """
+
+    words: str
+    refused: bool = False
+    closed: bool = False
+    reached: bool = False
+
+
+Answer = Union[List[Reply], Silence]
+
+
+class Link:
+    """One connection: connect, TLS, AUTH, then commands. It never blocks: call ``advance`` when the socket is ready."""
+
+    def __init__(self, peer: Peer) -> None:
+        self.peer = peer
+        self.connected = False
+        self.done = False
+        self.denied = False
+        self.wants_to_write = True
+        self._socket: Optional[socket.socket] = None
+        self._tls: Optional[ssl.SSLSocket] = None
+        self._secured = peer.tls is None
+        self._outgoing = b""
+        self._incoming = bytearray()
+        self._expected = 0
+        self._skip = 0
+        self._trips = 0.0
+        self._replies: List[Reply] = []
+        self._silence: Optional[Silence] = None
+
+    def begin(self, commands: Sequence[Command]) -> None:
+        """Queue the commands, after connecting and logging in if there is no connection."""
+        self.done = False
+        self._replies = []
+        login: List[Command] = []
+        # With half a round trip for jitter.
+        self._trips = 1.5 if self._socket else 4.5 if self.peer.tls else 2.5
+        if self._socket is None:
+            self._connect()
+            if self.peer.secret:
+                login = [("AUTH", *filter(None, (self.peer.username, self.peer.secret)))]
+        self._skip = len(login)
+        self._expected = len(login) + len(commands)
+        self._outgoing = b"".join(encode(command) for command in (*login, *commands))
+        self.wants_to_write = True
+        if self.connected and self._secured:
+            self.advance()
+
+    def due(self, give_up: float) -> float:
+        """When this exchange is given up, if a near one is at ``give_up``."""
+        return distance.allow(give_up, self._trips, self.peer.host)
+
+    def _connect(self) -> None:
+        try:
+            family, address = resolve(self.peer.host, self.peer.port)
+            raw = socket.socket(family, socket.SOCK_STREAM)
+            self._socket = raw
+            raw.setblocking(False)
+            raw.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            code = raw.connect_ex(address)
+            if code not in (0, errno.EINPROGRESS):
+                self._fail_with(OSError(code, os.strerror(code)))
+        except OSError as error:
+            self._fail_with(error)
+
+    def fileno(self) -> int:
+        """The socket's number, for poll."""
+        assert self._socket is not None
+        return self._socket.fileno()
+
+    def advance(self) -> None:
+        """Go on as far as possible without waiting."""
+        assert self._socket is not None
+        try:
+            if not self.connected:
+                code = self._socket.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
+                if code:
+                    raise OSError(code, os.strerror(code))
+                self.connected = True
+                distance.note(self.peer.host, distance.of_connection(self._socket))
+            if not self._secured:
+                self._shake_hands()
+            self.wants_to_write = False
+            if not self._outgoing:
+                self._receive()
+            # No reply is there right after sending, so reading waits for the next call.
+            while self._outgoing:
+                self._outgoing = self._outgoing[self._socket.send(self._outgoing) :]
+        except OSError as error:
+            waits = waits_to(error, self.peer.tls)
+            if waits:
+                self.wants_to_write = waits == "write" or (self._secured and bool(self._outgoing))
+            else:
+                self._fail_with(error)
+        except ObserveError as error:
+            self.fail(str(error))
+
+    def _shake_hands(self) -> None:
+        assert self._socket is not None
+        if self._tls is None:
+            # After the connection, because a refused one must be reported even when our TLS files are missing.
+            assert self.peer.tls is not None
+            self._socket = self._tls = secured(self._socket, self.peer.tls, self.peer.host)
+        self._tls.do_handshake()
+        self._secured = True
+
+    def _receive(self) -> None:
+        assert self._socket is not None
+        while not self.done:
+            chunk = self._socket.recv(262144)
+            if not chunk:
+                self.fail("closed the connection", closed=True)
+                return
+            self._incoming += chunk
+            self._parse()
+
+    def _parse(self) -> None:
+        position = 0
+        try:
+            while len(self._replies) < self._expected:
+                reply, position = parse(self._incoming, position)
+                self._replies.append(reply)
+            self.done = True
+        except Incomplete:
+            pass
+        except ValueError as error:
+            self.fail(f"does not speak Redis' protocol: {error}")
+        del self._incoming[:position]
+
+    def _fail_with(self, error: OSError) -> None:
+        self.fail(error.strerror or str(error), error.errno == errno.ECONNREFUSED, self.connected)
+
+    def fail(self, words: str, refused: bool = False, closed: bool = False) -> None:
+        """End this exchange with a Silence."""
+        self.done = True
+        self._silence = Silence(words, refused, closed, self.connected)
+
+    def answer(self) -> Answer:
+        """The replies to the commands. When the login was refused, that is the reply to each."""
+        if self._silence is not None:
+            return self._silence
+        login, replies = self._replies[: self._skip], self._replies[self._skip :]
+        if login and isinstance(login[0], Refusal) and login[0].code in ("WRONGPASS", "NOPERM"):
+            self.denied = True
+            return [login[0]] * len(replies)
+        return replies
+
+    def close(self) -> None:
+        """Close the socket."""
+        if self._socket is not None:
+            self._socket.close()
+
 
 __all__ = ["Answer", "Command", "Links", "Peer", "Refusal", "Reply", "Silence", "links"]
 

@@ -9,7 +9,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from osvc_ha.agents import om_reading, raw
+from osvc_ha.agents import om as om_reading
+from osvc_ha.agents import raw
 from osvc_ha.agents.feed import Feed
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ConfigError, ObserveError

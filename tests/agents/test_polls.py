@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from osvc_ha.agents import polls
+from osvc_ha.agents import follow
 from osvc_ha.agents.follow import follow_agent
 from osvc_ha.host import Host
 
@@ -78,8 +78,8 @@ def test_peers_are_called_after_a_change_here(followed: Agent, woken: Woken, hos
 def test_peers_are_called_three_times(host: Host, monkeypatch: pytest.MonkeyPatch) -> None:
     """The heartbeat may arrive after the first call."""
     made = []
-    monkeypatch.setattr(polls.raw, "wake", lambda host, socket, peers: made.append(now))
-    calls = polls.Calls(host, Path("lsnr.sock"))
+    monkeypatch.setattr(follow.raw, "wake", lambda host, socket, peers: made.append(now))
+    calls = follow.Calls(host, Path("lsnr.sock"))
     calls.plan(0.0)
     for now in (hundredths / 100 for hundredths in range(200)):
         calls.make(now, ("n2",))
@@ -94,12 +94,12 @@ def test_an_instance_that_flaps_does_not_keep_the_peers_awake(followed: Agent, w
         followed.change("n1", "fo", avail="up" if number % 2 else "warn")
         woken.more_than(count, 0.3)
     seconds = time.monotonic() - began
-    assert 0 < len(followed.posted) <= polls.MOST_CALLS * (seconds + 1)
+    assert 0 < len(followed.posted) <= follow.MOST_CALLS * (seconds + 1)
 
 
 def test_after_a_poke_it_looks_closely(agent: Agent, woken: Woken, host: Host, monkeypatch: pytest.MonkeyPatch) -> None:
     """For a second it asks several times as often, since what a hook has heard of may be told in a moment."""
-    monkeypatch.setattr(polls, "pause", lambda cost, close: 0.001 if close else 3600)
+    monkeypatch.setattr(follow, "pause", lambda cost, close: 0.001 if close else 3600)
     agent.holds = False
     with follow_agent(host, woken.wake) as look_closely:
         assert woken.more_than(0)
@@ -115,7 +115,7 @@ def test_after_a_poke_it_looks_closely(agent: Agent, woken: Woken, host: Host, m
 )
 def test_the_daemon_is_asked_no_more_often_than_it_can_bear(cost: float, close: bool, seconds: float) -> None:
     """The dearer a question, the longer the pause: 3 % of the daemon's time, 20 % for a second after a poke, and once a second at least."""
-    assert polls.pause(cost, close) == pytest.approx(seconds, rel=0.01)
+    assert follow.pause(cost, close) == pytest.approx(seconds, rel=0.01)
 
 
 @pytest.mark.parametrize(

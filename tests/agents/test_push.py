@@ -12,8 +12,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from osvc_ha.agents import push as push_module
-from osvc_ha.agents.algebra import merged, recomputed
-from osvc_ha.agents.push import push, pushing
+from osvc_ha.agents.push import merged, push, pushing, recomputed
 from osvc_ha.host import Host
 from osvc_ha.planner.reconcile import Health
 from osvc_ha.planner.types import Status

@@ -9,7 +9,8 @@ from typing import Any
 
 import pytest
 
-from osvc_ha.agents import last_keywords, last_start
+from osvc_ha.agents import last_keywords
+from osvc_ha.agents import resource as last_start
 from osvc_ha.agents.resource import Resource
 from osvc_ha.cluster.types import Cluster, Instance, Node, Object
 from osvc_ha.host import Host

@@ -9,8 +9,8 @@ from typing import Any, Optional
 
 import pytest
 
-from osvc_ha.agents import sec, service_login
-from osvc_ha.agents.sockets import Door
+from osvc_ha.agents import service_login
+from osvc_ha.agents.sockets import AgentSocket
 from osvc_ha.cluster.types import Cluster, Instance, Node, Object
 from osvc_ha.host import Completed
 from osvc_ha.planner.errors import ConfigError, ObserveError
@@ -75,7 +75,7 @@ TLS = {
 @pytest.fixture(autouse=True)
 def door(monkeypatch: pytest.MonkeyPatch) -> None:
     """An agent 2.1 on this node."""
-    monkeypatch.setattr(sec, "find_door", lambda: Door("2.1", Path(SOCKET)))
+    monkeypatch.setattr(service_login, "find_door", lambda: AgentSocket("2.1", Path(SOCKET)))
 
 
 def node(agent: Agent) -> FakeHost:

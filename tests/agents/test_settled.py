@@ -6,8 +6,7 @@ from datetime import datetime, timedelta, timezone
 import pytest
 from click.testing import CliRunner
 
-from osvc_ha.agents.feed import Feed
-from osvc_ha.agents.settled import SettledFeed
+from osvc_ha.agents.feed import Feed, SettledFeed
 from osvc_ha.cli import plan
 from osvc_ha.planner.errors import ObserveError
 
@@ -79,4 +78,4 @@ def test_agent_3_tells_its_start_in_local_time(agent3, host):
 def test_a_command_that_follows_is_refused_too(agent):
     """Without a follower, hooks run the verb follow as a command."""
     agent.status["monitor"]["created"] = time.time()
-    assert STARTING in str(CliRunner().invoke(plan.command, ["haproxy", "--verb", "follow"]).exception)
+    assert STARTING in str(CliRunner().invoke(plan.plan, ["haproxy", "--verb", "follow"]).exception)

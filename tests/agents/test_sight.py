@@ -7,10 +7,9 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from osvc_ha.agents import polls, sight
-from osvc_ha.agents.feed import Feed
+from osvc_ha.agents import feed, follow
+from osvc_ha.agents.feed import Feed, Sight
 from osvc_ha.agents.follow import follow_agent
-from osvc_ha.agents.sight import Sight
 from osvc_ha.agents.sockets import find_door
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
@@ -40,8 +39,8 @@ class Watcher:
 def test_a_change_costs_the_daemon_one_large_question(agent: Agent, host: Host, monkeypatch: pytest.MonkeyPatch) -> None:
     """The follower has just read the status when it wakes the watcher, which acts on that very reading."""
     # However slow this machine is now, and whatever is looked at between two changes.
-    monkeypatch.setattr(sight, "FRESH", 60.0)
-    monkeypatch.setattr(polls, "BACKSTOP", 60.0)
+    monkeypatch.setattr(feed, "FRESH", 60.0)
+    monkeypatch.setattr(follow, "BACKSTOP", 60.0)
     agent.holds = False
     watcher = Watcher(host)
     with follow_agent(host, watcher.wake, watcher.feed.sight):
@@ -59,6 +58,6 @@ def test_what_was_left_is_taken_once_and_only_while_it_is_fresh(agent: Agent, ho
     seen.leave(door, seen.status(door))
     assert seen.take(door) is not None
     assert seen.take(door) is None
-    monkeypatch.setattr(sight, "FRESH", -1.0)
+    monkeypatch.setattr(feed, "FRESH", -1.0)
     seen.leave(door, seen.status(door))
     assert seen.take(door) is None

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from osvc_ha.agents import sockets
-from osvc_ha.agents.sockets import Door, find_door
+from osvc_ha.agents.sockets import AgentSocket, find_door
 from osvc_ha.planner.errors import ConfigError
 
 
@@ -41,7 +41,7 @@ def test_an_agent_in_another_directory_is_found(elsewhere: Path, tmp_path: Path,
     with pytest.raises(ConfigError, match="this node has no OpenSVC agent"):
         find_door()
     (tmp_path / "defaults").write_text(line.format(elsewhere))
-    assert find_door() == Door("2.1", elsewhere / "var" / "lsnr" / "lsnr.sock")
+    assert find_door() == AgentSocket("2.1", elsewhere / "var" / "lsnr" / "lsnr.sock")
 
 
 def test_a_value_that_only_a_shell_can_tell_is_left_out(elsewhere: Path, tmp_path: Path) -> None:

@@ -13,9 +13,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from osvc_ha.agents import stream
-from osvc_ha.agents.follow import follow_agent
-from osvc_ha.agents.stream import Pace
+from osvc_ha.agents import follow
+from osvc_ha.agents.follow import Pace, follow_agent
 from osvc_ha.host import Host
 
 if TYPE_CHECKING:
@@ -63,7 +62,7 @@ def test_the_last_event_of_many_is_not_left_lying(followed: Agent3, woken: Woken
 
 def test_following_ends_at_once(agent3: Agent3, woken: Woken, host: Host, monkeypatch: pytest.MonkeyPatch) -> None:
     """While the stream is silent too: who is to end does not wait for an event."""
-    monkeypatch.setattr(stream, "SECONDS", 3600)
+    monkeypatch.setattr(follow, "SECONDS", 3600)
     with follow_agent(host, woken.wake):
         assert woken.more_than(0)
     assert "follow agent" not in [thread.name for thread in threading.enumerate()]
@@ -98,7 +97,7 @@ def test_a_storm_of_events_costs_little(followed: Agent3, woken: Woken) -> None:
     count = len(woken.times)
     assert woken.more_than(count)
     seconds = time.monotonic() - began
-    assert followed.looks - looks <= seconds / stream.CLOSEST
+    assert followed.looks - looks <= seconds / follow.CLOSEST
     assert len(followed.streams) == 1, "it kept up"
 
 
@@ -176,9 +175,9 @@ def test_a_stream_that_stalls_is_noticed(
     agent3: Agent3, woken: Woken, host: Host, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
     """A change that no event announced is found by the look every few seconds, and the stream is opened anew."""
-    monkeypatch.setattr(stream, "BACKSTOP", 0.3)
-    monkeypatch.setattr(stream, "GRACE", 0.2)
-    monkeypatch.setattr(stream, "CLOSE_FOR", 0.1)
+    monkeypatch.setattr(follow, "BACKSTOP", 0.3)
+    monkeypatch.setattr(follow, "GRACE", 0.2)
+    monkeypatch.setattr(follow, "CLOSE_FOR", 0.1)
     with caplog.at_level(logging.INFO, "osvc_ha.follow"), follow_agent(host, woken.wake):
         assert host.wait(lambda: len(agent3.streams) == 1, 3)
         agent3.say(event(0))
@@ -194,7 +193,7 @@ def test_an_event_without_end_is_not_hoarded(
     followed: Agent3, host: Host, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
     """A stream that never ends its event is given up before it fills the memory."""
-    monkeypatch.setattr(stream, "LARGEST_EVENT", 1000)
+    monkeypatch.setattr(follow, "LARGEST_EVENT", 1000)
     followed.say("data: " + "x" * 2000)
     assert host.wait(lambda: len(followed.streams) == 2, 5)
     assert "an event is larger than" in caplog.text

@@ -19,9 +19,9 @@ import yaml
 from stage import Say
 
 from osvc_ha.cli.options import Source
+from osvc_ha.drill.course import Traffic
 from osvc_ha.drill.ledger import Ledger
 from osvc_ha.drill.loads import Load
-from osvc_ha.drill.traffic import Traffic
 from osvc_ha.follower.log_lines import Fields
 from osvc_ha.follower.loop import Followed
 from osvc_ha.follower.metrics import Meter

@@ -23,7 +23,7 @@ from stage import Say
 from osvc_ha.lab.processes import Run, reserve
 from osvc_ha.lab.report import Case
 from osvc_ha.planner.errors import ApplyError
-from osvc_ha.systems.postgres.client.account import as_owner, environment
+from osvc_ha.systems.postgres.client.asking import as_owner, environment
 
 LEAST_RUNS = 20
 # Kills come at any moment of the load.

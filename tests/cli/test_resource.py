@@ -13,7 +13,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from osvc_ha.agents import last_keywords, last_start, v3
+from osvc_ha.agents import last_keywords, v3
+from osvc_ha.agents import resource as last_start
 from osvc_ha.cli import driver, resource
 from osvc_ha.planner.reconcile import Health
 from osvc_ha.planner.types import Status

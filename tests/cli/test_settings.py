@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from osvc_ha.cli.settings import settings_from
+from osvc_ha.cli.options import settings_from
 from osvc_ha.cluster.agent_words import without_secrets
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ConfigError

@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from osvc_ha.agents.moments import moment
-from osvc_ha.cli.ages import ages_in
-from osvc_ha.cli.sheet import Sheet, Table
+from osvc_ha.cli.listing import Sheet, Table
+from osvc_ha.cli.page import ages_in
 from osvc_ha.planner.measures import spoken
 
 if TYPE_CHECKING:

@@ -7,7 +7,7 @@ import pytest
 
 from osvc_ha.cluster.listeners import Discovery
 from osvc_ha.cluster.types import Cluster, Node, Object
-from osvc_ha.doctor import examine, fixing, told
+from osvc_ha.doctor import examine, fixing, parsing
 from osvc_ha.doctor.facts import Boot, Change, Verdict
 from osvc_ha.doctor.fixing import fixes_in
 from osvc_ha.doctor.unused import unused_values
@@ -85,7 +85,7 @@ def service_on(count, default, env=None):
 )
 def test_flex_min_should_be_the_majority(count, default, wanted):
     """Only for a service that runs on all its nodes."""
-    assert told.from_cluster(service_on(count, default), {}, Discovery(()), ()).majorities == wanted
+    assert parsing.from_cluster(service_on(count, default), {}, Discovery(()), ()).majorities == wanted
 
 
 def test_a_setting_of_the_server_is_no_unused_value():

@@ -11,7 +11,7 @@ import pytest
 
 from osvc_ha.cluster.labels import discover
 from osvc_ha.cluster.types import Cluster, Instance, Node, Object
-from osvc_ha.doctor import node, told
+from osvc_ha.doctor import node, parsing
 from osvc_ha.doctor.unused import unused_values
 from osvc_ha.doctor.used import Used
 from osvc_ha.host import Completed, Host
@@ -112,7 +112,7 @@ def test_what_is_stopped_on_purpose_is_known() -> None:
     config = {"app#1": {"start": "/usr/share/osvc-ha/bin/osvc-ha resource follow start"}}
     for avail, idle in (("up", False), ("warn", False), ("down", True)):
         cluster = cluster_of(config, avail)
-        assert told.from_cluster(cluster, {}, discover(cluster, ()), ()).idle is idle
+        assert parsing.from_cluster(cluster, {}, discover(cluster, ()), ()).idle is idle
 
 
 def test_podman_counts_where_it_is_used() -> None:
@@ -120,7 +120,7 @@ def test_podman_counts_where_it_is_used() -> None:
     for processes, used in (("true", ()), ("false", ("prod/svc/cache",))):
         config = {"container#1": {"type": "podman", "disable": "{env.processes}"}, "env": {"processes": processes}}
         cluster = cluster_of(config)
-        assert told.from_cluster(cluster, {}, discover(cluster, ()), ()).podman == used
+        assert parsing.from_cluster(cluster, {}, discover(cluster, ()), ()).podman == used
 
 
 def test_both_agents_tell_which_arbitrators_have_a_vote() -> None:
@@ -129,7 +129,7 @@ def test_both_agents_tell_which_arbitrators_have_a_vote() -> None:
     old, new = (json.loads((samples / name).read_text()) for name in ("v2_failover.json", "opensvc3/settled.json"))
     old["monitor"]["nodes"]["n1"]["arbitrators"] = {"arbitrator#a": {"name": "x", "status": "down"}}
     cluster = cluster_of({})
-    facts = told.from_cluster(cluster, {}, discover(cluster, ()), ())
-    assert told.from_v2(facts, old, told.NodeFacts()).nodes["n1"].votes == {"a": "down"}
+    facts = parsing.from_cluster(cluster, {}, discover(cluster, ()), ())
+    assert parsing.from_v2(facts, old, parsing.NodeFacts()).nodes["n1"].votes == {"a": "down"}
     new["cluster"]["node"]["n1"]["status"]["arbitrators"] = {"a": {"url": "x", "status": "up", "weight": 1}}
-    assert told.from_v3(facts, new, {}).nodes["n1"].votes == {"a": "up"}
+    assert parsing.from_v3(facts, new, {}).nodes["n1"].votes == {"a": "up"}

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from osvc_ha.follower.knock import MOST, Door
+from osvc_ha.follower.probes import MOST, Probe
 from osvc_ha.lab.processes import wait_until
 
 ADDRESS = "127.0.1.79"
@@ -23,16 +23,16 @@ def server() -> Iterator[socket.socket]:
 
 
 @contextlib.contextmanager
-def door_to(port: int) -> Iterator[Door]:
+def door_to(port: int) -> Iterator[Probe]:
     """A door, closed at the end."""
-    door = Door((socket.AF_INET, (ADDRESS, port)))
+    door = Probe((socket.AF_INET, (ADDRESS, port)))
     try:
         yield door
     finally:
         door.close()
 
 
-def heard(door: Door) -> float:
+def heard(door: Probe) -> float:
     """Wait for the next answer."""
     found: list[float] = []
     wait_until("an answer", lambda: (answer := door.answered()) is not None and not found.append(answer), 20, every=0.001)  # type: ignore[func-returns-value]

@@ -9,8 +9,8 @@ import pytest
 
 from osvc_ha.install import Answer
 from osvc_ha.install import places as finding
+from osvc_ha.install.plan import summary
 from osvc_ha.install.state import Places
-from osvc_ha.install.telling import summary
 
 Run = Callable[..., Answer]
 

@@ -12,10 +12,10 @@ from collections.abc import Callable
 from pathlib import Path
 
 from osvc_ha.agents import feed
+from osvc_ha.agents.feed import Sight
 from osvc_ha.agents.follow import follow_agent
 from osvc_ha.agents.push import push
-from osvc_ha.agents.sight import Sight
-from osvc_ha.agents.sockets import Door, find_door
+from osvc_ha.agents.sockets import AgentSocket, find_door
 from osvc_ha.cluster.snapshot import snapshot_of
 from osvc_ha.cluster.types import Instance
 from osvc_ha.host import Host
@@ -80,7 +80,7 @@ def change(path: str, count: str) -> None:
             time.sleep(SPACING)
 
 
-def changed(door: Door, path: str, was: str, verb: str) -> bool:
+def changed(door: AgentSocket, path: str, was: str, verb: str) -> bool:
     """Order it, and tell when the agent's view of the instance is another; else what the agent said to the order."""
     argv = ["om", path, verb, "--local"] if door.agent == "2.1" else ["om", path, "instance", verb]
     assert HOST.wait(lambda: instance_here(door, path).state == "idle", PATIENCE), f"{path} is never idle"
@@ -93,7 +93,7 @@ def changed(door: Door, path: str, was: str, verb: str) -> bool:
     return False
 
 
-def instance_here(door: Door, path: str) -> Instance:
+def instance_here(door: AgentSocket, path: str) -> Instance:
     """This node's, as the local agent has it."""
     cluster = feed.Glancer(Sight(HOST)).glance(door)[0]
     return cluster.object(path).instances[cluster.local]
@@ -107,7 +107,7 @@ def push_one(path: str, rid: str, status: str, *lines: str) -> None:
 def by_om() -> None:
     """Is the cluster the same by ``om``?"""
 
-    def no_door() -> Door:
+    def no_door() -> AgentSocket:
         raise ObserveError("no socket, for this test")
 
     by_socket = snapshot_of(feed.Feed(HOST).read())

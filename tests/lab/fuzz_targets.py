@@ -22,14 +22,14 @@ from dns_cluster import DNS, Stage
 from dns_servers import ZONE, dns_server
 
 import osvc_ha
-from osvc_ha.cli.settings import settings_from
+from osvc_ha.cli.options import settings_from
 from osvc_ha.cluster import snapshot, v2, v3
 from osvc_ha.cluster.reading import parse_json
 from osvc_ha.cluster.types import Cluster, Instance, Node, Object
 from osvc_ha.host import Host
 from osvc_ha.lab.http_lab import HttpLab
 from osvc_ha.lab.processes import Run, reserve
-from osvc_ha.machine.text import decoded
+from osvc_ha.machine.whole_files import decoded
 from osvc_ha.planner.errors import HaError
 from osvc_ha.planner.reconcile import reconcile
 from osvc_ha.planner.types import Verb
@@ -191,8 +191,8 @@ PARSERS = {
     **dict(_parsers()),
     **{f"keywords.{name}": _keywords(name) for name in SYSTEMS},
     "resp": _plain(_resp, "sentinel/protocol.py", "*2\r\n$1\r\na\r\n:1\r\n"),
-    "text": _plain(lambda text: decoded(text.encode("utf-16"), True), "machine/text.py"),
-    "settings": _plain(_settings, "cli/settings.py", "haproxy: &a {bind: '*'}\nredis:\n  <<: *a\n  port: !!int 1\n"),
+    "text": _plain(lambda text: decoded(text.encode("utf-16"), True), "machine/whole_files.py"),
+    "settings": _plain(_settings, "cli/options.py", "haproxy: &a {bind: '*'}\nredis:\n  <<: *a\n  port: !!int 1\n"),
     "snapshot": _plain(
         lambda text: snapshot.cluster_from_snapshot(parse_json(text, "")), "cluster/snapshot.py", *_samples("../docs/*/cluster.json")
     ),

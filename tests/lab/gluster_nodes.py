@@ -14,7 +14,7 @@ from typing import Any
 from namespaces import Contents, Machines
 from volume_node import Told
 
-from osvc_ha.systems.volumes.state.gluster import parse_up
+from osvc_ha.systems.volumes.state.servers import parse_up
 
 PROGRAMS = ("glusterd", "gluster", "mount.glusterfs")
 NODE = Path(__file__).with_name("volume_node.py")

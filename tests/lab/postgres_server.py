@@ -17,7 +17,7 @@ from osvc_ha.lab.processes import Run
 from osvc_ha.planner.reconcile import Health, Outcome, reconcile, status
 from osvc_ha.planner.types import Step, Verb
 from osvc_ha.systems.postgres import SYSTEM
-from osvc_ha.systems.postgres.client.scanning import running
+from osvc_ha.systems.postgres.client.machine import running
 
 PROGRAMS = next(iter(sorted(Path("/usr/lib/postgresql").glob("*/bin"), reverse=True)), Path("/usr/lib/postgresql/15/bin"))
 PATIENCE = 60.0

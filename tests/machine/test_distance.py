@@ -11,7 +11,7 @@ import osvc_ha
 from osvc_ha.cluster.freezes import Report
 from osvc_ha.cluster.links import Link, broken
 from osvc_ha.cluster.types import Cluster, Node
-from osvc_ha.follower.survey import probe
+from osvc_ha.follower.probes import probe
 from osvc_ha.machine import distance
 from osvc_ha.planner.round_trips import HOLD_SECONDS, far_ones, noted_in, remark
 from osvc_ha.systems.haproxy.config import Config
@@ -26,7 +26,7 @@ NEAR = {
     "agents/": "this node's agent",
     "conformance/": "servers of its own",
     "drill/": "clients, with the time-outs of an application",
-    "follower/knock.py": "counts missing answers, however late the others come",
+    "follower/probes.py": "counts missing answers, however late the others come",
     "follower/log_lines.py": "this node's journal",
     "machine/wakeups.py": "this node's follower",
     "host.py": "its callers give the deadline",

@@ -14,7 +14,7 @@ from urllib.parse import quote, quote_plus
 
 import pytest
 
-from osvc_ha.cli.sheet import Table
+from osvc_ha.cli.listing import Table
 from osvc_ha.follower import log_lines
 from osvc_ha.follower.report import Teller
 from osvc_ha.host import Completed

@@ -11,8 +11,7 @@ import sys
 import pytest
 
 from osvc_ha.host import Host
-from osvc_ha.machine.contained import pid_at
-from osvc_ha.machine.port_holders import listener, who_listens
+from osvc_ha.machine.port_holders import listener, pid_at, who_listens
 
 LISTEN = "import socket, sys; sink = socket.create_server(('127.0.1.78', 0)); print(sink.getsockname()[1], flush=True); sys.stdin.read()"
 PLAIN = {"PATH": os.environ["PATH"]}

@@ -14,7 +14,7 @@ from osvc_ha.sentinel import endpoints
 from osvc_ha.systems.patroni import config as patroni
 from osvc_ha.systems.patroni.client.given import read_given
 from osvc_ha.systems.redis import config as redis
-from osvc_ha.systems.redis.client.obstacles import obstacle
+from osvc_ha.systems.redis.client.folders import obstacle
 
 NEW = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2"
 

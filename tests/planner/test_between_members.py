@@ -1,6 +1,6 @@
 """Which differences between members are named."""
 
-from osvc_ha.planner.between_members import InForce, differences
+from osvc_ha.planner.tuning import InForce, differences
 
 MEMBERS = {"n1": InForce("7", {"a": "1", "b": "1"}), "n2": InForce("7", {"a": "2", "b": "1", "c": "1"}), "n3": InForce("7", {"a": "1"})}
 

@@ -10,7 +10,7 @@ from agreement import agree
 from groups import ERRORS, Mongo, Patroni, Redis
 from ha_lab import INGRESS, REDIS
 
-from osvc_ha.drill.network import slow
+from osvc_ha.drill.faults import slow
 from osvc_ha.host import Host
 from osvc_ha.lab.mongo_program import find_mongod
 

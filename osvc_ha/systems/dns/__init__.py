@@ -7,8 +7,7 @@ from osvc_ha.planner.types import Execution, Follows, Reporting, Requirements, S
 
 from .client import apply, apply_all, observe
 from .config import KEYWORDS, Config
-from .plan import desired, facts, guard, notes, plan
-from .plan.status import measures
+from .plan import desired, facts, guard, measures, notes, plan
 
 SYSTEM = System(
     name="dns",

@@ -37,8 +37,7 @@ def export(whole: bool, snapshot: Optional[Path], node: str, settings: Optional[
     osvc-ha dns export --set domain=ha.example.com
     osvc-ha dns export --whole --snapshot bug.json --set domain=ha.example.com > ha.example.com.zone
     """
-    from osvc_ha.systems.dns.client.addresses import local_addresses
-    from osvc_ha.systems.dns.client.writer import recall
+    from osvc_ha.systems.dns.client import local_addresses, recall
     from osvc_ha.systems.dns.plan import desired, outlook
 
     host = Host()

@@ -16,8 +16,7 @@ from osvc_ha.planner import keyword
 from osvc_ha.planner.errors import ConfigError, Unfit
 from osvc_ha.planner.keyword import whole
 from osvc_ha.planner.reader import read
-from osvc_ha.systems.dns.state.names import absolute, canonical_name, is_below
-from osvc_ha.systems.dns.state.servers import parse_servers
+from osvc_ha.systems.dns.state.names import absolute, canonical_name, is_below, parse_servers
 
 CLOUDFLARE = "https://api.cloudflare.com/client/v4"
 AUTO = "auto"

@@ -4,8 +4,7 @@ from osvc_ha.planner.types import Execution, Failover, Follows, PortKeyword, Pro
 
 from .client import apply, observe
 from .config import KEYWORDS, parse
-from .plan import desired, facts, guard, notes, plan
-from .plan.status import group, measures
+from .plan import desired, facts, group, guard, measures, notes, plan
 
 SYSTEM = System(
     name="etcd",

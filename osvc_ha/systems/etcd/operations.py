@@ -10,7 +10,7 @@ from osvc_ha.host import Host
 from osvc_ha.operations.records import FILE, Action, Operations, Result
 from osvc_ha.planner.errors import UnsafePlan
 from osvc_ha.planner.types import Verb
-from osvc_ha.systems.etcd.client import observe, patroni_keys, snapshots
+from osvc_ha.systems.etcd.client import copies, observe, snapshots
 from osvc_ha.systems.etcd.client.copies import opened
 from osvc_ha.systems.etcd.config import DATA, SNAPSHOTS
 from osvc_ha.systems.etcd.plan import desired
@@ -31,8 +31,8 @@ def restore(config: Config, cluster: Cluster, host: Host, yes: bool, file: Optio
     lines = [f"{wanted.local} becomes the only member of a new cluster, at revision {revision} of {source} ({size} bytes)"]
     lines += [f"{config.file(DATA)} moves to {config.file(SNAPSHOTS)}"] if actual.has_data else []
     with opened(config, source, host) as copy:
-        clusters = patroni_keys.clusters(copy)
-        patroni_keys.refuse_running(clusters, copy, cluster)
+        clusters = copies.clusters(copy)
+        copies.refuse_running(clusters, copy, cluster)
         lines += [f"Patroni's keys below {one} are left out: its nodes compare their data at their next start" for one in clusters]
         if yes:
             snapshots.restore(wanted, copy.without(clusters) if clusters else source, host)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from osvc_ha.host import Host
-from osvc_ha.machine.http_json import get_json
+from osvc_ha.machine.http_api import get_json
 from osvc_ha.planner.values import joined
 
 

@@ -3,7 +3,7 @@
 from osvc_ha.planner.types import Execution, Failover, Follows, PortKeyword, Reporting, Requirements, System
 
 from .client import apply, observe, parse_here
-from .client.witness import NEIGHBOURS
+from .client.members import NEIGHBOURS
 from .config import KEYWORDS
 from .plan import desired, facts, guard, notes, plan
 from .plan.status import group, measures

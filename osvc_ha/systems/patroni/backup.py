@@ -14,7 +14,7 @@ from osvc_ha.machine.scratch_postgres import Scratch
 from osvc_ha.planner.errors import ApplyError, ObserveError, UnsafePlan
 from osvc_ha.planner.types import Verb
 
-from .client import observe, repository, restoring
+from .client import observe, repository
 from .client.store import open_keys
 from .config import DATA, Config
 from .plan import desired
@@ -55,7 +55,7 @@ def saved(config: Config, storage: Storage, host: Host) -> List[Saved]:
 def verify(config: Config, label: str, folder: Path, host: Host) -> str:
     """It is replayed until it is consistent, and the archive must have no gap after it. The repository is only read."""
     stanza = repository.Stanza(config, host)
-    missing = restoring.choose(stanza, None, None, accept_gap=True)[2]
+    missing = repository.choose(stanza, None, None, accept_gap=True)[2]
     if missing:
         raise ApplyError(f"the WAL archive of {stanza.name} has a gap at {missing}; take a new backup: `osvc-ha backup {config.path}`")
     there = replace(config, directory=str(folder))

@@ -12,8 +12,8 @@ from osvc_ha.cli import options, shape
 from osvc_ha.cli.backups import left_to, take_here
 from osvc_ha.planner.errors import ConfigError, UnsafePlan
 from osvc_ha.systems.patroni.backup import take
-from osvc_ha.systems.patroni.client import applying, importing, repository, restoring
-from osvc_ha.systems.patroni.client.position import read_position
+from osvc_ha.systems.patroni.client import applying, importing, repository
+from osvc_ha.systems.patroni.client.disk import read_position
 from osvc_ha.systems.patroni.client.store import keys_of
 from osvc_ha.systems.patroni.config import DATA
 from osvc_ha.systems.patroni.plan.differences import turns
@@ -73,7 +73,7 @@ def import_(asked: options.Asked, directory: Path, config_file: Optional[Path], 
         raise ConfigError(actual.given.trouble)
     if actual.disk.filled or actual.stored.is_begun or actual.answers or actual.pid:
         raise UnsafePlan(f"{config.path} runs or has a database, which is never overwritten; import into a service that was never started")
-    whose = restoring.other_owner(repository.Stanza(config, asked.host), actual, wanted) if config.pgbackrest_config else ""
+    whose = repository.other_owner(repository.Stanza(config, asked.host), actual, wanted) if config.pgbackrest_config else ""
     if whose:
         raise UnsafePlan(f"stanza={config.stanza} {whose}, and this one would write to it; set the keyword stanza to a new name")
     warnings = importing.examine(config, actual.given, directory, file, asked.host)

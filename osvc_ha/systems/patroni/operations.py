@@ -15,7 +15,7 @@ from osvc_ha.host import Host
 from osvc_ha.operations.records import Action, OnNode, Operations, Result
 from osvc_ha.planner.errors import ConfigError, ObserveError, UnsafePlan
 from osvc_ha.planner.types import Verb
-from osvc_ha.systems.patroni.client import observe, restoring, rotation, upgrade
+from osvc_ha.systems.patroni.client import observe, repository, rotation, upgrade
 from osvc_ha.systems.patroni.client.store import keys_of
 from osvc_ha.systems.patroni.config import DATA, SCOPE
 from osvc_ha.systems.patroni.plan import desired
@@ -47,8 +47,8 @@ def restore(
     _refuse_running(actual, wanted)
     if actual.disk.filled:
         raise UnsafePlan(f"{config.file(DATA)} has data, which is never overwritten; move it away on every node")
-    read = restoring.source_stanza(stanza, take_over, actual, wanted, host)
-    source, timeline, missing = restoring.choose(read, time, timeline, accept_gap)
+    read = repository.source_stanza(stanza, take_over, actual, wanted, host)
+    source, timeline, missing = repository.choose(read, time, timeline, accept_gap)
     if yes:
         keys = keys_of(wanted, actual.given)
         keys.clear()

@@ -9,7 +9,7 @@ from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 
 from .client import observe
-from .client.position import read_position
+from .client.disk import read_position
 from .config import Config
 
 

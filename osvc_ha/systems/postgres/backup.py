@@ -13,8 +13,7 @@ from osvc_ha.machine.scratch_postgres import Scratch
 from osvc_ha.planner.errors import ApplyError
 
 from . import SYSTEM
-from .client.account import as_owner, environment
-from .client.asking import password_variable
+from .client.asking import as_owner, environment, password_variable
 from .config import Config
 from .state import Desired
 

@@ -12,7 +12,7 @@ from typing import Any, Dict, List, Optional, Tuple
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.machine import distance
-from osvc_ha.machine.http_json import get_json
+from osvc_ha.machine.http_api import get_json
 from osvc_ha.planner.errors import ApplyError, ConfigError
 from osvc_ha.planner.round_trips import noted_in
 from osvc_ha.planner.types import Step

@@ -11,7 +11,7 @@ from functools import reduce
 
 import pytest
 
-from osvc_ha.agents.algebra import NA, merged, recomputed
+from osvc_ha.agents.push import NA, merged, recomputed
 
 pytestmark = pytest.mark.skipif(not os.environ.get("OSVC2_AGENT"), reason="agent 2.1: OSVC2_AGENT not set")
 WORDS = ("up", "down", "warn", "n/a", "undef", "stdby up", "stdby down")

@@ -10,8 +10,8 @@ import pytest
 from postgres_door import Door
 from postgres_server import PATIENCE
 
-from osvc_ha.systems.postgres.client.account import as_owner, environment
-from osvc_ha.systems.postgres.client.scanning import running as found_of
+from osvc_ha.systems.postgres.client.asking import as_owner, environment
+from osvc_ha.systems.postgres.client.machine import running as found_of
 
 
 @pytest.fixture

@@ -13,8 +13,8 @@ from postgres_server import PATIENCE, PROGRAMS
 
 from osvc_ha.planner.errors import UnsafePlan
 from osvc_ha.planner.types import Status
-from osvc_ha.systems.postgres.client.account import as_owner, environment
-from osvc_ha.systems.postgres.client.scanning import running as found_of
+from osvc_ha.systems.postgres.client.asking import as_owner, environment
+from osvc_ha.systems.postgres.client.machine import running as found_of
 
 
 @pytest.fixture

@@ -14,7 +14,7 @@ from postgres_server import PATIENCE
 
 from osvc_ha.planner.errors import UnsafePlan
 from osvc_ha.planner.types import Status
-from osvc_ha.systems.postgres.client.account import as_owner, environment
+from osvc_ha.systems.postgres.client.asking import as_owner, environment
 
 PAGE = Path(__file__).parents[3] / "docs" / "systems" / "postgres.md"
 

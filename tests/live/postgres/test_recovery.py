@@ -14,7 +14,7 @@ import pytest
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.planner.types import Status
 from osvc_ha.systems.postgres import config as keywords
-from osvc_ha.systems.postgres.client.scanning import running as found_of
+from osvc_ha.systems.postgres.client.machine import running as found_of
 
 REST_SECONDS = 0.3
 

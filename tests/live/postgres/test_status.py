@@ -11,8 +11,8 @@ from signals import send
 
 from osvc_ha.planner.errors import UnsafePlan
 from osvc_ha.planner.types import Status
-from osvc_ha.systems.postgres.client.account import as_owner, environment
-from osvc_ha.systems.postgres.client.scanning import running as found_of
+from osvc_ha.systems.postgres.client.asking import as_owner, environment
+from osvc_ha.systems.postgres.client.machine import running as found_of
 
 
 def startup_process(server) -> int:

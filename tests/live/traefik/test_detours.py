@@ -10,7 +10,7 @@ import pytest
 from osvc_ha.lab.processes import wait_until
 from osvc_ha.planner.types import Verb
 from osvc_ha.systems.traefik.state import Settings
-from osvc_ha.systems.traefik.state.detours import name_for
+from osvc_ha.systems.traefik.state.rendering import name_for
 
 PATIENCE = 30.0
 SHOP, STAFF = "shop.ha.example.com", "staff.ha.example.com"

@@ -19,7 +19,7 @@ from dns_servers import KEY, ZONE, make_server, why_not
 from osvc_ha.host import Host
 from osvc_ha.lab.http_programs import DOMAIN, find_traefik, make_certificate, why_no_traefik
 from osvc_ha.lab.processes import listening, wait_until
-from osvc_ha.machine.http_json import get_json
+from osvc_ha.machine.http_api import get_json
 from osvc_ha.planner.errors import ApplyError, UnsafePlan
 from osvc_ha.planner.reconcile import Health, Outcome, reconcile, status
 from osvc_ha.planner.types import Status, Verb

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from osvc_ha.host import Host
-from osvc_ha.systems.dns.client.addresses import default_interfaces, local_addresses, unstable_addresses
+from osvc_ha.systems.dns.client import default_interfaces, local_addresses, unstable_addresses
 
 ROUTES = """Iface\tDestination\tGateway \tFlags\tRefCnt\tUse\tMetric\tMask\t\tMTU\tWindow\tIRTT
 wlan0\t00000000\t0101A8C0\t0003\t0\t0\t600\t00000000\t0\t0\t0

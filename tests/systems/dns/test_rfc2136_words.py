@@ -6,9 +6,8 @@ import pytest
 
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ConfigError
-from osvc_ha.systems.dns.client.rfc2136_key import parse_key, read_key
-from osvc_ha.systems.dns.client.rfc2136_words import WAYS_OUT, refusal
-from osvc_ha.systems.dns.state.servers import parse_servers
+from osvc_ha.systems.dns.client.rfc2136_link import WAYS_OUT, parse_key, read_key, refusal
+from osvc_ha.systems.dns.state.names import parse_servers
 
 SECRET = "c2VjcmV0IG9mIHRoaXJ0eS10d28gYnl0ZXMgb3Igc28h"
 FORMS = (

@@ -12,7 +12,7 @@ from osvc_ha.host import Host
 from osvc_ha.planner.reconcile import reconcile
 from osvc_ha.planner.types import Verb
 from osvc_ha.systems.drbd import SYSTEM
-from osvc_ha.systems.drbd.client import dump, kernel, marks
+from osvc_ha.systems.drbd.client import kernel, marks, reading
 from osvc_ha.systems.drbd.client.reading import look
 from osvc_ha.systems.drbd.config import Config, parse
 from osvc_ha.systems.drbd.state import Actual
@@ -45,7 +45,7 @@ class Machine:
         self.file("proc", (SAMPLES / "fencing_secondary_alone/proc_drbd").read_text())
         for name in ("drbdadm", "drbdsetup"):
             self.file(f"bin/{name}", STAND_IN.format(here=here, samples=SAMPLES)).chmod(0o755)
-        self.kept = here / "run" / dump.NAME
+        self.kept = here / "run" / reading.NAME
 
     def file(self, name: str, text: str) -> Path:
         (self.here / name).write_text(text)
@@ -69,7 +69,7 @@ class Machine:
 
 @pytest.fixture
 def machine(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Machine:
-    monkeypatch.setattr(dump, "ETC", tmp_path / "etc")
+    monkeypatch.setattr(reading, "ETC", tmp_path / "etc")
     monkeypatch.setattr(kernel, "PROC", tmp_path / "proc")
     monkeypatch.setattr(kernel, "BLOCK", tmp_path / "sys")
     monkeypatch.setattr(marks, "NOTES", tmp_path / "notes")

@@ -12,7 +12,7 @@ import pytest
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.planner.types import Step
-from osvc_ha.systems.drbd.client.res_file import write_config
+from osvc_ha.systems.drbd.client.steps import write_config
 from osvc_ha.systems.drbd.config import parse
 from osvc_ha.systems.drbd.state.rendering import render
 

@@ -9,9 +9,9 @@ import pytest
 
 from osvc_ha.planner.types import Verb
 from osvc_ha.systems.drbd.plan import notes
+from osvc_ha.systems.drbd.plan.copies import invalidate_refusal, verify_refusal, verify_result
 from osvc_ha.systems.drbd.plan.split_brain import Course, Side, Way, course, opinion, refusal, steps
 from osvc_ha.systems.drbd.plan.status import wrong
-from osvc_ha.systems.drbd.plan.verify import invalidate_refusal, verify_refusal, verify_result
 from osvc_ha.systems.drbd.state import Actual, Holder
 from osvc_ha.systems.drbd.state.metadata import Verdict, compare, parse_identifiers, parse_superblock
 

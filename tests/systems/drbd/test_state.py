@@ -12,9 +12,17 @@ from osvc_ha.planner.errors import ObserveError
 from osvc_ha.systems.drbd.state.configuration import parse_dump, parse_show
 from osvc_ha.systems.drbd.state.holders import mounts_of, process, sentence, stacked_on, swaps_of
 from osvc_ha.systems.drbd.state.metadata import parse_generations
-from osvc_ha.systems.drbd.state.proc import parse_code, parse_progress, parse_version, resting, same_shape, shape_of
-from osvc_ha.systems.drbd.state.split_brain import parse_reason
-from osvc_ha.systems.drbd.state.status import parse_events, parse_status
+from osvc_ha.systems.drbd.state.status import (
+    parse_code,
+    parse_events,
+    parse_progress,
+    parse_reason,
+    parse_status,
+    parse_version,
+    resting,
+    same_shape,
+    shape_of,
+)
 
 EVENTS = 'exists resource name:r0 role:Secondary suspended:no\nexists device name:r0 volume:0 minor:0 disk:UpToDate size:9\nexists -\n"{};#'
 

@@ -12,10 +12,9 @@ from collections.abc import Iterator
 import pytest
 from dns_servers import free_port
 
-from osvc_ha.systems.mongo.client import hello
-from osvc_ha.systems.mongo.client.aside import Aside
-from osvc_ha.systems.mongo.client.hello import hellos
-from osvc_ha.systems.mongo.client.link import Fault, Peer, Trouble, listens, session, unreached
+from osvc_ha.systems.mongo.client import peers
+from osvc_ha.systems.mongo.client.link import Aside, Fault, Peer, Trouble, listens, session, unreached
+from osvc_ha.systems.mongo.client.peers import hellos
 
 SOME = 0.4
 
@@ -81,7 +80,7 @@ def test_members_are_asked_all_at_once(silent: Peer, monkeypatch: pytest.MonkeyP
         together.wait(60)
         return session(*arguments, **keywords)
 
-    monkeypatch.setattr(hello, "session", when_all_have_begun)
+    monkeypatch.setattr(peers, "session", when_all_have_begun)
     with waiting(0.9):
         assert hellos({f"n{number}": silent for number in range(6)}) == {f"n{number}": {} for number in range(6)}
 

@@ -7,7 +7,7 @@ import pytest
 from patroni_looks import LEADER, REPLICAS, seen, wanted
 
 from osvc_ha.planner.types import Verb
-from osvc_ha.systems.patroni.client.restoring import other_owner
+from osvc_ha.systems.patroni.client.repository import other_owner
 from osvc_ha.systems.patroni.plan import notes, plan
 from osvc_ha.systems.patroni.state import Actual, Server
 from osvc_ha.systems.patroni.state.archive import Backup, Fork, Timeline, backups_in, base_of, current_at, forks_in, needed

@@ -11,7 +11,7 @@ from osvc_ha.planner.errors import ConfigError
 from osvc_ha.planner.types import Verb
 from osvc_ha.systems.patroni.client.given import read_given
 from osvc_ha.systems.patroni.plan import notes, plan
-from osvc_ha.systems.patroni.plan.first import newest
+from osvc_ha.systems.patroni.plan.start import newest
 from osvc_ha.systems.patroni.state import Actual, Answer, Disk, Given, Server
 from osvc_ha.systems.patroni.state.keys import FIRST, Position, Stored
 from osvc_ha.systems.patroni.state.rendering import MARK, dynamic, files

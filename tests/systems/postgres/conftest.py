@@ -10,7 +10,7 @@ import pytest
 from osvc_ha.planner.types import Verb
 from osvc_ha.systems.postgres.config import Config, parse
 from osvc_ha.systems.postgres.state import Actual, Answer, Desired, Directory, Folder, Kind, Machine
-from osvc_ha.systems.postgres.state.pidfile import PidFile
+from osvc_ha.systems.postgres.state.processes import PidFile
 
 GIVEN = {"path": "prod/svc/pg", "directory": "/srv/pg/data", "mount": "/srv/pg"}
 

@@ -11,7 +11,7 @@ from osvc_ha.planner.types import Status, Verb
 from osvc_ha.systems.postgres import SYSTEM
 from osvc_ha.systems.postgres.config import Config
 from osvc_ha.systems.postgres.state import Actual, Answer, Desired, Directory, Folder, Kind, Machine
-from osvc_ha.systems.postgres.state.pidfile import PHASES, PidFile
+from osvc_ha.systems.postgres.state.processes import PHASES, PidFile
 
 CONFIG = Config("prod/svc/pg", "/srv/pg/data", mount="/srv/pg", log="/x", remove_data=True)
 CLUSTER = Cluster("", "", "n1", {}, {})

@@ -10,8 +10,7 @@ from hypothesis import strategies as st
 
 from osvc_ha.planner.errors import ObserveError
 from osvc_ha.systems.postgres.state import Kind
-from osvc_ha.systems.postgres.state.pidfile import PHASES, parse_pid_file
-from osvc_ha.systems.postgres.state.processes import Process, progress_of, recovering, sort_out
+from osvc_ha.systems.postgres.state.processes import PHASES, Process, parse_pid_file, progress_of, recovering, sort_out
 from osvc_ha.systems.postgres.state.replies import parse_answer, parse_major, parse_mounts, parse_refusal
 
 PID_FILE = "4711\n/srv/pg/data\n1795000000\n5432\n/run/pg\n*\n  5432001  12\nready   \n"

@@ -4,7 +4,7 @@ import pytest
 
 from osvc_ha.systems.redis.plan import notes, plan
 from osvc_ha.systems.redis.plan.roles import moved_master
-from osvc_ha.systems.redis.state.readdressed import announced, readdressed
+from osvc_ha.systems.redis.state.firstconfig import announced, readdressed
 
 SENTINEL = """bind 10.0.0.1 127.0.0.1
 sentinel announce-ip "10.0.0.1"

@@ -7,7 +7,7 @@ import pytest
 from osvc_ha.planner.types import Verb
 from osvc_ha.sentinel.authority import Claim, View, Vote
 from osvc_ha.systems.redis.plan.replaced import leaders, next_steps
-from osvc_ha.systems.redis.state import Door
+from osvc_ha.systems.redis.state import Proxy
 
 HELD = ("pause", "set-server")
 
@@ -66,7 +66,7 @@ def test_an_election_that_may_be_lost_stops_no_write(wanted):
 
 def test_the_switch_is_finished_as_soon_as_a_replica_is_master(wanted):
     """As in a planned handover, with the HAProxies of this node, but nobody waits for the Sentinels."""
-    found = next_steps(PROMOTED, wanted, HELD, ("n2",), (Door("/run/haproxy.sock", ("redis",)),))
+    found = next_steps(PROMOTED, wanted, HELD, ("n2",), (Proxy("/run/haproxy.sock", ("redis",)),))
     assert names(found) == ["demote", "door", "disconnect", "release"]
 
 

@@ -13,7 +13,7 @@ from osvc_ha.planner.types import Step, Verb
 from osvc_ha.systems.volumes import SYSTEM
 from osvc_ha.systems.volumes.config import Config
 from osvc_ha.systems.volumes.state import Actual, Answer, CephFs, Client, Desired, Device, Mount, Place, Volume
-from osvc_ha.systems.volumes.state.gluster import Group
+from osvc_ha.systems.volumes.state.servers import Group
 
 GIVEN: Mapping[str, Mapping[str, str]] = {
     "ext4": {"device": "/dev/drbd0"},

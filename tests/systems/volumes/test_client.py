@@ -13,7 +13,8 @@ from osvc_ha.host import Completed
 from osvc_ha.planner.errors import ApplyError, ConfigError, ObserveError
 from osvc_ha.planner.types import Step
 from osvc_ha.systems.volumes import SYSTEM
-from osvc_ha.systems.volumes.client import gluster, looking
+from osvc_ha.systems.volumes.client import looking
+from osvc_ha.systems.volumes.client import servers as gluster
 from osvc_ha.testing import FakeHost
 
 OK = Completed(0, "", "")
@@ -184,7 +185,7 @@ def test_a_server_is_asked_when_this_node_is_none() -> None:
         return Completed(0, "<cliOutput><opRet>-1</opRet><opErrstr>Another transaction is in progress</opErrstr></cliOutput>", "")
 
     host = machine(gluster=answers)
-    volume, unheard = gluster.ask(config(kind="glusterfs", device="n1:/v0", backup_servers="n2"), host)
+    volume, unheard = gluster.ask_gluster(config(kind="glusterfs", device="n1:/v0", backup_servers="n2"), host)
     assert (volume, unheard) == (None, "gluster: Another transaction is in progress")
     assert [ran[2] for ran in host.ran] == ["volume", "--remote-host=n1", "--remote-host=n2"]
 
@@ -198,5 +199,5 @@ def test_all_questions_together_have_one_deadline() -> None:
 
     host = machine(gluster=slow)
     servers = "n2 n3 n4 n5 n6"
-    assert gluster.ask(config(kind="glusterfs", device="n1:/v0", backup_servers=servers, health_seconds="10"), host)[0] is None
+    assert gluster.ask_gluster(config(kind="glusterfs", device="n1:/v0", backup_servers=servers, health_seconds="10"), host)[0] is None
     assert len(host.ran) == 2

@@ -10,10 +10,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from osvc_ha.planner.errors import ObserveError
-from osvc_ha.systems.volumes.state.ceph import parse_fs_status
-from osvc_ha.systems.volumes.state.gluster import Group, parse_count, parse_heal, parse_info, parse_split, parse_up
-from osvc_ha.systems.volumes.state.mounts import below, elsewhere, parse_mountinfo, topmost
-from osvc_ha.systems.volumes.state.touched import parse_touched
+from osvc_ha.systems.volumes.state.mounts import below, elsewhere, parse_mountinfo, parse_touched, topmost
+from osvc_ha.systems.volumes.state.servers import Group, parse_count, parse_fs_status, parse_heal, parse_info, parse_split, parse_up
 
 MOUNTINFO = r"""27 1 254:0 / / rw,relatime shared:1 - ext4 /dev/vda rw
 90 27 147:0 / /srv/shop rw,noatime shared:2 master:3 - ext4 /dev/drbd0 rw,errors=remount-ro,emergency_ro

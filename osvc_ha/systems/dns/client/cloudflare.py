@@ -12,8 +12,7 @@ from osvc_ha.systems.dns.state import LOAD_BALANCER, Change, Do, Listing, Owner,
 
 from .cloudflare_balancer import Balancers
 from .cloudflare_batches import Batches
-from .cloudflare_calls import Calls
-from .cloudflare_errors import Refusal
+from .cloudflare_calls import Calls, Refusal
 from .cloudflare_records import Reading, mark_of, undisturbed
 from .cloudflare_zone import ZoneMemory
 from .provider import Wanted, nothing

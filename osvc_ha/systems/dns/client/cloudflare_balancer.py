@@ -12,8 +12,7 @@ from typing import Any, Optional
 
 from osvc_ha.systems.dns.state import AUTOMATIC, LOAD_BALANCER, Change, Do, Owner, Record
 
-from .cloudflare_calls import TRIES, Calls
-from .cloudflare_errors import NoAnswer, Refusal
+from .cloudflare_calls import TRIES, Calls, NoAnswer, Refusal
 from .cloudflare_records import owner_of
 from .cloudflare_zone import ZoneMemory
 

@@ -11,8 +11,7 @@ from typing import Any, Optional
 
 from osvc_ha.systems.dns.state import Change, Do, Record
 
-from .cloudflare_calls import TRIES, Calls
-from .cloudflare_errors import NO_SUCH_RECORD, NoAnswer, Refusal
+from .cloudflare_calls import NO_SUCH_RECORD, TRIES, Calls, NoAnswer, Refusal
 from .cloudflare_records import batch_of, body, ident_of, record_of, still_to_do
 from .cloudflare_zone import ZoneMemory
 

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Dict, List, NamedTuple, Optional, Tuple
 
 from osvc_ha.planner.errors import ConfigError
 from osvc_ha.systems.dns.state import Listing, Owner, Record
-from osvc_ha.systems.dns.state.canonical import canonical, txt_text
+from osvc_ha.systems.dns.state.names import canonical, txt_text
 from osvc_ha.systems.dns.state.registry import Key, in_registry, owner_of, registered, registry_name
 
 if TYPE_CHECKING:

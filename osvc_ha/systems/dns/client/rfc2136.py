@@ -17,15 +17,13 @@ from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError, HaError, ObserveError
 from osvc_ha.systems.dns.config import Config
 from osvc_ha.systems.dns.state import Change, Listing
+from osvc_ha.systems.dns.state.names import parse_servers
 from osvc_ha.systems.dns.state.registry import Key
-from osvc_ha.systems.dns.state.servers import parse_servers
 
 from .provider import Wanted, nothing
 from .registry_zone import Line, Zone, lines_of, of_answers, serial_of
-from .rfc2136_key import read_key
-from .rfc2136_link import Link, Wire
+from .rfc2136_link import Answered, Link, Wire, read_key
 from .rfc2136_update import Edit, by_name, edits_of, messages, names_of, orphans_of, somebody_wrote
-from .rfc2136_words import Answered
 
 if TYPE_CHECKING:
     import dns.message

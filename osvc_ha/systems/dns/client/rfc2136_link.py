@@ -2,21 +2,154 @@
 
 from __future__ import annotations
 
+import base64
+import binascii
 import contextlib
+import re
 import socket
 import threading
 import time
 from collections.abc import Callable, Iterator
+from dataclasses import dataclass, field
 from ipaddress import ip_address
+from pathlib import Path
 from typing import TYPE_CHECKING, Any, Dict, List, Optional, Tuple, TypeVar
 
-from osvc_ha.systems.dns.state.servers import Server
-
-from .rfc2136_key import TsigKey
-from .rfc2136_words import BAD_KEY, BAD_SIGNATURE, UNSIGNED, Answered, Silent, Unanswered, bad_clock, refusal
+from osvc_ha.host import Host
+from osvc_ha.machine.output import note
+from osvc_ha.machine.secret_files import read_secret
+from osvc_ha.planner.errors import ConfigError, ObserveError
+from osvc_ha.systems.dns.state.names import Server
 
 if TYPE_CHECKING:
     import dns.message
+
+# Reads the TSIG key from the file that the server's own tools write. No message contains its secret.
+
+ALGORITHMS = ("hmac-sha256", "hmac-sha512", "hmac-sha384", "hmac-sha224")
+WANTED = "it should contain <algorithm>:<name>:<base64>, or the output of tsig-keygen or keymgr -t"
+_BIND = re.compile(r'key\s+"?([^\s"{]+)"?\s*\{(.*?)\}\s*;?', re.DOTALL)
+_WORDS = {name: re.compile(rf'\b{name}:?\s+"?([^\s";]+)"?') for name in ("algorithm", "secret", "id")}
+
+
+@dataclass(frozen=True)
+class TsigKey:
+    """One key. secret: raw bytes."""
+
+    name: str
+    algorithm: str
+    secret: bytes = field(repr=False)
+
+
+def read_key(path: Path, host: Host) -> TsigKey:
+    """Read the key from a private file. ConfigError says what is wrong with it, ObserveError that it cannot be read."""
+    text = read_secret("tsig_key_file", path, host, WANTED)
+    key = parse_key(text, str(path))
+    note(base64.b64encode(key.secret).decode())
+    return key
+
+
+def parse_key(text: str, where: str) -> TsigKey:
+    """Parse any of the three forms. ConfigError when it has none of them."""
+    lines = [line.strip() for line in text.splitlines()]
+    plain = "\n".join(line for line in lines if line and not line.startswith(("#", "//")))
+    found = _of_bind(plain) or _of_knot(plain) or _of_line(plain)
+    if found is None:
+        raise ConfigError(f"tsig_key_file={where}: contains no key; {WANTED}")
+    name, algorithm, secret = found
+    algorithm = algorithm.lower().rstrip(".")
+    if algorithm not in ALGORITHMS:
+        raise ConfigError(f"tsig_key_file={where}: key {name} has the algorithm {algorithm}; use one of {', '.join(ALGORITHMS)}")
+    try:
+        return TsigKey(name.lower().rstrip("."), algorithm, base64.b64decode(secret, validate=True))
+    except binascii.Error as error:
+        raise ConfigError(f"tsig_key_file={where}: the secret of key {name} is not valid base64; {WANTED}") from error
+
+
+def _of_bind(text: str) -> Optional[Tuple[str, str, str]]:
+    found = _BIND.search(text)
+    algorithm, secret = (_word(name, found.group(2)) if found else "" for name in ("algorithm", "secret"))
+    return (found.group(1), algorithm, secret) if found and algorithm and secret else None
+
+
+def _of_knot(text: str) -> Optional[Tuple[str, str, str]]:
+    name, algorithm, secret = (_word(name, text) for name in ("id", "algorithm", "secret"))
+    return (name, algorithm, secret) if name and algorithm and secret else None
+
+
+def _of_line(text: str) -> Optional[Tuple[str, str, str]]:
+    parts = text.split(":")
+    return (parts[1].strip(), parts[0].strip(), parts[2].strip()) if len(parts) == 3 and all(parts) else None
+
+
+def _word(name: str, text: str) -> str:
+    found = _WORDS[name].search(text)
+    return found.group(1) if found else ""
+
+
+# Error messages for the answers of a server: what each means, and what to do.
+
+WAYS_OUT = {
+    "REFUSED": "refuses to {do}: allow {key} to do that (Knot: an acl with that key and action: [update, transfer]; "
+    "BIND: allow-transfer, and allow-update or update-policy)",
+    "NOTAUTH": "is not the primary of the zone, or does not allow {key} to {do}: set server to the primary, and zone to the zone's name "
+    "on that server; check the acl",
+    "NOTZONE": "answers that a name is outside the zone: set zone to the zone's name on that server, and domain to a name below it",
+    "SERVFAIL": "failed to {do}: see the server's log (often the zone did not load, or the server cannot write its journal)",
+    "NOTIMP": "does not support dynamic updates: set server to one that does (RFC 2136: Knot, BIND, PowerDNS with dnsupdate=yes)",
+    "FORMERR": "did not understand the request to {do}: see the server's log",
+    "NXDOMAIN": "does not have the zone: set zone to the zone's name on that server",
+}
+PREREQUISITES = frozenset(("YXDOMAIN", "YXRRSET", "NXRRSET"))
+MEANWHILE = "answers repeatedly that somebody else changed the records; the next run reads the zone and plans again"
+BAD_KEY = (
+    "does not know {key}, or does not allow it to {do}: use the same name and algorithm on both sides, and name the key in the server's acl"
+)
+BAD_SIGNATURE = "has a different secret for {key}: copy the key from the server again"
+BAD_CLOCK = (
+    "refuses {key} because the clocks differ by {apart} ({fudge} s are allowed): {ours} here, {theirs} there; "
+    "synchronise them (timedatectl, chronyc tracking)"
+)
+UNSIGNED = "sent an unsigned answer to a request signed with {key}, so it may come from another server; check the keyword server"
+
+
+class Silent(ObserveError):
+    """No server could be reached, and nothing was sent."""
+
+
+class Unanswered(ObserveError):
+    """The request was sent, but no answer came. It may have succeeded."""
+
+
+class Answered(ObserveError):
+    """The server refused. code: its rcode, or the TSIG error."""
+
+    def __init__(self, code: str, sentence: str) -> None:
+        super().__init__(sentence)
+        self.code = code
+
+    @property
+    def somebody_wrote(self) -> bool:
+        """Did a prerequisite fail, because somebody else changed the zone?"""
+        return self.code in PREREQUISITES
+
+
+def refusal(code: str, where: str, do: str, key: str) -> Answered:
+    """The error for an rcode. where: the server. do: the request in words, as in "transfer example.com"."""
+    way = WAYS_OUT.get(code, MEANWHILE if code in PREREQUISITES else "answered {code} when asked to {do}: see the server's log")
+    return Answered(code, f"{where} {way.format(do=do, key=key, code=code)} [{code}]")
+
+
+def bad_clock(where: str, key: str, ours: float, theirs: Optional[float], fudge: int) -> Answered:
+    """The error for clocks that differ too much."""
+    apart = "an unknown time" if theirs is None else f"{abs(ours - theirs):.0f} s"
+    there = "unknown" if theirs is None else _clock(theirs)
+    return Answered("BADTIME", f"{where} {BAD_CLOCK.format(key=key, apart=apart, fudge=fudge, ours=_clock(ours), theirs=there)} [BADTIME]")
+
+
+def _clock(moment: float) -> str:
+    return time.strftime("%Y-%m-%d %H:%M:%S UTC", time.gmtime(moment))
+
 
 ResultT = TypeVar("ResultT")
 RESOLVE_SECONDS = 3.0

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Dict, List, Set, Tuple
 
 from osvc_ha.systems.dns.state import Change, Do, Owner
-from osvc_ha.systems.dns.state.canonical import canonical, txt
+from osvc_ha.systems.dns.state.names import canonical, txt
 from osvc_ha.systems.dns.state.registry import Key, in_registry, mark, too_long
 
 from .registry_zone import Zone

@@ -18,7 +18,7 @@ from typing import Any, Optional, Tuple
 from osvc_ha.cluster.seedlist import Seedlist
 from osvc_ha.planner.types import Step
 
-from .canonical import canonical, txt, txt_text
+from .names import canonical, txt, txt_text
 
 __all__ = [
     "ADDRESS_TYPES",

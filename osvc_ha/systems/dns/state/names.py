@@ -1,15 +1,20 @@
-"""Names of records: validity, length, and which is below which. Pure.
-
-Every name from outside goes through ``absolute``. It uses Python's IDNA 2003 codec, which turns ß into ss; IDNA 2008 keeps it.
-Write the A-label (xn--…) where that matters: it is used unchanged.
-"""
+"""Names, record values and server addresses, each checked and brought into one form. Pure."""
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
+from ipaddress import IPv4Address, IPv6Address, ip_address
+from typing import List, Tuple
 
+from osvc_ha.cluster.addresses import is_address
 from osvc_ha.cluster.alphabets import shown
-from osvc_ha.planner.errors import ConfigError
+from osvc_ha.planner.errors import ConfigError, Unfit
+
+# Names of records: validity, length, and which is below which.
+#
+# Every name from outside goes through ``absolute``. It uses Python's IDNA 2003 codec, which turns ß into ss; IDNA 2008 keeps it.
+# Write the A-label (xn--…) where that matters: it is used unchanged.
 
 LONGEST_LABEL = 63
 LONGEST_NAME = 253
@@ -74,3 +79,93 @@ def parents(name: str, domain: str) -> Iterator[str]:
 def is_wildcard(name: str) -> bool:
     """Does it begin with ``*.``?"""
     return name.startswith("*.")
+
+
+# Brings record values into one form, so that they can be compared with ``==``.
+#
+# Servers change the spelling: upper case, a last dot, ``2001:DB8:0::1``, a TXT in pieces. Without this, each difference would cause
+# an endless update (kubernetes-sigs/external-dns#1463).
+
+LONGEST_STRING = 255
+_STRINGS = re.compile(r'"((?:[^"\\]|\\.)*)"|([^\s"]+)')
+_ESCAPE = re.compile(r"\\(\d{3}|.)")
+
+
+def canonical(type_: str, value: str) -> str:
+    """The value in its one form. ConfigError for an invalid address or SRV; values of other types are only stripped."""
+    text = value.strip()
+    try:
+        if type_ == "A":
+            return str(IPv4Address(text))
+        if type_ == "AAAA":
+            return str(IPv6Address(text))
+    except ValueError as error:
+        raise ConfigError(f"{type_} {text!r}: {error}") from error
+    if type_ in ("CNAME", "NS", "PTR", "DNAME"):
+        return _host(text)
+    if type_ == "SRV":
+        return _srv(text)
+    if type_ == "TXT":
+        return txt(txt_text(text))
+    return text
+
+
+def _host(text: str) -> str:
+    return text.lower().rstrip(".") or "."
+
+
+def _srv(text: str) -> str:
+    """``priority weight port target``."""
+    parts = text.split()
+    if len(parts) != 4 or not all(one.isascii() and one.isdecimal() and int(one) <= 65535 for one in parts[:3]):
+        raise ConfigError(f"SRV {text!r} is not <priority> <weight> <port> <target>")
+    return " ".join([*(str(int(one)) for one in parts[:3]), _host(parts[3])])
+
+
+def txt_text(value: str) -> str:
+    """The text of a TXT value: its strings joined. A value without quotes is the text itself."""
+    text = value.strip()
+    if not text.startswith('"'):
+        return text
+    return "".join(_plain(one.group(1) if one.group(1) is not None else one.group(2)) for one in _STRINGS.finditer(text))
+
+
+def _plain(text: str) -> str:
+    return _ESCAPE.sub(lambda found: chr(int(found.group(1))) if found.group(1).isdecimal() else found.group(1), text)
+
+
+def txt(text: str) -> str:
+    """A text as a TXT value: quoted strings of at most 255 characters."""
+    pieces: List[str] = [text[at : at + LONGEST_STRING] for at in range(0, len(text), LONGEST_STRING)] or [""]
+    return " ".join('"' + one.replace("\\", "\\\\").replace('"', '\\"') + '"' for one in pieces)
+
+
+# The keyword ``server``: one or several addresses of a primary.
+
+Server = Tuple[str, int]
+PORT = 53
+
+
+def parse_servers(text: str) -> Tuple[Server, ...]:
+    """``ns1.example.com, 192.0.2.1:5353, [2001:db8::1]:53, 2001:db8::1`` as (host, port) pairs. The default port is 53."""
+    found = tuple(_server(word) for word in text.replace(",", " ").split())
+    if not found:
+        raise Unfit("contains no server; write <host>:<port>, with an IPv6 address in brackets")
+    return found
+
+
+def _server(word: str) -> Server:
+    host, colon, number = word.rpartition(":")
+    if is_address(_bare(word)):
+        return str(ip_address(_bare(word))), PORT
+    if not colon:
+        return word, PORT
+    bare = _bare(host)
+    number_fits = number.isascii() and number.isdecimal() and 0 < int(number) < 65536
+    if not number_fits or not bare or (":" in bare) is (bare == host):
+        raise ConfigError(f"{word!r} is not <host>:<port>; examples are 192.0.2.1:53 and [2001:db8::1]:53")
+    return bare, int(number)
+
+
+def _bare(host: str) -> str:
+    return host[1:-1] if host.startswith("[") and host.endswith("]") else host

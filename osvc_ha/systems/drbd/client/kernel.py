@@ -17,8 +17,17 @@ from osvc_ha.planner.errors import ObserveError
 from osvc_ha.systems.drbd.config import Config
 from osvc_ha.systems.drbd.state import Configured, Resource, Versions
 from osvc_ha.systems.drbd.state.configuration import parse_show
-from osvc_ha.systems.drbd.state.proc import AT_REST, Shape, parse_progress, resting, same_shape, shape_of, with_progress
-from osvc_ha.systems.drbd.state.status import parse_events, parse_status
+from osvc_ha.systems.drbd.state.status import (
+    AT_REST,
+    Shape,
+    parse_events,
+    parse_progress,
+    parse_status,
+    resting,
+    same_shape,
+    shape_of,
+    with_progress,
+)
 
 from .programs import ask, output
 

@@ -20,7 +20,7 @@ from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError, ObserveError
 from osvc_ha.systems.drbd.config import Config
 from osvc_ha.systems.drbd.state.metadata import Lineage, parse_lineage
-from osvc_ha.systems.drbd.state.split_brain import render_split
+from osvc_ha.systems.drbd.state.status import render_split
 
 # It must outlive a reboot.
 NOTES = Path("/var/lib/osvc_ha/drbd")

@@ -1,8 +1,9 @@
-"""The answer of a node to the fence-peer handler of another one: whether it hears their common peer."""
+"""The records of fenced nodes, as other nodes ask for them and remove them."""
 
 from __future__ import annotations
 
 import json
+import shlex
 import time
 from dataclasses import asdict, dataclass
 from pathlib import Path
@@ -12,9 +13,15 @@ from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import HaError, ObserveError
 from osvc_ha.sources.surroundings import load_cluster
+from osvc_ha.systems.drbd.config import Config
+from osvc_ha.systems.drbd.plan.copies import all_same, state_of
 from osvc_ha.systems.drbd.state.metadata import Lineage
 
-from .marks import Fenced, is_fenced
+from .marks import Fenced, Marks, is_fenced
+from .programs import over, whereabouts
+from .reading import look
+
+# The answer of a node to the fence-peer handler of another one: whether it hears their common peer.
 
 EVERY = 0.1
 # A snapshot whose writer has not replaced it for this long is out of date.
@@ -113,3 +120,56 @@ def read(text: str) -> Optional[Testimony]:
         except (ValueError, TypeError, KeyError):
             continue
     return None
+
+
+# Remove the records of fenced nodes, once all nodes have the same data again.
+
+LOOK_SECONDS = 5.0
+REMOTE_SECONDS = 10.0
+
+
+@dataclass(frozen=True)
+class Reach:
+    """How to find and ask the other nodes."""
+
+    snapshot: Optional[Path]
+    remote: str
+    program: str
+
+
+def refusal(config: Config, local: str, host: Host) -> str:
+    """Why no record may be removed now, as this node's DRBD sees it, or ""."""
+    actual = look(config, local, host)
+    if actual.resource is None:
+        return f"{config.res} is not up on {local}, so the state of its copies is unknown; run this on a node where it is up"
+    if all_same(actual.resource):
+        return ""
+    why = f"{state_of(actual, actual.resource)}; the record may be all that prevents a promotion of old data"
+    return f"{why}: connect the nodes, and the end of the resync removes it"
+
+
+def unfence(resource: str, nodes: Tuple[str, ...], notes: Path, reach: Optional[Reach], host: Host) -> Tuple[str, ...]:
+    """Here, then (unless ``reach`` is None) on every other node. Returns a sentence for each node where it failed.
+
+    A failure does no harm: the generation of the data shows that the record is old (marks.py), and the mark of a split brain is removed
+    by the first look that sees all copies identical.
+    """
+    for gone in nodes:
+        Fenced(resource, host, notes).remove(gone)
+    Marks(Config(path="", res=resource), host, notes).lift_split()
+    if reach is None:
+        return ()
+    failed = []
+    cluster = Eyes(reach.snapshot, host).insist(time.monotonic() + LOOK_SECONDS)
+    words = shlex.join((reach.program, "drbd", "unfence", resource, *nodes, "--here", "--resynced"))
+    for name in cluster.nodes:
+        if name == cluster.local:
+            continue
+        try:
+            done = host.run(over(reach.remote, whereabouts(cluster, name), words), seconds=REMOTE_SECONDS)
+        except HaError as error:
+            failed.append(f"{name}: {error}")
+            continue
+        if done.code:
+            failed.append(f"{name}: {done.words}")
+    return tuple(failed)

@@ -144,7 +144,7 @@ def unfence(
     promotion of old data. If the node that continued is lost for good with its data, add --resynced.
     """
     from osvc_ha.planner.errors import UnsafePlan
-    from osvc_ha.systems.drbd.client import unfence as records
+    from osvc_ha.systems.drbd.client import witness as records
     from osvc_ha.systems.drbd.commands import shared
 
     host, local = shared.local_host()

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, Tuple
 
 import click
 
-from osvc_ha.cli import again, listing, shape
+from osvc_ha.cli import listing, shape
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ConfigError, HaError, NotConverged, ObserveError
 from osvc_ha.systems.drbd.client.kernel import PROC
@@ -29,7 +29,7 @@ Rows = Tuple[dict[str, Any], int]
 @click.command()
 @click.argument("resources", metavar="[RES]...", nargs=-1)
 @shape.output
-@again.option
+@shape.watch
 @click.option("--config-dir", default="/etc/drbd.d", show_default=True, help="Where the .res files are.")
 @click.pass_context
 def command(ctx: click.Context, resources: tuple[str, ...], form: str, watch: bool, config_dir: str) -> None:
@@ -44,7 +44,7 @@ def command(ctx: click.Context, resources: tuple[str, ...], form: str, watch: bo
     """
     host = Host()
     if watch:
-        again.watch_page(lambda: _look(resources, config_dir, host)[0], _text, form)
+        shape.watch_page(lambda: _look(resources, config_dir, host)[0], _text, form)
     document, worst = _look(resources, config_dir, host)
     shape.show(form, document, [_text(document)])
     ctx.exit(worst)

@@ -14,9 +14,8 @@ from osvc_ha.systems.drbd.client.split_brain import moving
 from osvc_ha.systems.drbd.client.steps import drbdadm
 from osvc_ha.systems.drbd.commands.shared import Tell, config_of, confirmed, go_on, local_host, progress
 from osvc_ha.systems.drbd.config import Config
-from osvc_ha.systems.drbd.plan.copies import source
+from osvc_ha.systems.drbd.plan.copies import differing, invalidate_refusal, source, verify_refusal, verify_result, verifying
 from osvc_ha.systems.drbd.plan.split_brain import Course, course
-from osvc_ha.systems.drbd.plan.verify import differing, invalidate_refusal, verify_refusal, verify_result, verifying
 from osvc_ha.systems.drbd.state import Actual
 
 EVERY = 0.2

@@ -24,7 +24,7 @@ Theory.
    become SyncTarget ("I shall become SyncTarget, but I am primary!"), nor for a peer with another size or unrelated data. Perhaps only one
    node is StandAlone: of two nodes whose disks differ in size, 8.4.11 left the other one Connecting, which rule 2 refuses anyway.
    A plain ``connect`` of a Secondary discards nothing, as long as no ``after-sb`` policy does. So it is tried once, and if DRBD disconnects
-   again, a person has to decide, with the reason from the kernel's log (state/split_brain.py) in the sentence. That log is lost with a
+   again, a person has to decide, with the reason from the kernel's log (state/status.py) in the sentence. That log is lost with a
    reboot, the two histories are not. So a mark on disk remembers the split brain (split_brain.py) until the two nodes have met again,
    which is when DRBD compares them. A peer that was StandAlone before it died may hold the other half of the writes. So it is not ignored
    like other dead peers, unless a majority had fenced it before, or this node has the quorum of 9.
@@ -57,10 +57,9 @@ from osvc_ha.systems.drbd.config import Config
 from osvc_ha.systems.drbd.state import Actual, Desired
 
 from .promote import Kind, Outlook, outlook
-from .provision import plan_provision, plan_unprovision
+from .provision import plan_provision, plan_stop, plan_unprovision
 from .start import check, plan_start
 from .status import facts, notes
-from .stop import plan_stop
 
 __all__ = ["Kind", "Outlook", "check", "desired", "facts", "guard", "notes", "outlook", "plan"]
 

@@ -1,23 +1,37 @@
-"""PROVISION: metadata and the first sync; UNPROVISION: down, and our .res. Pure.
-
-This is the only place that ever forces a role, and only on disks that were never written through DRBD. The first node to be provisioned
-cannot know whether another one has data, so it waits until its peers are connected and as empty. Two things allow it to go ahead: the
-keyword provision_alone; and a peer that is alive and of which OpenSVC says that the service was not provisioned there, because agent 2.1
-provisions the leader with its file system before any other node. If such a peer has data after all, DRBD refuses to connect the two
-(unrelated data), and nothing is overwritten. Without these rules, a leader with a new, empty disk would overwrite the good copy.
-"""
+"""STOP, PROVISION and UNPROVISION. Pure."""
 
 from __future__ import annotations
 
 from osvc_ha.planner.types import Plan, Step
 from osvc_ha.systems.drbd.config import GUARD
 from osvc_ha.systems.drbd.state import NO_DISK, PRIMARY, Actual, Desired, Resource
-from osvc_ha.systems.drbd.state.rendering import is_ours
+from osvc_ha.systems.drbd.state.rendering import is_anothers, is_ours
 
 from .promote import deciding, resolve
 from .requirements import config_refusal, doubt_refusal, module_refusal
 from .start import write_config
-from .stop import plan_stop
+
+# STOP: this node gives up the role of Primary, and nothing else.
+
+
+def plan_stop(actual: Actual, desired: Desired) -> Plan:
+    """Demote. The resource stays up and connected, because the next start on the other node needs an UpToDate Secondary here."""
+    resource = actual.resource
+    if desired.config.mode == GUARD or not desired.config.secondary_on_stop or resource is None or not resource.primary:
+        return ()
+    if is_anothers(actual.file, desired.config):
+        return ()
+    why = f"OpenSVC stops {desired.config.path} on {actual.local}, so {resource.name} becomes Secondary there and stays connected"
+    return (Step("demote", resource.name, why, (("minors", " ".join(str(volume.minor) for volume in resource.volumes)),)),)
+
+
+# PROVISION: metadata and the first sync; UNPROVISION: down, and our .res.
+#
+# This is the only place that ever forces a role, and only on disks that were never written through DRBD. The first node to be provisioned
+# cannot know whether another one has data, so it waits until its peers are connected and as empty. Two things allow it to go ahead: the
+# keyword provision_alone; and a peer that is alive and of which OpenSVC says that the service was not provisioned there, because agent 2.1
+# provisions the leader with its file system before any other node. If such a peer has data after all, DRBD refuses to connect the two
+# (unrelated data), and nothing is overwritten. Without these rules, a leader with a new, empty disk would overwrite the good copy.
 
 
 def plan_provision(actual: Actual, desired: Desired) -> Plan:

@@ -1,18 +1,21 @@
-"""What drbdsetup says of a resource: ``events2`` (8.4 and 9) and ``status --json`` (9). Pure.
-
-Both say the same in other words, so the JSON of DRBD 9 is put into those of events2 first (drbd-utils, user/v9/drbdsetup.c).
-"""
+"""What the kernel reports of a resource: by drbdsetup, in /proc/drbd and in its log. Pure."""
 
 from __future__ import annotations
 
 import json
+import re
+from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any, Dict, List, Optional, Tuple
 
 from osvc_ha.planner.errors import ObserveError
 from osvc_ha.systems.drbd.config import node_name
 
-from . import CONNECTIONS, DISKS, REPLICATIONS, ROLES, STANDALONE, Configured, Peer, PeerVolume, Resource, Volume
+from . import CONNECTIONS, DISKS, REPLICATIONS, ROLES, STANDALONE, Configured, Peer, PeerVolume, Resource, Split, Volume
+
+# What drbdsetup says of a resource: ``events2`` (8.4 and 9) and ``status --json`` (9).
+#
+# Both say the same in other words, so the JSON of DRBD 9 is put into those of events2 first (drbd-utils, user/v9/drbdsetup.c).
 
 EVENTS, STATUS = "drbdsetup events2", "drbdsetup status --json"
 Fields = Dict[str, str]
@@ -179,3 +182,157 @@ def with_names(resource: Resource, configured: Optional[Configured], local: str)
 
 def _is_diskless(peer: Peer) -> bool:
     return bool(peer.volumes) and all(volume.client for volume in peer.volumes)
+
+
+# /proc/drbd: the module's version, how far a resync is, and on 8.4 the whole state of a resource at rest.
+#
+# 8.4 reports the progress of a resync nowhere else. And while nothing moves, this file saves running ``drbdsetup events2``.
+
+VERSION = re.compile(r"version: ([0-9]+(?:\.[0-9]+)*)")
+CODE = re.compile(r"^DRBD_KERNEL_VERSION_CODE=0x([0-9a-fA-F]{6})\s*$", re.MULTILINE)
+MINOR = re.compile(r"\s*([0-9]{1,7}): cs:")
+DONE = re.compile(r".*(?:sync'ed|verified):\s*([0-9]{1,3}(?:\.[0-9]+)?)%")
+LEFT = re.compile(r"\s*finish: ([0-9]{1,6}):([0-9]{2}):([0-9]{2})")
+# No resync or verify is running, no I/O is suspended (the six flags), and there is a peer or one is waited for.
+AT_REST = re.compile(r"^ *([0-9]{1,7}): cs:(Connected|WFConnection) ro:(\w+)/(\w+) ds:(\w+)/(\w+) [ABC] r-----$", re.MULTILINE)
+ROW = re.compile(r" *[0-9]{1,7}: ")
+OUT_OF_SYNC = re.compile(r" .* oos:([0-9]{1,18})$")
+# In the words of events2: the connection, and the replication over it.
+STATES = {"Connected": ("Connected", "Established"), "WFConnection": ("Connecting", "Off")}
+# Percent done, seconds left.
+Progress = Tuple[Optional[float], Optional[int]]
+# (number, minor, size in KiB) of each volume.
+Shape = Tuple[Tuple[int, int, int], ...]
+Row = Tuple[str, str, str, str, str, int]
+
+
+def parse_version(text: str) -> Tuple[int, ...]:
+    """``version: 8.4.11 (api:1/proto:86-101)`` -> (8, 4, 11); () without one."""
+    found = VERSION.match(text)
+    return tuple(int(part) for part in found.group(1).split(".") if len(part) < 9) if found else ()
+
+
+def parse_code(text: str) -> Tuple[int, ...]:
+    """``drbdadm --version``, which also knows a module that is not loaded yet -> (8, 4, 11); () when there is none."""
+    found = CODE.search(text)
+    code = int(found.group(1), 16) if found else 0
+    return (code >> 16, (code >> 8) & 255, code & 255) if code else ()
+
+
+def parse_progress(text: str) -> Dict[int, Progress]:
+    """Minor -> progress, for minors that move. Never raises: a line of another form is skipped."""
+    found: Dict[int, Progress] = {}
+    minor: Optional[int] = None
+    for line in text.splitlines():
+        begins, done, left = MINOR.match(line), DONE.match(line), LEFT.match(line)
+        if begins:
+            minor = int(begins.group(1))
+        elif done and minor is not None:
+            found[minor] = (float(done.group(1)), None)
+        elif left and minor in found:
+            hours, minutes, seconds = (int(part) for part in left.groups())
+            found[minor] = (found[minor][0], 3600 * hours + 60 * minutes + seconds)
+    return found
+
+
+def with_progress(resource: Resource, progress: Mapping[int, Progress]) -> Resource:
+    """The resource with the progress of each volume. For 8.4, where a minor has one peer."""
+    minors = {volume.number: volume.minor for volume in resource.volumes}
+
+    def moving(volume: PeerVolume) -> PeerVolume:
+        done, left = progress.get(minors.get(volume.number, -1), (None, None))
+        return replace(volume, done=done, left=left)
+
+    return replace(resource, peers=tuple(replace(peer, volumes=tuple(map(moving, peer.volumes))) for peer in resource.peers))
+
+
+def shape_of(shown: Configured, sizes: Mapping[int, int]) -> Optional[Shape]:
+    """The minors that the kernel has under this name, from ``drbdsetup show``. None unless it has one peer, and each size is known."""
+    here = shown.hosts[0] if len(shown.hosts) == 1 else None
+    if here is None or shown.remotes != 1 or not here.minors or len(here.numbers) != len(here.minors):
+        return None
+    if any(sizes.get(minor, 0) <= 0 for minor in here.minors):
+        return None
+    return tuple((number, minor, sizes[minor]) for number, minor in zip(here.numbers, here.minors))
+
+
+def same_shape(resource: Resource) -> Optional[Shape]:
+    """The same from events2. None unless it has one peer."""
+    return tuple((one.number, one.minor, one.size) for one in resource.volumes) or None if len(resource.peers) == 1 else None
+
+
+def resting(text: str, name: str, shape: Shape) -> Optional[Resource]:
+    """The resource. None unless each of its minors is there, at rest, and in the same role and connection as the others."""
+    rows = _rows(text)
+    found = [rows[minor] for _, minor, _ in shape if minor in rows]
+    if len(found) != len(shape) or len({row[:3] for row in found}) != 1:
+        return None
+    connection, ours, theirs = found[0][:3]
+    if {ours, theirs} - set(ROLES) or {disk for row in found for disk in row[3:5]} - set(DISKS):
+        return None
+    state, replication = STATES[connection]
+    peers = tuple(PeerVolume(number, row[4], replication, out_of_sync=row[5]) for (number, _, _), row in zip(shape, found))
+    volumes = tuple(Volume(number, minor, row[3], size) for (number, minor, size), row in zip(shape, found))
+    return Resource(name, ours, volumes, (Peer(NAMELESS[0], state, theirs, peers),))
+
+
+def _rows(text: str) -> Dict[int, Row]:
+    """Of each minor at rest: connection, both roles, both disks, KiB out of sync. A minor with a line of another form is left out."""
+    found: Dict[int, Row] = {}
+    lines = text.splitlines()
+    for line, following in zip(lines, lines[1:]):
+        rest, differing = AT_REST.match(line), OUT_OF_SYNC.match(following)
+        if rest and differing and not ROW.match(following):
+            minor, connection, ours, theirs, disk, there = rest.groups()
+            found[int(minor)] = (connection, ours, theirs, disk, there, int(differing.group(1)))
+    return found
+
+
+# How a split brain is recognised: by the kernel's log, and by the mark on disk that outlives it.
+
+# What the kernel logs right before it drops a connection for good (drbd_receiver.c of 8.4.11 and 9), and what that means.
+REASONS: Dict[str, str] = {
+    "Split-Brain detected": "split brain, both nodes wrote while disconnected",
+    "I shall become SyncTarget, but I am primary": "split brain, the peer was written while this node was Primary too",
+    "Unrelated data, aborting": "the two disks were never copies of each other (metadata of another resource)",
+    "disk size is too small": "the peer's disk is smaller than what is used here",
+    "uuid_compare()=-1000": "the two disks were never copies of each other (metadata of another resource)",
+    "incompatible after-sb": "the two nodes have different after-sb policies",
+    "incompatible": "the two nodes have settings that do not fit together",
+    "allow-two-primaries": "both nodes are Primary, which the configuration does not allow",
+    "Multiple primaries not allowed": "both nodes are Primary, which the configuration does not allow",
+}
+SPLIT = "split brain"
+LINE = re.compile(r"(?:\[[^\]]*\] ?)?(?:drbd ([^\s:/]+)[^:]*|block drbd([0-9]{1,7})): (.*)")
+AGREED = re.compile(r"conn\( \S+ -> (Connected|WFBitMap|SyncS|SyncT)")
+UNKNOWN = "unknown"
+
+
+def parse_reason(text: str, name: str, minors: tuple[int, ...]) -> str:
+    """From ``dmesg``: why the connection was dropped last, "" when the log has no reason, or the two have connected since.
+
+    It completes a sentence. The only decision that rests on it is to leave a mark of a split brain.
+    """
+    reason = ""
+    for line in text.splitlines():
+        found = LINE.match(line)
+        if found is None or not (found.group(1) == name or (found.group(2) and int(found.group(2)) in minors)):
+            continue
+        message = found.group(3)
+        if AGREED.search(message):
+            reason = ""
+        reason = next((words for key, words in REASONS.items() if key in message), reason)
+    return reason
+
+
+def parse_split(text: str) -> Split:
+    """The mark, ``name=value`` lines of hooks/marking.py or our own. Never raises: the file itself is the mark, whatever is in it."""
+    values = {name: value.strip() for name, _, value in (line.partition("=") for line in text.splitlines())}
+    # DRBD 9 names the peer by its number, and passes the names of all numbers.
+    peer = values.get("DRBD_PEER") or values.get(f"DRBD_NODE_ID_{values.get('DRBD_PEER_NODE_ID', '')}", "")
+    return Split(values.get("at", ""), values.get("why", "") != UNKNOWN, peer)
+
+
+def render_split(at: str, known: bool) -> str:
+    """A mark of our own. at: the time, as ISO 8601."""
+    return f"at={at}\n" + ("" if known else f"why={UNKNOWN}\n")

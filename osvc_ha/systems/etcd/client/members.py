@@ -9,8 +9,7 @@ from typing import Any, Dict
 
 from osvc_ha.host import Host
 from osvc_ha.machine.etcd_api import call
-from osvc_ha.machine.http_api import SECONDS, Api
-from osvc_ha.machine.http_json import get_json
+from osvc_ha.machine.http_api import SECONDS, Api, get_json
 from osvc_ha.machine.port_holders import who_listens
 from osvc_ha.planner.errors import ApplyError, ObserveError
 from osvc_ha.planner.types import Step

@@ -1,25 +1,64 @@
-"""Starting HAProxy, reloading it without a lost connection, and setting the states of its servers."""
+"""Writes the configuration, and has HAProxy load it."""
 
 from __future__ import annotations
 
 import contextlib
+import json
 import random
 import signal
-from collections.abc import Collection
-from typing import Tuple
+from collections.abc import Collection, Mapping, Sequence
+from typing import TYPE_CHECKING, Tuple
 
 from osvc_ha.host import Host
 from osvc_ha.machine.daemon import Start, after
 from osvc_ha.machine.logs import Logs
-from osvc_ha.planner.errors import ApplyError, ObserveError
+from osvc_ha.planner.errors import ApplyError, HaError, ObserveError
 from osvc_ha.planner.types import Step
 from osvc_ha.sentinel.haproxy_push import cut_sessions
 from osvc_ha.systems.haproxy.config import Config
-from osvc_ha.systems.haproxy.state import is_undecided, leaving, loaded_digest, merge_state, servers_in, worker_in
+from osvc_ha.systems.haproxy.state import (
+    digest_of,
+    is_undecided,
+    join_fragments,
+    leaving,
+    loaded_digest,
+    merge_state,
+    servers_in,
+    share,
+    split_fragments,
+    worker_in,
+)
 
+from .claim import keep_edits, refuse_strangers
 from .names import remember
-from .opening import open_doors
 from .process import ASKED_SECONDS, LOOK, PROCESSES, START_SECONDS, ask, bury, deaf, end, has_died, living_master, run, said, stray_master
+
+if TYPE_CHECKING:
+    from osvc_ha.cluster.listeners import RedisGroup
+
+# Tells an HAProxy that has just started who may take writes, so that clients need not wait until its own checks know.
+
+LOOK_SECONDS = 0.1
+
+
+def open_doors(groups: Sequence[RedisGroup], config: Config, host: Host) -> None:
+    """Open each group's master for ``lease`` seconds, if its Sentinels agree on it now. A failure only leaves it to the checks."""
+    # Not at the top: both import this system.
+    from osvc_ha.sentinel.authority import authority
+    from osvc_ha.sentinel.connections import Links
+    from osvc_ha.sentinel.groups import group_of, read_answers, view_of
+    from osvc_ha.sentinel.haproxy_push import grant
+
+    for found in groups:
+        with contextlib.suppress(HaError), contextlib.closing(Links()) as links:
+            group = group_of(found, config.credentials_dir, host)
+            entitled = authority(view_of(group, read_answers(links, group, LOOK_SECONDS)))
+            if entitled is not None:
+                others = [node for node, _ in group.servers if node != entitled.node]
+                grant(host, str(config.runtime_socket), group.id, entitled.node, others, group.backends)
+
+
+# Starting HAProxy, reloading it without a lost connection, and setting the states of its servers.
 
 # A long check_interval must not hold up the follower.
 FIRST_CHECK_SECONDS = 10.0
@@ -165,3 +204,66 @@ def _cut(config: Config, host: Host, servers: Collection[Tuple[str, str]]) -> No
         return
     with contextlib.suppress(ObserveError):
         cut_sessions(host, str(config.master_socket), servers)
+
+
+# Writing the configuration. It is tried first, and listeners that HAProxy refuses are left out.
+
+CHECK_SECONDS = 60.0
+MOST_REJECTED = 1000
+
+
+def write(config: Config, step: Step, host: Host) -> None:
+    """Replace the config by one that HAProxy accepts. ApplyError when it accepts none."""
+    preamble, fragments = split_fragments(step.payload)
+    words = _refused(config, host, step.payload)
+    refused, text = dict(rejected(config, host)), step.payload
+    if words:
+        words = _refused(config, host, preamble)
+        if words:
+            raise ApplyError(f"{config.config_file} is unchanged, because HAProxy refuses even a config without listeners: {words}")
+        good, broken = _sift(config, host, preamble, fragments)
+        if not broken or _refused(config, host, preamble + "".join(share(good))):
+            raise ApplyError(f"{config.config_file} is unchanged, because HAProxy accepts each listener alone, but not all together")
+        refused.update(broken)
+        bare = "\n".join(line for line in preamble.split("\n") if not line.startswith("    description "))
+        text = join_fragments(bare, good)
+    refuse_strangers(config, host)
+    keep_edits(config, host)
+    host.replace(config.rejected_file, json.dumps(dict(list(refused.items())[-MOST_REJECTED:])))
+    host.replace(config.config_file, text)
+
+
+def _sift(config: Config, host: Host, preamble: str, fragments: Sequence[str]) -> tuple[list[str], dict[str, str]]:
+    """Halve the list until each broken fragment is alone: about 2 k log n runs of `haproxy -c` for k broken ones."""
+    words = _refused(config, host, preamble + "".join(fragments))
+    if not words:
+        return list(fragments), {}
+    if len(fragments) == 1:
+        return [], {digest_of(fragments[0]): words}
+    middle = len(fragments) // 2
+    left, refused_left = _sift(config, host, preamble, fragments[:middle])
+    right, refused_right = _sift(config, host, preamble, fragments[middle:])
+    return left + right, {**refused_left, **refused_right}
+
+
+def _refused(config: Config, host: Host, text: str) -> str:
+    """HAProxy's error for a candidate, empty when it would load."""
+    trial = config.trial_file
+    host.replace(trial, text)
+    try:
+        done = host.run([config.haproxy, "-c", "-f", str(trial)], seconds=CHECK_SECONDS)
+    finally:
+        host.remove(trial)
+    if done.code == 0:
+        return ""
+    alerts = [line.split(" : ", 2)[-1].strip() for line in done.words.splitlines() if "[ALERT]" in line] or [done.words]
+    return alerts[0].replace(f"[{trial}:", "[line ")
+
+
+def rejected(config: Config, host: Host) -> Mapping[str, str]:
+    """Digest -> error of the fragments that an earlier write found broken. With a damaged file they are only tried again."""
+    try:
+        found = json.loads(host.read(config.rejected_file) or "{}")
+    except (ValueError, ObserveError):
+        return {}
+    return {str(key): str(words) for key, words in found.items()} if isinstance(found, dict) else {}

@@ -27,8 +27,7 @@ from osvc_ha.planner.values import joined
 from osvc_ha.systems.haproxy.config import Config
 from osvc_ha.systems.haproxy.state import MARK, RELAY, VIA, Actual, Fragment, Server
 
-from .front import behind
-from .lines import CUT, default_server, every
+from .lines import CUT, behind, default_server, every
 
 # tcpmux, which no machine runs, and only root could.
 REFUSES = "127.0.0.1:1"

@@ -33,10 +33,8 @@ from osvc_ha.planner.values import address, is_address
 from osvc_ha.systems.haproxy.config import Config
 from osvc_ha.systems.haproxy.state import Fragment, Server, section
 
-from .front import behind, frontend
-from .group import Sentinels, group_fragment, is_patient, patient
 from .leaderless import Peers, detours, tries
-from .lines import CUT, default_server, every, with_auth
+from .lines import CUT, Sentinels, behind, default_server, every, frontend, group_fragment, is_patient, patient, with_auth
 
 READERS_FALL = " fall 5"
 # After a client was refused the next check comes soon, and one failure is enough: otherwise clients would be sent to a dead server for some

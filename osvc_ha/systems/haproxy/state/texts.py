@@ -1,15 +1,136 @@
-"""A config as text: its fragments, digest, servers and ports. Pure."""
+"""The configuration as text: its preamble, its fragments, and the ports that listeners share. Pure."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from functools import lru_cache
-from typing import Optional, Tuple
+from typing import Dict, List, NamedTuple, Optional, Tuple
 
+from osvc_ha.cluster.alphabets import shown
 from osvc_ha.planner.diff import diff
+from osvc_ha.planner.round_trips import remark
+from osvc_ha.systems.haproxy.config import Config
 
 from .parts import MARK, Server, digest_of
-from .shared_ports import share, unshare
+
+# Listeners on one port, told apart by the TLS name that a client asks for.
+#
+# Everywhere else each listener has a frontend of its own, and HAProxy can have it or not, independently of all others. In the file this
+# holds for a listener that is alone on its port. Where several have one port, their frontends are comments there, and a common one follows
+# that is made from them: ``share``. ``unshare`` takes the file apart again, so a listener with a mistake in its labels keeps its line, too.
+#
+# The order of the lines decides, so exact names come before wildcards, and longer wildcards before shorter ones.
+
+PORT = f"{MARK}port "
+FRONTEND = "frontend fe:"
+# Only listeners with a TLS name wait for a client's first words.
+WAITS = "\n    tcp-request inspect-delay 5s\n"
+NAMED = "    tcp-request content accept if { req.ssl_sni "
+# The listener takes clients whose name no listener of the port has, and those without one.
+OTHERS = "    tcp-request content accept"
+USE, DEFAULT, MAXCONN = "    use_backend ", "    default_backend ", "    maxconn "
+
+
+class Front(NamedTuple):
+    """A listener's frontend.
+
+    common: the lines that all listeners of a port have alike: where they listen, and whom they believe. name: HAProxy's condition for the
+    TLS name, "" for none. others: it takes clients with any other name. routes: the lines that choose a backend.
+    """
+
+    port: str
+    common: Tuple[str, ...]
+    name: str
+    others: bool
+    routes: Tuple[str, ...]
+    maxconn: int
+
+    @property
+    def rank(self) -> Tuple[bool, int, str]:
+        """Its place among the names of the port."""
+        return self.name.startswith("-m end"), -len(self.name), self.name
+
+
+def may_share(one: str, other: str) -> bool:
+    """Can the listeners of these two fragments have one port?"""
+    if WAITS not in one or WAITS not in other:
+        return False
+    first, second = _front(one), _front(other)
+    return first.common == second.common and first.name != second.name and not (first.others and second.others)
+
+
+def share(fragments: Iterable[str]) -> Tuple[str, ...]:
+    """Fragments as they stand in the file."""
+    found = tuple(fragments)
+    fronts: Dict[Tuple[str, ...], List[Front]] = {}
+    for text in found:
+        if WAITS in text:
+            front = _front(text)
+            fronts.setdefault(front.common, []).append(front)
+    shared = {common: sorted(members) for common, members in fronts.items() if len(members) > 1}
+    if not shared:
+        return found
+    own = (_hidden(text) if WAITS in text and _front(text).common in shared else text for text in found)
+    return (*own, *(_frontend(shared[common]) for common in sorted(shared)))
+
+
+def unshare(parts: Iterable[str]) -> Iterator[str]:
+    """Parts of a file as fragments with frontends of their own."""
+    for part in parts:
+        if f"\n#{FRONTEND}" in part:
+            title, _, rest = part.partition("\n")
+            yield f"{title}\n" + rest.replace("\n#", "\n")[1:]
+        elif not part.startswith(PORT):
+            yield part
+
+
+def _parts(text: str) -> Tuple[str, str, str]:
+    """A fragment's title, its frontend, and its backends."""
+    title, _, rest = text.partition("\n")
+    front, _, backends = rest.partition("\nbackend ")
+    return title, front, f"backend {backends}"
+
+
+def _hidden(text: str) -> str:
+    title, front, backends = _parts(text)
+    return "\n".join((title, *(f"#{line}" for line in front.split("\n")), backends))
+
+
+def _front(text: str) -> Front:
+    lines = _parts(text)[1].split("\n")[1:]
+    common = tuple(line for line in lines if line.startswith(("    bind ", "    acl ", "    tcp-request connection ")))
+    return Front(
+        port=common[0].split()[1].rpartition(":")[2],
+        common=common,
+        name="".join(line[len(NAMED) : -len(" }")] for line in lines if line.startswith(NAMED)),
+        others=OTHERS in lines,
+        routes=tuple(line for line in lines if line.startswith((USE, DEFAULT))),
+        maxconn=sum(int(line[len(MAXCONN) :]) for line in lines if line.startswith(MAXCONN)),
+    )
+
+
+def _frontend(fronts: Sequence[Front]) -> str:
+    """The common frontend. Its limit is the highest that its listeners have."""
+    first = fronts[0]
+    lines = [f"{PORT}{first.port}", f"frontend port:{first.port}", *first.common]
+    if all(one.maxconn for one in fronts):
+        lines.append(f"{MAXCONN}{max(one.maxconn for one in fronts)}")
+    lines += [WAITS.strip("\n"), "    tcp-request content accept if { req.ssl_hello_type 1 }"]
+    others = [one for one in fronts if one.others]
+    lines.append(OTHERS if others else "    tcp-request content reject")
+    for one in sorted(fronts, key=lambda front: front.rank):
+        lines += [_only(one.name, route) for route in one.routes if one.name]
+    lines += [route for one in others for route in one.routes]
+    return "\n".join(lines) + "\n"
+
+
+def _only(name: str, route: str) -> str:
+    """A route for clients that ask for this name."""
+    backend, _, condition = route.split(maxsplit=1)[1].partition(" if ")
+    return f"{USE}{backend} if {{ req.ssl_sni {name} }} {condition}".rstrip()
+
+
+# A config as text: its fragments, digest, servers and ports.
 
 DIGEST_LINE = "    description osvc_ha "
 ANY = frozenset({"*", "0.0.0.0", "::"})
@@ -96,3 +217,103 @@ def section(key: str) -> str:
     The slash becomes a colon, not a dot: names may have dots, and prod/svc/a.b with group c must differ from prod/svc/a with group b.c.
     """
     return key.replace("/", ":")
+
+
+# The part of the config that belongs to no listener.
+
+# TCP keepalive: seconds until a silent connection is probed, seconds between probes, and how many may fail. A dead peer is found in 25 s.
+IDLE, INTERVAL, COUNT = 10, 5, 3
+ALL = "all"
+METRICS = "metrics"
+SCRAPERS = 10
+
+
+def render_preamble(config: Config, cluster_name: str, node: str, pace: str) -> str:
+    """The text. ``plan.write`` fills in ``@MAXCONN@``, ``@TOTAL@`` and ``@QUESTIONS@``, which depend on the limit on open files."""
+    # Sections take what the last `defaults` before them says: so only clients are logged, and not HAProxy's questions to itself.
+    # HAProxy refuses one that some sections take by its name, and others by its place.
+    name, own = (f" {ALL}", f"defaults own from {ALL}\n") if config.connection_log else ("", "")
+    clients = f"defaults clients from {ALL}\n    log {config.connection_log}\n    option tcplog\n" if config.connection_log else ""
+    # The PROXY header of a relayed client names its backend.
+    relayed = "    unique-id-format %b\n" if config.relay_port else ""
+    return f"""# Written by osvc_ha on node {shown(node)} from the labels of cluster {shown(cluster_name)}: edits are lost; edit those.
+{remark(config.round_trip)}global
+    mworker-max-reloads {config.workers}
+    maxconn @TOTAL@
+    hard-stop-after {config.hard_stop_after}s
+    stats socket {config.runtime_socket} mode 600 level admin expose-fd listeners
+    stats timeout 1m
+    server-state-file {config.state_file}
+    log {config.log}
+{_account(config)}defaults{name}
+    mode tcp
+    maxconn @MAXCONN@
+    log global
+    option dontlognull
+    option clitcpka
+    clitcpka-idle {IDLE}s
+    clitcpka-intvl {INTERVAL}s
+    clitcpka-cnt {COUNT}
+    option srvtcpka
+    srvtcpka-idle {IDLE}s
+    srvtcpka-intvl {INTERVAL}s
+    srvtcpka-cnt {COUNT}
+    option redispatch 1
+    timeout connect {config.connect_timeout}ms
+    timeout client {config.idle_timeout}s
+    timeout server {config.idle_timeout}s
+    timeout check {config.check_timeout}ms
+{relayed}    load-server-state-from-file global
+    default-server check {pace} init-addr libc,none
+{own}{_authority(config)}{clients}"""
+
+
+def render_metrics(config: Config) -> str:
+    """The fragment of Prometheus' page: another program may have its port, and then the listeners go on without it."""
+    return f"""{MARK}{METRICS}
+frontend {METRICS}{f" from {ALL}" if config.connection_log else ""}
+    mode http
+    bind 127.0.0.1:{config.metrics_port}
+    maxconn {SCRAPERS}
+    timeout client 10s
+    http-request use-service prometheus-exporter if {{ path /metrics }}
+    http-request return status 404
+"""
+
+
+def _authority(config: Config) -> str:
+    """The frontend that HAProxy's own checks ask who may be written to.
+
+    successor: after a reload the old worker counts no servers any more (be_usable_srv), so it passes the question on to the new one.
+    """
+    return f"""frontend authority
+    mode http
+    maxconn @QUESTIONS@
+    timeout client 5s
+    bind {config.authority}{" mode 600" if config.authority.startswith("unix") else ""}
+    http-request set-var(txn.need) path,field(2,/)
+    http-request set-var(txn.node) path,field(3,/)
+    http-request set-var(txn.lease) var(txn.node),table_gpt0(lease)
+    http-request set-var(txn.votes) str(vote:),concat(,txn.node),nbsrv
+    http-request set-var(txn.role) str(role:),concat(,txn.node),nbsrv
+    http-request set-var(txn.claim) str(claim:),concat(,txn.node),nbsrv
+    http-request set-var(txn.was) str(was:),concat(,txn.node),nbsrv
+    http-request set-var(txn.claims) var(txn.role),add(txn.claim),add(txn.was)
+    http-request return status 503 if {{ var(txn.lease) -m int eq 2 }}
+    http-request return status 200 if {{ var(txn.lease) -m int eq 1 }}
+    http-request return status 200 if {{ var(txn.claims) -m int ge 1 }} {{ var(txn.votes),sub(txn.need) -m int ge 0 }}
+    http-request return status 503 if !{{ stopping }}
+    default_backend successor
+backend successor
+    mode http
+    server worker {config.authority} no-check
+backend lease
+    stick-table type string len 640 size 100k expire {config.lease}s store gpt0
+"""
+
+
+def _account(config: Config) -> str:
+    words = {"chroot": config.chroot}
+    words["gid" if config.group.isdecimal() else "group"] = config.group
+    words["uid" if config.user.isdecimal() else "user"] = config.user
+    return "".join(f"    {word} {value}\n" for word, value in words.items() if value)

@@ -17,10 +17,10 @@ from osvc_ha.systems.mongo.plan.start import HANGS, NOWHERE, further, furthest, 
 from osvc_ha.systems.mongo.plan.topology import primary
 from osvc_ha.systems.mongo.state import Actual, Desired, Health, MemberView
 
-from . import bootstrap, folder, handover, log, parameters, process, reconfig, renewal, seedlist, takeover
+from . import folder, handover, process, reconfig, seedlist, settings
 from .process import find_process
-from .read_back import in_force
 from .reading import look
+from .settings import in_force
 
 __all__ = ["apply", "observe"]
 
@@ -49,10 +49,10 @@ def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
         raise ObserveError(f"mongod on {here.node}: {here.trouble}; {_stranger(config, here, host) or WAY_OUT[here.health]}")
     if not here.serves or here.set_name != config.replica_set:
         return actual
-    tuning = parameters.Parameters(wanted, host).observe(cluster.object(config.path))
+    tuning = settings.Parameters(wanted, host).observe(cluster.object(config.path))
     # While a node is silent, a takeover may wait for this look.
     own = {} if wanted.silent else in_force(wanted, host)
-    return replace(actual, tuning=tuning, renewals=renewal.renewals(wanted, host), in_force=own)
+    return replace(actual, tuning=tuning, renewals=settings.renewals(wanted, host), in_force=own)
 
 
 def _stranger(config: Config, here: MemberView, host: Host) -> str:
@@ -106,14 +106,10 @@ def _carry_out(config: Config, steps: tuple[Step, ...], host: Host) -> str:
 Do = Callable[[Config, Step, Host], None]
 DO: Mapping[str, Do] = {
     **folder.DO,
-    **log.DO,
-    **parameters.DO,
     **process.DO,
-    **bootstrap.DO,
+    **settings.DO,
     **reconfig.DO,
-    **renewal.DO,
     **handover.DO,
-    **takeover.DO,
     **seedlist.DO,
     **dict.fromkeys(WAITS, settle),
 }

@@ -3,22 +3,233 @@
 from __future__ import annotations
 
 import contextlib
+import errno
 import os
+import queue
 import re
+import socket
+import threading
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from typing import Any
+from dataclasses import dataclass, field
+from enum import Enum
+from typing import Any, List, NamedTuple, Optional, Tuple, TypeVar
 from urllib.parse import quote
 
+from osvc_ha.cluster.addresses import is_loopback
 from osvc_ha.machine import distance
 from osvc_ha.machine.extras import preload
 from osvc_ha.machine.parallel import of_each
+from osvc_ha.planner.errors import HaError
 from osvc_ha.planner.round_trips import NEAR
+from osvc_ha.planner.values import Tls
 
-from . import kept
-from .aside import Aside
-from .parts import AUTHENTICATION_FAILED, Fault, Peer, Trouble
-from .reaching import knock, listens, unreached
+# Whom a conversation is with, and what may go wrong in it.
+
+# https://github.com/mongodb/mongo/blob/master/src/mongo/base/error_codes.yml
+UNAUTHORIZED, AUTHENTICATION_FAILED = 13, 18
+DENIED = frozenset({UNAUTHORIZED, AUTHENTICATION_FAILED})
+# pymongo's words.
+HUNG_UP = "connection closed"
+
+
+class Fault(Enum):
+    """Why there is no answer. REFUSED alone means that nothing runs there."""
+
+    REFUSED = "refused"
+    UNRESOLVED = "unresolved"
+    SILENT = "silent"
+    TLS = "tls"
+    LOGIN = "login"
+    COMMAND = "command"
+
+
+class Trouble(HaError):
+    """What went wrong in a conversation. words: the server's own. code: the server's number for it, 0 when it said none."""
+
+    def __init__(self, fault: Fault, words: str, code: int = 0) -> None:
+        super().__init__(words)
+        self.fault, self.words, self.code = fault, words, code
+
+    @property
+    def hung_up(self) -> bool:
+        """It accepted the connection and ended it without a word: a mongod that ends, or one with TLS that was asked without."""
+        return self.fault is Fault.SILENT and HUNG_UP in self.words
+
+    @property
+    def denied(self) -> bool:
+        """It is there, and does not let us in."""
+        return self.fault in (Fault.LOGIN, Fault.TLS) or self.code in DENIED
+
+
+@dataclass(frozen=True)
+class Peer:
+    """Whom to ask, and as whom. host: also the path of a unix socket, then with port 0.
+
+    tls: its cert has the key, too; None for no TLS.
+    no_login: why there is no password to log in with, or "".
+    """
+
+    host: str
+    port: int
+    username: str = ""
+    password: str = field(default="", repr=False)
+    auth_source: str = "admin"
+    tls: Optional[Tls] = None
+    no_login: str = ""
+
+    @property
+    def local(self) -> bool:
+        """Does mongod take us for somebody at its own machine?"""
+        return self.host.startswith("/") or is_loopback(self.host)
+
+    def __str__(self) -> str:
+        if self.host.startswith("/"):
+            return self.host
+        return f"[{self.host}]:{self.port}" if ":" in self.host else f"{self.host}:{self.port}"
+
+
+# A thread for what cannot be told to stop: a resolver that hangs, a library that waits. Who asks it waits no longer than it wants.
+
+ResultT = TypeVar("ResultT")
+
+
+class Aside:
+    """One thread, which does one thing after the other. It is left behind when somebody has waited long enough, and ends on its own."""
+
+    def __init__(self) -> None:
+        self._jobs: queue.SimpleQueue[Optional[Callable[[], None]]] = queue.SimpleQueue()
+        threading.Thread(target=self._work, daemon=True).start()
+
+    def _work(self) -> None:
+        while (job := self._jobs.get()) is not None:
+            job()
+
+    def do(self, job: Callable[[], ResultT], seconds: float) -> ResultT:
+        """What it returns, or the HaError that it raises; TimeoutError after so many seconds."""
+        told: queue.SimpleQueue[Tuple[Optional[ResultT], Optional[HaError]]] = queue.SimpleQueue()
+
+        def run() -> None:
+            try:
+                told.put((job(), None))
+            except HaError as error:
+                told.put((None, error))
+
+        self._jobs.put(run)
+        try:
+            result, error = told.get(timeout=max(0.0, seconds))
+        except queue.Empty as late:
+            raise TimeoutError from late
+        if error is not None:
+            raise error
+        return result  # type: ignore[return-value]
+
+    def end(self, last: Optional[Callable[[], None]] = None) -> None:
+        """After all that it was given, and this. Nobody waits for it."""
+        if last is not None:
+            self._jobs.put(last)
+        self._jobs.put(None)
+
+
+# Clients of far members, kept between two conversations: a new one takes six round trips until it has logged in.
+
+# An open connection does not notice that its login has been changed.
+OLDEST_SECONDS = 3600.0
+
+
+class Kept(NamedTuple):
+    """A MongoClient that has logged in, and when it was made."""
+
+    peer: Peer
+    client: Any
+    made: float
+
+
+_idle: List[Kept] = []
+_lock = threading.Lock()
+
+
+def take(peer: Peer) -> Optional[Kept]:
+    """One that nobody else uses. One that has lost its server would wait half a second before it looks for it again, so it is closed."""
+    with _lock:
+        spent = [one for one in _idle if time.monotonic() - one.made > OLDEST_SECONDS or not one.client.nodes]
+        _idle[:] = [one for one in _idle if not any(one is other for other in spent)]
+        found = next((_idle.pop(number) for number, one in enumerate(_idle) if one.peer == peer), None)
+    for one in spent:
+        threading.Thread(target=one.client.close, daemon=True).start()
+    return found
+
+
+def give_back(one: Kept) -> None:
+    """After a conversation without trouble."""
+    with _lock:
+        _idle.append(one)
+
+
+# Does a mongod's port take connections? That also measures how far it is.
+
+
+def listens(peer: Peer, seconds: float = 0.5) -> bool:
+    """Does anything accept connections there?"""
+    trouble = unreached(peer, seconds)
+    return trouble is None or trouble.fault not in (Fault.REFUSED, Fault.UNRESOLVED)
+
+
+def unreached(peer: Peer, seconds: float = 0.5) -> Optional[Trouble]:
+    """Why no connection gets there; None when one does."""
+    aside = Aside()
+    try:
+        knock(peer, aside, time.monotonic() + seconds)
+    except Trouble as trouble:
+        return trouble
+    finally:
+        aside.end()
+    return None
+
+
+def knock(peer: Peer, aside: Aside, give_up: float) -> None:
+    """A connection, and its end; of several addresses the first that takes one. Trouble when there is none by then."""
+    began = time.monotonic()
+    try:
+        places = aside.do(lambda: _addresses(peer), give_up - began)
+    except TimeoutError as late:
+        words = f"{peer}: no answer within {give_up - began:.3g} s: the name {peer.host} does not resolve here"
+        raise Trouble(Fault.UNRESOLVED, words) from late
+    give_up = distance.allow(give_up, 1.5, peer.host)
+    try:
+        aside.do(lambda: _connect(peer, places, give_up), give_up - time.monotonic())
+    except TimeoutError as late:
+        raise Trouble(Fault.SILENT, f"{peer}: timed out") from late
+
+
+def _addresses(peer: Peer) -> List[Tuple[int, Any]]:
+    """(family, where) for a socket."""
+    if peer.host.startswith("/"):
+        return [(socket.AF_UNIX, peer.host)]
+    try:
+        return [(family, where) for family, _, _, _, where in socket.getaddrinfo(peer.host, peer.port, type=socket.SOCK_STREAM)]
+    except (socket.gaierror, UnicodeError) as error:
+        words = error.strerror if isinstance(error, OSError) else error
+        raise Trouble(Fault.UNRESOLVED, f"{peer}: {words}: the name {peer.host} does not resolve here") from error
+
+
+def _connect(peer: Peer, places: Sequence[Tuple[int, Any]], give_up: float) -> None:
+    refused: Optional[OSError] = None
+    for number, (family, where) in enumerate(places):
+        try:
+            with socket.socket(family) as probe:
+                # So that one which leads nowhere leaves time for the next.
+                probe.settimeout(max(0.01, (give_up - time.monotonic()) / (len(places) - number)))
+                probe.connect(where)
+                distance.note(peer.host, distance.of_connection(probe))
+                return
+        except OSError as error:
+            refused = error
+    assert refused is not None
+    # A host without the port refuses; a host that is gone, or a firewall, says nothing or that there is no way.
+    fault = Fault.REFUSED if refused.errno in (errno.ECONNREFUSED, errno.ENOENT) else Fault.SILENT
+    raise Trouble(fault, f"{peer}: {refused.strerror or refused}") from refused
+
 
 __all__ = ["Fault", "Peer", "Session", "Trouble", "is_writable", "listens", "options_of", "session", "unreached"]
 
@@ -125,10 +336,10 @@ def session(peer: Peer, seconds: float = LOOK_SECONDS, login: bool = True) -> It
             raise Trouble(Fault.LOGIN, f"{peer}: {peer.no_login}")
         give_up = distance.allow(give_up, TO_BEGIN, peer.host)
         keeps = seconds <= LOOK_SECONDS and distance.round_trip(peer.host) > NEAR
-        old = kept.take(peer) if keeps else None
+        old = take(peer) if keeps else None
         keeps = keeps and (login or old is not None or not peer.username)
         patience = distance.allow(LOOK_SECONDS, TO_BEGIN, peer.host) if keeps else max(0.05, give_up - time.monotonic())
-        one = old or kept.Kept(peer, _client(peer, ends.enter_context(_place(peer)), patience, login, keeps), time.monotonic())
+        one = old or Kept(peer, _client(peer, ends.enter_context(_place(peer)), patience, login, keeps), time.monotonic())
     except Trouble:
         distance.note_silence(peer.host)
         aside.end(ends.close)
@@ -138,7 +349,7 @@ def session(peer: Peer, seconds: float = LOOK_SECONDS, login: bool = True) -> It
         yield talk
     finally:
         if keeps and not talk.broken:
-            kept.give_back(one)
+            give_back(one)
         else:
             # That asks the server to forget our sessions, and waits for it.
             ends.callback(one.client.close)

@@ -13,7 +13,7 @@ from osvc_ha.planner.errors import ObserveError
 from osvc_ha.systems.mongo.config import Config
 from osvc_ha.systems.mongo.state.mongod_conf import bind, render_mongod
 
-from .aside import Aside
+from .link import Aside
 
 RESOLVE_SECONDS = 1.0
 

@@ -1,4 +1,4 @@
-"""When the members last heard from a node: ``unheard``. The follower of another node asks this when that node is silent."""
+"""For the follower: who is the primary, when the members last heard from it, and when they have elected another."""
 
 from __future__ import annotations
 
@@ -15,10 +15,34 @@ from osvc_ha.systems.mongo.plan.topology import primary
 from osvc_ha.systems.mongo.state import Actual
 from osvc_ha.systems.mongo.state.setconfig import same_host
 
-from . import elections
-from .link import Peer, Trouble, session
-from .peers import peer_at
+from .link import LOOK_SECONDS, Peer, Trouble, session
+from .peers import own_peer, peer_at
 from .reading import mapping
+
+# A member answers ``hello`` when the set has changed, if it is asked to wait for that (4.4 and later): ``after``.
+
+WAIT_SECONDS = 60.0
+
+
+def after(config: Config, cluster: Cluster, host: Host, heard: str) -> str:
+    """Wait until this node's member knows another primary or configuration than ``heard``, a minute at most, and return what it knows.
+
+    "" from a member that cannot wait. Trouble when it does not answer.
+    """
+    wanted = desired(config, cluster, Verb.STOP)
+    with session(own_peer(config, wanted.member_at(wanted.local), host), WAIT_SECONDS + LOOK_SECONDS, login=False) as talk:
+        reply = talk.ask("hello")
+        if heard and _version(reply) == heard:
+            reply = talk.ask("hello", topologyVersion=reply["topologyVersion"], maxAwaitTimeMS=int(1000 * WAIT_SECONDS))
+        return _version(reply)
+
+
+def _version(reply: Mapping[str, Any]) -> str:
+    """Which state of the set that is: it is counted, anew by each process."""
+    return str(reply.get("topologyVersion", ""))
+
+
+# When the members last heard from a node: ``unheard``. The follower of another node asks this when that node is silent.
 
 ASK_SECONDS = 0.5
 
@@ -71,4 +95,4 @@ def is_unheard(status: Mapping[str, Any], silent: str, seconds: float) -> bool:
     return float(status["date"]) - last >= max(seconds, 1.25 * float(status.get("heartbeatIntervalMillis", 2000)) / 1000)
 
 
-NEIGHBOURS: Neighbours[Config, Actual] = Neighbours(head, place, unheard, elections.after, hangs_up=True)
+NEIGHBOURS: Neighbours[Config, Actual] = Neighbours(head, place, unheard, after, hangs_up=True)

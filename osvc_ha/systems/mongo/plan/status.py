@@ -7,15 +7,40 @@ from typing import Optional, Tuple
 
 from osvc_ha.planner.measures import Group, Measures
 from osvc_ha.planner.renewal import renewal_notes
+from osvc_ha.planner.tuning import InForce, differences
 from osvc_ha.planner.types import Facts, Verb
 from osvc_ha.systems.mongo.state import Actual, Desired, Health, Member, SetConfig
 from osvc_ha.systems.mongo.state.setconfig import MARK
 
-from .differences import unlike
 from .names import old_names
 from .problems import blocked, electing, late, leaderless, stale, stranger, two_sets, unread
 from .takeover import hindrance
 from .topology import configuration, lag, member_of, newest, primary, seen_by_primary, unheard, where
+
+# Each difference between the keywords and this node's mongod, and between the members, as a sentence.
+
+
+def unlike(actual: Actual, desired: Desired) -> Iterator[str]:
+    """What the plans do not correct, because it needs a restart, or because a person may have set it."""
+    config = desired.config
+    restart = f"`osvc-ha restart {config.path} --yes` applies it"
+    resize = f'run db.adminCommand({{"replSetResizeOplog": 1, "size": {config.oplog_mb}}}) there'
+    for keyword, wanted, remedy in (
+        ("cache_mb", config.cache_mb, restart),
+        ("bind", config.bind, restart),
+        ("quiet", str(config.quiet).lower(), restart),
+        ("keyfile", config.named("keyfile"), restart),
+        ("tls_ca", config.tls and config.named("tls_ca"), restart),
+        ("tls_cert_key", config.tls and config.named("tls_cert_key"), restart),
+        ("oplog_mb", config.oplog_mb, resize),
+        ("election_timeout", config.election_timeout, "change the keyword, or settings.electionTimeoutMillis of the replica set"),
+    ):
+        found = actual.in_force.get(keyword, str(wanted))
+        if wanted and found != str(wanted):
+            yield f"{keyword} should be {wanted}, but mongod on {actual.local} runs with {found or 'none'}; {remedy}"
+    members = {node: InForce(view.version, view.parameters) for node, view in actual.views.items() if view.serves and view.parameters}
+    yield from differences(members, "mongod.", actual.tuning.asked)
+
 
 MOST_SKEW = 5.0
 """Seconds. MongoDB itself tolerates more; log lines, TTL indexes and certificates do not."""

@@ -8,7 +8,7 @@ from dataclasses import replace
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.machine import distance, logs
-from osvc_ha.machine.contained import pid_at
+from osvc_ha.machine.port_holders import pid_at
 from osvc_ha.machine.postgres_programs import major_of, programs_for
 from osvc_ha.machine.processes import age_of
 from osvc_ha.planner.errors import ObserveError

@@ -7,20 +7,52 @@ import re
 import shutil
 import signal
 from pathlib import Path
+from typing import Dict
 
 from osvc_ha.host import Host
 from osvc_ha.machine import extras, processes
-from osvc_ha.machine.accounts import own_folder, run_as
+from osvc_ha.machine.accounts import own_folder, plain_environment, run_as
 from osvc_ha.machine.port_holders import who_listens
 from osvc_ha.machine.secret_files import write_secret
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.planner.types import Step
 from osvc_ha.systems.patroni.config import BACKUP_LOG, DATA, ETCD_CA, ETCD_CERT, HOME, LOG, STARTED, TLS_CA, TLS_CERT, YML, Config
 from osvc_ha.systems.patroni.state import Actual, Desired, Disk
+from osvc_ha.systems.patroni.state.archive import SEGMENT, position
 from osvc_ha.systems.patroni.state.keys import Position
 
 from . import process
-from .position import read_position
+
+# How new the data of a stopped PostgreSQL is.
+
+LSN = r"[0-9A-F]+/[0-9A-F]+"
+WAL_SECONDS = "15"
+
+
+def read_control(config: Config, data: Path, host: Host) -> Dict[str, str]:
+    """The control file of a data directory, in the words of pg_controldata; {} when it has none."""
+    told = host.run([f"{config.programs}/pg_controldata", str(data)], env=plain_environment("")).out
+    return {key: value.strip() for key, _, value in (line.partition(":") for line in told.splitlines())}
+
+
+def read_position(config: Config, exactly: bool, host: Host) -> Position:
+    """The control file knows only the last checkpoint. exactly: read the WAL from there to its end."""
+    data, variables = config.file(DATA), plain_environment("")
+    control = read_control(config, data, host)
+    system = control.get("Database system identifier", "")
+    timelines = [int(name[:8], 16) for name in host.names(data / "pg_wal") if SEGMENT.match(name)] if system and exactly else []
+    if not timelines:
+        return Position(system)
+    timeline = max(timelines)
+    forks = re.findall(rf"^\d+\s+({LSN})", host.read(data / "pg_wal" / f"{timeline:08X}.history", lossy=True) or "", re.MULTILINE)
+    begin = max(control["Latest checkpoint location"], *forks, "0/0", key=position)
+    # pg_waldump ends with 1 at the end of the WAL. Its last record does not count when `timeout` has ended it.
+    script = '{ timeout "$@"; echo "code $?"; } | tail -n 2'
+    dump = [f"{config.programs}/pg_waldump", "-p", str(data / "pg_wal"), "-t", str(timeline), "-s", begin]
+    end = host.run(["sh", "-c", script, "sh", WAL_SECONDS, *dump], float(WAL_SECONDS) + 2, env=variables).out
+    last = re.search(rf"lsn: ({LSN}).*\ncode 1\n", end)
+    return Position(system, timeline, position(last[1]) if last else 0, "standby.signal" not in host.names(data))
+
 
 WRITTEN = (ETCD_CA, ETCD_CERT, TLS_CA, TLS_CERT, STARTED, YML)
 RULES, KEPT = ("pg_hba.conf", "pg_ident.conf"), ".before-patroni"

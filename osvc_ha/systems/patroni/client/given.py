@@ -17,7 +17,7 @@ from osvc_ha.planner.secrecy import in_document
 from osvc_ha.planner.values import at
 from osvc_ha.systems.patroni.config import ETCD_CA, ETCD_CERT, TLS_CA, TLS_CERT, YML, Config
 from osvc_ha.systems.patroni.state import Given
-from osvc_ha.systems.patroni.state.places import MAPS, RULES
+from osvc_ha.systems.patroni.state.parameters import MAPS, RULES
 from osvc_ha.systems.patroni.state.rendering import MARK
 
 SECTIONS = ("bootstrap", "citus", "ctl", "log", "postgresql", "restapi", "tags", "watchdog")

@@ -7,19 +7,24 @@ from collections.abc import Mapping
 from contextlib import suppress
 from typing import Dict, Tuple, Union
 
+from osvc_ha.cluster.addresses import address_of
+from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.machine.http_api import Api, Closed
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.machine.psql import Login
 from osvc_ha.machine.secret_files import read_password
 from osvc_ha.planner.errors import ApplyError, HaError, ObserveError
-from osvc_ha.planner.types import Step
+from osvc_ha.planner.types import Neighbours, Step, Verb
 from osvc_ha.planner.values import Tls, joined
 from osvc_ha.systems.patroni.config import LOG, Config
-from osvc_ha.systems.patroni.state import Answer, Desired, Given, Server, parameters, parse_answer
+from osvc_ha.systems.patroni.plan import desired
+from osvc_ha.systems.patroni.state import Actual, Answer, Desired, Given, Server, parameters, parse_answer
+from osvc_ha.systems.patroni.state.keys import LEADER
 from osvc_ha.systems.patroni.state.parameters import InForce
 
 from .given import in_force
+from .store import open_keys
 
 STRAY_SECONDS = 1.0
 # PostgreSQL counts no failure for an archive_command that hangs, or that is not found. Its files wait all the same.
@@ -127,6 +132,44 @@ def _wake(desired: Desired, step: Step, host: Host) -> None:
     status, _ = api.call("PATCH", "/config", {"osvc_ha_wake": None}, headers)
     if status != 200:
         raise ApplyError(f"{api.url}/config: answers {status}")
+
+
+# For the follower: who leads, and whether the replicas still hear from that node.
+
+WATCH_SECONDS = 60.0
+# A replica stops streaming after wal_receiver_timeout, which is node_silence. No clocks are compared.
+DEAF = "SELECT pg_is_in_recovery() AND NOT EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming' AND conninfo <> '')"
+LED = "leader "
+
+
+def head(config: Config, cluster: Cluster, actual: Actual) -> str:
+    """The leader's node."""
+    return actual.stored.leader if actual.stored.leader in cluster.nodes else ""
+
+
+def place(config: Config, cluster: Cluster, node: str) -> Tuple[str, int]:
+    """Its PostgreSQL."""
+    return address_of(cluster.node(node), cluster.resolved), config.port
+
+
+def unheard(config: Config, cluster: Cluster, node: str, host: Host) -> Tuple[int, int]:
+    """How many replicas get nothing from a leader, and how many members there are."""
+    wanted = desired(config, cluster, Verb.FOLLOW)
+
+    def is_deaf(other: str) -> bool:
+        with suppress(HaError):
+            return login(config, host).ask(wanted.addresses[other], config.port, DEAF, host) == "t"
+        return False
+
+    return sum(of_each(is_deaf, set(wanted.asked) - {node}).values()), len(wanted.scope)
+
+
+def elections(config: Config, cluster: Cluster, host: Host, heard: str) -> str:
+    """Wait until the leader key changes."""
+    return LED + open_keys(desired(config, cluster, Verb.FOLLOW), host).after(LEADER, heard.removeprefix(LED), WATCH_SECONDS)
+
+
+NEIGHBOURS: Neighbours[Config, Actual] = Neighbours(head, place, unheard, elections)
 
 
 DO = {"wake": _wake, "switchover": _switchover}

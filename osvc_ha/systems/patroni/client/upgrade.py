@@ -14,7 +14,7 @@ from osvc_ha.systems.patroni.config import DATA, HOME, Config
 from osvc_ha.systems.patroni.state import Actual, Desired
 from osvc_ha.systems.patroni.state.keys import BEGIN, FIRST, HAS, INITIALIZE
 
-from .position import read_control, read_position
+from .disk import read_control, read_position
 from .store import keys_of
 
 SECONDS = 86400.0

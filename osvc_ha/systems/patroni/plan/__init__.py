@@ -5,8 +5,8 @@ Theory.
 1. *Patroni elects.* osvc_ha starts and ends processes, and keeps the configuration equal to the keywords. It never promotes.
 2. *Commits wait for a replica*, and etcd's key `sync` says for which. Only a member that provably has them all may lead.
 3. *An etcd that does not know the cluster protects nothing.* Whoever starts first would lead, and the others would be rewound to its
-   data. So then no Patroni with data is started until all nodes have compared theirs (first.py).
-4. *A leader key is freed only where Patroni would free it, or wait for its ttl* (takeover.py). That begins an election; it decides none.
+   data. So then no Patroni with data is started until all nodes have compared theirs (start.py).
+4. *A leader key is freed only where Patroni would free it, or wait for its ttl* (follow.py). That begins an election; it decides none.
 5. *A leader stops only when a replica can take over*, or when no other instance stays (stop.py).
 6. *A start that needs others succeeds*, with a warning, after ready_timeout. An agent stops what has failed to start, and a copy of a
    large database would then never end.
@@ -26,11 +26,10 @@ from osvc_ha.planner.values import joined
 from osvc_ha.systems.patroni.config import Config
 from osvc_ha.systems.patroni.state import Actual, Desired
 
-from .follow import follow
+from .follow import follow, takeover
 from .start import start
 from .status import facts, notes
 from .stop import stop, unprovision
-from .takeover import takeover
 
 __all__ = ["desired", "facts", "guard", "notes", "plan"]
 

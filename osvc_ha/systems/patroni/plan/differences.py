@@ -13,8 +13,18 @@ from typing import Any, Dict, List, NamedTuple, Tuple
 from osvc_ha.planner.values import at
 from osvc_ha.systems.patroni.config import LOG
 from osvc_ha.systems.patroni.state import Actual, Desired
-from osvc_ha.systems.patroni.state.parameters import OF_THE_SESSION, InForce, Parameter, rules_in, spelled
-from osvc_ha.systems.patroni.state.places import IN_ETCD, LEAST, is_private, merged, place
+from osvc_ha.systems.patroni.state.parameters import (
+    IN_ETCD,
+    LEAST,
+    OF_THE_SESSION,
+    InForce,
+    Parameter,
+    is_private,
+    merged,
+    place,
+    rules_in,
+    spelled,
+)
 from osvc_ha.systems.patroni.state.rendering import REPLICATOR, by_hand, dynamic, postgresql
 
 # Those resources -> Patroni's default.

@@ -33,7 +33,7 @@ def change(key: str, new: Optional[str], why: str, actual: Actual, desired: Desi
 
 
 def release(why: str, actual: Actual, desired: Desired) -> Plan:
-    """Free the leader key, and keep its holder from changing `sync` (takeover.py)."""
+    """Free the leader key, and keep its holder from changing `sync` (follow.py)."""
     return change(LEADER, None, why, actual, desired, *({"sync"} & actual.stored.raw.keys()))
 
 

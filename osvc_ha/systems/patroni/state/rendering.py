@@ -17,7 +17,7 @@ from osvc_ha.systems.patroni.config import DATA, ETCD_CA, ETCD_CERT, HOME, TLS_C
 
 from . import Actual, Desired
 from .keys import CONFIG, FIRST, RESTORE
-from .places import Document, Placed, merged, place
+from .parameters import Document, Placed, merged, place
 
 MARK = "# Written by osvc_ha. Edits are lost; use the keyword `settings`.\n"
 REPLICATOR = "replicator"

@@ -21,8 +21,7 @@ from osvc_ha.systems.postgres.state.processes import Found, sort_out
 from . import creating, process
 from .asking import ask, lacking
 from .directory import look, progress, stay
-from .machine import machine, other_directory
-from .scanning import HUNG, processes, served_instead, unit_of
+from .machine import HUNG, machine, other_directory, processes, served_instead, unit_of
 
 __all__ = ["apply", "observe"]
 

@@ -17,9 +17,9 @@ from osvc_ha.planner.types import Step
 from osvc_ha.planner.values import hba_range
 from osvc_ha.systems.postgres.config import Config
 
-from .account import as_owner, environment
+from .asking import as_owner, environment
 from .directory import mounted
-from .scanning import running
+from .machine import running
 
 INITDB_SECONDS = 300.0
 SECRETS = Path("/run/osvc_ha/postgres")

@@ -12,9 +12,8 @@ from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError, ObserveError
 from osvc_ha.systems.postgres.config import Config
 from osvc_ha.systems.postgres.state import Directory, Folder
-from osvc_ha.systems.postgres.state.pidfile import PidFile, parse_pid_file
 from osvc_ha.systems.postgres.state.places import Places, is_below, left_behind, parse_places
-from osvc_ha.systems.postgres.state.processes import Process, progress_of, recovering
+from osvc_ha.systems.postgres.state.processes import PidFile, Process, parse_pid_file, progress_of, recovering
 from osvc_ha.systems.postgres.state.replies import parse_mounts, parse_peek
 
 PEEK_SECONDS = 5.0

@@ -8,8 +8,8 @@ from typing import Optional, Tuple
 
 from osvc_ha.planner.types import Verb
 from osvc_ha.systems.postgres.config import Config
-from osvc_ha.systems.postgres.state.pidfile import PidFile
 from osvc_ha.systems.postgres.state.places import Link
+from osvc_ha.systems.postgres.state.processes import PidFile
 
 GIGABYTE = 1024**3
 

@@ -10,8 +10,8 @@ from typing import Any, Dict, Tuple
 from osvc_ha.machine.mounts import mount_points
 from osvc_ha.planner.errors import ObserveError
 from osvc_ha.systems.postgres.state import Answer, Directory, Folder, Kind
-from osvc_ha.systems.postgres.state.pidfile import parse_pid_file
 from osvc_ha.systems.postgres.state.places import Places, parse_links
+from osvc_ha.systems.postgres.state.processes import parse_pid_file
 
 # How many names are shown of a folder that is no data directory.
 SHOWN = 3

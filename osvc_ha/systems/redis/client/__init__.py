@@ -9,22 +9,22 @@ from typing import Tuple
 
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
-from osvc_ha.machine.contained import pid_at
 from osvc_ha.machine.daemon import Refused
+from osvc_ha.machine.port_holders import pid_at
 from osvc_ha.planner.errors import ApplyError, ObserveError
 from osvc_ha.planner.types import Step, Verb
 from osvc_ha.sentinel.haproxy_push import backends_of, group_id
 from osvc_ha.systems.redis.config import Config
 from osvc_ha.systems.redis.plan import desired
-from osvc_ha.systems.redis.plan.causes import behind
-from osvc_ha.systems.redis.state import Actual, Desired, Door
+from osvc_ha.systems.redis.plan.status import behind
+from osvc_ha.systems.redis.state import Actual, Desired, Proxy
 
-from . import directives, folders, process, readdress, renewal, settings, switching, takeover
+from . import directives, folders, process, renewal, settings, switching, takeover
+from .directives import read_back
 from .log import replication_errors
 from .peers import server_peer
-from .read_back import read_back
+from .process import known_strangers, refuse_unheard
 from .reading import observe_authority, observe_group
-from .unanswered import known_strangers, refuse_unheard
 
 __all__ = ["apply", "doors", "observe", "observe_authority"]
 
@@ -34,7 +34,7 @@ def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
     wanted = desired(config, cluster, Verb.FOLLOW)
     actual = observe_group(config, wanted.local, wanted.addresses, host, wanted.dead, wanted.silent)
     logged = replication_errors(folders.server_directory(config)) if behind(actual) else ()
-    disk = replace(folders.disk(config, host), logged=logged, former=tuple(readdress.former_addresses(wanted, host)))
+    disk = replace(folders.disk(config, host), logged=logged, former=tuple(process.former_addresses(wanted, host)))
     found = replace(actual, disk=disk, doors=doors(config, host))
     at = wanted.addresses[wanted.local]
     refuse_unheard(config, found, at, cluster, host)
@@ -54,12 +54,12 @@ def _with_pids(config: Config, actual: Actual, at: str, host: Host) -> Actual:
     return replace(actual, servers={**actual.servers, here.node: here}, sentinels={**actual.sentinels, watcher.node: watcher})
 
 
-def doors(config: Config, host: Host) -> Tuple[Door, ...]:
+def doors(config: Config, host: Host) -> Tuple[Proxy, ...]:
     """The HAProxies of this node that answer."""
     found = []
     for socket in config.haproxy_sockets:
         try:
-            found.append(Door(socket, tuple(backends_of(host, socket, group_id(config.path, config.group)))))
+            found.append(Proxy(socket, tuple(backends_of(host, socket, group_id(config.path, config.group)))))
         except ObserveError:
             # HAProxy's own checks do without us; that it is down is its own resource's status.
             continue
@@ -67,16 +67,7 @@ def doors(config: Config, host: Host) -> Tuple[Door, ...]:
 
 
 Do = Callable[[Config, Step, Host], None]
-DO: Mapping[str, Do] = {
-    **directives.DO,
-    **folders.DO,
-    **process.DO,
-    **readdress.DO,
-    **renewal.DO,
-    **settings.DO,
-    **switching.DO,
-    **takeover.DO,
-}
+DO: Mapping[str, Do] = {**directives.DO, **folders.DO, **process.DO, **renewal.DO, **settings.DO, **switching.DO, **takeover.DO}
 
 
 def apply(config: Config, step: Step, host: Host) -> None:

@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+import os
+import time
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
-from typing import Tuple
+from pathlib import Path
+from typing import Dict, Tuple
 
 from osvc_ha.host import Host
 from osvc_ha.machine.daemon import Refused
@@ -13,20 +16,63 @@ from osvc_ha.planner.errors import ApplyError
 from osvc_ha.planner.types import Step
 from osvc_ha.sentinel.connections import Peer, links
 from osvc_ha.systems.redis.config import Config
-from osvc_ha.systems.redis.plan.causes import causes
 from osvc_ha.systems.redis.plan.roles import Move, moved_master, named_master, part
 from osvc_ha.systems.redis.plan.settings import monitor_step
-from osvc_ha.systems.redis.plan.status import missing
+from osvc_ha.systems.redis.plan.status import causes, missing
 from osvc_ha.systems.redis.plan.steps import at_sentinel
 from osvc_ha.systems.redis.state import Actual, Desired, Health
 from osvc_ha.systems.redis.state.replies import parse_info
 
-from .ages import ages, announce_age
 from .folders import disk, server_directory
 from .log import replication_errors
 from .peers import ACT_SECONDS, sentinel_peer, server_peer, tell
 from .process import end_sentinel, end_server, refuse_ended
 from .reading import observe_group
+
+# When the data of each member was last written. Redis does not tell, so each START tells the others while it waits for its role:
+# by a subscription on its own server, which ends with it.
+
+ASK_SECONDS = 0.5
+
+
+def announce_age(config: Config, peer: Peer) -> Peer:
+    """Say on this node's server how old its data is. The connection to ``drop`` when that is of no use any more."""
+    told = replace(peer, lane="age")
+    links().ask({told: [("SUBSCRIBE", f"{_channel(config)}{_last_written(server_directory(config))}")]}, ASK_SECONDS)
+    return told
+
+
+def ages(config: Config, peers: Mapping[str, Peer]) -> Dict[str, str]:
+    """Node -> when its data was last written, of those that say so."""
+    answers = links().ask({peer: [("PUBSUB", "CHANNELS", f"{_channel(config)}*")] for peer in peers.values()}, ASK_SECONDS)
+    found = {}
+    for node, peer in peers.items():
+        answer = answers[peer]
+        if isinstance(answer, list) and isinstance(answer[0], list) and answer[0]:
+            found[node] = str(answer[0][0])[len(_channel(config)) :]
+    return found
+
+
+def _channel(config: Config) -> str:
+    return f"osvc_ha:written:{config.group}:"
+
+
+def _last_written(folder: Path) -> str:
+    newest = max(_times(folder), default=0.0)
+    return time.strftime("%Y-%m-%d %H:%M:%S UTC", time.gmtime(newest)) if newest else "never"
+
+
+def _times(folder: Path) -> Iterable[float]:
+    for where, _, names in os.walk(folder):
+        for name in names:
+            if ".aof" in name or name.endswith(".rdb"):
+                try:
+                    found = os.stat(os.path.join(where, name))
+                except OSError:
+                    continue
+                if found.st_size and not name.endswith(".manifest"):
+                    yield found.st_mtime
+
 
 POLL = 0.1
 LOADING_SECONDS = 10.0

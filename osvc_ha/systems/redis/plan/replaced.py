@@ -34,7 +34,7 @@ from typing import Tuple
 
 from osvc_ha.planner.types import Plan, Step
 from osvc_ha.sentinel.authority import View, authority, named
-from osvc_ha.systems.redis.state import Actual, Desired, Door, Health, Server
+from osvc_ha.systems.redis.state import Actual, Desired, Health, Proxy, Server
 
 from .steps import at_server
 from .stop import handover_plan, release
@@ -53,7 +53,7 @@ def leaders(node: str, view: View) -> Tuple[str, ...]:
     return tuple(vote.sentinel for vote in view.votes if vote.elected and vote.master == node)
 
 
-def next_steps(view: View, desired: Desired, begun: Collection[str] = (), led: Collection[str] = (), doors: Tuple[Door, ...] = ()) -> Next:
+def next_steps(view: View, desired: Desired, begun: Collection[str] = (), led: Collection[str] = (), doors: Tuple[Proxy, ...] = ()) -> Next:
     """begun: the steps, by name, since the event. led: the ``leaders`` of all looks since then. doors: the HAProxies of this node."""
     node = desired.local
     role = next((claim.role for claim in view.claims if claim.node == node), "")
@@ -91,7 +91,7 @@ def _successor(node: str, view: View) -> str:
     return others[0] if made else ""
 
 
-def _finish(view: View, desired: Desired, doors: Tuple[Door, ...]) -> Plan:
+def _finish(view: View, desired: Desired, doors: Tuple[Proxy, ...]) -> Plan:
     """Without the wait for the Sentinels at its end: nothing here depends on them."""
     servers = {claim.node: Server(claim.node, Health.ANSWERS if claim.role else Health.SILENT, role=claim.role) for claim in view.claims}
     switch = handover_plan(Actual(desired.local, servers, {}, doors=doors), desired)

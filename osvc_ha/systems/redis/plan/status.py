@@ -13,12 +13,96 @@ from typing import Tuple
 from osvc_ha.cluster.our_resources import DOWN_AFTER
 from osvc_ha.planner.measures import Group, Measures
 from osvc_ha.planner.renewal import renewal_notes
+from osvc_ha.planner.tuning import differences
 from osvc_ha.planner.types import Facts
 from osvc_ha.systems.redis.state import Actual, Desired, Health, Sentinel, Server
 
-from .causes import causes
-from .differences import unlike
 from .roles import astray, disagreement, is_astray, named_master
+
+# Why a replica is not in sync, from its side and from its master's.
+#
+# Every node reads what all servers report, but only its own log. So a sentence says which node's status has the rest.
+
+BUFFER = "client-output-buffer-limit"
+LARGER = f"raise it in the service's [env], such as `redis.{BUFFER} = replica 2gb 1gb 300`"
+# What a replica logs when its master closes the connection.
+CUT_OFF = ("connection lost", "Connection reset", "Connection with master lost", "I/O error reading")
+
+
+def behind(actual: Actual) -> Tuple[Server, ...]:
+    """The replicas that have a master in the group, and no link to it."""
+    return tuple(one for one in actual.servers.values() if one.answers and one.master in actual.masters() and not one.link_up)
+
+
+def causes(actual: Actual) -> Iterator[str]:
+    """A sentence for each server that cannot write, and for each side of a replica that is not in sync."""
+    for server in actual.servers.values():
+        if server.unwritten:
+            yield f"redis-server on {server.node} cannot write {server.unwritten}; check the free space of its disk"
+    logged = " / ".join(actual.disk.logged)
+    for replica in behind(actual) if logged else ():
+        if actual.local == replica.master:
+            remedy = f"; the writes during a copy exceed {BUFFER}: {LARGER}" if "output buffer limits" in logged else ""
+            yield f"{replica.node} is not in sync, and its master {actual.local} has logged: {logged}{remedy}"
+        elif actual.local == replica.node:
+            yield f"{replica.node} has logged: {logged}{_other_side(replica, logged)}"
+    if actual.here in behind(actual) and actual.here.copying:
+        yield f"{actual.local} receives a full copy from {actual.here.master}"
+
+
+def _other_side(replica: Server, logged: str) -> str:
+    closed = any(words in logged for words in CUT_OFF)
+    guess = f"; {replica.master} cuts a copy off when the writes meanwhile exceed its {BUFFER}" if closed else ""
+    return f"{guess}; the status on {replica.master} has the master's reason"
+
+
+# Each difference between the keywords and this node's servers, and between the members, as a sentence.
+
+BY_HAND = 'set it by hand: "Passwords and rights" in docs/systems/redis.md'
+EVERYWHERE = "Redis does not replicate users, so run the same ACL SETUSER or ACL DELUSER, and CONFIG REWRITE, on every member"
+
+
+def unlike(actual: Actual, desired: Desired) -> Iterator[str]:
+    """What the plans cannot correct."""
+    yield from _keywords(actual, desired)
+    yield from _users(actual)
+    yield from differences(actual.read_back.settings, "redis.", actual.tuning.asked)
+
+
+def _keywords(actual: Actual, desired: Desired) -> Iterator[str]:
+    """The configurations are written once, so a keyword that is changed later does not reach them."""
+    config, found = desired.config, actual.read_back
+    for what, keyword, file in (
+        ("redis-server", "password_file", config.password_file),
+        ("Sentinel", "sentinel_password_file", config.sentinel_password_file),
+    ):
+        if file and what in found.no_login:
+            yield f"{keyword} is set, but {what} on {actual.local} asks for no password; {BY_HAND}"
+    for keyword, directive, file in (
+        ("tls_ca", "tls-ca-cert-file", config.tls_ca),
+        ("tls_cert", "tls-cert-file", config.tls_cert),
+        ("tls_key", "tls-key-file", config.tls_key),
+    ):
+        if config.tls and found.tls.get(directive, file) != file:
+            yield (
+                f"{keyword}={file}, but redis-server on {actual.local} uses {found.tls[directive] or 'none'}; stop the instance, change "
+                f"{directive} in redis.conf and sentinel.conf, and start it"
+            )
+
+
+def _users(actual: Actual) -> Iterator[str]:
+    users, settings = actual.read_back.users, actual.read_back.settings
+    # Each version writes the same rules in its own way.
+    one_version = len({one.version for one in settings.values()}) == 1
+    for name in sorted({name for known in users.values() for name in known}):
+        have = [node for node in users if name in users[node]]
+        lack = [node for node in users if node not in have]
+        other = [node for node in have if users[node][name] != users[have[0]][name]]
+        if lack:
+            yield f"the user {name} exists on {' and '.join(have)}, but not on {' and '.join(lack)}; {EVERYWHERE}"
+        elif other and one_version:
+            yield f"the user {name} has other passwords or rights on {' and '.join(other)} than on {have[0]}; {EVERYWHERE}"
+
 
 # After a switch Sentinel may wait a whole ping period, 1 s, before it reconnects (sentinelReconnectInstance, last_reconn_time), while
 # sentinelCheckSubjectivelyDown already counts. At 1000 ms some runs showed a second failover.

@@ -13,7 +13,7 @@ Theory.
    in force. A mistake in a label leaves the last good routes of that service, and changes no other.
 6. *The follower changes a file, and only START makes one*: a STOP removes it, and a look that began before must not bring it back.
 7. *Every node gives the same answer*: guards.py.
-8. *A broken link is routed around*: state/detours.py.
+8. *A broken link is routed around*: state/rendering.py.
 """
 
 from __future__ import annotations

@@ -9,8 +9,7 @@ from typing import Dict, List, NamedTuple, Optional, Tuple
 from osvc_ha.cluster.alphabets import shown
 from osvc_ha.systems.traefik.state import UP, Actual, Desired, Known, Refusal, Route, Version, View, mentioned_in, told_by
 
-from .guards import decide
-from .refusals import of_other_routers, of_routes, of_strange_nodes, verdict_of
+from .guards import decide, of_other_routers, of_routes, of_strange_nodes, verdict_of
 
 
 class Content(NamedTuple):

@@ -52,7 +52,7 @@ class Entrance(NamedTuple):
 
 
 # The path of a service, and a port or 0 -> where this node's HAProxy leads to it.
-Door = Callable[[str, int], Entrance]
+FindEntrance = Callable[[str, int], Entrance]
 
 
 class Found(NamedTuple):
@@ -64,7 +64,7 @@ class Found(NamedTuple):
     middlewares: Table = {}
 
 
-def routes_of(owner: Object, local: str, config: Config, door: Door) -> Found:
+def routes_of(owner: Object, local: str, config: Config, door: FindEntrance) -> Found:
     """What the labels of one service ask for on this node."""
     routes: Dict[str, Route] = {}
     problems: List[str] = []
@@ -155,7 +155,7 @@ def _route(owner: Object, name: str, labels: Labels, there: Labels, local: str, 
     )
 
 
-def _through(door: Door, route: Route, labels: Labels) -> Route:
+def _through(door: FindEntrance, route: Route, labels: Labels) -> Route:
     """The route of a service that is no container: by this node's HAProxy, which knows where it runs."""
     options = labels.routers.get(route.name, {})
     service = _service(options, labels.services)

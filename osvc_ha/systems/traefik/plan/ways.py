@@ -10,8 +10,7 @@ from typing import Dict, List, NamedTuple, Optional, Tuple
 from osvc_ha.cluster.addresses import address_of
 from osvc_ha.cluster.alphabets import shown
 from osvc_ha.cluster.labels import Placement, discover, placement_of
-from osvc_ha.cluster.listeners import Listener
-from osvc_ha.cluster.listening import binds_of
+from osvc_ha.cluster.listeners import Listener, binds_of
 from osvc_ha.cluster.types import Cluster, Object
 from osvc_ha.planner.errors import ConfigError
 from osvc_ha.planner.values import is_address, joined

@@ -1,11 +1,9 @@
 """What Traefik's file is, what it should be, and the text in between. Pure."""
 
-from .api import view_of
-from .detours import RELAYS, THROUGH
 from .middlewares import ALLOW_LISTS, Table, Verdict, is_within, judge, proof_of, qualified
 from .parts import STARTING, UP, Actual, Desired, EntryPoint, Known, Refusal, Route, Router, Settings, Version, View
-from .reading import Told, is_ours, routers_in, told_by
-from .rendering import HIGHEST, MARK, RETRIES_STATUS, SIGN, digest_of, dotted, render
+from .reading import Told, is_ours, routers_in, told_by, view_of
+from .rendering import HIGHEST, MARK, RELAYS, RETRIES_STATUS, SIGN, THROUGH, digest_of, dotted, render
 from .rules import BY_RULE, LONGEST, any_of, hosts_in, mentioned_in, names_of, reads_address, refuse_broken
 
 __all__ = [

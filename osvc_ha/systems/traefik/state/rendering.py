@@ -7,17 +7,175 @@ import json
 import re
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from typing import Any, Dict, Optional, Set, Tuple
+from dataclasses import fields
+from typing import Any, Dict, List, Optional, Set, Tuple
 
 from osvc_ha.planner import round_trips
 from osvc_ha.planner.values import joined
 
-from .detours import THROUGH, helpers, name_for, targets
-from .lines import CHECK_EVERY, Entries, Entry, allow_list, line, name_of, options_of, remark, section, short, time_outs
 from .middlewares import proof_of
 from .parts import EntryPoint, Known, Refusal, Route, Settings, Version
 from .rules import any_of, by_pattern, hosts_in
-from .tcp import tcp_lines
+
+# The lines of the file.
+#
+# Each entry is one line of JSON, which is YAML, too: every text stands in quotes, so no word becomes a number or a date. Traefik reads the
+# file as a Go template first, so ``{{`` may stand nowhere.
+
+PLACED = ("nodes", "absent", "leaving", "here", "passed", "via", "unheard")
+# A silent node fails its check within 1.5 s. The third try of a request begins later, so it goes to another node.
+CHECK_EVERY = "500ms"
+
+Entry = Mapping[str, Any]
+Entries = Dict[str, Entry]
+
+
+def section(protocol: str, parts: Mapping[str, Entries], remarks: Mapping[str, str]) -> Iterator[str]:
+    """Traefik refuses a title with nothing below it."""
+    yield f"{protocol}:\n" if parts["routers"] else ""
+    for title, entries in parts.items():
+        yield f"  {title}:\n" if entries else ""
+        for name, entry in entries.items():
+            yield remarks.get(name, "") if title == "routers" else ""
+            yield line(name, entry)
+
+
+def name_of(route: Route) -> str:
+    """Its router's name in the file."""
+    return f"osvc-{route.path.replace('/svc/', '_').replace('/', ':')}_{route.name}"
+
+
+def options_of(route: Route) -> Dict[str, Any]:
+    """What the router takes over from the labels."""
+    found: Dict[str, Any] = {"priority": route.priority}
+    found.update({"entryPoints": list(route.entry_points)} if route.entry_points else {})
+    found.update({"tls": route.tls} if route.tls is not None else {})
+    return found
+
+
+def allow_list(addresses: str) -> Tuple[str, Entry]:
+    """The name and the entry of a middleware that lets in only these networks."""
+    return f"osvc-allow-{short(addresses)}", {"ipAllowList": {"sourceRange": addresses.split(",")}}
+
+
+def short(text: str) -> str:
+    """What stands for a text in a name."""
+    return hashlib.sha256(text.encode()).hexdigest()[:8]
+
+
+def line(name: str, entry: Entry) -> str:
+    """One router, middleware, service or transport."""
+    return f'    "{name}": {as_json(entry)}\n'
+
+
+def remark(route: Route) -> str:
+    """The route as a comment, for ``reading``; without what is as usual, and without the placement, which changes."""
+    told = {one.name: value for one in fields(Route) if (value := getattr(route, one.name)) != one.default and one.name not in PLACED}
+    return f"    # {as_json(told)}\n"
+
+
+def as_json(value: Any) -> str:
+    """On one line."""
+    # Between two braces of JSON there is a quote, so two together stand in a text.
+    return json.dumps(value, ensure_ascii=False).replace("{{", "{\\u007b")
+
+
+def time_outs(round_trip: int) -> Tuple[str, str]:
+    """How long a connection to another node may take, and a check. Far apart both cover a lost request, which TCP repeats after 1 s."""
+    return (f"{1200 + 2 * round_trip}ms", f"{1400 + 5 * round_trip}ms") if round_trip else ("800ms", "1s")
+
+
+# The way to a node that this one does not reach, through a node that does.
+#
+# Each node has a server name of its own. A node that gets a connection for that name from another node passes it on unread, straight to
+# its owner. So there is one hop at most, and the request is checked and marked as on the direct way. Only the owner answers the check for
+# that name, so a detour is used only while it works from end to end.
+
+# From this version on, a TCP service can have a time-out for its connections.
+RELAYS = (3, 0)
+# The start of the names of the services that lead through another node.
+THROUGH = "osvc-by-"
+RELAY = "osvc-relay"
+# Each is checked twice a second, for each node.
+MOST_HELPERS = 2
+
+
+def name_for(node: str, settings: Settings) -> str:
+    """A server name that the nodes' wildcard certificate covers. A node's own name may have dots."""
+    first, _, domain = settings.hop.partition(".")
+    return f"{first}-{short(node)}.{domain}"
+
+
+def helpers(node: str, addresses: Mapping[str, str]) -> List[str]:
+    """The nodes through which this one tries to reach that one."""
+    return sorted(set(addresses) - {node})[:MOST_HELPERS]
+
+
+def targets(running: Sequence[str], unheard: Sequence[str], addresses: Mapping[str, str]) -> List[str]:
+    """The nodes to which a route needs a detour. None when all others run the service: any that could help would serve."""
+    return [node for node in (*running, *unheard) if node in addresses] if set(addresses) - set(running) else []
+
+
+def relays(settings: Settings, addresses: Mapping[str, str]) -> Iterator[Tuple[str, Entries]]:
+    """This node's part for the others: (title, entries) of the file's part for TCP.
+
+    Only nodes may use it, because the owner takes the connection for one of this node's own.
+    """
+    for node in settings.relay_to:
+        name, rule = f"{RELAY}-{node}", f"HostSNI(`{name_for(node, settings)}`) && ({any_of('ClientIP', settings.relay_for)})"
+        balancer = {"servers": [{"address": joined(addresses[node], settings.port)}], "serversTransport": RELAY}
+        yield "routers", {name: {"rule": rule, "entryPoints": [settings.entry_point], "tls": {"passthrough": True}, "service": name}}
+        yield "services", {name: {"loadBalancer": balancer}}
+        yield "serversTransports", {RELAY: {"dialTimeout": time_outs(settings.round_trip)[0]}}
+
+
+# The part of the file for TCP: to this node's HAProxy, whole connections to the node that runs a guarded service, and relays.
+
+CHECKS_TCP = (3, 6)
+PROXY_HEADER: Entry = {"proxyProtocol": {"version": 2}}
+# A connection carries no mark. If two outdated files ever lead to each other, this ends the loop before the node's sockets do.
+MOST_OF_A_CLIENT = 1000
+PASS = "osvc-pass"
+
+
+def tcp_lines(routes: Sequence[Route], settings: Settings, addresses: Mapping[str, str], version: Version) -> Iterator[str]:
+    """Nothing when no route needs it."""
+    parts: Dict[str, Entries] = {"routers": {}, "middlewares": {}, "services": {}, "serversTransports": {}}
+    for route in routes:
+        if route.tcp:
+            _add_listener(parts, route)
+        elif route.passed:
+            _add_pass(parts, route, settings, addresses, version)
+    for title, entries in relays(settings, addresses):
+        parts[title].update(entries)
+    return section("tcp", parts, {name_of(route): remark(route) for route in routes if route.tcp})
+
+
+def _add_listener(parts: Mapping[str, Entries], route: Route) -> None:
+    name, guards = name_of(route), dict(map(allow_list, route.allow))
+    parts["middlewares"].update(guards)
+    parts["routers"][name] = {"rule": route.rule, **options_of(route), "middlewares": [*guards, *route.steps], "service": name}
+    parts["services"][name] = {"loadBalancer": {"servers": [{"address": route.url}], **(PROXY_HEADER if route.proxy else {})}}
+
+
+def _add_pass(parts: Mapping[str, Entries], route: Route, settings: Settings, addresses: Mapping[str, str], version: Version) -> None:
+    entry_point, port = (route.via.name, route.via.port) if route.via else (settings.entry_point, settings.port)
+    checks, (dial, answer) = version >= CHECKS_TCP, time_outs(settings.round_trip)
+    # With a transport of its own, Traefik ignores the load balancer's proxyProtocol and sends no header.
+    balancer: Dict[str, Any] = {"serversTransport": PASS, "healthCheck": {"interval": CHECK_EVERY, "timeout": answer}}
+    parts["serversTransports"].update({PASS: {"dialTimeout": dial, **PROXY_HEADER}} if checks else {})
+    nodes = {f"{PASS}-{node}:{port}": [{"address": joined(addresses[node], port)}] for node in route.nodes}
+    parts["services"].update(
+        {name: {"loadBalancer": {"servers": at, **(balancer if checks else PROXY_HEADER)}} for name, at in nodes.items()}
+    )
+    way = f"{PASS}-{'+'.join(route.nodes)}:{port}"
+    if len(nodes) > 1:
+        parts["services"][way] = {"weighted": {"services": [{"name": name} for name in nodes], **({"healthCheck": {}} if checks else {})}}
+    parts["middlewares"][PASS] = {"inFlightConn": {"amount": MOST_OF_A_CLIENT}}
+    rule = any_of("HostSNI", route.passed)
+    entry = {"rule": rule, "entryPoints": [entry_point], "tls": {"passthrough": True}, "middlewares": [PASS], "service": way}
+    parts["routers"][f"{name_of(route)}:pass"] = entry
+
 
 MARK = "# osvc_ha: the way to the services on other nodes"
 HEAD = f"{MARK}. It writes the whole file, so changes are lost.\n# for Traefik {{}}, by {{}}\n"

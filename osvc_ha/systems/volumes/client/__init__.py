@@ -11,14 +11,14 @@ from osvc_ha.planner.types import Step
 from osvc_ha.systems.volumes.config import Config, Kind
 from osvc_ha.systems.volumes.state import Actual
 
-from . import ceph, checking, gluster, mounting, unmounting
+from . import mounting, servers, unmounting
 from .looking import look
 
 __all__ = ["apply", "observe"]
 
 # Of the program ceph, and of ours when that takes too long.
 NO_MONITOR = ("timed out", "no answer within")
-DO = {**checking.DO, **mounting.DO, **unmounting.DO}
+DO = {**mounting.DO, **unmounting.DO}
 
 
 def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
@@ -31,10 +31,10 @@ def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
     if actual.mount is None or not config.health:
         return actual
     if config.kind is Kind.GLUSTERFS and config.volume:
-        volume, unheard = gluster.ask(config, host)
+        volume, unheard = servers.ask_gluster(config, host)
         return replace(actual, volume=volume, unheard=unheard)
     if config.kind.is_ceph:
-        cephfs, unheard = ceph.ask(config, host)
+        cephfs, unheard = servers.ask_ceph(config, host)
         alone = any(words in unheard for words in NO_MONITOR)
         return replace(actual, cephfs=cephfs, unheard=unheard, answer=replace(actual.answer, alone=alone))
     return actual

@@ -13,8 +13,7 @@ from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError, ObserveError
 from osvc_ha.systems.volumes.config import Config, Kind
 from osvc_ha.systems.volumes.state import Actual, Mount
-from osvc_ha.systems.volumes.state.mounts import below, elsewhere, parse_mountinfo, topmost
-from osvc_ha.systems.volumes.state.touched import Touched, parse_touched
+from osvc_ha.systems.volumes.state.mounts import Touched, below, elsewhere, parse_mountinfo, parse_touched, topmost
 
 MOUNTINFO = Path("/proc/self/mountinfo")
 LOCKS = Path("/run/osvc_ha/volumes")

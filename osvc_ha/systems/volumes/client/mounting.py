@@ -15,9 +15,62 @@ from osvc_ha.planner.types import Step
 from osvc_ha.systems.volumes.config import CEPH_NAME, Config, Kind
 from osvc_ha.systems.volumes.plan.status import by_hand, no_quorum
 
-from . import gluster
-from .checking import last_of, remember
-from .looking import folder_of
+from . import servers
+from .looking import damage_of, folder_of, touch
+
+# Checking a filesystem before it is mounted, and making one.
+
+# fsck(8): 1, errors were corrected; 2, and the system should be rebooted, which is about a mounted root.
+MENDED = 1 | 2
+DIRTY = "valuable metadata changes in a log"
+
+
+def check(config: Config, step: Step, host: Host) -> None:
+    """By its own program, as far as the keyword fsck lets it."""
+    if config.kind is Kind.XFS:
+        _read_xfs(config, host)
+    else:
+        _preen(config, host)
+
+
+def _preen(config: Config, host: Host) -> None:
+    """-p repairs what is safe, and says 4 for what a person has to decide."""
+    force = ["-f"] if config.fsck == "force" else []
+    done = host.run(["fsck.ext4", *force, "-p", config.device], seconds=config.fsck_timeout)
+    if done.code & 4:
+        remember(config, last_of(done), host)
+        raise ApplyError(f"{by_hand(config)}; fsck.ext4 -p says: {last_of(done)} (exit code {done.code})")
+    if done.code & ~MENDED:
+        raise ApplyError(f"fsck.ext4 -p {config.device}: {last_of(done)} (exit code {done.code}); see what uses it")
+
+
+def remember(config: Config, words: str, host: Host) -> None:
+    """For the status, until the filesystem has changed. If it cannot be written, the next start checks again."""
+    with contextlib.suppress(ApplyError, ObserveError):
+        digest = touch(config, host, superblock=True).device.superblock
+        host.replace(damage_of(config), f"{digest}\n{words}\n", 0o600)
+
+
+def _read_xfs(config: Config, host: Host) -> None:
+    """-n changes nothing. With a journal that is still to be replayed its complaints mean nothing, and mounting replays it."""
+    done = host.run(["xfs_repair", "-n", config.device], seconds=config.fsck_timeout)
+    if done.code and DIRTY not in done.out + done.err:
+        raise ApplyError(f"{by_hand(config)}; xfs_repair -n says: {last_of(done)} (exit code {done.code})")
+
+
+def last_of(done: Completed) -> str:
+    """The last lines that a program printed."""
+    lines = [line.strip() for line in (done.out + "\n" + done.err).split("\n") if line.strip()]
+    return " / ".join(lines[-4:]) or "no output"
+
+
+def make(config: Config, step: Step, host: Host) -> None:
+    """A filesystem, by a program that refuses where it finds one."""
+    # mkfs.ext4 asks before it overwrites, and without a terminal it does not; mkfs.xfs refuses.
+    done = host.run([f"mkfs.{config.kind.value}", "-q", config.device], seconds=config.fsck_timeout)
+    if done.code:
+        raise ApplyError(f"mkfs.{config.kind.value} {config.device}: {done.words}")
+
 
 # mount(8): 32, it failed; then ext4 and xfs say why in the kernel's log alone.
 FAILED = 32
@@ -55,7 +108,7 @@ def _more(config: Config, place: str, done: Completed, host: Host) -> str:
             else:
                 return "; it holds no filesystem: format=true lets `provision` make one"
     if config.kind is Kind.GLUSTERFS:
-        lacks = no_quorum(gluster.ask(config, host)[0]) if config.volume and config.health else ""
+        lacks = no_quorum(servers.ask_gluster(config, host)[0]) if config.volume and config.health else ""
         if lacks:
             return f"; {lacks}"
         log = Path("/var/log/glusterfs") / (place.strip("/").replace("/", "-") + ".log")
@@ -128,4 +181,6 @@ ARGV: Mapping[Kind, Callable[[Config, str, Host], List[str]]] = {
     Kind.CEPH_FUSE: _ceph_fuse,
     Kind.LOCAL: _bind,
 }
-DO: Mapping[str, Callable[[Config, Step, Host], None]] = {"make-directory": make_directory, "mount": mount}
+
+
+DO: Mapping[str, Callable[[Config, Step, Host], None]] = {"check": check, "format": make, "make-directory": make_directory, "mount": mount}

@@ -8,7 +8,7 @@ from typing import Optional, Tuple
 from osvc_ha.planner.types import Facts
 from osvc_ha.systems.volumes.config import Config, Kind
 from osvc_ha.systems.volumes.state import Actual, CephFs, Desired, Volume
-from osvc_ha.systems.volumes.state.gluster import SHOWN
+from osvc_ha.systems.volumes.state.servers import SHOWN
 
 from .mounted import is_ours
 

@@ -8,10 +8,8 @@ from typing import Optional, Tuple
 from osvc_ha.planner.types import Verb
 from osvc_ha.systems.volumes.config import Config
 
-from .ceph import CephFs
-from .gluster import Volume
-from .mounts import Mount
-from .touched import Answer, Client, Device, Place
+from .mounts import Answer, Client, Device, Mount, Place
+from .servers import CephFs, Volume
 
 __all__ = ["Actual", "Answer", "CephFs", "Client", "Desired", "Device", "Mount", "Place", "Volume"]
 

@@ -1,13 +1,16 @@
-"""The kernel's table of mounts, proc_pid_mountinfo(5). Pure."""
+"""What is mounted, and how the mount point answers. Pure."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+import json
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from typing import Optional, Tuple
+from typing import Any, Optional, Tuple
 
 from osvc_ha.machine.mounts import plain
 from osvc_ha.planner.errors import ObserveError
+
+# The kernel's table of mounts, proc_pid_mountinfo(5).
 
 # ext4 of Linux 6.15 and later says the second when errors=remount-ro has struck, and rw beside it.
 READ_ONLY = frozenset({"ro", "emergency_ro", "shutdown"})
@@ -74,3 +77,102 @@ def below(mounts: Sequence[Mount], place: str) -> Tuple[str, ...]:
 def elsewhere(mounts: Sequence[Mount], place: str, device: str) -> Tuple[str, ...]:
     """Where else a device is mounted, in whole."""
     return tuple(sorted({mount.at for mount in mounts if device and mount.device == device and mount.root == "/" and mount.at != place}))
+
+
+# The answer of client/touch.py about the mount point and the device.
+
+
+@dataclass(frozen=True)
+class Place:
+    """The mount point. path: without symbolic links on the way. link: where it points, when it is one itself.
+
+    kind: absent, directory or other. entries: some of what is in a directory on which nothing is mounted.
+    """
+
+    path: str
+    link: str = ""
+    kind: str = "directory"
+    entries: Tuple[str, ...] = ()
+
+
+@dataclass(frozen=True)
+class Device:
+    """What is to be mounted. number: ``major:minor`` of a block device. trouble: why it cannot be used, a sentence; "" when it can.
+
+    real: a folder without symbolic links on the way. superblock: a digest, where it was asked for.
+    """
+
+    number: str = ""
+    trouble: str = ""
+    real: str = ""
+    superblock: str = ""
+
+
+@dataclass(frozen=True)
+class Answer:
+    """How a mount answered. hung: not in time. error: the errno's name and the system's words. same: a folder's mount is that folder.
+
+    used: percent of its space, -1 when unknown. stuck: the pid of an earlier process that still waits in the kernel.
+    alone: CephFS answers, and its monitors do not.
+    """
+
+    hung: bool = False
+    error: str = ""
+    words: str = ""
+    same: bool = True
+    used: int = -1
+    stuck: int = 0
+    alone: bool = False
+
+    @property
+    def well(self) -> bool:
+        """It answers."""
+        return not self.hung and not self.error
+
+
+@dataclass(frozen=True)
+class Client:
+    """The FUSE process that serves a mount: pid 0 when there is none on this node."""
+
+    pid: int = 0
+    argv: Tuple[str, ...] = ()
+
+
+@dataclass(frozen=True)
+class Touched:
+    """All of it."""
+
+    place: Place
+    device: Device
+    answer: Answer
+    client: Client
+
+
+def parse_touched(text: str) -> Touched:
+    """The program's JSON. ObserveError when it is not JSON, or incomplete."""
+    try:
+        told = json.loads(text)
+        client = Client(int(told["client"]["pid"]), tuple(str(word) for word in told["client"]["argv"]))
+        return Touched(_place(told["place"]), _device(told["device"]), _answer(told["answer"]), client)
+    except (ValueError, KeyError, TypeError, AttributeError, RecursionError) as error:
+        raise ObserveError(f"looking at the mount point: unreadable answer {text[:200]!r} ({type(error).__name__}: {error})") from error
+
+
+def _place(told: Mapping[str, Any]) -> Place:
+    return Place(str(told["path"]), str(told["link"]), str(told["kind"]), tuple(str(entry) for entry in told["entries"]))
+
+
+def _device(told: Mapping[str, Any]) -> Device:
+    return Device(str(told["number"]), str(told["trouble"]), str(told.get("real", "")), str(told.get("superblock", "")))
+
+
+def _answer(told: Mapping[str, Any]) -> Answer:
+    return Answer(
+        bool(told["hung"]),
+        str(told["error"]),
+        str(told["words"]),
+        bool(told["same"]),
+        int(told["used"]),
+        int(told["stuck"]),
+        told.get("alone") is True,
+    )

@@ -1,0 +1,164 @@
+"""Looks at Traefik's process and files, starts and ends it. Decisions are in plan.py."""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import signal
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from pathlib import Path
+from typing import Dict, Optional
+
+from osvc_ha.cluster.types import Cluster
+from osvc_ha.host import Host
+from osvc_ha.machine import processes
+from osvc_ha.machine.certificates import refuse_unfit
+from osvc_ha.machine.daemon import Start, after, end_process
+from osvc_ha.machine.http_api import get_json
+from osvc_ha.machine.logs import Logs
+from osvc_ha.machine.port_holders import has_port
+from osvc_ha.machine.secret_files import read_secret
+from osvc_ha.planner.errors import ApplyError, HaError, Unfit
+from osvc_ha.planner.types import Step
+from osvc_ha.planner.values import endpoint
+from osvc_ha.systems.traefikd.config import Config
+from osvc_ha.systems.traefikd.state import (
+    CERTIFICATE,
+    DYNAMIC,
+    ENVIRONMENT,
+    LOG,
+    MARK,
+    SETTINGS,
+    STORE,
+    WRITTEN,
+    Actual,
+    Given,
+    certificate_text,
+)
+
+# Reads and checks the certificate and the DNS provider's credentials. No message holds a word of them.
+
+VARIABLE = re.compile(r"""(?:export\s+)?([A-Za-z_]\w*)\s*=\s*(["']?)(.*?)\2(?:\s+#.*)?\Z""", re.ASCII)
+
+
+def certificate(config: Config, host: Host) -> Given:
+    """The operator's certificate, if the other nodes would take it."""
+    if not config.tls_cert or not config.domain:
+        return Given()
+    try:
+        key = read_secret("tls_key", Path(config.tls_key), host, "put the certificate's key there")
+        chain = host.read(Path(config.tls_cert))
+        if chain is None:
+            raise Unfit("does not exist; copy the certificate to every node")
+        refuse_unfit(chain, key, f"hop.{config.domain}")
+    except Unfit as error:
+        return Given(trouble=f"tls_cert={config.tls_cert} {error}")
+    except HaError as error:
+        return Given(trouble=str(error))
+    return Given(certificate_text(chain, key))
+
+
+def environment(config: Config, host: Host) -> Given:
+    """The operator's variables, in the form of Docker's --env-file, which would keep quotes."""
+    if not config.environment_file:
+        return Given()
+    try:
+        found = variables_in(read_secret("environment_file", Path(config.environment_file), host, "write NAME=VALUE lines into it"))
+    except Unfit as error:
+        return Given(trouble=f"environment_file={config.environment_file} {error}")
+    except HaError as error:
+        return Given(trouble=str(error))
+    return Given(MARK + "".join(f"{name}={value}\n" for name, value in found.items()))
+
+
+def variables_in(text: str) -> Dict[str, str]:
+    """NAME=VALUE lines, with or without quotes, `export` and comments. Unfit names the number of any other line."""
+    found = {}
+    for number, line in enumerate(map(str.strip, text.splitlines()), 1):
+        if line and not line.startswith("#"):
+            variable = VARIABLE.match(line)
+            if not variable or not variable.group(3).isprintable():
+                raise Unfit(f"has no NAME=VALUE in line {number}")
+            found[variable.group(1)] = variable.group(3)
+    return found
+
+
+def unissued(config: Config, host: Host) -> Optional[float]:
+    """Seconds since the last order; None when ACME's store has the domain's certificate, or the running Traefik orders none."""
+    if not config.acme_provider or '"certificatesResolvers"' not in (host.read(config.file(SETTINGS), lossy=True) or ""):
+        return None
+    with suppress(ValueError, LookupError, TypeError):
+        issued = json.loads(host.read(config.file(STORE), lossy=True) or "")["acme"]["Certificates"]
+        if any(one["domain"]["main"] == f"*.{config.domain}" for one in issued):
+            return None
+    with suppress(OSError):
+        return abs(host.now() - config.file(CERTIFICATE).stat().st_mtime)
+    return 0.0
+
+
+# Traefik gives open requests 10 s.
+END_SECONDS = 12.0
+
+
+def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
+    """The process, our files, and those of the operator."""
+    pid = _find(config, host)
+    files = {name: text for name in WRITTEN if (text := host.read(config.file(name), lossy=True)) is not None}
+    given = {ENVIRONMENT: environment(config, host), CERTIFICATE: certificate(config, host)}
+    engine = not config.engine or os.path.exists(config.engine)
+    return Actual(pid, _answers(config, pid, host), files, given, engine, unissued(config, host), host.now())
+
+
+def _find(config: Config, host: Host) -> int:
+    """Traefik's pid on this node, also in a container; 0 when it does not run. A `docker run` for it has more arguments."""
+    found = processes.search(lambda one: len(one.argv) <= 3 and one.has(str(config.file(SETTINGS)), "--configFile"), host)
+    return found[0].pid if found else 0
+
+
+def _answers(config: Config, pid: int, host: Host) -> bool:
+    """Another Traefik may have the port."""
+    return bool(pid) and get_json(config.api, "/api/version", host) is not None and has_port(pid, endpoint(config.api)[1])
+
+
+def _write(config: Config, step: Step, host: Host) -> None:
+    host.replace(config.file(step.on), step.payload, 0o600, through=config.file(""))
+
+
+def _remove(config: Config, step: Step, host: Host) -> None:
+    host.remove(config.file(step.on))
+    if step.on == SETTINGS:
+        host.remove(config.file(LOG))
+    host.remove_directory(config.file(DYNAMIC))
+
+
+def _start(config: Config, step: Step, host: Host) -> None:
+    start = Start(config.traefik, host, Logs(host, config.file(LOG), port=config.port))
+    if step.do == "launch":
+        variables = {**os.environ, **variables_in(host.read(config.file(ENVIRONMENT)) or "")}
+        start.launch((config.traefik, f"--configFile={config.file(SETTINGS)}"), config.file(LOG), variables)
+    elif config.launch:
+        start.adopt(_find(config, host))
+    if not start.wait(lambda: _answers(config, start.pid or _find(config, host), host), after(config.ready_timeout, host)):
+        why = start.logs.last_words() if config.launch else "the container's log says why"
+        raise ApplyError(f"Traefik has not answered at {config.api} within {config.ready_timeout:g} s: {why}")
+
+
+def _end(config: Config, step: Step, host: Host) -> None:
+    pid = _find(config, host)
+    end_process("Traefik", pid, host, (signal.SIGTERM, END_SECONDS))
+
+
+def apply(config: Config, step: Step, host: Host) -> None:
+    """Do one step. ApplyError with Traefik's last words."""
+    DO[step.do](config, step, host)
+
+
+DO: Mapping[str, Callable[[Config, Step, Host], None]] = {
+    "write": _write,
+    "remove": _remove,
+    "launch": _start,
+    "await": _start,
+    "end": _end,
+}
