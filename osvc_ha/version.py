@@ -53,7 +53,7 @@ def _checked_out() -> Optional[Tuple[Rank, str]]:
     found = None
     for line in _git("rev-list", "--timestamp", "--parents", "--topo-order", "--reverse", "HEAD", "--").splitlines():
         seconds, commit, *parents = line.split()
-        ranks[commit] = max([(int(seconds), 0), *((ranks[one][0], ranks[one][1] + 1) for one in parents if one in ranks)])
+        ranks[commit] = max([(int(seconds), 0), *((ranks[parent][0], ranks[parent][1] + 1) for parent in parents if parent in ranks)])
         found = ranks[commit], commit
     return found
 

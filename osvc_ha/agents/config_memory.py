@@ -89,7 +89,7 @@ class ConfigMemory:
             found = json.loads(self._host.read(self._file) or "{}")
             if found.get("of") != self._of:
                 return {}
-            return {path: _known(*told) for path, told in found["configs"].items()}
+            return {path: _known(*reported) for path, reported in found["configs"].items()}
         except (HaError, ValueError, TypeError, KeyError, AttributeError, RecursionError) as error:
             LOG.debug("%s: ignored, because it is damaged: %s", self._file, error)
             return {}

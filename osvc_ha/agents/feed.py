@@ -18,7 +18,7 @@ from osvc_ha.agents import om, raw, rest
 from osvc_ha.agents.config_memory import ConfigMemory
 from osvc_ha.agents.moments import moment
 from osvc_ha.agents.peer_configs import PeerConfigs, is_of_peers
-from osvc_ha.agents.sockets import ONLY_ROOT, AgentSocket, find_door, local_name
+from osvc_ha.agents.sockets import ONLY_ROOT, AgentSocket, find_agent, local_name
 from osvc_ha.cluster.reading import some, strings
 from osvc_ha.cluster.types import Cluster, Sections
 from osvc_ha.cluster.v2 import Objects, cluster_from_v2
@@ -36,7 +36,7 @@ FRESH = 0.25
 Document = Mapping[str, Any]
 
 
-class Sight:
+class SharedStatus:
     """Reads the agent's status. May be used by several threads."""
 
     def __init__(self, host: Host) -> None:
@@ -45,53 +45,53 @@ class Sight:
         self._left: Optional[Tuple[float, AgentSocket, Document]] = None
         self._marked: Tuple[object, Mapping[str, str]] = (None, {})
 
-    def status(self, door: AgentSocket) -> Document:
+    def status(self, agent_socket: AgentSocket) -> Document:
         """Read the status. ObserveError when the agent does not answer."""
-        if door.agent == "2.1":
-            return raw.status(self._host, door.socket)
-        return rest.status(self._host, door.socket)
+        if agent_socket.agent == "2.1":
+            return raw.status(self._host, agent_socket.socket)
+        return rest.status(self._host, agent_socket.socket)
 
-    def marks(self, door: AgentSocket, status: Document) -> Mapping[str, str]:
+    def marks(self, agent_socket: AgentSocket, status: Document) -> Mapping[str, str]:
         """Path -> a mark that changes with the config. For 2.1 it is the same object as long as no config changes."""
-        if door.agent != "2.1":
+        if agent_socket.agent != "2.1":
             return rest.marks(status, local_name())
-        told = raw.told_configs(status)
+        reported = raw.reported_configs(status)
         with self._lock:
-            if told != self._marked[0]:
-                self._marked = told, raw.marks_of(told, local_name())
+            if reported != self._marked[0]:
+                self._marked = reported, raw.marks_of(reported, local_name())
             return self._marked[1]
 
-    def leave(self, door: AgentSocket, status: Document) -> None:
+    def leave(self, agent_socket: AgentSocket, status: Document) -> None:
         """Leave a document for the thread that is woken because of it."""
         with self._lock:
-            self._left = time.monotonic(), door, status
+            self._left = time.monotonic(), agent_socket, status
 
-    def take(self, door: AgentSocket) -> Optional[Document]:
+    def take(self, agent_socket: AgentSocket) -> Optional[Document]:
         """The document that was left a moment ago. It can be taken once."""
         with self._lock:
             found, self._left = self._left, None
-        if found is None or found[1] != door or time.monotonic() - found[0] > FRESH:
+        if found is None or found[1] != agent_socket or time.monotonic() - found[0] > FRESH:
             return None
         return found[2]
 
 
-__all__ = ["Feed", "Glimpse", "local_name"]
+__all__ = ["Feed", "Reading", "local_name"]
 
 LOG = logging.getLogger("osvc_ha.feed")
 
 # Two of them are equal as long as nothing that a Cluster contains has changed.
-Glimpse = Tuple[Cluster, Mapping[str, str]]
+Reading = Tuple[Cluster, Mapping[str, str]]
 
 
 class Feed:
     """Reads the cluster repeatedly. A config is only read if it has changed since any process of osvc_ha last read it.
 
-    sight: reads the agent's status. A follower that uses it too leaves its last status there for ``read``.
+    shared_status: reads the agent's status. A follower that uses it too leaves its last status there for ``read``.
     status: the document of the last reading.
     """
 
     def __init__(self, host: Host) -> None:
-        self.sight = Sight(host)
+        self.shared_status = SharedStatus(host)
         self.status: Mapping[str, Any] = {}
         self._host = host
         self._memory = ConfigMemory(host)
@@ -105,7 +105,7 @@ class Feed:
     def read(self) -> Cluster:
         """The cluster as this node's agent sees it. ConfigError without an agent, ObserveError when the agent does not answer."""
         try:
-            cluster = self._through(find_door())
+            cluster = self._through(find_agent())
         except HaError as error:
             return self._otherwise(error)
         if self._by_om:
@@ -117,28 +117,28 @@ class Feed:
         """A section of an object's config, with references resolved for this node. Lists become words. HaError when it cannot be read."""
         local = local_name()
         try:
-            door = find_door()
-            if door.agent == "2.1":
-                return strings(_words(raw.evaluated(self._host, door.socket, path, local).get(section, {})))
-            keywords = rest.config(self._host, door.socket, path).get(section, {})
-            return strings(_words(rest.evaluated(self._host, door.socket, path, section, keywords, local)))
+            agent_socket = find_agent()
+            if agent_socket.agent == "2.1":
+                return strings(_words(raw.evaluated(self._host, agent_socket.socket, path, local).get(section, {})))
+            keywords = rest.config(self._host, agent_socket.socket, path).get(section, {})
+            return strings(_words(rest.evaluated(self._host, agent_socket.socket, path, section, keywords, local)))
         except HaError as error:
             try:
                 return strings(_words(om.evaluated(self._host, path, section, local)))
             except HaError as second:
                 raise _both(error, second) from error
 
-    def _through(self, door: AgentSocket) -> Cluster:
-        self.status = status = self.sight.take(door) or self.sight.status(door)
-        marks = self.sight.marks(door, status)
+    def _through(self, agent_socket: AgentSocket) -> Cluster:
+        self.status = status = self.shared_status.take(agent_socket) or self.shared_status.status(agent_socket)
+        marks = self.shared_status.marks(agent_socket, status)
         if marks is not self._marks:
-            self._recall(door.agent, status, marks)
-            self._configs = {path: self._config(door, path, mark) for path, mark in marks.items()}
+            self._recall(agent_socket.agent, status, marks)
+            self._configs = {path: self._config(agent_socket, path, mark) for path, mark in marks.items()}
             self._memory.keep(self._configs)
             self._sections = {path: sections for path, (_, sections) in self._configs.items()}
             # Configs that the agent could not return are requested again.
             self._marks = marks if all(mark and mark == marks[path] for path, (mark, _) in self._configs.items()) else {}
-        return _parsed(door.agent, status, self._sections, self._objects)
+        return _parsed(agent_socket.agent, status, self._sections, self._objects)
 
     def _otherwise(self, error: HaError) -> Cluster:
         """Read with ``om``. It also works with an agent in another directory, or with agent 3's network listener."""
@@ -173,15 +173,15 @@ class Feed:
         about = about if agent == "2.1" else some(about, f"agent {agent} status: cluster", "config")
         self._configs.update(self._memory.recall(agent, str(about.get("id") or about.get("name") or ""), marks))
 
-    def _config(self, door: AgentSocket, path: str, mark: str) -> Tuple[str, Sections]:
-        source = raw if door.agent == "2.1" else rest
+    def _config(self, agent_socket: AgentSocket, path: str, mark: str) -> Tuple[str, Sections]:
+        source = raw if agent_socket.agent == "2.1" else rest
         before = self._configs.get(path)
         if is_of_peers(mark):
-            return self._peers.config(path, mark, before or ("", {}), partial(source.peer_config, self._host, door.socket, path))
+            return self._peers.config(path, mark, before or ("", {}), partial(source.peer_config, self._host, agent_socket.socket, path))
         if before is not None and mark and before[0] == mark:
             return before
         try:
-            return mark, source.config(self._host, door.socket, path)
+            return mark, source.config(self._host, agent_socket.socket, path)
         except ObserveError as error:
             if before is None:
                 raise
@@ -190,23 +190,23 @@ class Feed:
             return "", before[1]
 
 
-class Glancer:
+class StatusReader:
     """Looks at the cluster only to see whether anything has changed."""
 
-    def __init__(self, sight: Sight) -> None:
-        self._sight = sight
+    def __init__(self, shared_status: SharedStatus) -> None:
+        self._shared_status = shared_status
         self._objects = Objects()
-        self._door = AgentSocket("", Path())
+        self._agent_socket = AgentSocket("", Path())
         self._status: Mapping[str, Any] = {}
 
-    def glance(self, door: AgentSocket) -> Glimpse:
+    def read(self, agent_socket: AgentSocket) -> Reading:
         """The cluster without its configs, and the configs' checksums. ObserveError when the agent does not answer."""
-        self._door, self._status = door, self._sight.status(door)
-        return _parsed(door.agent, self._status, {}, self._objects), self._sight.marks(door, self._status)
+        self._agent_socket, self._status = agent_socket, self._shared_status.status(agent_socket)
+        return _parsed(agent_socket.agent, self._status, {}, self._objects), self._shared_status.marks(agent_socket, self._status)
 
     def leave(self) -> None:
         """Leave the last status for the feed that is read because of it."""
-        self._sight.leave(self._door, self._status)
+        self._shared_status.leave(self._agent_socket, self._status)
 
 
 def _parsed(agent: str, status: Mapping[str, Any], configs: Mapping[str, Sections], objects: Objects) -> Cluster:
@@ -266,4 +266,4 @@ def _started(status: Mapping[str, Any], cluster: Cluster) -> Optional[float]:
 def _has_gaps(cluster: Cluster) -> bool:
     if len(cluster.alive()) < len(cluster.nodes) or not cluster.objects:
         return True
-    return any(not one.config or cluster.untold(path) for path, one in cluster.objects.items())
+    return any(not service.config or cluster.untold(path) for path, service in cluster.objects.items())

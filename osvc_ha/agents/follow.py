@@ -18,8 +18,8 @@ from typing import TYPE_CHECKING, Deque, Dict, List, Optional, Tuple
 from urllib.parse import urlencode
 
 from osvc_ha.agents import raw
-from osvc_ha.agents.feed import Glancer, Glimpse, Sight
-from osvc_ha.agents.sockets import AgentSocket, find_door, moved
+from osvc_ha.agents.feed import Reading, SharedStatus, StatusReader
+from osvc_ha.agents.sockets import AgentSocket, find_agent, moved
 from osvc_ha.cluster.alphabets import shown
 from osvc_ha.cluster.types import Cluster, Instance
 from osvc_ha.host import Host
@@ -60,29 +60,29 @@ class Bell:
         return rung
 
 
-class Glances:
+class ChangeDetector:
     """Remembers the last look at the cluster, and wakes the follower when the next one differs.
 
     cost: seconds that the last look took. ours: did it find a new status of an instance on this node?
     peers: the other nodes that were alive.
     """
 
-    def __init__(self, glancer: Glancer, wake: Wake) -> None:
-        self._glancer = glancer
+    def __init__(self, reader: StatusReader, wake: Wake) -> None:
+        self._reader = reader
         self._wake = wake
-        self._last: Optional[Glimpse] = None
+        self._last: Optional[Reading] = None
         self.failures = 0
         self.cost = 0.0
         self.ours = False
         self.peers: Tuple[str, ...] = ()
 
-    def look(self, door: AgentSocket) -> bool:
+    def look(self, agent_socket: AgentSocket) -> bool:
         """Look, and wake the follower after a difference or a failure. HaError when the agent does not answer."""
         began = time.monotonic()
-        now = self._glancer.glance(door)
+        now = self._reader.read(agent_socket)
         self.cost = time.monotonic() - began
         if self.failures:
-            LOG.info("agent %s answers again", door.agent)
+            LOG.info("agent %s answers again", agent_socket.agent)
         self.failures = 0
         self.ours = False
         if now == self._last:
@@ -90,7 +90,7 @@ class Glances:
         self.ours = self._last is not None and _instances_here(now[0]) != _instances_here(self._last[0])
         self.peers = tuple(name for name in now[0].alive() if name != now[0].local)
         self._last = now
-        self._glancer.leave()
+        self._reader.leave()
         self._wake()
         return True
 
@@ -128,23 +128,23 @@ CALL_AFTER = (0.03, 0.1, 0.3)
 MOST_CALLS = 6
 
 
-def follow_polls(host: Host, door: AgentSocket, glances: Glances, bell: Bell) -> None:
+def follow_polls(host: Host, agent_socket: AgentSocket, detector: ChangeDetector, bell: Bell) -> None:
     """Run until the bell ends it, or another agent takes over. HaError when the agent does not answer."""
     seen: Optional[Tuple[object, ...]] = None
     close_until = backstop = 0.0
     # The minimum of the last costs counts: on a busy machine a question takes longer than its CPU time.
     costs: Deque[float] = deque(maxlen=RECENT)
-    calls = Calls(host, door.socket)
-    while not bell.ended and not moved(door):
+    calls = Calls(host, agent_socket.socket)
+    while not bell.ended and not moved(agent_socket):
         began = time.monotonic()
         # Read the mark before the full status, so that a change between the two is seen next time.
-        found = raw.mark(host, door.socket)
+        found = raw.mark(host, agent_socket.socket)
         costs.append(time.monotonic() - began)
         if found != seen or began >= backstop or raw.tells_nothing(found):
-            if glances.look(door) and glances.ours:
+            if detector.look(agent_socket) and detector.ours:
                 calls.plan(time.monotonic())
             seen, backstop = found, began + BACKSTOP
-        calls.make(time.monotonic(), glances.peers)
+        calls.make(time.monotonic(), detector.peers)
         if bell.wait(min(pause(min(costs), time.monotonic() < close_until), calls.left(time.monotonic()))):
             close_until = time.monotonic() + CLOSE_FOR
 
@@ -284,9 +284,9 @@ class Pace:
         self._gap *= 2
 
 
-def follow_stream(host: Host, door: AgentSocket, glances: Glances, bell: Bell) -> None:
+def follow_stream(host: Host, agent_socket: AgentSocket, detector: ChangeDetector, bell: Bell) -> None:
     """Run until the bell ends it. HaError when the agent does not answer, and when the stream ends or has a gap."""
-    with _listening(door, bell) as ear:
+    with _listening(agent_socket, bell) as ear:
         pace = Pace(time.monotonic())
         missed = 0.0
         while not bell.ended:
@@ -298,16 +298,16 @@ def follow_stream(host: Host, door: AgentSocket, glances: Glances, bell: Bell) -
                 raise ObserveError("agent 3 events: the cluster changed, but no event came")
             if now >= pace.at:
                 quiet = now > heard + CLOSE_FOR
-                if glances.look(door) and quiet and heard:
+                if detector.look(agent_socket) and quiet and heard:
                     missed = now
                     pace.heard(now)
-                pace.looked(time.monotonic(), glances.cost)
+                pace.looked(time.monotonic(), detector.cost)
 
 
 @contextlib.contextmanager
-def _listening(door: AgentSocket, bell: Bell) -> Iterator[_Ear]:
+def _listening(agent_socket: AgentSocket, bell: Bell) -> Iterator[_Ear]:
     """A listener that rings the bell for each event of a new stream."""
-    stream = _opened(door)
+    stream = _opened(agent_socket)
     ear = _Ear(stream, bell)
     thread = threading.Thread(target=ear.listen, name="agent 3 events", daemon=True)
     thread.start()
@@ -351,13 +351,13 @@ class _Ear:
             self._bell.ring()
 
 
-def _opened(door: AgentSocket) -> Stream:
+def _opened(agent_socket: AgentSocket) -> Stream:
     """A stream whose subscription is active, so that it contains every change from now on."""
     from osvc_ha.machine.unix_http import Stream
 
     for kinds in (KINDS, ()):
         query = urlencode([("replay", "true"), *(("filter", kind) for kind in kinds)])
-        stream = Stream(str(door.socket), f"{ROUTE}?{query}", SECONDS, "text/event-stream")
+        stream = Stream(str(agent_socket.socket), f"{ROUTE}?{query}", SECONDS, "text/event-stream")
         if stream.status == 200:
             return stream
         stream.close()
@@ -371,15 +371,17 @@ LONGEST_BACK_OFF = 2.0
 
 
 @contextlib.contextmanager
-def follow_agent(host: Host, wake: Wake, sight: Optional[Sight] = None) -> Iterator[Wake]:
+def follow_agent(host: Host, wake: Wake, shared_status: Optional[SharedStatus] = None) -> Iterator[Wake]:
     """While the context lasts, call ``wake`` soon after the agent reports a change of placement.
 
     Yields a function that causes closer looks for one second. Call it when a change is known from elsewhere (a hook, a driver), because
     the agent may report it a moment later. It may be called from any thread.
-    sight: the one of the feed that is read after a wake-up.
+    shared_status: the one of the feed that is read after a wake-up.
     """
     bell = Bell()
-    follower = _Follower(host, Glances(Glancer(sight or Sight(host)), wake), bell, {"2.1": follow_polls, "3": follow_stream})
+    follower = _Follower(
+        host, ChangeDetector(StatusReader(shared_status or SharedStatus(host)), wake), bell, {"2.1": follow_polls, "3": follow_stream}
+    )
     thread = threading.Thread(target=follower.run, name="follow agent", daemon=True)
     thread.start()
     try:
@@ -389,39 +391,39 @@ def follow_agent(host: Host, wake: Wake, sight: Optional[Sight] = None) -> Itera
         thread.join()
 
 
-Follow = Callable[[Host, AgentSocket, Glances, Bell], None]
+Follow = Callable[[Host, AgentSocket, ChangeDetector, Bell], None]
 
 
 class _Follower:
-    def __init__(self, host: Host, glances: Glances, bell: Bell, ways: Dict[str, Follow]) -> None:
+    def __init__(self, host: Host, detector: ChangeDetector, bell: Bell, ways: Dict[str, Follow]) -> None:
         self._host = host
         self._bell = bell
         self._ways = ways
-        self._glances = glances
+        self._detector = detector
         self._agent = ""
 
     def run(self) -> None:
         """Run until the bell ends it. When following fails or ends, the agent is looked up again."""
         while not self._bell.ended:
             try:
-                door = find_door()
-                self._meet(door)
-                self._ways[door.agent](self._host, door, self._glances, self._bell)
+                agent_socket = find_agent()
+                self._meet(agent_socket)
+                self._ways[agent_socket.agent](self._host, agent_socket, self._detector, self._bell)
             except HaError as error:
-                self._glances.failed(str(error))
+                self._detector.failed(str(error))
                 self._bell.wait(self._back_off())
             except Exception:
                 # A future agent may send something unexpected. The regular resync still works.
                 LOG.exception("internal error while following the agent")
-                self._glances.failed("internal error while following the agent")
+                self._detector.failed("internal error while following the agent")
                 self._bell.wait(LONGEST_BACK_OFF)
 
-    def _meet(self, door: AgentSocket) -> None:
-        if self._agent and self._agent != door.agent:
-            LOG.info("agent %s has replaced agent %s; following it", door.agent, self._agent)
-        self._agent = door.agent
+    def _meet(self, agent_socket: AgentSocket) -> None:
+        if self._agent and self._agent != agent_socket.agent:
+            LOG.info("agent %s has replaced agent %s; following it", agent_socket.agent, self._agent)
+        self._agent = agent_socket.agent
 
     def _back_off(self) -> float:
         """Seconds until the next attempt, with jitter: all nodes may have lost their daemons at the same time."""
-        longest = min(LONGEST_BACK_OFF, FIRST_BACK_OFF * 2.0 ** min(self._glances.failures - 1, 10))
+        longest = min(LONGEST_BACK_OFF, FIRST_BACK_OFF * 2.0 ** min(self._detector.failures - 1, 10))
         return longest * random.uniform(0.5, 1.0)

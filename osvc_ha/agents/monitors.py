@@ -18,7 +18,7 @@ def reports_in(agent: str, document: Entry, origin: str) -> Dict[str, Report]:
     if agent != "2.1":
         return {name: _of_3(at(entries, name)) for name in entries}
     reports = {name: _of_2(at(entries, name)) for name in entries}
-    return {name: one if name == origin else one._replace(sees=None) for name, one in reports.items()}
+    return {name: report if name == origin else report._replace(sees=None) for name, report in reports.items()}
 
 
 def at(document: Any, *keys: str) -> Entry:
@@ -35,30 +35,30 @@ def _of_2(entry: Entry) -> Report:
 
 
 def _of_3(entry: Entry) -> Report:
-    told = at(entry, "instance")
-    instances = {actor_path(short): (at(told, short, "status"), at(told, short, "monitor")) for short in told}
+    reported = at(entry, "instance")
+    instances = {actor_path(short): (at(reported, short, "status"), at(reported, short, "monitor")) for short in reported}
     return _report(at(entry, "status"), at(entry, "monitor"), instances, "state", "_at")
 
 
 def _report(status: Entry, monitor: Entry, instances: Mapping[str, Tuple[Entry, Entry]], state: str, suffix: str) -> Report:
     """state, suffix: the agent's word for a monitor's state, and what it appends to the names of times."""
-    services = {path: one for path, one in instances.items() if path}
+    services = {path: instance for path, instance in instances.items() if path}
 
     def time(entry: Entry, name: str) -> float:
-        told = entry.get(name + suffix)
-        return float(told) if isinstance(told, (int, float)) else moment(str(told), exact=True) or 0.0
+        reported = entry.get(name + suffix)
+        return float(reported) if isinstance(reported, (int, float)) else moment(str(reported), exact=True) or 0.0
 
-    flags = {path: Flag(time(told, "frozen"), time(own, "global_expect_updated")) for path, (told, own) in services.items()}
+    flags = {path: Flag(time(reported, "frozen"), time(own, "global_expect_updated")) for path, (reported, own) in services.items()}
     flags[NODE] = Flag(time(status, "frozen"), max(time(monitor, "global_expect_updated"), time(monitor, "local_expect_updated")))
     arbitrators = [at(status, "arbitrators", name) for name in at(status, "arbitrators")]
-    weights = [(one.get("weight") or 1, one.get("status") == "up") for one in arbitrators]
+    weights = [(arbitrator.get("weight") or 1, arbitrator.get("status") == "up") for arbitrator in arbitrators]
     return Report(
         str(monitor.get(state, "")),
         time(monitor, f"{state}_updated"),
         frozenset(node for node, generation in at(status, "gen").items() if generation),
         {key: flag for key, flag in flags.items() if flag.at},
         (sum(weight for weight, up in weights if up), sum(weight for weight, _ in weights)),
-        {path: tuple(_lines(at(told, "resources"))) for path, (told, _) in services.items()},
+        {path: tuple(_lines(at(reported, "resources"))) for path, (reported, _) in services.items()},
     )
 
 

@@ -188,7 +188,7 @@ def _configs(host: Host, agent: str, paths: Sequence[str]) -> Mapping[str, Secti
     found = _said(host, ("om", selector, "print", "config", "--format", "json"))
     # For one object the output is its sections, for several it is an object of them by path.
     by_path = {paths[0]: found} if len(paths) == 1 else found
-    return {path: raw.sections(told) for path, told in by_path.items() if isinstance(told, Mapping)}
+    return {path: raw.sections(reported) for path, reported in by_path.items() if isinstance(reported, Mapping)}
 
 
 class _Refused(ObserveError):

@@ -21,10 +21,10 @@ SECONDS = 1.0
 PAUSE = 10.0
 
 
-def peer_marks(told: Iterable[Tuple[str, Any]], local: str) -> Dict[str, str]:
+def peer_marks(reported: Iterable[Tuple[str, Any]], local: str) -> Dict[str, str]:
     """Path -> mark, from (path, what a node says about its config). Any of them may answer, so the mark has every node's checksum."""
     sums: Dict[str, Set[str]] = {}
-    for path, about in told:
+    for path, about in reported:
         scope = about.get("scope") if isinstance(about, Mapping) else None
         if isinstance(scope, list) and local not in scope and actor_path(path):
             sums.setdefault(path, set()).add(str(about.get("csum")))

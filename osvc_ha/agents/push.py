@@ -17,7 +17,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, Callable, Dict, FrozenSet, Optional, Tuple
 
 from osvc_ha.agents import raw, rest
-from osvc_ha.agents.sockets import AgentSocket, find_door, local_name
+from osvc_ha.agents.sockets import AgentSocket, find_agent, local_name
 from osvc_ha.cluster.reading import some
 from osvc_ha.cluster.types import full_path
 from osvc_ha.host import Host
@@ -79,30 +79,34 @@ def recomputed(instance: Mapping[str, Any]) -> Dict[str, Any]:
             overall = merged(overall, WARN)
     if avail == UP_MIX and optional == STDBY_UP:
         optional = UP
-    avail, optional = _told(avail), _told(optional)
+    avail, optional = _agent_word(avail), _agent_word(optional)
     overall = merged(merged(overall, avail), optional)
     for nested in _nested(instance):
         overall, avail = merged(overall, str(nested.get("overall", NA))), merged(avail, str(nested.get("avail", NA)))
-    told = {name: _told(word) for name, word in groups.items()}
-    return {"status_group": told, "avail": avail, "optional": optional, "overall": _told(overall)}
+    reported = {name: _agent_word(word) for name, word in groups.items()}
+    return {"status_group": reported, "avail": avail, "optional": optional, "overall": _agent_word(overall)}
 
 
 def _counted(instance: Mapping[str, Any]) -> Iterable[Tuple[str, Mapping[str, Any]]]:
     resources = instance.get("resources") or {}
-    return [(rid, one) for rid, one in resources.items() if isinstance(one, Mapping) and not one.get("disable") and not one.get("encap")]
+    return [
+        (rid, resource)
+        for rid, resource in resources.items()
+        if isinstance(resource, Mapping) and not resource.get("disable") and not resource.get("encap")
+    ]
 
 
 def _nested(instance: Mapping[str, Any]) -> Iterable[Mapping[str, Any]]:
     """The instances in its containers, as they report themselves."""
     found = instance.get("encap")
-    return [one for one in found.values() if isinstance(one, Mapping)] if isinstance(found, Mapping) else ()
+    return [resource for resource in found.values() if isinstance(resource, Mapping)] if isinstance(found, Mapping) else ()
 
 
 def _warns(resource: Mapping[str, Any]) -> bool:
     return any(str(line).startswith(("warn:", "error:")) for line in resource.get("log") or ())
 
 
-def _told(word: str) -> str:
+def _agent_word(word: str) -> str:
     return {UP_MIX: UP, DOWN_MIX: STDBY_UP}.get(word, word)
 
 
@@ -136,15 +140,15 @@ def push(host: Host, path: str, resources: Resources, seen_at: Optional[float] =
     seen_at: when they were read, in seconds since the epoch; a newer evaluation by the agent has precedence. Nothing is reported during an
     action, because the agent evaluates at its end. HaError when the agent does not answer.
     """
-    door = find_door()
-    if door.agent == "3":
-        return _ask_to_evaluate(host, door, path, resources)
-    return _tell(host, door, path, resources, host.now() if seen_at is None else seen_at)
+    agent_socket = find_agent()
+    if agent_socket.agent == "3":
+        return _ask_to_evaluate(host, agent_socket, path, resources)
+    return _tell(host, agent_socket, path, resources, host.now() if seen_at is None else seen_at)
 
 
-def _tell(host: Host, door: AgentSocket, path: str, resources: Resources, seen_at: float) -> bool:
-    told = raw.ask(host, door.socket, "object_status", {"path": raw.short(path)})
-    node = some(some(told, f"agent 2.1 status of {path}: ", "nodes"), f"agent 2.1 status of {path}: nodes", local_name())
+def _tell(host: Host, agent_socket: AgentSocket, path: str, resources: Resources, seen_at: float) -> bool:
+    reported = raw.ask(host, agent_socket.socket, "object_status", {"path": raw.short(path)})
+    node = some(some(reported, f"agent 2.1 status of {path}: ", "nodes"), f"agent 2.1 status of {path}: nodes", local_name())
     instance = some(node, f"agent 2.1 status of {path}: nodes.{local_name()}", "status")
     if not instance.get("resources") or some(instance, f"agent 2.1 status of {path}: status", "monitor").get("status") != "idle":
         return False
@@ -153,7 +157,7 @@ def _tell(host: Host, door: AgentSocket, path: str, resources: Resources, seen_a
     changed = with_healths(instance, resources)
     if changed is None:
         return False
-    raw.ask(host, door.socket, "object_status", {"path": raw.short(path), "data": {**changed, "updated": host.now()}}, "POST")
+    raw.ask(host, agent_socket.socket, "object_status", {"path": raw.short(path), "data": {**changed, "updated": host.now()}}, "POST")
     return True
 
 
@@ -163,7 +167,7 @@ def with_healths(instance: Mapping[str, Any], resources: Resources) -> Optional[
     Facts change constantly (for example a replica's lag), and each report wakes every node.
     """
     before = instance["resources"]
-    now = {rid: _resource(told, resources[rid]) if rid in resources else told for rid, told in before.items()}
+    now = {rid: _resource(reported, resources[rid]) if rid in resources else reported for rid, reported in before.items()}
     if all(_verdict(now[rid]) == _verdict(before[rid]) for rid in before):
         return None
     # The monitor adds this part itself (daemon/handlers/object/status/post.py).
@@ -176,27 +180,27 @@ def with_healths(instance: Mapping[str, Any], resources: Resources) -> Optional[
     return changed
 
 
-def _verdict(told: Mapping[str, Any]) -> Tuple[object, ...]:
-    return told.get("status"), [line for line in told.get("log") or () if not str(line).startswith("info:")]
+def _verdict(reported: Mapping[str, Any]) -> Tuple[object, ...]:
+    return reported.get("status"), [line for line in reported.get("log") or () if not str(line).startswith("info:")]
 
 
-def _resource(told: Mapping[str, Any], health: Health) -> Mapping[str, Any]:
+def _resource(reported: Mapping[str, Any], health: Health) -> Mapping[str, Any]:
     """The resource's status in the agent's form, as our driver (v2.py) produces it."""
-    if told.get("disable") or "nostatus" in (told.get("tags") or ()):
-        return told
+    if reported.get("disable") or "nostatus" in (reported.get("tags") or ()):
+        return reported
     log = [f"info: {name}: {value}" for name, value in health.facts] + [f"warn: {line}" for line in health.lines]
-    now = {key: value for key, value in told.items() if key not in ("log", "info")}
-    now["status"] = standby(health.status.value, bool(told.get("standby")))
+    now = {key: value for key, value in reported.items() if key not in ("log", "info")}
+    now["status"] = standby(health.status.value, bool(reported.get("standby")))
     return {**now, **({"log": log} if log else {}), **({"info": dict(health.facts)} if health.facts else {})}
 
 
-def _ask_to_evaluate(host: Host, door: AgentSocket, path: str, resources: Resources) -> bool:
+def _ask_to_evaluate(host: Host, agent_socket: AgentSocket, path: str, resources: Resources) -> bool:
     """Ask only if the agent's status differs, because it runs all checks of the instance, each in a process."""
-    told = rest.instance_resources(host, door.socket, path, local_name())
-    if all(_says(told[rid], health) for rid, health in resources.items() if rid in told):
+    reported = rest.instance_resources(host, agent_socket.socket, path, local_name())
+    if all(_says(reported[rid], health) for rid, health in resources.items() if rid in reported):
         return False
     try:
-        rest.refresh(host, door.socket, path)
+        rest.refresh(host, agent_socket.socket, path)
     except ObserveError as error:
         done = host.run(("om", full_path(path), "instance", "status", "-r"), seconds=OM_SECONDS)
         if done.code != 0:
@@ -204,14 +208,14 @@ def _ask_to_evaluate(host: Host, door: AgentSocket, path: str, resources: Resour
     return True
 
 
-def _says(told: Mapping[str, Any], health: Health) -> bool:
+def _says(reported: Mapping[str, Any], health: Health) -> bool:
     """Does agent 3 show the same status and warnings? Its log has one line per warning, and others."""
-    if told.get("disable"):
+    if reported.get("disable"):
         return True
-    if told.get("status") != standby(health.status.value, bool(told.get("standby"))):
+    if reported.get("status") != standby(health.status.value, bool(reported.get("standby"))):
         return False
-    entries = [one for one in told.get("log") or () if isinstance(one, Mapping)]
-    warned = {" ".join(str(one.get("message")).split()) for one in entries if one.get("level") == "warn"}
+    entries = [entry for entry in reported.get("log") or () if isinstance(entry, Mapping)]
+    warned = {" ".join(str(entry.get("message")).split()) for entry in entries if entry.get("level") == "warn"}
     return warned == {" ".join(line.split()) for line in health.lines}
 
 
@@ -275,13 +279,13 @@ class _Pusher:
             self._failed = False
 
     def _push_once(self, path: str, resources: Resources, seen_at: float) -> None:
-        door = find_door()
-        if door.agent == "2.1":
-            told = _tell(self._host, door, path, resources, seen_at)
-            if told:
+        agent_socket = find_agent()
+        if agent_socket.agent == "2.1":
+            reported = _tell(self._host, agent_socket, path, resources, seen_at)
+            if reported:
                 self._due[path] = max(time.monotonic() + EVALUATE_AFTER, self._evaluated.get(path, 0.0) + EVALUATE_EVERY)
         else:
-            told = self._asked.get(path) != resources and _ask_to_evaluate(self._host, door, path, resources)
+            reported = self._asked.get(path) != resources and _ask_to_evaluate(self._host, agent_socket, path, resources)
             self._asked[path] = resources
-        if told:
+        if reported:
             LOG.debug("reported the status of %s to the agent", path)

@@ -60,10 +60,10 @@ def _heard(document: Mapping[str, Any]) -> list[Tuple[object, ...]]:
 
 def marks(document: Mapping[str, Any], local: str) -> Dict[str, str]:
     """Path -> a mark that changes with the config, for services and volumes."""
-    return marks_of(told_configs(document), local)
+    return marks_of(reported_configs(document), local)
 
 
-def told_configs(document: Mapping[str, Any]) -> Mapping[str, Mapping[str, Any]]:
+def reported_configs(document: Mapping[str, Any]) -> Mapping[str, Mapping[str, Any]]:
     """Node -> the part of the status about its configs. ObserveError when it has an unexpected form."""
     where = "agent 2.1 status: monitor.nodes"
     nodes = some(some(document, "agent 2.1 status: ", "monitor"), "agent 2.1 status: monitor", "nodes")
@@ -72,14 +72,17 @@ def told_configs(document: Mapping[str, Any]) -> Mapping[str, Mapping[str, Any]]
     }
 
 
-def marks_of(told: Mapping[str, Mapping[str, Any]], local: str) -> Dict[str, str]:
-    """The marks from ``told_configs``: checksum and file time. The time also changes when a config is edited and restored."""
+def marks_of(reported: Mapping[str, Mapping[str, Any]], local: str) -> Dict[str, str]:
+    """The marks from ``reported_configs``: checksum and file time. The time also changes when a config is edited and restored."""
     own = {
         path: f"{about['csum']} {about.get('updated')}" if about.get("csum") else ""
-        for path, about in sorted(told.get(local, {}).items())
+        for path, about in sorted(reported.get(local, {}).items())
         if actor_path(path) and isinstance(about, Mapping)
     }
-    return {**own, **peer_configs.peer_marks((pair for configs in told.values() for pair in configs.items() if pair[0] not in own), local)}
+    return {
+        **own,
+        **peer_configs.peer_marks((pair for configs in reported.values() for pair in configs.items() if pair[0] not in own), local),
+    }
 
 
 def peer_config(host: Host, raw: Path, path: str) -> Sections:

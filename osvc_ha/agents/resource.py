@@ -210,7 +210,7 @@ class Resource:
             if found is not None and found.scope and cluster.local not in found.scope:
                 return Health(Status.NA, (f"{cluster.local} is not in the scope of {self.path}",))
             # Only while an instance is up: a status during a purge must not leave a file behind.
-            if not mistake and found is not None and any(one.up and not one.leaving for one in found.instances.values()):
+            if not mistake and found is not None and any(instance.up and not instance.leaving for instance in found.instances.values()):
                 # A made-up cluster, as that of `osvc-ha conformance`, does not know the other services of this node.
                 self._memory.keep(self._said(), None if cluster.agent == "snapshot" else cluster.objects)
             health = self._judged(config, cluster)

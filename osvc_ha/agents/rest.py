@@ -71,11 +71,11 @@ def refresh(host: Host, socket: Path, path: str) -> None:
 def instance_resources(host: Host, socket: Path, path: str, node: str) -> Mapping[str, Mapping[str, Any]]:
     """rid -> resource status, from the agent's status of an instance; empty if the instance or its status does not exist yet."""
     found = get(host, socket, "/api/instance?" + urlencode({"path": full_path(path), "node": node})).get("items")
-    entries = [one for one in found if isinstance(one, Mapping)] if isinstance(found, list) else []
+    entries = [item for item in found if isinstance(item, Mapping)] if isinstance(found, list) else []
     where = f"agent 3 status of {path}: data"
-    told = [some(some(entry, where, "data"), where, "status") for entry in entries]
-    resources = some(told[0], f"{where}.status", "resources") if told else {}
-    return {rid: one for rid, one in resources.items() if isinstance(one, Mapping)}
+    reported = [some(some(entry, where, "data"), where, "status") for entry in entries]
+    resources = some(reported[0], f"{where}.status", "resources") if reported else {}
+    return {rid: resource for rid, resource in resources.items() if isinstance(resource, Mapping)}
 
 
 def sections(items: Iterable[Mapping[str, Any]], what: str = "value") -> Dict[str, Dict[str, Any]]:
@@ -103,16 +103,19 @@ def marks(document: Mapping[str, Any], local: str) -> Dict[str, str]:
     where = "agent 3 status: cluster"
     nodes = some(some(document, "agent 3 status: ", "cluster"), where, "node")
     entry = some(nodes, f"{where}.node", local)
-    told = some(entry, f"{where}.node.{local}", "instance")
+    reported = some(entry, f"{where}.node.{local}", "instance")
     own = {
         path: f"{config['csum']} {config.get('updated_at')}" if config.get("csum") else ""
-        for path, about in sorted(told.items())
+        for path, about in sorted(reported.items())
         if actor_path(path) and isinstance(about, Mapping) and about.get("config") is not None
         for config in (some(about, f"{where}.node.{local}.instance.{path}", "config"),)
     }
     reports = (some(some(nodes, f"{where}.node", name), f"{where}.node.{name}", "instance") for name in nodes)
     others = (
-        (path, about.get("config")) for one in reports for path, about in one.items() if path not in own and isinstance(about, Mapping)
+        (path, about.get("config"))
+        for report in reports
+        for path, about in report.items()
+        if path not in own and isinstance(about, Mapping)
     )
     return {**own, **peer_configs.peer_marks(others, local)}
 

@@ -54,7 +54,7 @@ def forget(service: str, rid: str, host: Host) -> None:
 
 def forget_service(service: str, host: Host) -> None:
     """Name none of a service that is gone without a stop."""
-    for rid in {one.rid for one in named(host) if one.service == service}:
+    for rid in {server.rid for server in named(host) if server.service == service}:
         forget(service, rid, host)
 
 

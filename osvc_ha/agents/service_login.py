@@ -17,7 +17,7 @@ from typing import Any, Dict, Tuple
 from urllib.parse import quote, urlencode
 
 from osvc_ha.agents import raw, rest
-from osvc_ha.agents.sockets import find_door
+from osvc_ha.agents.sockets import find_agent
 from osvc_ha.cluster.alphabets import shown
 from osvc_ha.cluster.reading import parse_json
 from osvc_ha.cluster.references import referred
@@ -44,7 +44,7 @@ class Sec:
     def __init__(self, path: str, host: Host) -> None:
         self.path = path
         self._host = host
-        self._door = find_door()
+        self._agent_socket = find_agent()
 
     def read(self, key: str) -> str:
         """The value of a key; "" if the key or the object does not exist."""
@@ -53,9 +53,11 @@ class Sec:
         return value
 
     def _read(self, key: str) -> str:
-        if self._door.agent == "2.1":
+        if self._agent_socket.agent == "2.1":
             return str(self._ask("GET", key=key).get("data") or "")
-        status, body = self._host.request(str(self._door.socket), "GET", f"{self._route}/data/key?{urlencode({'name': key})}", SECONDS)
+        status, body = self._host.request(
+            str(self._agent_socket.socket), "GET", f"{self._route}/data/key?{urlencode({'name': key})}", SECONDS
+        )
         # For a missing object the answer is 200 with an empty body.
         if status not in (200, 404):
             raise ObserveError(f"agent 3: {self.path}, key {key}: HTTP {status}: {shown(body.strip())}")
@@ -67,7 +69,7 @@ class Sec:
         if not self.exists():
             self._om("create")
             self._host.wait(self.exists, KNOWN_SECONDS, every=0.2)
-        if self._door.agent == "3":
+        if self._agent_socket.agent == "3":
             self._om("key", word, "--name", key, "--from", "-", text=value)
         elif "error" in self._ask("POST", key=key, data=value):
             raise ApplyError(f"agent 2.1 does not store the key {key} of {self.path}; see its log")
@@ -79,7 +81,7 @@ class Sec:
 
     def exists(self) -> bool:
         """Does this node's agent know the object?"""
-        if self._door.agent == "3":
+        if self._agent_socket.agent == "3":
             # For a missing object the agent returns an empty config, or none.
             return bool(self.config_of(self.path))
         # For a missing object the error is the object's name, as a KeyError prints it.
@@ -87,16 +89,18 @@ class Sec:
 
     def cluster_secret(self) -> str:
         """The key with which the agents encrypt; the same on every node."""
-        secret = self.config_of(CLUSTER[self._door.agent]).get("cluster", {}).get("secret", "")
+        secret = self.config_of(CLUSTER[self._agent_socket.agent]).get("cluster", {}).get("secret", "")
         if not secret:
-            raise ObserveError(f"agent {self._door.agent}: cluster.secret is not set in the cluster's config, so it cannot store secrets")
+            raise ObserveError(
+                f"agent {self._agent_socket.agent}: cluster.secret is not set in the cluster's config, so it cannot store secrets"
+            )
         note(secret)
         return secret
 
     def config_of(self, path: str) -> Sections:
         """The config of an object, unevaluated."""
-        read = raw.config if self._door.agent == "2.1" else rest.config
-        return read(self._host, self._door.socket, path)
+        read = raw.config if self._agent_socket.agent == "2.1" else rest.config
+        return read(self._host, self._agent_socket.socket, path)
 
     @property
     def _route(self) -> str:
@@ -105,7 +109,7 @@ class Sec:
     def _ask(self, method: str, **options: str) -> Mapping[str, Any]:
         """Ask agent 2.1 about a key of the object. raw.ask is not used, because its messages contain the question's values."""
         request = {"action": "key", "method": method, "options": {"path": raw.short(self.path), **options}}
-        reply = self._host.exchange(str(self._door.socket), json.dumps(request) + raw.END, SECONDS, raw.END)
+        reply = self._host.exchange(str(self._agent_socket.socket), json.dumps(request) + raw.END, SECONDS, raw.END)
         return parse_json(reply.rstrip(raw.END), f"agent 2.1: {self.path}")
 
     def _om(self, *words: str, text: str = "") -> None:

@@ -27,7 +27,7 @@ class AgentSocket(NamedTuple):
     socket: Path
 
 
-def find_door() -> AgentSocket:
+def find_agent() -> AgentSocket:
     """This node's agent. ConfigError without an agent, ObserveError when its daemon does not run.
 
     Agent 3 has precedence, because a replaced 2.1 leaves its socket behind. A killed agent 3 leaves its socket too. If both sockets exist,
@@ -42,15 +42,15 @@ def find_door() -> AgentSocket:
     raise ObserveError(f"{directory}: no socket; OpenSVC's daemon is not running: om daemon start")
 
 
-def _allowed(door: AgentSocket) -> AgentSocket:
-    if not os.access(door.socket, os.W_OK):
-        raise ConfigError(f"{door.socket}: {ONLY_ROOT}")
-    return door
+def _allowed(agent_socket: AgentSocket) -> AgentSocket:
+    if not os.access(agent_socket.socket, os.W_OK):
+        raise ConfigError(f"{agent_socket.socket}: {ONLY_ROOT}")
+    return agent_socket
 
 
-def moved(door: AgentSocket) -> bool:
+def moved(agent_socket: AgentSocket) -> bool:
     """Has agent 3 replaced the 2.1 at this socket? Costs one stat, so it may be called often."""
-    return door.agent == "2.1" and door.socket.with_name("http.sock").is_socket()
+    return agent_socket.agent == "2.1" and agent_socket.socket.with_name("http.sock").is_socket()
 
 
 def local_name() -> str:
@@ -64,8 +64,8 @@ def _directory() -> Path:
     OSVC_ROOT_PATH has precedence. On 2.1 it names the code's directory, and the sockets are below it only in a non-standard installation.
     """
     named = os.environ.get("OSVC_ROOT_PATH", "")
-    told = named or _in_defaults()
-    roots = (*((told + "/var",) if told else ()), *(ROOTS if named in ("", "/usr/share/opensvc") else ()))
+    reported = named or _in_defaults()
+    roots = (*((reported + "/var",) if reported else ()), *(ROOTS if named in ("", "/usr/share/opensvc") else ()))
     found = next((path for path in (Path(root, "lsnr") for root in roots) if _is_there(path)), None)
     if found is None:
         raise ConfigError(f"this node has no OpenSVC agent ({', '.join(roots)}); use --snapshot FILE to read a snapshot")

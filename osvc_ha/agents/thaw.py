@@ -11,7 +11,7 @@ from typing import Dict, FrozenSet, NamedTuple, Tuple
 from osvc_ha.agents.feed import Feed
 from osvc_ha.agents.monitors import reports_in
 from osvc_ha.agents.om import Om
-from osvc_ha.agents.sockets import find_door
+from osvc_ha.agents.sockets import find_agent
 from osvc_ha.cluster.freezes import AFTER, LABEL, NODE, Flag, Report, by_the_agent, hindrance, is_ordered, label_of
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
@@ -139,6 +139,6 @@ def _frozen_at(key: str) -> float:
     """The time of a flag file; 0 without one. Both agents keep them in the same places."""
     folder = "node" if key == NODE else key.removeprefix("root/") if key.startswith("root/") else f"namespaces/{key}"
     try:
-        return Path(find_door().socket.parents[1], folder, "frozen").stat().st_mtime
+        return Path(find_agent().socket.parents[1], folder, "frozen").stat().st_mtime
     except FileNotFoundError:
         return 0.0

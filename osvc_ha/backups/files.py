@@ -59,7 +59,7 @@ def in_files(
 
     def saved(config: Any, storage: Storage, host: Host) -> List[Saved]:
         files = (file for _, file in sorted(_numbered(storage.folder, short_name(config.path), suffix, host).items()))
-        return [Saved(str(one), datetime.strptime(one.stem[-16:], f"{TIME}%z").timestamp(), one.stat().st_size) for one in files]
+        return [Saved(str(path), datetime.strptime(path.stem[-16:], f"{TIME}%z").timestamp(), path.stat().st_size) for path in files]
 
     return Backup(source, take, saved, lambda config, name, folder, host: verify(config, Path(name), folder, host))
 
@@ -90,8 +90,8 @@ def take_cold(system: System[Any, Any, Any], config: Any, cluster: Cluster, to: 
 
 def _numbered(folder: Path, name: str, suffix: str, host: Host) -> Dict[int, Path]:
     """The backups have numbers, because after a jump of the clock their times would not say which is the oldest."""
-    found = (re.fullmatch(rf"{re.escape(name)}-(\d{{6,}})-\d{{8}}T\d{{6}}Z\.{suffix}", one) for one in host.names(folder))
-    return {int(one[1]): folder / one[0] for one in found if one}
+    found = (re.fullmatch(rf"{re.escape(name)}-(\d{{6,}})-\d{{8}}T\d{{6}}Z\.{suffix}", other) for other in host.names(folder))
+    return {int(match[1]): folder / match[0] for match in found if match}
 
 
 def _whole(part: Path, file: Path, write: Callable[[Path], None]) -> None:

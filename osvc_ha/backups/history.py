@@ -51,8 +51,8 @@ def read(config: Any, word: str, host: Host) -> Task:
 
 def _read(config: Any, word: str, host: Host) -> Task:
     with suppress(HaError, ValueError, TypeError, AttributeError):
-        told = json.loads(host.read(_file(config, word)) or "{}")
-        return Task(*(type(usual)(told.get(name, usual)) for name, usual in Task()._asdict().items()))
+        reported = json.loads(host.read(_file(config, word)) or "{}")
+        return Task(*(type(usual)(reported.get(name, usual)) for name, usual in Task()._asdict().items()))
     return Task()
 
 

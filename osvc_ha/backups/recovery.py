@@ -79,8 +79,8 @@ def in_files(folder: Path, is_data: Callable[[str], bool], host: Host) -> Holdin
         for name in filter(is_data, names):
             with suppress(OSError):
                 found.append(os.stat(os.path.join(where, name)))
-    written = max((one.st_mtime for one in found if one.st_size), default=0.0)
+    written = max((stat.st_mtime for stat in found if stat.st_size), default=0.0)
     if not written:
         return Holding("no data")
     ago = max(0, round(host.now() - written))
-    return Holding(f"{sum(one.st_size for one in found)} bytes in {folder}, last written {ago} s ago", (written,))
+    return Holding(f"{sum(stat.st_size for stat in found)} bytes in {folder}, last written {ago} s ago", (written,))

@@ -70,7 +70,9 @@ def command(target: Target, lists: bool, verify: bool, cold: bool, here: bool, f
         raise ConfigError(f"{target.path}: has no resource of {', '.join(find_systems(PART))} on this node; name another service")
     if lists:
         found = _list_here(target, request) if here else _list(target, request)
-        rows = [f"{page.written(one['time'])}  {one['node']}  {one['bytes']} bytes  {one['backup']}" for one in found["backups"]]
+        rows = [
+            f"{page.written(backup['time'])}  {backup['node']}  {backup['bytes']} bytes  {backup['backup']}" for backup in found["backups"]
+        ]
         lines = rows or [f"{target.path} has no backup"]
     elif verify:
         found = _verify_here(target, request) if here else _verify(target, request)
@@ -154,7 +156,7 @@ def _list_here(target: Target, request: Request) -> Document:
     asked = _asked(target)
     saved = backup_of(asked.system.name).saved(asked.config, _storage(asked, request), asked.host)
     return {
-        "backups": [{"node": asked.cluster.local, "backup": one.name, "time": one.time, "bytes": one.size} for one in saved],
+        "backups": [{"node": asked.cluster.local, "backup": other.name, "time": other.time, "bytes": other.size} for other in saved],
         "notes": [],
     }
 

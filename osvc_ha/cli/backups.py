@@ -112,7 +112,7 @@ def _write(asked: options.Asked, word: str, **changes: Any) -> None:
     # Such a system has no follower that would export them.
     if folder and system.follows is Follows.NOTHING and (found := history.verdict(system, config, asked.cluster, None, host)):
         own = found.measures() if os.path.isdir(config.directory) else ()
-        page = render(one._replace(labels={"path": path, "system": system.name, **one.labels}) for one in own)
+        page = render(measure._replace(labels={"path": path, "system": system.name, **measure.labels}) for measure in own)
         with suppress(ApplyError):
             host.replace(Path(folder, f"osvc_ha.{short_name(path)}.backups.prom"), page, 0o644)
 

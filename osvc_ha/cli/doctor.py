@@ -44,7 +44,7 @@ def fix(read: Callable[[], Facts], yes: bool, here: bool, form: str, host: Host)
     fixes = fixes_in(examine(facts), not here)
     if yes:
         fixes = _made(fixes, read, local, not here, host)
-    rows = [{"node": local, "check": one.check, "changes": list(map(str, one.changes)), "error": one.error} for one in fixes]
+    rows = [{"node": local, "check": fix.check, "changes": list(map(str, fix.changes)), "error": fix.error} for fix in fixes]
     for node in (name for name in members if name != local and not here):
         rows += _of_peer(node, yes, host) if node in facts.agent.nodes else [_unreached(node, "it is down; repeat this when it is back")]
     shape.show(form, {"fixes": rows, "done": yes}, list(_lines(rows, yes)))
@@ -55,19 +55,19 @@ def fix(read: Callable[[], Facts], yes: bool, here: bool, form: str, host: Host)
 
 def _made(fixes: List[Fix], read: Callable[[], Facts], node: str, shared: bool, host: Host) -> List[Fix]:
     """A fix counts when its check no longer advises it. What is left gets a second try: the agents copy a change in their own time."""
-    errors = dict.fromkeys((one.check for one in fixes), "")
+    errors = dict.fromkeys((fix.check for fix in fixes), "")
     left, findings = fixes, {}
     for _ in range(TRIES):
         if not left:
             break
-        errors.update({one.check: make(one, host, lambda change: click.echo(f"{node}: {change}", err=True)).error for one in left})
+        errors.update({fix.check: make(fix, host, lambda change: click.echo(f"{node}: {change}", err=True)).error for fix in left})
         os.sync()
         findings = dict(examine(read()))
-        left = [one for one in fixes_in(findings.items(), shared) if errors.get(one.check) == ""]
-    errors.update({one.check: findings[one.check].found for one in left})
+        left = [fix for fix in fixes_in(findings.items(), shared) if errors.get(fix.check) == ""]
+    errors.update({fix.check: findings[fix.check].found for fix in left})
     unchecked = [check for check, error in errors.items() if not error and findings[check].verdict is Verdict.UNKNOWN]
     errors.update({check: f"changed, but not checked: {findings[check].found}; repeat this command" for check in unchecked})
-    return [one._replace(error=errors[one.check]) for one in fixes]
+    return [fix._replace(error=errors[fix.check]) for fix in fixes]
 
 
 def _of_peer(node: str, yes: bool, host: Host) -> List[Row]:
@@ -148,7 +148,7 @@ def _planned(templates: Sequence[str], host: Host) -> Used:
     for number, name in enumerate(templates):
         text = host.read(Path(name) if "/" in name else folder / f"{name.removesuffix('.conf')}.conf")
         if text is None:
-            raise ConfigError(f"--template {name}: no such template; there are {', '.join(one[:-5] for one in host.names(folder))}")
+            raise ConfigError(f"--template {name}: no such template; there are {', '.join(name[:-5] for name in host.names(folder))}")
         path = f"root/svc/planned{number}"
         objects[path] = Object(path, (local,), {}, config=sections_in(text, name))
     cluster = Cluster("", "", local, {local: Node(local, True)}, objects)
@@ -156,15 +156,15 @@ def _planned(templates: Sequence[str], host: Host) -> Used:
 
 
 def _document(findings: Tuple[Tuple[str, Finding], ...], code: int) -> dict[str, Any]:
-    checks = [{"name": name, "verdict": one.verdict.value, "found": one.found, "fix": one.fix} for name, one in findings]
+    checks = [{"name": name, "verdict": finding.verdict.value, "found": finding.found, "fix": finding.fix} for name, finding in findings]
     return {"node": local_name(), "exit_code": code, "checks": checks}
 
 
 def _fill(console: Console, findings: Tuple[Tuple[str, Finding], ...]) -> None:
     table = listing.new_table(("check", "verdict", "found"))
-    for name, one in findings:
-        table.add_row(name, one.verdict.value, one.found + (f"\n> {one.fix}" if one.fix else ""))
+    for name, finding in findings:
+        table.add_row(name, finding.verdict.value, finding.found + (f"\n> {finding.fix}" if finding.fix else ""))
     console.print(table)
-    fixable = [name for name, one in findings if one.changes]
+    fixable = [name for name, finding in findings if finding.changes]
     if fixable:
         console.print(f"`osvc-ha doctor --fix` shows the changes for {', '.join(fixable)}; with --yes it makes them on all nodes")

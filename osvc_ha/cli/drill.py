@@ -26,7 +26,7 @@ from osvc_ha.planner.values import endpoint
 @click.option(
     "--listener",
     "--door",
-    "door",
+    "listener",
     cls=shape.Renamed,
     default="",
     metavar="HOST:PORT",
@@ -58,7 +58,7 @@ def command(target: Target, fault: str, on: str, peers: Tuple[str, ...], seconds
     cluster, leader = target.read(), "" if holds else target.leader()
     victim = on or leader
     order = Order(fault, victim, peers or tuple(node for node in cluster.nodes if node != victim), seconds)
-    load = _named_load(target, victim, more.pop("door"), more.pop("mount"), more.pop("url"))
+    load = _named_load(target, victim, more.pop("listener"), more.pop("mount"), more.pop("url"))
     if holds:
         hold(target, victim, seconds, partial(FAULTS[fault].make, target, order), load.tidy if load else None)
         return
@@ -66,18 +66,18 @@ def command(target: Target, fault: str, on: str, peers: Tuple[str, ...], seconds
     if load is None and target.system is None:
         raise ConfigError(f"{target.path}: has no database of osvc_ha; name a page with --url, or a volume with --mount")
     entrance = victim if fault == "haproxy" else next(node for node in cluster.object(target.path).scope if node != victim)
-    _drill(target, order, load or loads.of_database(target, target.door(entrance)), **more)
+    _drill(target, order, load or loads.of_database(target, target.listener(entrance)), **more)
 
 
-def _named_load(target: Target, victim: str, door: str, mount: Optional[Path], url: str) -> Optional[loads.Load]:
-    if sum(map(bool, (door, mount, url))) > 1:
+def _named_load(target: Target, victim: str, listener: str, mount: Optional[Path], url: str) -> Optional[loads.Load]:
+    if sum(map(bool, (listener, mount, url))) > 1:
         raise ConfigError("--listener, --mount and --url exclude each other; name one")
     if mount or url:
         return loads.of_volume(target, mount.absolute(), victim) if mount else loads.of_page(url)
     try:
-        given = endpoint(door) if door and target.system else None
+        given = endpoint(listener) if listener and target.system else None
     except ConfigError as error:
-        raise ConfigError(f"--listener {door} {error}") from error
+        raise ConfigError(f"--listener {listener} {error}") from error
     return given and loads.of_database(target, given)
 
 

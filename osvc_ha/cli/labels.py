@@ -37,7 +37,7 @@ def command(ctx: click.Context, snapshot: Optional[Path], node: str, form: str) 
         shape.show(form, document, [])
     else:
         listing.print_page(lambda console: _fill(console, document))
-    ctx.exit(ConfigError.exit_code if any(not one.shared for one in problems) else 0)
+    ctx.exit(ConfigError.exit_code if any(not problem.shared for problem in problems) else 0)
 
 
 def _fill(console: Console, document: dict[str, list[dict[str, Any]]]) -> None:

@@ -145,21 +145,21 @@ def listener_rows(found: Discovery) -> list[dict[str, Any]]:
     """One row per listener, as in `--format json`."""
     return [
         {
-            "listener": one.key,
-            "source": one.source,
-            "port": one.port,
-            "target_port": one.target_port,
-            "check": one.check.name + (f":{one.http_path}" if one.http_path else ""),
-            "nodes": {name: where.value for name, where in one.nodes},
-            **({"target_host": one.target_host} if one.target_host else {}),
+            "listener": listener.key,
+            "source": listener.source,
+            "port": listener.port,
+            "target_port": listener.target_port,
+            "check": listener.check.name + (f":{listener.http_path}" if listener.http_path else ""),
+            "nodes": {name: where.value for name, where in listener.nodes},
+            **({"target_host": listener.target_host} if listener.target_host else {}),
         }
-        for one in found.listeners
+        for listener in found.listeners
     ]
 
 
 def problem_rows(problems: Sequence[Problem]) -> list[dict[str, str]]:
     """One row per problem."""
-    return [{"path": one.path, "label": one.label, "message": one.message} for one in problems]
+    return [{"path": problem.path, "label": problem.label, "message": problem.message} for problem in problems]
 
 
 def listener_table(rows: Sequence[dict[str, Any]]) -> Table:

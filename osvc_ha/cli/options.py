@@ -140,7 +140,7 @@ def service(function: F) -> F:
 
 def verb(function: F) -> F:
     """VERB or --verb: the action."""
-    choice = click.Choice([one.value for one in Verb])
+    choice = click.Choice([verb.value for verb in Verb])
     function = click.argument("verb_said", metavar="[VERB]", type=choice, required=False)(function)
     return click.option("--verb", "word", type=choice, help="The action that OpenSVC would request; the same as VERB.  [default: follow]")(
         function
@@ -229,14 +229,14 @@ class Wanted:
                 system.parse(own)
             except ConfigError as error:
                 # A missing keyword may be set in the service.
-                if self._is_told(system.name) or any(f"{name}={value}" in str(error) for name, value in own.items()):
+                if self._is_complete(system.name) or any(f"{name}={value}" in str(error) for name, value in own.items()):
                     raise
 
     def of(self, cluster: Cluster, reader: Source) -> list[Tuple[System[Any, Any, Any], Any]]:
         """Each system with its Config. HaError when something is wrong."""
         return [(system, system.parse(self._given(system, cluster, reader))) for system in self._systems]
 
-    def _is_told(self, name: str) -> bool:
+    def _is_complete(self, name: str) -> bool:
         """Are the keywords complete, from the settings or with --set path=?"""
         return not self._service and (name in self._settings or "path" in self._said[name])
 
@@ -244,7 +244,7 @@ class Wanted:
         return {**self._settings.get(name, {}), **self._said[name]}
 
     def _given(self, system: System[Any, Any, Any], cluster: Cluster, reader: Source) -> dict[str, str]:
-        if self._is_told(system.name):
+        if self._is_complete(system.name):
             return self._own(system.name)
         from osvc_ha.cli import service as services
         from osvc_ha.follower.siblings import resources_of
@@ -256,8 +256,8 @@ class Wanted:
         else:
             every = resources_of(system.name, cluster)
             # A snapshot may contain only the type of a resource.
-            every = tuple(one for one in every if not self._frozen or services.is_told(cluster, *one))
-            found = tuple(one for one in every if not services.is_disabled(evaluated(*one))) if len(every) > 1 else every
+            every = tuple(resource for resource in every if not self._frozen or services.has_keywords(cluster, *resource))
+            found = tuple(resource for resource in every if not services.is_disabled(evaluated(*resource))) if len(every) > 1 else every
         if len(found) == 1:
             [(path, rid)] = found
             said = services.keywords_in_service(system, path, rid, evaluated, None if self._frozen else self._host)

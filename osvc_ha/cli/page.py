@@ -13,7 +13,7 @@ from osvc_ha.cli import listing, serving
 from osvc_ha.cluster.links import Link
 from osvc_ha.cluster.reading import actor_path
 from osvc_ha.cluster.reasons import SERVING
-from osvc_ha.cluster.seedlist import SEEDLISTS, seedlist_file, told_seedlist
+from osvc_ha.cluster.seedlist import SEEDLISTS, parse_seedlist, seedlist_file
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.follower.siblings import Evaluated
 from osvc_ha.host import Host
@@ -31,8 +31,8 @@ Ages = Dict[str, Dict[str, int]]
 def ages_in(agent: str, document: Mapping[str, Any], now: float) -> Ages:
     """From either agent's status document. If a node's clock is ahead, its age is 0."""
     found: Ages = {}
-    for path, node, told in _stamps(agent, document):
-        looked = told if isinstance(told, float) else moment(str(told))
+    for path, node, reported in _stamps(agent, document):
+        looked = reported if isinstance(reported, float) else moment(str(reported))
         if looked is not None:
             found.setdefault(path, {})[node] = max(0, round(now - looked))
     return found
@@ -46,9 +46,13 @@ def written(seconds: float) -> str:
 def _stamps(agent: str, document: Mapping[str, Any]) -> Iterator[Tuple[str, str, Any]]:
     nodes = at(document, "monitor", "nodes") if agent == "2.1" else at(document, "cluster", "node")
     for node in nodes:
-        told = at(nodes, node, "services", "status") if agent == "2.1" else at(nodes, node, "instance")
-        for short in filter(actor_path, told):
-            yield actor_path(short), node, at(told, short).get("updated") if agent == "2.1" else at(told, short, "status").get("updated_at")
+        reported = at(nodes, node, "services", "status") if agent == "2.1" else at(nodes, node, "instance")
+        for short in filter(actor_path, reported):
+            yield (
+                actor_path(short),
+                node,
+                at(reported, short).get("updated") if agent == "2.1" else at(reported, short, "status").get("updated_at"),
+            )
 
 
 LOOK_SECONDS = 0.3
@@ -62,16 +66,16 @@ def cluster_rows(cluster: Cluster, ages: Optional[Ages] = None, said: Sequence[s
     ages: seconds since each node evaluated its instances. said: warnings that contain their service's path.
     """
     words = [(line, set(line.replace(":", " ").split())) for line in said]
-    nodes = {name: {"alive": one.alive, "frozen": one.frozen, "address": one.address} for name, one in cluster.nodes.items()}
+    nodes = {name: {"alive": node.alive, "frozen": node.frozen, "address": node.address} for name, node in cluster.nodes.items()}
     services = {
         path: {
-            "topology": one.topology,
-            "scope": list(one.scope),
-            "instances": {where: it.avail for where, it in one.instances.items()},
+            "topology": service.topology,
+            "scope": list(service.scope),
+            "instances": {where: it.avail for where, it in service.instances.items()},
             "warnings": [line for line, names in words if path in names],
-            "ages": {where: age for where, age in (ages or {}).get(path, {}).items() if where in one.instances},
+            "ages": {where: age for where, age in (ages or {}).get(path, {}).items() if where in service.instances},
         }
-        for path, one in cluster.objects.items()
+        for path, service in cluster.objects.items()
     }
     return {"node": cluster.local, "majority": cluster.has_majority(), "nodes": nodes, "services": services}
 
@@ -106,7 +110,7 @@ def warnings(cluster: Cluster, evaluated: Evaluated, host: Host) -> list[str]:
     from osvc_ha.doctor.used import used_here
 
     services = used_here(cluster, evaluated, {}, {*SYSTEMS, *find_systems("backup")}).services
-    backups = (f"{one.path}: {line}" for one in verdicts(cluster, services, host) for line in one.warnings())
+    backups = (f"{verdict.path}: {line}" for verdict in verdicts(cluster, services, host) for line in verdict.warnings())
     return [*open_to_strangers(cluster, services, host), *backups, *unused_values(cluster)]
 
 
@@ -118,8 +122,8 @@ def set_rows(cluster: Cluster, host: Host, directory: Path = SEEDLISTS) -> list[
         # The reports are readable by root only, but a snapshot may be shown by anybody.
         return []
     files = ((path, seedlist_file(directory, path)) for path in sorted(cluster.objects))
-    told = ((path, told_seedlist(host.read(file))) for path, file in files if file.name in there)
-    return [{"service": path, "replica_set": found.replica_set, "uri": found.uri} for path, found in told if found is not None]
+    reported = ((path, parse_seedlist(host.read(file))) for path, file in files if file.name in there)
+    return [{"service": path, "replica_set": found.replica_set, "uri": found.uri} for path, found in reported if found is not None]
 
 
 def only(document: dict[str, Any], paths: Sequence[str]) -> dict[str, Any]:
@@ -128,10 +132,10 @@ def only(document: dict[str, Any], paths: Sequence[str]) -> dict[str, Any]:
     return {
         **document,
         "services": {path: document["services"][path] for path in paths},
-        "listeners": [one for one in document["listeners"] if one["listener"].rpartition(":")[0] in paths],
-        "groups": [one for one in document["groups"] if one["group"].startswith(groups)],
-        "sets": [one for one in document["sets"] if one["service"] in paths],
-        "problems": [one for one in document["problems"] if one["path"] in paths],
+        "listeners": [row for row in document["listeners"] if row["listener"].rpartition(":")[0] in paths],
+        "groups": [row for row in document["groups"] if row["group"].startswith(groups)],
+        "sets": [row for row in document["sets"] if row["service"] in paths],
+        "problems": [row for row in document["problems"] if row["path"] in paths],
         "mistaken": [path for path in document["mistaken"] if path in paths],
     }
 
@@ -156,7 +160,7 @@ def fill_page(console: Any, document: dict[str, Any], taken: str = "") -> None:
     groups = [row for row in document["groups"] if "/".join(row["group"].split(":")[:3]) not in shown]
     if groups:
         _print_groups(console, groups, names)
-    for row in (one for one in document["sets"] if one["service"] not in shown):
+    for row in (replica_set for replica_set in document["sets"] if replica_set["service"] not in shown):
         console.print(f"{row['service']}: replica set {row['replica_set']}: {row['uri']}")
     for line in serving.reason_lines(document["reasons"]):
         console.print(line)
@@ -177,9 +181,9 @@ def _when(document: dict[str, Any], taken: str) -> str:
 
 def _links(document: dict[str, Any]) -> Iterator[str]:
     if document["links"]:
-        yield "round trips: " + "; ".join(str(Link(**one)) for one in document["links"])
-    for one, other in document["broken_links"]:
-        yield f"! the link between {one} and {other} is broken, although both nodes are up; check the VPN and the firewalls of both"
+        yield "round trips: " + "; ".join(str(Link(**link)) for link in document["links"])
+    for near, other in document["broken_links"]:
+        yield f"! the link between {near} and {other} is broken, although both nodes are up; check the VPN and the firewalls of both"
 
 
 def _losses(document: dict[str, Any]) -> list[str]:

@@ -52,14 +52,14 @@ def command(target: Target, seconds: int, yes: bool, here: bool, form: str) -> N
         raise UnsafePlan(f"no survivor has data of {target.path}; restore a backup (docs/backups.md)")
     orders = [*recovery.orders(target.config, cluster, survivors), *by_om("thaw_instance", target.path, cluster, survivors)]
     leave = list(_leave(cluster)) if lost else []
-    lines = list(_told(recovery, held, survivors[0], lost, [*leave, *orders]))
+    lines = list(_describe(recovery, held, survivors[0], lost, [*leave, *orders]))
     if form == "text":
         shape.show(form, {}, lines)
     if yes:
         _recover(target, leave, orders, lost, seconds)
-    shown = {"survivors": {node: one.words for node, one in held.items()}, "first": survivors[0], "lost": lost, "done": yes}
+    shown = {"survivors": {node: holding.words for node, holding in held.items()}, "first": survivors[0], "lost": lost, "done": yes}
     last = f"done: {target.path} takes writes on {' '.join(survivors)}" if yes else shape.UNCONFIRMED
-    return shape.show(form, {**shown, "commands": [{"node": one.node, "command": one.command} for one in (*leave, *orders)]}, [last])
+    return shape.show(form, {**shown, "commands": [{"node": order.node, "command": order.command} for order in (*leave, *orders)]}, [last])
 
 
 def _leave(cluster: Cluster) -> Iterator[Order]:
@@ -84,19 +84,19 @@ def _holdings(target: Target, recovery: Recovery, cluster: Cluster) -> Dict[str,
     found = {cluster.local: recovery.holding(target.config, cluster, target.host)}
     for node in set(cluster.object(target.path).scope) & set(cluster.alive()) - {cluster.local}:
         done = target.host.run(target.command(node, ("recover", target.path, "--here")), STEP_SECONDS)
-        told = options.document_in(done.out)
-        if done.code or told is None:
+        reported = options.document_in(done.out)
+        if done.code or reported is None:
             raise ObserveError(f"{node}: does not say what it has: {done.words}; `osvc-ha doctor` checks ssh")
-        found[node] = Holding(told["words"], tuple(told["rank"]))
+        found[node] = Holding(reported["words"], tuple(reported["rank"]))
     return found
 
 
-def _told(recovery: Recovery, held: Dict[str, Holding], first: str, lost: Sequence[str], orders: Sequence[Order]) -> Iterator[str]:
-    yield from (f"{node} has: {one.words}" for node, one in sorted(held.items()))
+def _describe(recovery: Recovery, held: Dict[str, Holding], first: str, lost: Sequence[str], orders: Sequence[Order]) -> Iterator[str]:
+    yield from (f"{node} has: {holding.words}" for node, holding in sorted(held.items()))
     yield f"the data of {first} counts; lost is {recovery.loss}"
     if lost:
         yield f"{' and '.join(lost)} leave the cluster; make sure that they are off, and stay off; each data service needs its own recovery"
-    yield from (f"  on {one.node}: {one.command}" for one in orders)
+    yield from (f"  on {order.node}: {order.command}" for order in orders)
 
 
 def _recover(target: Target, leave: List[Order], orders: List[Order], lost: Sequence[str], seconds: int) -> None:

@@ -37,7 +37,7 @@ class Described(click.Command):
             formatter.write_dl(list(VERBS.items()))
         for name in [word for word in ctx.meta.get(__name__, ()) if word in SYSTEMS][:1]:
             with formatter.section(f"Keywords of {name}"):
-                formatter.write_dl([(one.name, _about(one)) for one in options.load_system(name).keywords])
+                formatter.write_dl([(keyword.name, _about(keyword)) for keyword in options.load_system(name).keywords])
 
 
 def _about(keyword: Keyword) -> str:

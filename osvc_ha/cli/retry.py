@@ -25,10 +25,10 @@ def command(service: str, form: str) -> None:
     """
     host = Host()
     found = options.Source(None, "", host).read().object(service)
-    if not any(one.state.endswith("failed") for one in found.instances.values()):
+    if not any(instance.state.endswith("failed") for instance in found.instances.values()):
         raise ConfigError(f"{found.path}: no instance has failed; `osvc-ha status {found.path}` shows their state")
     # Agent 3 calls an instance provisioned that has nothing to provision, but only that order unfreezes a new one.
-    new = any(one.provisioned is not True or one.state.startswith("provision") for one in found.instances.values())
+    new = any(instance.provisioned is not True or instance.state.startswith("provision") for instance in found.instances.values())
     orders = [["om", found.path.removeprefix("root/"), word] for word in ("abort", "clear", "provision" if new else "start")]
     for argv in orders:
         give_up = host.monotonic() + ACCEPT_SECONDS

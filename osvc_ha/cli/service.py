@@ -59,11 +59,11 @@ def from_snapshot(cluster: Cluster) -> Evaluated:
 
     def evaluated(path: str, rid: str) -> Keywords:
         owner = cluster.object(path)
-        if not is_told(cluster, path, rid):
+        if not has_keywords(cluster, path, rid):
             raise ConfigError(f"{rid} of {path}: the snapshot does not contain its keywords; omit --service and use --set")
         section = owner.config.get(rid, {})
         found, left = {}, MOST_ADDED_IN_ALL
-        for key in (one for one in section if "@" not in one):
+        for key in (name for name in section if "@" not in name):
             found[key], added = _filled(section, key, owner, cluster.local)
             if added > min(MOST_ADDED, left):
                 raise ConfigError(f"{rid} of {path}: {key}: its references add more than {min(MOST_ADDED, left)} characters; shorten them")
@@ -73,7 +73,7 @@ def from_snapshot(cluster: Cluster) -> Evaluated:
     return evaluated
 
 
-def is_told(cluster: Cluster, path: str, rid: str) -> bool:
+def has_keywords(cluster: Cluster, path: str, rid: str) -> bool:
     """Does the snapshot contain more of this resource than its type?"""
     return bool(set(cluster.object(path).config.get(rid, {})) - {"type", "name"})
 

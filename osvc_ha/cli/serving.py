@@ -48,7 +48,7 @@ def judge(
 
 
 def _of_servers(path: str, local: str, stores: Sequence[Row], closed: Mapping[str, str]) -> Iterator[Tuple[str, Reason]]:
-    for row in (one for one in stores if one["service"] == path):
+    for row in (store for store in stores if store["service"] == path):
         more = f"osvc-ha status {row['system']} --service {path}"
         if row["error"]:
             yield UNKNOWN, Reason(path, local, row["error"], more)
@@ -56,7 +56,7 @@ def _of_servers(path: str, local: str, stores: Sequence[Row], closed: Mapping[st
             yield DOWN, Reason(path, "", f"its leader {row['leader']} takes no writes" if row["leader"] else "no member leads", more)
         elif row["members"] and row["in_sync"] < row["members"]:
             yield DEGRADED, Reason(path, "", f"only {row['in_sync']} of {row['members']} members are in sync", more)
-    for key in (one for one, why in closed.items() if why and one.rpartition(":")[0] == path):
+    for key in (reason for reason, why in closed.items() if why and reason.rpartition(":")[0] == path):
         yield DOWN, Reason(path, local, f"HAProxy refuses the clients of {key}", "osvc-ha status haproxy")
 
 
@@ -84,8 +84,8 @@ def store_table(rows: Sequence[Row]) -> Any:
 def reason_lines(reasons: Sequence[Row]) -> Iterator[str]:
     """Each reason, and below it the next command."""
     paths: Dict[Tuple[str, str, str], List[str]] = {}
-    for one in reasons:
-        paths.setdefault((one["node"], one["why"], one["command"]), []).append(one["path"])
+    for reason in reasons:
+        paths.setdefault((reason["node"], reason["why"], reason["command"]), []).append(reason["path"])
     for (node, why, command), same in paths.items():
         yield f"! {' on '.join(filter(None, (', '.join(same), node)))}: {why}"
         if command:
@@ -159,10 +159,10 @@ def _backup_ages(path: str, reports: Reports) -> Iterator[int]:
 
 def _url(path: str, listeners: Sequence[Listener], cluster: Cluster) -> str:
     """Of the listener for writers, on this node. Every node has the same port."""
-    for one in listeners:
-        scheme = SCHEMES.get(one.check.name.partition("-")[0])
-        if one.path == path and scheme and not one.check.replicas:
-            return f"{scheme}{'s' * (scheme == 'redis' and one.check_tls)}://{cluster.local}:{one.port}"
+    for listener in listeners:
+        scheme = SCHEMES.get(listener.check.name.partition("-")[0])
+        if listener.path == path and scheme and not listener.check.replicas:
+            return f"{scheme}{'s' * (scheme == 'redis' and listener.check_tls)}://{cluster.local}:{listener.port}"
     return ""
 
 
@@ -175,5 +175,5 @@ def listeners_here(cluster: Cluster, evaluated: Evaluated, host: Host) -> Dict[s
             if system.reporting.measures and cluster.is_placed(path) and not is_disabled(evaluated(path, rid)):
                 config = system.parse(keywords_in_service(system, path, rid, evaluated, host))
                 measures = system.reporting.measures(system.observe(config, cluster, host), system.desired(config, cluster, Verb.FOLLOW))
-                found.update({one.labels["listener"]: one.labels["reason"] for one in measures})
+                found.update({measure.labels["listener"]: measure.labels["reason"] for measure in measures})
     return found

@@ -28,8 +28,8 @@ def man() -> None:
     assert isinstance(group, click.Group)
     lines = [f'.TH OSVC-HA 1 "" "osvc-ha {__version__}"', ".SH NAME", f"{PROGRAM} \\- {_text(group.help or '')}"]
     lines += [".SH SYNOPSIS", f".B {_text(PROGRAM)}", "COMMAND [OPTIONS]", ".SH COMMANDS"]
-    for names, one in _commands((PROGRAM,), group, click.Context(group)):
-        lines += _section(names, one)
+    for names, command in _commands((PROGRAM,), group, click.Context(group)):
+        lines += _section(names, command)
     lines += [".SH EXAMPLES AND EXIT CODES", *_paragraphs(group.epilog or "")]
     click.echo("\n".join(lines))
 
@@ -37,18 +37,18 @@ def man() -> None:
 def _commands(names: Tuple[str, ...], group: click.Group, context: click.Context) -> Iterator[Tuple[Tuple[str, ...], click.Command]]:
     """Every command, including those in groups."""
     for name in group.list_commands(context):
-        one = group.get_command(context, name)
-        if isinstance(one, click.Group):
-            yield from _commands((*names, name), one, context)
-        elif one is not None and not one.hidden:
-            yield (*names, name), one
+        command = group.get_command(context, name)
+        if isinstance(command, click.Group):
+            yield from _commands((*names, name), command, context)
+        elif command is not None and not command.hidden:
+            yield (*names, name), command
 
 
-def _section(names: Tuple[str, ...], one: click.Command) -> Iterator[str]:
-    context = click.Context(one, info_name=" ".join(names))
-    yield f".SS {_text(' '.join((*names, *one.collect_usage_pieces(context))))}"
-    yield from _paragraphs(one.help or "")
-    for option in one.get_params(context):
+def _section(names: Tuple[str, ...], command: click.Command) -> Iterator[str]:
+    context = click.Context(command, info_name=" ".join(names))
+    yield f".SS {_text(' '.join((*names, *command.collect_usage_pieces(context))))}"
+    yield from _paragraphs(command.help or "")
+    for option in command.get_params(context):
         record = option.get_help_record(context)
         if record is not None:
             yield from (".TP", f".B {_text(record[0])}", _text(record[1]))

@@ -107,7 +107,7 @@ def _service(name: str, cluster: Cluster) -> str:
     """Its path. A bare name will do where only one service has it."""
     if full_path(name) in cluster.objects:
         return full_path(name)
-    same = [path for path, one in cluster.objects.items() if one.name == name]
+    same = [path for path, service in cluster.objects.items() if service.name == name]
     if len(same) != 1:
         raise ConfigError(
             f"{name}: no such system, and no service of this cluster; {cluster.services_in_words()}; "
@@ -125,23 +125,23 @@ def _page(
     found = discover(cluster, cluster.containers, (key for key, why in closed.items() if why not in ("labels", "config")))
     data = serving.store_rows(cluster, paths, found.listeners, reports, evaluated, host) if live else []
     # A listener for replicas closes when none is left, and the service still serves.
-    for_replicas = {one.key for one in found.listeners if one.check.replicas}
+    for_replicas = {listener.key for listener in found.listeners if listener.check.replicas}
     states, reasons = serving.judge(cluster, paths, reports, data, {key: closed[key] for key in closed.keys() - for_replicas})
     links = links_of(cluster) if live else ()
-    told = (page.ages_in(cluster.agent, reader.status, host.now()), page.warnings(cluster, evaluated, host)) if live else ()
+    reported = (page.ages_in(cluster.agent, reader.status, host.now()), page.warnings(cluster, evaluated, host)) if live else ()
     return {
-        **page.cluster_rows(cluster, *told),
+        **page.cluster_rows(cluster, *reported),
         "states": states,
-        "reasons": [one._asdict() for one in reasons],
+        "reasons": [reason._asdict() for reason in reasons],
         "stores": data,
-        "links": [one._asdict() for one in links],
+        "links": [link._asdict() for link in links],
         "broken_links": [list(pair) for pair in broken(cluster, links, reports)],
         "listeners": listing.listener_rows(found),
         "groups": page.group_rows(cluster, evaluated, credentials, host),
         "sets": page.set_rows(cluster, host),
         "problems": listing.problem_rows(found.problems + reader.problems + clashes(cluster, found.listeners)),
         # A listener on a port that its service or Traefik needs is only a warning.
-        "mistaken": sorted({one.path for one in found.problems + reader.problems}),
+        "mistaken": sorted({problem.path for problem in found.problems + reader.problems}),
     }
 
 

@@ -30,6 +30,9 @@ def command(target: Target, own: bool, followers: str, form: str) -> None:
         return
     every, notes = all_events(target)
     events = last_failover(every)
-    lines = [f"{datetime.fromtimestamp(one.at).isoformat(' ', 'milliseconds')}  {one.node}  {one.stage:11}  {one.text}" for one in events]
+    lines = [
+        f"{datetime.fromtimestamp(event.at).isoformat(' ', 'milliseconds')}  {event.node}  {event.stage:11}  {event.text}"
+        for event in events
+    ]
     lines = [*(lines or [f"the logs show no failover of {target.path}"]), *(f"! {note}" for note in notes)]
-    shape.show(form, {"events": [one._asdict() for one in events], "notes": notes}, lines)
+    shape.show(form, {"events": [event._asdict() for event in events], "notes": notes}, lines)

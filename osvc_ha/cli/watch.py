@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Optional
 
 import click
 
-from osvc_ha.agents.feed import SettledFeed, Sight
+from osvc_ha.agents.feed import SettledFeed, SharedStatus
 from osvc_ha.cli import options, shape
 from osvc_ha.follower.companions import Companions
 from osvc_ha.follower.log_lines import begin_log
@@ -75,7 +75,7 @@ def command(
     fields = begin_log(log_format or form, verbose, service)
     host = StoppableHost()
     followed = [Followed(system, config) for system, config in options.systems_of(system_names, settings, pairs, host)]
-    home = runtime_dir or next((one.config.runtime_dir for one in followed if one.system.name == "haproxy"), None)
+    home = runtime_dir or next((resource.config.runtime_dir for resource in followed if resource.system.name == "haproxy"), None)
     poke = poke or (home / "watch.sock" if home else None)
     teller = Teller(runtime_dir, service, host) if runtime_dir else None
     source, companions = options.Source(snapshot, node, host, SettledFeed(host)), Companions(host, lambda: watch.wake())
@@ -87,7 +87,14 @@ def command(
     watch = Watch(read, followed, host, resync, after=companions.follow, tell=tell, siblings=siblings, seen=seen, count=meter.count)
     _obey_signals(watch, host)
     reporting = teller or contextlib.nullcontext()
-    with takeovers, ears, elections, _woken(watch, companions, host, snapshot, poll, poke, source.sight), reporting, meter.exported():
+    with (
+        takeovers,
+        ears,
+        elections,
+        _woken(watch, companions, host, snapshot, poll, poke, source.shared_status),
+        reporting,
+        meter.exported(),
+    ):
         watch.run()
     companions.stop()
 
@@ -107,16 +114,22 @@ def _takeovers(
 
 @contextlib.contextmanager
 def _woken(
-    watch: Watch, companions: Companions, host: StoppableHost, snapshot: Optional[Path], poll: float, poke: Optional[Path], sight: Sight
+    watch: Watch,
+    companions: Companions,
+    host: StoppableHost,
+    snapshot: Optional[Path],
+    poll: float,
+    poke: Optional[Path],
+    shared_status: SharedStatus,
 ) -> Iterator[None]:
     """Connect the wake-ups: agent or snapshot file, and hooks. After a hook the agent is polled closely: it may not know yet.
 
     The hook may come from Sentinel, so the fast paths look at once, without waiting for the agent.
     """
     from osvc_ha.agents.follow import follow_agent
-    from osvc_ha.machine.wakeups import follow_file, follow_pokes
+    from osvc_ha.machine.wakeups import follow_file, follow_wakeups
 
-    agent = follow_agent(host, watch.wake, sight) if snapshot is None else contextlib.nullcontext(watch.wake)
+    agent = follow_agent(host, watch.wake, shared_status) if snapshot is None else contextlib.nullcontext(watch.wake)
     with agent as look_closely:
 
         def poked() -> None:
@@ -124,7 +137,7 @@ def _woken(
             look_closely()
             watch.wake()
 
-        with follow_pokes(poke, poked), follow_file(snapshot, watch.wake, poll):
+        with follow_wakeups(poke, poked), follow_file(snapshot, watch.wake, poll):
             yield
 
 

@@ -35,8 +35,8 @@ def address_of(node: Node, resolved: Mapping[str, str]) -> str:
 
 def addresses_of(cluster: Cluster, nodes: Iterable[str]) -> Dict[str, str]:
     """Node -> address, for members of a group. ConfigError when this node has none; another node without one is left out."""
-    known = (one for one in cluster.nodes.values() if one.name == cluster.local or one.address or cluster.resolved.get(one.name))
-    found = {one.name: address_of(one, cluster.resolved) for one in known}
+    known = (node for node in cluster.nodes.values() if node.name == cluster.local or node.address or cluster.resolved.get(node.name))
+    found = {node.name: address_of(node, cluster.resolved) for node in known}
     refuse_loopback(found)
     return {node: found[node] for node in nodes if node in found}
 

@@ -76,17 +76,17 @@ def ports_bound(inspected: object) -> List[Mapping[str, Any]]:
     found: List[Mapping[str, Any]] = []
     for inside, outside in bindings.items() if isinstance(bindings, Mapping) else ():
         _, _, protocol = str(inside).partition("/")
-        for one in outside if isinstance(outside, list) else ():
-            port = str(one.get("HostPort")) if isinstance(one, Mapping) else ""
+        for binding in outside if isinstance(outside, list) else ():
+            port = str(binding.get("HostPort")) if isinstance(binding, Mapping) else ""
             if is_whole(port):
-                found.append({"IP": one.get("HostIp") or "", "PublicPort": int(port), "Type": protocol or "tcp"})
+                found.append({"IP": binding.get("HostIp") or "", "PublicPort": int(port), "Type": protocol or "tcp"})
     return found
 
 
 def _published(ports: object) -> Iterator[Tuple[str, int]]:
-    for one in ports if isinstance(ports, (list, tuple)) else ():
-        if isinstance(one, Mapping) and type(one.get("PublicPort")) is int and one.get("Type", "tcp") == "tcp":
-            yield str(one.get("IP") or ""), one["PublicPort"]
+    for port in ports if isinstance(ports, (list, tuple)) else ():
+        if isinstance(port, Mapping) and type(port.get("PublicPort")) is int and port.get("Type", "tcp") == "tcp":
+            yield str(port.get("IP") or ""), port["PublicPort"]
 
 
 def containers_in(entries: Iterable[Any]) -> Tuple[Container, ...]:
@@ -94,10 +94,11 @@ def containers_in(entries: Iterable[Any]) -> Tuple[Container, ...]:
     not run are left out: another engine may have the container now."""
     read = (container_of(entry) for entry in entries)
     found = sorted(
-        (one for one in read if one is not None), key=lambda one: (one.name, not one.running, -one.made, sorted(one.labels.items()))
+        (container for container in read if container is not None),
+        key=lambda container: (container.name, not container.running, -container.made, sorted(container.labels.items())),
     )
     first: Dict[str, Container] = {}
-    return tuple(one for one in found if first.setdefault(one.name, one) is one or one.running)
+    return tuple(container for container in found if first.setdefault(container.name, container) is container or container.running)
 
 
 def names_of_resources(cluster: Cluster) -> Dict[str, str]:

@@ -65,7 +65,7 @@ def _asked(source: Labelled, problems: List[Problem]) -> List[Asked]:
         problems.append(
             Problem(shown(source.path), shown(label), f"{source.who}: {source.correction(label)}", closes=right not in source.labels)
         )
-    if any(one.closes for one in problems[before:]):
+    if any(problem.closes for problem in problems[before:]):
         return []
     if "name" not in values:
         words = f"{source.who}: {PREFIX}name is not set, so the other {PREFIX}* labels do nothing; set it to a DNS name"
@@ -77,4 +77,4 @@ def _asked(source: Labelled, problems: List[Problem]) -> List[Asked]:
 
 def tcp_services(cluster: Cluster) -> Set[str]:
     """Paths of the services with a listener for another protocol than HTTP, which no HTTP proxy can serve."""
-    return {one.path for one in discover(cluster, ()).listeners if not one.check.takes_path}
+    return {listener.path for listener in discover(cluster, ()).listeners if not listener.check.takes_path}

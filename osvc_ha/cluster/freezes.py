@@ -82,4 +82,6 @@ def is_ordered(cluster: Cluster, reports: Reports, key: str) -> bool:
     """Has a person frozen this on all other living nodes? That looks like an order to all, which this node has missed."""
     scope = cluster.object(key).scope if key != NODE else cluster.nodes
     peers = [node for node in cluster.alive() if node != cluster.local and node in scope]
-    return bool(peers) and all(key in reports.get(one, Report()).flags and key not in by_the_agent(cluster, reports, one) for one in peers)
+    return bool(peers) and all(
+        key in reports.get(peer, Report()).flags and key not in by_the_agent(cluster, reports, peer) for peer in peers
+    )

@@ -128,7 +128,7 @@ def is_closed(source: Labelled) -> bool:
     """Did somebody close this source on purpose, by ``enable = false`` or by removing the label? A misspelt label does not count."""
     problems: List[Problem] = []
     opened = Reader(source, problems).enabled() or ENABLE in source.misspelt.values()
-    return not opened and not any(one.closes for one in problems)
+    return not opened and not any(problem.closes for problem in problems)
 
 
 def listeners_of(source: Labelled, placed: Placed, problems: List[Problem]) -> List[Listener]:
@@ -158,7 +158,7 @@ def _read(source: Labelled, placed: Placed, problems: List[Problem]) -> List[Lis
     if not reader.values:
         reader.refuse(ENABLE, f"{PREFIX}port is missing; set it, or {ENABLE}=false")
     listeners = []
-    for name in sorted(reader.values, key=lambda one: (one != source.listener, one)):
+    for name in sorted(reader.values, key=lambda listener: (listener != source.listener, listener)):
         listener = _listener(reader, name, placed)
         if listener is not None:
             listeners.append(listener)

@@ -32,13 +32,13 @@ LEAST_NEAR = 4
 OTHERS = frozenset({"osvcl7"})
 
 
-def is_near(one: str, other: str) -> bool:
+def is_near(word: str, other: str) -> bool:
     """Do they differ by one letter at most: another, one more, one less, or two neighbours that changed places?"""
-    if one == other:
+    if word == other:
         return True
-    at = next((place for place, (a, b) in enumerate(zip(one, other)) if a != b), min(len(one), len(other)))
-    swapped = one[at : at + 2][::-1] == other[at : at + 2] and one[at + 2 :] == other[at + 2 :]
-    return swapped or one[at + 1 :] in (other[at + 1 :], other[at:]) or one[at:] == other[at + 1 :]
+    at = next((place for place, (a, b) in enumerate(zip(word, other)) if a != b), min(len(word), len(other)))
+    swapped = word[at : at + 2][::-1] == other[at : at + 2] and word[at + 2 :] == other[at + 2 :]
+    return swapped or word[at + 1 :] in (other[at + 1 :], other[at:]) or word[at:] == other[at + 1 :]
 
 
 @lru_cache(maxsize=10_000)
@@ -71,7 +71,7 @@ def _option(rest: str, options: Tuple[str, ...]) -> str:
     words = [word for word in _BETWEEN.split(rest) if word]
     for number in range(len(words)):
         last = "_".join(words[number:]).lower()
-        near = (one for one in options if len(one) >= LEAST_NEAR and is_near(one, last))
+        near = (option for option in options if len(option) >= LEAST_NEAR and is_near(option, last))
         option = last if last in options else next(near, "")
         if option:
             return ".".join([*(["-".join(words[:number])] if number else []), option])
@@ -222,7 +222,7 @@ def unquoted(value: str) -> str:
 
 def listener_of(rid: str) -> str:
     """The name of a resource's listener whose labels name none: ``container-1``."""
-    return "".join(one if one in NAME else "-" for one in rid)[:LONGEST_NAME]
+    return "".join(character if character in NAME else "-" for character in rid)[:LONGEST_NAME]
 
 
 def _is_referred_to(key: str, owner: Object) -> bool:

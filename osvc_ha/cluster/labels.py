@@ -91,10 +91,12 @@ def discover(cluster: Cluster, containers: Iterable[Mapping[str, Any]] = (), hel
     resources = names_of_resources(cluster) if seen else {}
     for container in seen:
         found.extend(_of_container(container, owner_of(container, resources), labelled, cluster.local, problems))
-    listeners = _without_clashes(found, problems, {one.path: -one.made for one in seen if not one.running}, frozenset(held))
+    listeners = _without_clashes(
+        found, problems, {container.path: -container.made for container in seen if not container.running}, frozenset(held)
+    )
     problems.extend(_plain_redis(cluster, listeners))
     problems.extend(unbound(cluster, listeners))
-    return Discovery(tuple(listeners), tuple(sorted(set(problems), key=lambda one: (one.path, one.label, one.message))))
+    return Discovery(tuple(listeners), tuple(sorted(set(problems), key=lambda problem: (problem.path, problem.label, problem.message))))
 
 
 def closed_services(cluster: Cluster) -> Tuple[str, ...]:
@@ -173,7 +175,7 @@ def _without_clashes(
     claims = Claims()
     listeners = list(found)
     for listener in (
-        sorted(listeners, key=lambda one: (one.path in stopped, stopped.get(one.path, 0), one.key not in held))
+        sorted(listeners, key=lambda listener: (listener.path in stopped, stopped.get(listener.path, 0), listener.key not in held))
         if stopped or held
         else listeners
     ):
@@ -188,11 +190,15 @@ def _without_clashes(
     return [listener for listener in listeners if claims.keys.get(listener.key) is listener]
 
 
-def _way_to_share(one: Listener, other: Listener) -> str:
+def _way_to_share(listener: Listener, other: Listener) -> str:
     """What else would do for two listeners on one port, where one of them has a TLS name."""
-    if one.port != other.port or not (one.shares or other.shares) or one.sharing == other.sharing:
+    if listener.port != other.port or not (listener.shares or other.shares) or listener.sharing == other.sharing:
         return ""
-    return f", or give both {PREFIX}sni" if one.shares != other.shares else f", or give both the same {PREFIX}bind and {PREFIX}accept_proxy"
+    return (
+        f", or give both {PREFIX}sni"
+        if listener.shares != other.shares
+        else f", or give both the same {PREFIX}bind and {PREFIX}accept_proxy"
+    )
 
 
 def _plain_redis(cluster: Cluster, listeners: Sequence[Listener]) -> Iterator[Problem]:
@@ -200,15 +206,15 @@ def _plain_redis(cluster: Cluster, listeners: Sequence[Listener]) -> Iterator[Pr
 
     The service's own resources say where its Redis listens, or another of its listeners does.
     """
-    checked = {(one.path, one.target_port) for one in listeners if one.check.has_sentinels}
-    for one in listeners:
-        owner = cluster.objects.get(one.path) if one.check is DEFAULT else None
-        if owner is not None and ((one.path, one.target_port) in checked or str(one.target_port) in _redis_ports(owner)):
+    checked = {(listener.path, listener.target_port) for listener in listeners if listener.check.has_sentinels}
+    for candidate in listeners:
+        owner = cluster.objects.get(candidate.path) if candidate.check is DEFAULT else None
+        if owner is not None and ((candidate.path, candidate.target_port) in checked or str(candidate.target_port) in _redis_ports(owner)):
             message = (
-                f"service {shown(one.path)}: port {one.port} leads to a Redis group by the check tcp, so replicas get writes, too; "
+                f"service {shown(candidate.path)}: port {candidate.port} leads to a Redis group by the check tcp, so replicas get writes, too; "
                 f"set {PREFIX}check=redis, or redis-replica for a port that is only read from"
             )
-            yield Problem(shown(one.path), f"{PREFIX}check", message, one.key, closes=False)
+            yield Problem(shown(candidate.path), f"{PREFIX}check", message, candidate.key, closes=False)
 
 
 def _redis_ports(owner: Object) -> Set[str]:

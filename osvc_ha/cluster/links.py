@@ -29,9 +29,9 @@ def broken(cluster: Cluster, links: Iterable[Link], reports: Reports) -> Tuple[T
     """The pairs of living nodes that do not reach each other. A node lives when any agent hears it."""
     sees = {name: report.sees for name, report in reports.items() if report.sees and name in cluster.alive()}
     living = sorted({*cluster.alive(), *(node for heard in sees.values() for node in heard)})
-    silent = {one.node for one in links if one.round_trip is None}
+    silent = {link.node for link in links if link.round_trip is None}
 
-    def misses(one: str, other: str) -> bool:
-        return other not in sees.get(one, living) or (one == cluster.local and other in silent)
+    def misses(node: str, other: str) -> bool:
+        return other not in sees.get(node, living) or (node == cluster.local and other in silent)
 
-    return tuple((one, other) for one, other in combinations(living, 2) if misses(one, other) or misses(other, one))
+    return tuple((node, other) for node, other in combinations(living, 2) if misses(node, other) or misses(other, node))

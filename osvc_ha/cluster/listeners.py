@@ -158,7 +158,7 @@ class RedisGroup(NamedTuple):
 
 def binds_of(listener: Listener, node: Node, resolved: Mapping[str, str]) -> Binds:
     """The addresses on that node, none when the listener has no such label. ConfigError when the node does not say."""
-    return tuple(dict.fromkeys(one if is_address(one) else _labelled(one, node, resolved) for one in listener.bind))
+    return tuple(dict.fromkeys(bind if is_address(bind) else _labelled(bind, node, resolved) for bind in listener.bind))
 
 
 def _labelled(label: str, node: Node, resolved: Mapping[str, str]) -> str:
@@ -176,7 +176,7 @@ def _labelled(label: str, node: Node, resolved: Mapping[str, str]) -> str:
 
 def unbound(cluster: Cluster, listeners: Iterable[Listener]) -> Iterator[Problem]:
     """A problem for each listener that has no address to listen on, on some living nodes with HAProxy."""
-    wanted = [one for one in listeners if one.bind]
+    wanted = [listener for listener in listeners if listener.bind]
     fronts = {*fronts_of(cluster), cluster.local} if wanted else set()
     for listener in wanted:
         wrong: Dict[str, List[str]] = {}

@@ -38,7 +38,7 @@ def clashes(cluster: Cluster, listeners: Iterable[Listener], bind: Optional[Bind
     bind: the addresses of HAProxy. Without it, those in the cluster's haproxy services, or every address if there are none.
     """
     fronts = fronts_of(cluster, bind)
-    running = {one.path: one.published for one in containers_in(cluster.containers)}
+    running = {container.path: container.published for container in containers_in(cluster.containers)}
     traefiks = _traefiks(cluster)
     found: list[Problem] = []
     for listener in listeners:
@@ -52,7 +52,7 @@ def clashes(cluster: Cluster, listeners: Iterable[Listener], bind: Optional[Bind
 def _out_of_reach(cluster: Cluster, listener: Listener, published: Tuple[Published, ...]) -> Iterator[Problem]:
     """HAProxy asks each node at its address, so it does not reach a port that is published on another one, such as loopback."""
     for port in sorted({listener.target_port, listener.check_port}) if not listener.target_host else ():
-        ats = sorted({at for at, one in published if one == port})
+        ats = sorted({at for at, number in published if number == port})
         nodes = [node for node in listener.scope if ats and all(_misses(cluster, node, at) for at in ats)]
         if nodes:
             message = (
@@ -158,7 +158,7 @@ def _meet(cluster: Cluster, node: str, binds: Binds, at: str) -> bool:
 def published_by(owner: Object) -> Tuple[Published, ...]:
     """The ports of the node that the containers of one service take: ``-p 8080:80`` in their run_args."""
     args = (keys.get("run_args", "") for rid, keys in owner.config.items() if rid.startswith(RESOURCE_PREFIX))
-    return tuple(one for text in args if "-p" in text for one in _published(filled(text, owner)))
+    return tuple(mapping for text in args if "-p" in text for mapping in _published(filled(text, owner)))
 
 
 @lru_cache(maxsize=10_000)
@@ -167,7 +167,7 @@ def _published(run_args: str) -> Tuple[Published, ...]:
         words = arguments(run_args)
     except ValueError:
         return ()
-    return tuple(one for word in publish_args(words) for one in _ports(word))
+    return tuple(port for word in publish_args(words) for port in _ports(word))
 
 
 def publish_args(words: Sequence[str]) -> Iterator[str]:

@@ -41,7 +41,9 @@ def down_after_of(owner: Optional[Object], node: str) -> int:
     """Milliseconds for which a service's Sentinels wait for their master: by its redis resource, else by its [env]. 0: not known."""
     if owner is None:
         return 0
-    said = next((one or str(DOWN_AFTER) for one in values_of(owner, "redis", "down_after", node)), owner.env.get("down_after", "")).strip()
+    said = next(
+        (value or str(DOWN_AFTER) for value in values_of(owner, "redis", "down_after", node)), owner.env.get("down_after", "")
+    ).strip()
     return int(said) if re.fullmatch("[0-9]{1,7}", said) and int(said) <= LONGEST_DOWN_AFTER else 0
 
 
@@ -51,9 +53,9 @@ def shown_of(keys: Mapping[str, str]) -> Dict[str, str]:
     for system, keywords in SHOWN.items():
         if is_of(system, keys):
             found.update({key: value for key, value in keys.items() if key.partition("@")[0] in keywords})
-            for key in (one for one in keys if one.partition("@")[0] == "environment"):
+            for key in (key for key in keys if key.partition("@")[0] == "environment"):
                 said = (re.search(SET.format(keyword.upper()), keys[key]) for keyword in keywords)
-                found[key] = " ".join(one.group(0) for one in said if one)
+                found[key] = " ".join(match.group(0) for match in said if match)
             if "start" in keys:
                 found["start"] = f"osvc-ha resource {system} start"
     return found
@@ -75,7 +77,7 @@ def fronts_of(cluster: Cluster, bind: Optional[Binds] = None) -> Mapping[str, Bi
     for owner in cluster.objects.values():
         if any(map(is_front, owner.config.values())):
             for node in owner.scope:
-                said = (one for text in values_of(owner, "haproxy", "bind", node) for one in _addresses(text))
+                said = (address for text in values_of(owner, "haproxy", "bind", node) for address in _addresses(text))
                 found[node] = (*found.get(node, ()), *said)
     if bind is None:
         return found or dict.fromkeys(cluster.nodes, EVERYWHERE)
@@ -89,4 +91,4 @@ def is_front(keys: Mapping[str, str]) -> bool:
 
 def _addresses(text: str) -> Binds:
     """A reference that only the agent can evaluate stays as it is, and is equal to no address."""
-    return tuple(one.strip().rpartition("@")[2] for one in text.split(",") if one.strip()) or EVERYWHERE
+    return tuple(word.strip().rpartition("@")[2] for word in text.split(",") if word.strip()) or EVERYWHERE

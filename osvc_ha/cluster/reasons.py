@@ -24,18 +24,22 @@ class Reason(NamedTuple):
 
 def state_of(service: Object, cluster: Cluster, reports: Reports) -> str:
     """By its instances alone. STOPPED: nothing should run, because a person has stopped it or never started it."""
-    instances = [one for node, one in service.instances.items() if node in cluster.alive() and one.avail != "n/a"]
-    failed = any(one.state.endswith("failed") for one in instances)
-    if any(one.up for one in instances):
-        whole = sum(one.avail == "up" for one in instances) >= _wanted(service)
-        return SERVING if whole and not failed and all(one.avail in ("up", *RESTING) for one in instances) else DEGRADED
+    instances = [instance for node, instance in service.instances.items() if node in cluster.alive() and instance.avail != "n/a"]
+    failed = any(instance.state.endswith("failed") for instance in instances)
+    if any(instance.up for instance in instances):
+        whole = sum(instance.avail == "up" for instance in instances) >= _wanted(service)
+        return SERVING if whole and not failed and all(instance.avail in ("up", *RESTING) for instance in instances) else DEGRADED
 
-    def is_held(one: Instance) -> bool:
-        frozen = one.frozen and service.path not in by_the_agent(cluster, reports, one.node)
-        return one.avail in RESTING and not one.starting and (frozen or one.provisioned is False or service.orchestrate in ("", "no"))
+    def is_held(instance: Instance) -> bool:
+        frozen = instance.frozen and service.path not in by_the_agent(cluster, reports, instance.node)
+        return (
+            instance.avail in RESTING
+            and not instance.starting
+            and (frozen or instance.provisioned is False or service.orchestrate in ("", "no"))
+        )
 
     # Without any report on a living node, nobody knows of a stop.
-    unheard = not instances and not any(one.avail == "n/a" for one in service.instances.values()) and bool(service.scope)
+    unheard = not instances and not any(instance.avail == "n/a" for instance in service.instances.values()) and bool(service.scope)
     return DOWN if failed or unheard or not all(map(is_held, instances)) else STOPPED
 
 
@@ -66,15 +70,15 @@ def of_instances(service: Object, cluster: Cluster, reports: Reports) -> Iterato
     """Each instance that is not up, unless the service is complete without it; and each that is frozen."""
     state = state_of(service, cluster, reports)
     for node in service.scope:
-        one = service.instances.get(node)
-        if state != SERVING and node in cluster.nodes and (one is None or one.avail != "up" or not cluster.node(node).alive):
-            yield Reason(service.path, node, *_why(service, node, one, cluster, reports))
-        elif one is not None and one.frozen:
+        instance = service.instances.get(node)
+        if state != SERVING and node in cluster.nodes and (instance is None or instance.avail != "up" or not cluster.node(node).alive):
+            yield Reason(service.path, node, *_why(service, node, instance, cluster, reports))
+        elif instance is not None and instance.frozen:
             why = "frozen, so the agent starts nothing of it there, not even after a reboot"
             yield Reason(service.path, node, why, _on(node, spelled(cluster.agent, "thaw_instance", path=service.path)))
 
 
-def _why(service: Object, node: str, one: Optional[Instance], cluster: Cluster, reports: Reports) -> Tuple[str, str]:
+def _why(service: Object, node: str, instance: Optional[Instance], cluster: Cluster, reports: Reports) -> Tuple[str, str]:
     path, report = service.path, reports.get(node, Report())
     om, look = f"om {path.removeprefix('root/')}", _on(node, spelled(cluster.agent, "instance_status", path=path))
     lines = report.lines.get(path, ())
@@ -82,23 +86,23 @@ def _why(service: Object, node: str, one: Optional[Instance], cluster: Cluster, 
     error = next((text.partition(": ")[2] for _, text in lines if text.startswith(FAILED_START)), "")
     if not cluster.node(node).alive:
         return "the node is down, or cut off", ""
-    if one is None:
+    if instance is None:
         return "its agent has not reported this instance yet", look
-    if one.state.endswith("failed"):
-        return f"{one.state}: {error or warnings or f'see `{om} logs`'}", f"osvc-ha retry {path}  # when the cause is fixed"
-    if one.state != "idle":
-        return "; ".join(filter(None, (f"the agent is at work: {one.state}", error or warnings))), ""
-    if one.provisioned is False:
+    if instance.state.endswith("failed"):
+        return f"{instance.state}: {error or warnings or f'see `{om} logs`'}", f"osvc-ha retry {path}  # when the cause is fixed"
+    if instance.state != "idle":
+        return "; ".join(filter(None, (f"the agent is at work: {instance.state}", error or warnings))), ""
+    if instance.provisioned is False:
         return "not provisioned", f"{om} provision"
-    if one.frozen and not one.up:
+    if instance.frozen and not instance.up:
         own = path in by_the_agent(cluster, reports, node)
         if not own and not service.placed():
             return "frozen by a stop or a freeze, or its deploy has not ended", f"{om} start"
         why = "frozen by its agent at the start" if own else "frozen by a stop or a freeze"
         return why, _on(node, spelled(cluster.agent, "thaw_instance", path=path))
-    if not one.up and (cluster.node(node).frozen or report.state in ("init", "rejoin")):
+    if not instance.up and (cluster.node(node).frozen or report.state in ("init", "rejoin")):
         return "its node starts nothing", ""
-    return f"{one.avail}: {error or warnings or 'the agent has not started it'}", look
+    return f"{instance.avail}: {error or warnings or 'the agent has not started it'}", look
 
 
 def _on(node: str, command: str) -> str:

@@ -73,7 +73,7 @@ def _parse(word: str) -> Seedlist:
     for said, value in (("replicaSet", replica_set), ("authSource", auth_source)):
         if value and value != _EXTERNAL and not _WORD.match(value):
             raise ConfigError(f"{word!r}: {said}={value} is not a valid name: letters, digits, dot, dash, underscore, at most 63")
-    members = tuple(_member(one, word) for one in hosts.split(","))
+    members = tuple(_member(member, word) for member in hosts.split(","))
     if len({member for member in members}) < len(members):
         raise ConfigError(f"{word!r} names a member twice")
     return Seedlist(name, replica_set, auth_source, members)
@@ -108,7 +108,7 @@ def render_seedlist(seeds: Seedlist) -> str:
     )
 
 
-def told_seedlist(text: Optional[str], name: str = "") -> Optional[Seedlist]:
+def parse_seedlist(text: Optional[str], name: str = "") -> Optional[Seedlist]:
     """The seed list in the text of that file, as ``name``; None when there is no file, or it is damaged."""
     try:
         found = json.loads(text or "")

@@ -136,13 +136,13 @@ def _object_out(found: Object) -> Dict[str, Any]:
         "config": public_config(found.config),
         "instances": {
             node: {
-                "avail": one.avail,
-                "overall": one.overall,
-                "frozen": one.frozen,
-                "provisioned": one.provisioned,
-                "state": one.state,
+                "avail": instance.avail,
+                "overall": instance.overall,
+                "frozen": instance.frozen,
+                "provisioned": instance.provisioned,
+                "state": instance.state,
             }
-            for node, one in found.instances.items()
+            for node, instance in found.instances.items()
         },
     }
 

@@ -181,7 +181,7 @@ class Cluster:
 
     def objects_here(self) -> Mapping[str, Object]:
         """The objects that may run on this node."""
-        return {path: one for path, one in self.objects.items() if not one.scope or self.local in one.scope}
+        return {path: service for path, service in self.objects.items() if not service.scope or self.local in service.scope}
 
     def runs(self, path: str, node: str) -> bool:
         """Is an instance up there, or being started, on a living node, and not about to stop?"""
@@ -222,8 +222,11 @@ class Cluster:
     def is_last(self, path: str) -> bool:
         """Is every other instance being purged or unprovisioned? A stopped instance still has data."""
         found = self.objects.get(full_path(path))
-        others = [one for node, one in found.instances.items() if node != self.local] if found else []
-        return all(one.provisioned is False or (one.state.startswith(GOING) and not one.state.endswith("failed")) for one in others)
+        others = [instance for node, instance in found.instances.items() if node != self.local] if found else []
+        return all(
+            instance.provisioned is False or (instance.state.startswith(GOING) and not instance.state.endswith("failed"))
+            for instance in others
+        )
 
     def is_first_placed(self, path: str, node: str = "") -> bool:
         """Is this node the first in scope order among those that run it? That one bootstraps."""

@@ -118,7 +118,7 @@ def _reports(entries: Mapping[str, Report], local: str, where: str) -> Iterator[
 
 def _changed(before: _Look, now: _Look) -> Optional[Set[str]]:
     """The short paths of the objects that changed; None when there are other objects or nodes than before."""
-    if before.names != now.names or [one[0] for one in before.nodes] != [one[0] for one in now.nodes]:
+    if before.names != now.names or [node[0] for node in before.nodes] != [node[0] for node in now.nodes]:
         return None
     sections = [(old, new) for was, is_now in zip(before.nodes, now.nodes) for old, new in zip(was[1:], is_now[1:])]
     changed: Set[str] = set()

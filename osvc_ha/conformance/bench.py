@@ -31,7 +31,7 @@ LARGEST_READ = 1 << 20
 
 
 @dataclass(frozen=True)
-class Told:
+class StatusReply:
     """A status: the agents' word for it, its messages, and how long the check took."""
 
     word: str
@@ -64,7 +64,7 @@ class Runner(Protocol):
     def kill(self, command: Command) -> None:
         """Kill the driver, and no program that it has started."""
 
-    def status(self, seconds: float) -> Told:
+    def status(self, seconds: float) -> StatusReply:
         """Evaluate the status now. Failed when there is no answer in time."""
 
     def complaint(self, ended: Ended) -> str:
@@ -148,19 +148,19 @@ class Bench:
             raise Failed(f"{word} fails with a sentence that names {' and '.join(names)}", str(ended))
         return ended
 
-    def status(self) -> Told:
+    def status(self) -> StatusReply:
         """Evaluate the status now."""
-        told = self.runner.status(STATUS_SECONDS)
-        if "Traceback" in told.said:
-            raise Failed("status reports an error as a sentence", str(told))
-        return told
+        reported = self.runner.status(STATUS_SECONDS)
+        if "Traceback" in reported.said:
+            raise Failed("status reports an error as a sentence", str(reported))
+        return reported
 
-    def expect(self, *words: str, when: str) -> Told:
+    def expect(self, *words: str, when: str) -> StatusReply:
         """Evaluate the status, which must be one of these."""
-        told = self.status()
-        if told.word not in words:
-            raise Failed(f"status {' or '.join(words)} {when}", str(told))
-        return told
+        reported = self.status()
+        if reported.word not in words:
+            raise Failed(f"status {' or '.join(words)} {when}", str(reported))
+        return reported
 
     def up(self) -> Tuple[str, ...]:
         """Start it, check that it is up, and return what runs."""

@@ -53,7 +53,7 @@ class Processes:
     def lasting(self, home: Path) -> Tuple[str, ...]:
         """The pids of those that stay."""
         found = {part: _command_line(part) for part in self.parts(home)}
-        return tuple(part for part, words in found.items() if not any(fnmatch.fnmatch(words, one) for one in self.passing))
+        return tuple(part for part, words in found.items() if not any(fnmatch.fnmatch(words, pattern) for pattern in self.passing))
 
     def describe(self, part: str) -> str:
         """The pid and the command line."""

@@ -48,7 +48,7 @@ def command(name: str, pairs: tuple[str, ...], inside: bool, names: tuple[str, .
     cases = find_cases(names)
     if listing:
         listed = [{"case": name_of(case), "text": text_of(case)} for case in cases]
-        shape.show(form, {"cases": listed}, [f"{one['case']}: {one['text']}" for one in listed])
+        shape.show(form, {"cases": listed}, [f"{row['case']}: {row['text']}" for row in listed])
         return
     system = find_subject(name).system
     given = options.pairs_of((system,), pairs)[system]
@@ -62,8 +62,13 @@ def command(name: str, pairs: tuple[str, ...], inside: bool, names: tuple[str, .
             raise
         # The verdicts took minutes, and hold whether or not the clean-up worked.
         left = ApplyError(f"{name}: all cases ran, but the clean-up failed: {error}")
-    passed = any(one.result == PASS for one in verdicts) and all(one.result != FAIL for one in verdicts)
-    document = {"system": name, "runner": "agent" if inside else "exec", "passed": passed, "cases": [one.public() for one in verdicts]}
+    passed = any(verdict.result == PASS for verdict in verdicts) and all(verdict.result != FAIL for verdict in verdicts)
+    document = {
+        "system": name,
+        "runner": "agent" if inside else "exec",
+        "passed": passed,
+        "cases": [verdict.public() for verdict in verdicts],
+    }
     if form != "json":
         _table(verdicts)
         click.echo(f"{name}, {'inside the agent' if inside else 'exec contract'}: {_counted(verdicts)}")
@@ -84,10 +89,10 @@ def _refuse_without(system: str, given: Mapping[str, str]) -> None:
         if importlib.util.find_spec(package) is None:
             raise ConfigError(f"{system}: {missing(ModuleNotFoundError(name=package))}")
     defaults = {keyword.name: keyword.default for keyword in found.keywords}
-    for one in found.requires.programs:
-        program = given.get(one.keyword) or defaults[one.keyword]
-        if one.package and shutil.which(program) is None:
-            raise ApplyError(f"{system}: {program} is not installed: apt-get install {one.package}, or --set {one.keyword}=<its path>")
+    for entry in found.requires.programs:
+        program = given.get(entry.keyword) or defaults[entry.keyword]
+        if entry.package and shutil.which(program) is None:
+            raise ApplyError(f"{system}: {program} is not installed: apt-get install {entry.package}, or --set {entry.keyword}=<its path>")
 
 
 def _note(verdicts: list[Verdict], verdict: Verdict) -> None:
@@ -97,7 +102,7 @@ def _note(verdicts: list[Verdict], verdict: Verdict) -> None:
 
 
 def _counted(verdicts: list[Verdict]) -> str:
-    count = {result: sum(one.result == result for one in verdicts) for result in ("pass", "fail", "skip", "n/a")}
+    count = {result: sum(verdict.result == result for verdict in verdicts) for result in ("pass", "fail", "skip", "n/a")}
     words = f"{count['pass']} passed, {count['fail']} failed, {count['skip']} skipped, {count['n/a']} not applicable"
     verdict = "CONTRACT BROKEN" if count["fail"] else "contract kept" if count["pass"] else "NOTHING TRIED"
     return f"{verdict}: {words}"
@@ -112,7 +117,13 @@ def _table(verdicts: list[Verdict]) -> None:
     for name in ("case", "verdict", "seconds", "what"):
         table.add_column(name, justify="right" if name == "seconds" else "left", no_wrap=name == "case", overflow="fold")
     colours = {"pass": "green", "fail": "bold red", "skip": "yellow", "n/a": "dim"}
-    for one in verdicts:
-        what = one.text if one.result == "pass" else f"expected: {one.expected}\nseen: {one.seen}" if one.result == "fail" else one.why
-        table.add_row(one.case, f"[{colours[one.result]}]{one.result}[/]", f"{one.seconds:.1f}", escape(what))
+    for verdict in verdicts:
+        what = (
+            verdict.text
+            if verdict.result == "pass"
+            else f"expected: {verdict.expected}\nseen: {verdict.seen}"
+            if verdict.result == "fail"
+            else verdict.why
+        )
+        table.add_row(verdict.case, f"[{colours[verdict.result]}]{verdict.result}[/]", f"{verdict.seconds:.1f}", escape(what))
     Console(file=sys.stdout, width=None if sys.stdout.isatty() else 140).print(table)

@@ -61,7 +61,7 @@ def _read_3(text: str, rid: str) -> Tuple[str, str]:
     instance = document["items"][0] if isinstance(document, dict) and "items" in document else document[0]
     instance = instance.get("data", instance)
     found = instance["status"]["resources"].get(rid, {})
-    said = (f"{one.get('level')}: {one.get('message')}" for one in found.get("log") or ())
+    said = (f"{entry.get('level')}: {entry.get('message')}" for entry in found.get("log") or ())
     return str(found.get("status", "")), " / ".join(said)
 
 

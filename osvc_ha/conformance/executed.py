@@ -10,7 +10,7 @@ from typing import Tuple
 
 from osvc_ha.agents import v3
 from osvc_ha.agents.sockets import local_name
-from osvc_ha.conformance.bench import Told
+from osvc_ha.conformance.bench import StatusReply
 from osvc_ha.conformance.bodies import Processes
 from osvc_ha.conformance.command import Command, Ended
 from osvc_ha.conformance.subject import Place
@@ -55,14 +55,14 @@ class Executed:
         """The process is the driver itself."""
         command.kill()
 
-    def status(self, seconds: float) -> Told:
+    def status(self, seconds: float) -> StatusReply:
         """Run the check as the agent does. It names the service in another variable than an action does."""
         ended = Command("status", self._argv("status"), self._environment("OPENSVC_NAME")).end(seconds)
         if ended.code not in WORDS:
             raise Failed(f"status ends with one of its exit codes ({', '.join(map(str, WORDS))})", str(ended))
         if ended.held:
             raise Failed("the output of status ends when status ends", str(ended))
-        return Told(WORDS[ended.code], ended.said, ended.seconds)
+        return StatusReply(WORDS[ended.code], ended.said, ended.seconds)
 
     def complaint(self, ended: Ended) -> str:
         """The exit code must be one of docs/cli.md, and an error must be a sentence."""

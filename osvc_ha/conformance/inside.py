@@ -13,9 +13,9 @@ from typing import Tuple
 
 import osvc_ha
 from osvc_ha import PROGRAM
-from osvc_ha.agents.sockets import find_door, local_name
+from osvc_ha.agents.sockets import find_agent, local_name
 from osvc_ha.cluster.addresses import address_of
-from osvc_ha.conformance.bench import Told
+from osvc_ha.conformance.bench import StatusReply
 from osvc_ha.conformance.command import Command, Ended
 from osvc_ha.conformance.dialects import DIALECTS, PURGE_SECONDS, render_service
 from osvc_ha.conformance.subject import Place, Subject
@@ -53,7 +53,7 @@ class Inside:
     retry: Tuple[int, ...] = (1,)
 
     def __init__(self, subject: Subject, place: Place) -> None:
-        agent = find_door().agent
+        agent = find_agent().agent
         self.name = f"agent {agent}"
         self._system = subject.system
         self._place = place
@@ -91,14 +91,14 @@ class Inside:
             with contextlib.suppress(ProcessLookupError):
                 os.kill(pid, signal.SIGKILL)
 
-    def status(self, seconds: float) -> Told:
+    def status(self, seconds: float) -> StatusReply:
         """Have the agent evaluate it now."""
         ended = self._command("status", *self._dialect.status).end(seconds)
         try:
             word, said = self._dialect.read(ended.out)
         except MALFORMED as error:
             raise Failed(f"a status of {self._dialect.rid} in JSON", f"{ended} ({type(error).__name__}: {error})") from error
-        return Told(word, said, ended.seconds)
+        return StatusReply(word, said, ended.seconds)
 
     def complaint(self, ended: Ended) -> str:
         """The agent prints a stack trace when a driver raises an unexpected exception."""
@@ -161,7 +161,7 @@ class Inside:
         for pid in map(int, filter(str.isdecimal, os.listdir("/proc"))):
             with contextlib.suppress(OSError):
                 words = Path(f"/proc/{pid}/cmdline").read_bytes().decode(errors="replace").split("\0")
-                told = Path(f"/proc/{pid}/environ").read_bytes().decode(errors="replace").split("\0")
-                driver = ("resource", self._system) in zip(words, words[1:]) and f"OPENSVC_SVCPATH={self._place.path}" in told
+                reported = Path(f"/proc/{pid}/environ").read_bytes().decode(errors="replace").split("\0")
+                driver = ("resource", self._system) in zip(words, words[1:]) and f"OPENSVC_SVCPATH={self._place.path}" in reported
                 if self._place.path in words or driver:
                     yield pid

@@ -64,15 +64,15 @@ def find_checks() -> Tuple[Check, ...]:
 def _of_systems() -> Iterator[Check]:
     own = find_systems(PART)
     for name in SYSTEMS:
-        programs = [one for one in load_system(name).requires.programs if one.row]
-        yield from (machine.of_program(name, one) for one in programs)
-        if name in own and name not in [one.row for one in programs]:
+        programs = [keyword for keyword in load_system(name).requires.programs if keyword.row]
+        yield from (machine.of_program(name, keyword) for keyword in programs)
+        if name in own and name not in [keyword.row for keyword in programs]:
             yield machine.of_system(name)
 
 
 def examine(facts: Facts, programs_only: bool = False) -> Tuple[Tuple[str, Finding], ...]:
     """Every check's name and finding, in the order of the table. programs_only: only whether programs and packages are there."""
-    names = {"packages", "other programs", *(one.name for one in _of_systems())}
+    names = {"packages", "other programs", *(check.name for check in _of_systems())}
     return tuple((check.name, check.judge(facts)) for check in find_checks() if check.name in names or not programs_only)
 
 

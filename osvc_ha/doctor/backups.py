@@ -19,7 +19,7 @@ def verdicts(cluster: Cluster, services: Mapping[str, Mapping[str, Tuple[Keyword
     """services: as in ``Used``."""
     for system in map(load_system, filter(history.has_backups, services)):
         # A derived default is in words.
-        usual = {(one.name, one.default) for one in system.keywords}
+        usual = {(keyword.name, keyword.default) for keyword in system.keywords}
         for path, (keywords, *_) in services[system.name].items():
             # The resource's own status reports a wrong keyword.
             with suppress(ConfigError):

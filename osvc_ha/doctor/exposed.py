@@ -34,7 +34,7 @@ class ServerPort:
     keyword: str
 
 
-def doors(system: str, service: str, keywords: Keywords) -> Iterator[ServerPort]:
+def server_ports(system: str, service: str, keywords: Keywords) -> Iterator[ServerPort]:
     """The ports of one resource."""
     for port in load_system(system).requires.ports:
         number = keywords.get(port.keyword, "")
@@ -48,17 +48,17 @@ def open_to_strangers(cluster: Cluster, found: Mapping[str, Mapping[str, Tuple[K
     if not address or is_loopback(address):
         return ()
     asked = {
-        door: _answers(door, address, host)
+        server_port: _answers(server_port, address, host)
         for system, services in found.items()
         if system in SYSTEMS
         for service, resources in services.items()
         for keywords in resources
-        for door in doors(system, service, keywords)
+        for server_port in server_ports(system, service, keywords)
     }
     return tuple(
-        f"{door.server} of {door.service} accepts everybody at {joined(address, door.port)} without a login; "
-        f"set its {door.keyword}, or restrict the port with a firewall"
-        for door, answers in asked.items()
+        f"{server_port.server} of {server_port.service} accepts everybody at {joined(address, server_port.port)} without a login; "
+        f"set its {server_port.keyword}, or restrict the port with a firewall"
+        for server_port, answers in asked.items()
         if answers
     )
 
@@ -71,6 +71,6 @@ def _own_address(cluster: Cluster, host: Host) -> str:
         return ""
 
 
-def _answers(door: ServerPort, address: str, host: Host) -> bool:
-    asked: bool = load_part(door.system, PART).answers(door.server, address, door.port, host)
+def _answers(server_port: ServerPort, address: str, host: Host) -> bool:
+    asked: bool = load_part(server_port.system, PART).answers(server_port.server, address, server_port.port, host)
     return asked

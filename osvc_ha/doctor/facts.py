@@ -229,7 +229,7 @@ class Facts:
     own_name: Tuple[str, str] = ("", "")
     lists: bool = False
     own: Mapping[str, Finding] = field(default_factory=dict)
-    open_doors: Tuple[str, ...] = ()
+    open_ports: Tuple[str, ...] = ()
     unused: Tuple[str, ...] = ()
     labels: Tuple[str, ...] = ()
     shared_ports: Tuple[str, ...] = ()

@@ -29,8 +29,8 @@ class Fix(NamedTuple):
 
 def fixes_in(findings: Findings, shared: bool) -> List[Fix]:
     """shared: with the changes that the agents copy to all nodes."""
-    found = (Fix(name, tuple(one for one in finding.changes if shared or not one.shared)) for name, finding in findings)
-    return [one for one in found if one.changes]
+    found = (Fix(name, tuple(change for change in finding.changes if shared or not change.shared)) for name, finding in findings)
+    return [fix for fix in found if fix.changes]
 
 
 def make(fix: Fix, host: Host, say: Callable[[Change], None]) -> Fix:

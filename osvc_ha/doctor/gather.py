@@ -14,7 +14,7 @@ from typing import Dict, Optional, Tuple
 from osvc_ha import __version__, install
 from osvc_ha.agents.feed import Feed
 from osvc_ha.agents.om import Om
-from osvc_ha.agents.sockets import find_door
+from osvc_ha.agents.sockets import find_agent
 from osvc_ha.cluster.agent_words import DAEMON_PIDS
 from osvc_ha.cluster.labels import discover
 from osvc_ha.cluster.needed_ports import clashes
@@ -92,10 +92,10 @@ def _of_used(facts: Facts, used: Used, host: Host) -> Facts:
     named = facts.agent.secret_files if facts.agent else ()
     return replace(
         facts,
-        bind=tuple(dict.fromkeys(part.strip() for one in haproxies for part in one["bind"].split(","))),
+        bind=tuple(dict.fromkeys(part.strip() for haproxy in haproxies for part in haproxy["bind"].split(","))),
         programs=_programs(used, host),
-        rowless=tuple(one.usual for name in SYSTEMS for one in load_system(name).requires.programs if not one.row),
-        kept=tuple(_kept([Path(one["credentials_dir"]) for one in haproxies], (*used.secret_files(), *named))),
+        rowless=tuple(keyword.usual for name in SYSTEMS for keyword in load_system(name).requires.programs if not keyword.row),
+        kept=tuple(_kept([Path(haproxy["credentials_dir"]) for haproxy in haproxies], (*used.secret_files(), *named))),
         untold=used.untold,
         taken=node.taken(used, host),
         own=_own(facts.agent, used, host) if facts.agent else {},
@@ -116,17 +116,17 @@ def _agent(facts: Facts, om: Om, settings: Settings, host: Host) -> Tuple[Facts,
         ready, grace, split = (om.node_value(f"node.{name}", True) or default for name, default in DEFAULTS_2.items())
         agent = parsing.from_v2(agent, status, NodeFacts(ready=parsing.seconds(ready), grace=parsing.seconds(grace), split=split))
     used = used_here(cluster, feed.evaluated, settings)
-    problems = (*(one for one in listeners.problems if one.closes), *clashes(cluster, listeners.listeners))
+    problems = (*(problem for problem in listeners.problems if problem.closes), *clashes(cluster, listeners.listeners))
     return replace(
         facts,
         agent=parsing.with_clocks(agent, _clocks(agent, host)),
         links=read_links(cluster, host),
         boot=read_boot(agent, host),
-        open_doors=open_to_strangers(cluster, used.services, host),
+        open_ports=open_to_strangers(cluster, used.services, host),
         backups=tuple(verdicts(cluster, used.services, host)),
         unused=unused_values(cluster),
-        labels=tuple(dict.fromkeys(one.message for one in problems if not one.shared)),
-        shared_ports=tuple(one.message for one in problems if one.shared),
+        labels=tuple(dict.fromkeys(problem.message for problem in problems if not problem.shared)),
+        shared_ports=tuple(problem.message for problem in problems if problem.shared),
     ), used
 
 
@@ -139,7 +139,7 @@ def _clocks(facts: AgentFacts, host: Host) -> Dict[str, Bounds]:
     else:
         # With an agent that can only be read with om there is no socket.
         with contextlib.suppress(HaError):
-            socket = find_door().socket
+            socket = find_agent().socket
             found = {name: network.clock_of_v2(name, socket, host) for name in peers}
     return {name: bounds for name, bounds in found.items() if bounds is not None}
 
@@ -162,8 +162,8 @@ def _files(host: Host) -> Optional[int]:
 def _programs(used: Used, host: Host) -> Dict[str, Tuple[Program, ...]]:
     """By usual name. For containers, this is the program that a command on this machine would use, if there is one."""
     found = {}
-    for system, program in ((name, one) for name in SYSTEMS for one in load_system(name).requires.programs):
-        names = [one.get(program.keyword, program.usual) for one in used.resources.get(system, ()) if node.launches(one)]
+    for system, program in ((name, keyword) for name in SYSTEMS for keyword in load_system(name).requires.programs):
+        names = [resource.get(program.keyword, program.usual) for resource in used.resources.get(system, ()) if node.launches(resource)]
         asked = dict.fromkeys(names or [used.by_command(system)[program.keyword]])
         found[program.usual] = tuple(Program(name, _version(name, program.option, host), bool(names)) for name in asked)
     return found
@@ -197,7 +197,10 @@ def _kept(folders: Sequence[Path], named: Sequence[str]) -> Iterator[Kept]:
 
 
 def _absent() -> Dict[str, Tuple[str, ...]]:
-    found = {name: tuple(one for one in load_system(name).requires.packages if importlib.util.find_spec(one) is None) for name in SYSTEMS}
+    found = {
+        name: tuple(package for package in load_system(name).requires.packages if importlib.util.find_spec(package) is None)
+        for name in SYSTEMS
+    }
     return {name: packages for name, packages in found.items() if packages}
 
 

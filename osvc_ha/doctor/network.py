@@ -34,9 +34,9 @@ PING_SECONDS = 3.0
 def read_links(cluster: Cluster, host: Host) -> Links:
     """Of the nodes that the agent hears."""
     cluster = replace(cluster, resolved=resolve_addresses(unlabelled(cluster), host))
-    measured = tuple(one for one in links_of(cluster) if one.node in cluster.alive())
+    measured = tuple(link for link in links_of(cluster) if link.node in cluster.alive())
     places = places_of(cluster)
-    answering = [one.node for one in measured if one.round_trip is not None]
+    answering = [link.node for link in measured if link.round_trip is not None]
     lost = of_each(lambda node: _too_large(places[node][0], host), answering)
     return Links(measured, {node: mtu for node, mtu in lost.items() if mtu})
 
@@ -97,8 +97,8 @@ def clock_of_v2(peer: str, socket: Path, host: Host) -> Optional[Bounds]:
     """From the time stamp of its statistics. socket: our own agent's, which forwards the question."""
     began = host.now()
     try:
-        told = raw.ask(host, socket, "daemon_stats", raw.NO_OBJECTS, nodes=peer)
-        entry = some(some(told, "agent 2.1 daemon_stats: ", "nodes"), "nodes", peer)
+        reported = raw.ask(host, socket, "daemon_stats", raw.NO_OBJECTS, nodes=peer)
+        entry = some(some(reported, "agent 2.1 daemon_stats: ", "nodes"), "nodes", peer)
         moment = some(entry, f"nodes.{peer}", "data").get("timestamp")
     except ObserveError:
         return None

@@ -8,7 +8,7 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Dict, FrozenSet, Tuple
 
-from osvc_ha.agents.sockets import find_door, local_name
+from osvc_ha.agents.sockets import find_agent, local_name
 from osvc_ha.cluster.agent_words import UNITS
 from osvc_ha.doctor.facts import AgentFacts, Boot, Taken
 from osvc_ha.doctor.used import Keywords, Used
@@ -118,7 +118,7 @@ def read_boot(agent: AgentFacts, host: Host) -> Boot:
     refusals = of_each(lambda name: _refusal(name, host), peers)
     shown = _said(("systemctl", "show", "--property=LoadState,After,ExecStartPre", UNITS[agent.kind]), host)
     unit: Dict[str, str] = dict(line.partition("=")[::2] for line in shown.splitlines())
-    active = _said(("systemctl", "list-units", "--plain", "--no-legend", "--state=active", *(f"{one}.service" for one in VPNS)), host)
+    active = _said(("systemctl", "list-units", "--plain", "--no-legend", "--state=active", *(f"{vpn}.service" for vpn in VPNS)), host)
     stored = _said(("om", "system/sec/cert", "key", "decode", "--name", "certificate"), host) if agent.kind == "3" else ""
     return Boot(
         after=tuple(unit.get("After", "").split()) if unit.get("LoadState") == "loaded" else None,
@@ -142,7 +142,7 @@ def _refusal(node: str, host: Host) -> str:
 def _served(host: Host) -> str:
     """Agent 3 copies its certificate there when it starts."""
     try:
-        return host.read(find_door().socket.parents[1] / "certs" / "certificate_chain") or ""
+        return host.read(find_agent().socket.parents[1] / "certs" / "certificate_chain") or ""
     except HaError:
         return ""
 

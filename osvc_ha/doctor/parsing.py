@@ -50,22 +50,24 @@ def from_cluster(cluster: Cluster, config: Sections, found: Discovery, types: Co
         arbitrators={name: seconds(keys.get("timeout", "")) or ARBITRATOR_SECONDS for name, keys in votes.items()},
         stonith=tuple(sorted(name.partition("#")[2] for name in config if name.startswith("stonith#"))),
         fenced=tuple(
-            path for path, one in sorted(cluster.objects_here().items()) if one.config.get("DEFAULT", {}).get("stonith") == "true"
+            path for path, service in sorted(cluster.objects_here().items()) if service.config.get("DEFAULT", {}).get("stonith") == "true"
         ),
         hook=config.get(HOOK, {}),
-        listeners={one.key: one.port for one in found.listeners},
+        listeners={listener.key: listener.port for listener in found.listeners},
         systems=tuple(sorted(set(_systems(cluster)))),
         secret_files=tuple(sorted(set(_secret_files(cluster)))),
-        native={path: ours for path, one in sorted(cluster.objects_here().items()) if (ours := _native(one.config, types))},
+        native={path: ours for path, service in sorted(cluster.objects_here().items()) if (ours := _native(service.config, types))},
         datagrams=frozenset(f"{name}{thread}" for name, keys in config.items() if _is_multicast(name, keys) for thread in ("", ".rx")),
         idle=_is_idle(cluster),
         podman=tuple(
-            path for path, one in sorted(cluster.objects_here().items()) if any(_is_podman(one, keys) for keys in one.config.values())
+            path
+            for path, service in sorted(cluster.objects_here().items())
+            if any(_is_podman(service, keys) for keys in service.config.values())
         ),
-        services=any(one.config and not path.startswith("system/") for path, one in cluster.objects_here().items()),
-        withheld=tuple(path for path, one in sorted(cluster.objects.items()) if not one.config and _is_elsewhere(one, cluster)),
+        services=any(service.config and not path.startswith("system/") for path, service in cluster.objects_here().items()),
+        withheld=tuple(path for path, service in sorted(cluster.objects.items()) if not service.config and _is_elsewhere(service, cluster)),
         rejoin=config.get(REJOIN, {}),
-        majorities={path: least for path, one in sorted(cluster.objects_here().items()) if (least := _other_flex_min(one))},
+        majorities={path: least for path, service in sorted(cluster.objects_here().items()) if (least := _other_flex_min(service))},
     )
 
 
@@ -94,8 +96,8 @@ def _is_multicast(section: str, keys: Mapping[str, str]) -> bool:
 
 def _is_idle(cluster: Cluster) -> bool:
     """Is every service here that has a follower stopped? Then no follower has to run."""
-    having = [one for one in cluster.objects_here().values() if "follow" in _systems_in(one.config)]
-    here = [one.instances.get(cluster.local) for one in having]
+    having = [service for service in cluster.objects_here().values() if "follow" in _systems_in(service.config)]
+    here = [service.instances.get(cluster.local) for service in having]
     return bool(here) and all(instance is not None and not instance.up and not instance.starting for instance in here)
 
 
@@ -119,21 +121,21 @@ def _native(config: Sections, types: Collection[str]) -> Dict[str, str]:
 
 def _secret_files(cluster: Cluster) -> Iterator[str]:
     """The password and key files that services name, in a driver's keywords or in [env]."""
-    for one in cluster.objects_here().values():
-        for keys in one.config.values():
+    for service in cluster.objects_here().values():
+        for keys in service.config.values():
             yield from (value for key, value in keys.items() if key.partition("@")[0].endswith(SECRET_KEYS) and value.startswith("/"))
 
 
 def _beat(keys: Mapping[str, str], local: str) -> Heartbeat:
     default = Heartbeat()
-    told = {key: seconds(keys.get(f"{key}@{local}", keys.get(key, ""))) for key in ("timeout", "interval")}
-    return Heartbeat(told["timeout"] or default.timeout, told["interval"] or default.interval)
+    reported = {key: seconds(keys.get(f"{key}@{local}", keys.get(key, ""))) for key in ("timeout", "interval")}
+    return Heartbeat(reported["timeout"] or default.timeout, reported["interval"] or default.interval)
 
 
 def _systems(cluster: Cluster) -> Iterator[str]:
     """The osvc_ha systems in services with a config on this node."""
-    for one in cluster.objects_here().values():
-        yield from _systems_in(one.config)
+    for service in cluster.objects_here().values():
+        yield from _systems_in(service.config)
 
 
 def _systems_in(config: Sections) -> Iterator[str]:
@@ -167,11 +169,11 @@ def _node_of_v2(node: NodeFacts, entry: Mapping[str, Any]) -> NodeFacts:
     return replace(node, version=str(entry.get("agent", "")), votes=_votes(entry.get("arbitrators")))
 
 
-def _votes(told: object) -> Optional[Dict[str, str]]:
+def _votes(reported: object) -> Optional[Dict[str, str]]:
     """Both agents report only the arbitrators that they ask. 2.1 uses the section's full name."""
-    if not isinstance(told, Mapping):
+    if not isinstance(reported, Mapping):
         return None
-    return {str(name).rpartition("#")[2]: str(one.get("status", "")) for name, one in told.items() if isinstance(one, Mapping)}
+    return {str(name).rpartition("#")[2]: str(report.get("status", "")) for name, report in reported.items() if isinstance(report, Mapping)}
 
 
 def _resources(services: Mapping[str, Mapping[str, Any]], local: str) -> Dict[str, Dict[str, FrozenSet[str]]]:
@@ -180,10 +182,10 @@ def _resources(services: Mapping[str, Mapping[str, Any]], local: str) -> Dict[st
     return {
         name: {
             path: frozenset(status["resources"])
-            for path, about, status in _instances(told, name)
+            for path, about, status in _instances(reported, name)
             if about.get("csum") == known.get(path) and _moment(status) >= _moment(about) and isinstance(status.get("resources"), Mapping)
         }
-        for name, told in services.items()
+        for name, reported in services.items()
     }
 
 

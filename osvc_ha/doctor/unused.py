@@ -23,7 +23,9 @@ REFERENCE = re.compile(r"\{(?:#)?env\.([^{}@]+)(?:@[^{}]*)?\}")
 
 def unused_values(cluster: Cluster) -> Tuple[str, ...]:
     """A sentence for each unused value, only in services with an osvc_ha resource: other services may have readers of their own."""
-    return tuple(sentence for _, one in sorted(cluster.objects.items()) if resources_in(one.config) for sentence in _unused(one))
+    return tuple(
+        sentence for _, service in sorted(cluster.objects.items()) if resources_in(service.config) for sentence in _unused(service)
+    )
 
 
 def _unused(owner: Object) -> Iterator[str]:

@@ -54,8 +54,8 @@ def used_here(cluster: Cluster, evaluated: Callable[[str, str], Keywords], setti
     services: Dict[str, Dict[str, List[Keywords]]] = {}
     untold: Dict[str, str] = {}
     # Only services with this node in their scope have a config here.
-    for path, one in sorted(cluster.objects_here().items()):
-        for rid, system in resources_in(one.config).items():
+    for path, service in sorted(cluster.objects_here().items()):
+        for rid, system in resources_in(service.config).items():
             if system not in systems:
                 continue
             try:
@@ -67,7 +67,7 @@ def used_here(cluster: Cluster, evaluated: Callable[[str, str], Keywords], setti
                 given = _with_defaults(system, keywords_of(load_system(system), section)[0])
                 services.setdefault(system, {}).setdefault(path, []).append(given)
     by_service = {system: {path: tuple(several) for path, several in found.items()} for system, found in services.items()}
-    resources = {system: tuple(one for several in found.values() for one in several) for system, found in by_service.items()}
+    resources = {system: tuple(keywords for several in found.values() for keywords in several) for system, found in by_service.items()}
     return Used(settings, resources, untold, by_service)
 
 

@@ -105,13 +105,13 @@ def run(target: Target, order: Order, load: Load, rate: float, say: Say) -> Verd
         target.path,
         order.kind,
         (leader, successor),
-        {one.client: round(one.outage, 3) for one in clients},
+        {ledger.client: round(ledger.outage, 3) for ledger in clients},
         len(writer.acked),
         lost,
         traffic.stale,
         lacks or ("" if served else f"clients are not served: {traffic.last_error}"),
-        [one._replace(at=round(one.at - epoch, 3)) for one in events if one.at >= epoch],
-        {one.client: rates(one, zero) for one in clients},
+        [event._replace(at=round(event.at - epoch, 3)) for event in events if event.at >= epoch],
+        {ledger.client: rates(ledger, zero) for ledger in clients},
         notes,
     )
 

@@ -68,7 +68,7 @@ def slow(host: Host, addresses: Collection[str], seconds: int, undo: ExitStack) 
         raise ApplyError(f"--fault slow needs a TUN device: {error}; load the module tun, or choose another fault") from None
     undo.callback(os.close, device)
     _must(host, f"ip link set {DEVICE} mtu 65535 txqueuelen 10000 up")
-    for family in {"-6" if ":" in one else "-4" for one in addresses}:
+    for family in {"-6" if ":" in address else "-4" for address in addresses}:
         rule = f"priority 1 fwmark {HELD} lookup {HELD}"
         # That of a drill that was killed.
         host.run(f"ip {family} rule delete {rule}".split())
@@ -86,7 +86,7 @@ def slow(host: Host, addresses: Collection[str], seconds: int, undo: ExitStack) 
 def _filter(host: Host, addresses: Collection[str], seconds: int, undo: ExitStack, share: str, more: str = "") -> None:
     ssh = os.environ.get("SSH_CONNECTION", "22").split()[-1]
     rules = RULES.format(table=TABLE, seconds=seconds, share=share, ssh=ssh, device=DEVICE, mark=HELD) + more
-    rules += "".join(f"add element {TABLE} {'ip6' if ':' in one else 'ip'}_peers {{ {one} }}\n" for one in addresses)
+    rules += "".join(f"add element {TABLE} {'ip6' if ':' in address else 'ip'}_peers {{ {address} }}\n" for address in addresses)
     remove = f"add table {TABLE}\ndelete table {TABLE}\n"
     _must(host, "nft -f -", remove + rules)
     undo.callback(_must, host, "nft -f -", remove)
@@ -152,9 +152,9 @@ def refuse_harmful(target: Target, order: Order) -> None:
         raise UnsafePlan(f"--fault {order.kind} hits a whole machine, and a snapshot may be of another; run it without --snapshot")
     if fault.fatal and order.node == cluster.local:
         raise UnsafePlan(f"--fault {order.kind} on {order.node} would hit the drill itself; run it on another node")
-    for path, one in cluster.objects.items():
-        if one.topology == "failover" and one.orchestrate == "ha" and len(one.scope) > 1:
-            for node in set(one.placed()) & _taken_for_dead(order, cluster):
+    for path, service in cluster.objects.items():
+        if service.topology == "failover" and service.orchestrate == "ha" and len(service.scope) > 1:
+            for node in set(service.placed()) & _taken_for_dead(order, cluster):
                 raise UnsafePlan(f"{path} runs on {node}, and OpenSVC would start it a second time; use --fault power instead")
 
 
@@ -197,7 +197,7 @@ def _signal(number: int, target: Target, resource: Resource, undo: ExitStack) ->
 def _daemon(target: Target, order: Order, undo: ExitStack) -> None:
     host = target.host
     noted = (processes.pid_in(Path(file), host) for file in DAEMON_PIDS)
-    pid = max(processes.confirm(one, lambda found: "daemon" in " ".join(found.argv), host) for one in noted)
+    pid = max(processes.confirm(number, lambda found: "daemon" in " ".join(found.argv), host) for number in noted)
     if not pid:
         raise ApplyError(f"{DAEMON_PIDS[0]} names no daemon; choose --fault manual")
     # With LOGNAME, agent 2.1 asks systemd, even one that does not run.

@@ -45,11 +45,11 @@ class Load(NamedTuple):
         return False
 
 
-def of_database(target: Target, door: Endpoint) -> Load:
+def of_database(target: Target, listener: Endpoint) -> Load:
     """With the resource's own login."""
     assert target.system
     drill = drill_of(target.system.name)
-    return Load("--door", joined(*door), lambda seconds: drill.store(target.config, *door, seconds, target.host), drill.errors)
+    return Load("--door", joined(*listener), lambda seconds: drill.store(target.config, *listener, seconds, target.host), drill.errors)
 
 
 def of_page(url: str) -> Load:
@@ -134,7 +134,7 @@ def serve(mount: Path, questions: TextIO) -> Iterator[str]:
             with open(os.open(file, flags, 0o600), "wb", 0) as written:
                 written.write(f"{number:>{WIDTH - 1}}\n".encode())
                 os.fsync(written.fileno())
-        yield " ".join(one.decode() for one in text.split() if one.isdigit())
+        yield " ".join(word.decode() for word in text.split() if word.isdigit())
 
 
 def _mounts() -> list[str]:

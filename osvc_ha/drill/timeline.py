@@ -46,7 +46,7 @@ def own_events(target: Target, node: str, followers: str) -> List[Event]:
         lines, own = last_lines(log), log.parent.name == short_name(target.path)
         for line in lines if own else filter(named.search, lines):
             with suppress(ValueError):
-                found.extend(one for one in _of_follower(node, *parse_line(line)) if own or one.stage)
+                found.extend(event for event in _of_follower(node, *parse_line(line)) if own or event.stage)
     return sorted(found)[-MOST:]
 
 
@@ -75,22 +75,22 @@ def all_events(target: Target) -> Tuple[List[Event], List[str]]:
 
     def ask(node: str) -> List[Event]:
         try:
-            told = json.loads(target.ask(node, ("timeline", target.path, "--own"), seconds=NODE_SECONDS))
-            ahead = told["now"] - target.host.now()
+            reported = json.loads(target.ask(node, ("timeline", target.path, "--own"), seconds=NODE_SECONDS))
+            ahead = reported["now"] - target.host.now()
             if abs(ahead) > SKEW:
                 notes.append(f"the clock of {node} differs by {ahead:+.0f} s; its times are corrected, roughly")
-            return [Event(at - ahead * (abs(ahead) > SKEW), *rest) for at, *rest in told["events"]]
+            return [Event(at - ahead * (abs(ahead) > SKEW), *rest) for at, *rest in reported["events"]]
         except (HaError, ValueError, LookupError, TypeError) as error:
             notes.append(f"the logs of {node} are missing ({' '.join(str(error).split())}); see --via")
             return []
 
-    return sorted(one for events in of_each(ask, target.read().object(target.path).scope).values() for one in events), sorted(notes)
+    return sorted(event for events in of_each(ask, target.read().object(target.path).scope).values() for event in events), sorted(notes)
 
 
 def last_failover(events: Sequence[Event]) -> List[Event]:
     """The events around the last promotion."""
-    times = [one.at for one in events if one.stage == "promoted"]
+    times = [event.at for event in events if event.stage == "promoted"]
     if not times:
         return []
     since = max([times[-1] - AROUND, *(at + AFTERMATH for at in times if at + AFTERMATH < times[-1])])
-    return [one for one in events if since <= one.at <= times[-1] + AROUND]
+    return [event for event in events if since <= event.at <= times[-1] + AROUND]

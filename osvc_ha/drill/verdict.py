@@ -48,15 +48,15 @@ class Verdict(NamedTuple):
     def stages(self) -> Dict[str, float]:
         """When each was first reached."""
         found: Dict[str, float] = {}
-        for one in self.events:
+        for event in self.events:
             # After a planned move the old server ends, which is noticed, too.
-            if one.stage and not ("promoted" in found and one.stage in ("noticed", "asked")):
-                found.setdefault(one.stage, one.at)
+            if event.stage and not ("promoted" in found and event.stage in ("noticed", "asked")):
+                found.setdefault(event.stage, event.at)
         return found
 
     def document(self) -> Dict[str, Any]:
         """For ``--format json``."""
-        return {**self._asdict(), "events": [one._asdict() for one in self.events], "stages": self.stages, "passed": self.passed}
+        return {**self._asdict(), "events": [event._asdict() for event in self.events], "stages": self.stages, "passed": self.passed}
 
     def rows(self) -> Iterator[Tuple[str, str]]:
         """For people."""
@@ -77,7 +77,7 @@ class Verdict(NamedTuple):
 <html lang="en"><meta charset="utf-8"><meta name="viewport" content="width=device-width"><title>{title}</title><style>{STYLE}</style>
 <h1>{title}</h1>{_table(list(self.rows()))}
 <h2>Operations a second of {keys}</h2>{_chart(self.rates, {"fault": 0.0, **self.stages})}
-<h2>What the logs say</h2>{_table([(f"{one.at:.2f} s", one.node, one.text) for one in self.events])}</html>
+<h2>What the logs say</h2>{_table([(f"{event.at:.2f} s", event.node, event.text) for event in self.events])}</html>
 """
 
 

@@ -33,7 +33,7 @@ class Companions:
     """All companions of one follower, as one. wake: makes the follower look."""
 
     def __init__(self, host: Host, wake: Callable[[], None] = lambda: None) -> None:
-        self._all: Tuple[Companion, ...] = (Surveyor(wake), Doors(host), OldWorkers(host), Masters(host), Unfollowed(host))
+        self._all: Tuple[Companion, ...] = (Surveyor(wake), Grants(host), OldWorkers(host), Masters(host), Unfollowed(host))
 
     def follow(self, cluster: Cluster, followed: Sequence[Followed]) -> None:
         """Every companion follows, and the first HaError is raised afterwards."""
@@ -57,7 +57,7 @@ class Companions:
             companion.stop()
 
 
-class Doors:
+class Grants:
     """Tells the followed HAProxy at once which Redis server may take writes. Restarts when its sockets or credentials move."""
 
     def __init__(self, host: Host) -> None:
@@ -67,7 +67,7 @@ class Doors:
 
     def follow(self, cluster: Cluster, followed: Sequence[Followed]) -> None:
         """Run one fast path for each group of this cluster. ObserveError when a group's credentials cannot be read."""
-        config = next((one.config for one in followed if one.system.name == "haproxy"), None)
+        config = next((resource.config for resource in followed if resource.system.name == "haproxy"), None)
         where = (str(config.runtime_socket), config.credentials_dir) if config is not None else ("", Path())
         if where != self._where:
             self.stop()
@@ -98,7 +98,7 @@ class Masters:
 
     def follow(self, cluster: Cluster, followed: Sequence[Followed]) -> None:
         """Run the threads of each redis resource. HaError when the addresses of one cannot be told."""
-        if not self._parts and any(one.system.name == "redis" for one in followed):
+        if not self._parts and any(resource.system.name == "redis" for resource in followed):
             from osvc_ha.follower.cut_off import CutOffMasters
             from osvc_ha.follower.old_master import OldMasters
 

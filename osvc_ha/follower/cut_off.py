@@ -47,8 +47,8 @@ FRESH_LAG = 1
 
 def is_cut_off(others: Collection[Hearing], needed: int) -> bool:
     """Do fewer nodes answer than replicas are needed? Only if one has fallen silent: a node that was never heard proves nothing."""
-    silent = sum(one.silence >= SILENT_SECONDS for one in others)
-    return silent > 0 and sum(one.known for one in others) - silent < needed
+    silent = sum(hearing.silence >= SILENT_SECONDS for hearing in others)
+    return silent > 0 and sum(hearing.known for hearing in others) - silent < needed
 
 
 def holds(replication: Mapping[str, str], needed: int, cut_off: bool) -> bool:
@@ -77,12 +77,12 @@ class _Guard(threading.Thread):
     def _guard(self) -> None:
         wanted, held, asked = self._wanted, False, time.monotonic()
         with contextlib.ExitStack() as stack:
-            heard = {stack.enter_context(contextlib.closing(door)): Hearing() for door in self._doors()}
+            heard = {stack.enter_context(contextlib.closing(probe)): Hearing() for probe in self._probes()}
             while not self.ended.wait(CALM_SECONDS):
                 now = time.monotonic()
-                for door, before in heard.items():
-                    heard[door] = hear(before, door.answered(), now)
-                    door.knock(now)
+                for probe, before in heard.items():
+                    heard[probe] = hear(before, probe.answered(), now)
+                    probe.probe(now)
                 cut_off = is_cut_off(heard.values(), wanted.min_replicas)
                 if not (cut_off or held or now - asked >= ROLE_SECONDS):
                     continue
@@ -94,12 +94,12 @@ class _Guard(threading.Thread):
                         return
                     held = self._hold(held) if (cut_off or held) and holds(replication, wanted.min_replicas, cut_off) else False
 
-    def _doors(self) -> list[Probe]:
-        doors = []
+    def _probes(self) -> list[Probe]:
+        probes = []
         for node, at in self._wanted.addresses.items():
             with contextlib.suppress(OSError):
-                doors += [Probe(resolve(at, self._wanted.config.port))] if node != self._wanted.local else []
-        return doors
+                probes += [Probe(resolve(at, self._wanted.config.port))] if node != self._wanted.local else []
+        return probes
 
     def _hold(self, held: bool) -> bool:
         self._tell("CLIENT", "PAUSE", str(PAUSE_MS), "WRITE")
@@ -124,8 +124,12 @@ class CutOffMasters:
 
     def follow(self, cluster: Cluster, followed: Sequence[Followed]) -> None:
         """Not for a master that may write alone, nor with node_silence = 0."""
-        groups = (desired(one.config, cluster, Verb.FOLLOW) for one in followed if one.system.name == SYSTEM.name)
-        wanted = {(one.config, *one.addresses.items()): one for one in groups if one.min_replicas and one.config.node_silence}
+        groups = (desired(resource.config, cluster, Verb.FOLLOW) for resource in followed if resource.system.name == SYSTEM.name)
+        wanted = {
+            (desired.config, *desired.addresses.items()): desired
+            for desired in groups
+            if desired.min_replicas and desired.config.node_silence
+        }
         for key in set(self._guards) - set(wanted):
             self._guards.pop(key).ended.set()
         for key in set(wanted) - set(self._guards):

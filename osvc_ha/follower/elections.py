@@ -36,22 +36,22 @@ class Elections:
         """End. A thread that waits for its member ends with the process."""
         self._ended.set()
 
-    def look(self, one: Followed, cluster: Cluster, actual: Any, began: float) -> None:
+    def look(self, resource: Followed, cluster: Cluster, actual: Any, began: float) -> None:
         """Take over what the follower's look was made with, and begin to wait."""
-        name, neighbours = one.system.name, one.system.failover.neighbours
+        name, neighbours = resource.system.name, resource.system.failover.neighbours
         if neighbours is None or neighbours.elections is None:
             return
         known = name in self._seen
-        self._seen[name] = one, cluster
+        self._seen[name] = resource, cluster
         if not known:
             threading.Thread(target=self._wait, args=(name, neighbours.elections), name=f"elections {name}", daemon=True).start()
 
     def _wait(self, name: str, after: Callable[[Any, Cluster, Host, str], str]) -> None:
         heard = ""
         while not self._ended.is_set():
-            one, cluster = self._seen[name]
+            resource, cluster = self._seen[name]
             try:
-                now = after(one.config, cluster, self._host, heard)
+                now = after(resource.config, cluster, self._host, heard)
             except HaError:
                 now = ""
             if now and heard and now != heard:

@@ -21,7 +21,9 @@ PRIORITIES = {"debug": 7, "info": 6, "warning": 4}
 
 def placement_id(cluster: Cluster) -> str:
     """A name for what runs where. Nodes that see the same placement compute the same one, so it needs no messages between them."""
-    placed = sorted((path, node) for path, one in cluster.objects.items() for node, instance in one.instances.items() if instance.up)
+    placed = sorted(
+        (path, node) for path, service in cluster.objects.items() for node, instance in service.instances.items() if instance.up
+    )
     return f"{zlib.crc32(repr((sorted(cluster.alive()), placed)).encode()):08x}"
 
 

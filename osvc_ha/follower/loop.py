@@ -164,7 +164,7 @@ class Watch:
         self._say("cluster")
         known = self._look_around(cluster)
         followed = (*self._followed, *self._more)
-        well = all([self._follow(one, cluster) for one in followed]) and known
+        well = all([self._follow(resource, cluster) for resource in followed]) and known
         try:
             self._after(cluster, followed)
         except HaError as error:
@@ -183,13 +183,13 @@ class Watch:
         self._say("siblings")
         return True
 
-    def _follow(self, one: Followed, cluster: Cluster) -> bool:
-        name = one.system.name
+    def _follow(self, resource: Followed, cluster: Cluster) -> bool:
+        name = resource.system.name
         if self._stopping:
             return False
         actual, trouble, began = None, "", time.monotonic()
         try:
-            outcome = reconcile(one.system, one.config, cluster, Verb.FOLLOW, self._host, _log_step(name))
+            outcome = reconcile(resource.system, resource.config, cluster, Verb.FOLLOW, self._host, _log_step(name))
             self._say(name, *outcome.notes)
             actual = outcome.actual
             if outcome.steps:
@@ -197,20 +197,20 @@ class Watch:
         except HaError as error:
             trouble = str(error)
             self._say(name, trouble)
-        if self._tell is not None or one.system.failover.servers is not None:
-            self._health[name] = self._judge(one, cluster, actual, trouble, began)
+        if self._tell is not None or resource.system.failover.servers is not None:
+            self._health[name] = self._judge(resource, cluster, actual, trouble, began)
         if self._count is not None:
             self._count(name, time.monotonic() - began, bool(trouble), self._health.get(name))
         return not trouble
 
-    def _judge(self, one: Followed, cluster: Cluster, actual: Any, trouble: str, began: float) -> Health:
+    def _judge(self, resource: Followed, cluster: Cluster, actual: Any, trouble: str, began: float) -> Health:
         """The system's health: from the reconcile's last look, or from a new look if there was none. Adds why it is not followed."""
-        system, config = one.system, one.config
+        system, config = resource.system, resource.config
         try:
             if actual is None:
                 began, actual = time.monotonic(), system.observe(config, cluster, self._host)
-            for told in self._seen:
-                told(one, cluster, actual, began)
+            for reported in self._seen:
+                reported(resource, cluster, actual, began)
             health = with_backups(judge(system, config, cluster, actual), system, config, cluster, actual, self._host)
         except HaError as error:
             return Health(Status.UNDEF, tuple(dict.fromkeys(filter(None, (trouble, str(error))))))

@@ -42,13 +42,17 @@ class Meter:
         """A group had no leader just now. since: when the leader was lost (time.monotonic)."""
         self._leaderless[name] = min(since, self._leaderless.get(name, (since,))[0]), time.monotonic()
 
-    def look(self, one: Followed, cluster: Cluster, actual: Any, began: float) -> None:
+    def look(self, resource: Followed, cluster: Cluster, actual: Any, began: float) -> None:
         """Keep a system's state."""
         if not (self._port or self._directory):
             return
-        name = one.system.name
-        self._looks[name] = one, cluster, actual
-        if name in self._leaderless and began >= self._leaderless[name][1] and Measure("has_leader", 1) in _measures(one, cluster, actual):
+        name = resource.system.name
+        self._looks[name] = resource, cluster, actual
+        if (
+            name in self._leaderless
+            and began >= self._leaderless[name][1]
+            and Measure("has_leader", 1) in _measures(resource, cluster, actual)
+        ):
             self._outages[name] = began - self._leaderless.pop(name)[0]
 
     def count(self, name: str, seconds: float, failed: bool, health: Optional[Health]) -> None:
@@ -68,8 +72,8 @@ class Meter:
         found = {name: [Measure(*pair) for pair in counts.items()] for name, counts in self._counts.copy().items()}
         for name, seen in self._looks.copy().items():
             found.setdefault(name, []).extend(_measures(*seen))
-            one, cluster, actual = seen
-            backups = history.verdict(one.system, one.config, cluster, actual, self._host)
+            resource, cluster, actual = seen
+            backups = history.verdict(resource.system, resource.config, cluster, actual, self._host)
             found[name].extend(backups.measures() if backups else ())
         for name, seconds in self._outages.copy().items():
             found.setdefault(name, []).append(Measure("last_outage_seconds", seconds))
@@ -106,10 +110,10 @@ class Meter:
             self._host.remove(file)
 
 
-def _measures(one: Followed, cluster: Cluster, actual: Any) -> Measures:
+def _measures(resource: Followed, cluster: Cluster, actual: Any) -> Measures:
     with suppress(HaError):
-        if one.system.reporting.measures:
-            return one.system.reporting.measures(actual, one.system.desired(one.config, cluster, Verb.FOLLOW))
+        if resource.system.reporting.measures:
+            return resource.system.reporting.measures(actual, resource.system.desired(resource.config, cluster, Verb.FOLLOW))
     return ()
 
 

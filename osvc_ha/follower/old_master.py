@@ -21,7 +21,7 @@ from osvc_ha.sentinel.connections import Peer, Silence
 from osvc_ha.sentinel.groups import Group, view_of
 from osvc_ha.sentinel.haproxy_push import group_id
 from osvc_ha.systems.redis import SYSTEM
-from osvc_ha.systems.redis.client import doors
+from osvc_ha.systems.redis.client import proxies
 from osvc_ha.systems.redis.client.peers import sentinel_peer, server_peer
 from osvc_ha.systems.redis.client.reading import channel
 from osvc_ha.systems.redis.plan import desired
@@ -63,7 +63,7 @@ class OldMaster(Attendant):
         if heard.speakers:
             # Only who has just spoken: others may hang, and the old master takes writes meanwhile.
             self._act((*heard.speakers, self._here), ())
-        front = doors(config, self._host)
+        front = proxies(config, self._host)
         awake_until = time.monotonic() + AWAKE_SECONDS if heard.stalled else 0.0
         while True:
             over = self._act((), front)
@@ -111,7 +111,7 @@ class OldMasters(Attendants[OldMaster]):
 
     def follow(self, cluster: Cluster, followed: Sequence[Followed]) -> None:
         """Have one thread for each group. HaError when the addresses of one cannot be told; all threads then go on as before."""
-        configs = [one.config for one in followed if one.system.name == SYSTEM.name]
+        configs = [resource.config for resource in followed if resource.system.name == SYSTEM.name]
         self._wanted = {group_id(config.path, config.group): desired(config, cluster, Verb.FOLLOW) for config in configs}
         self.keep((key, partial(_group, key, wanted, self._host)) for key, wanted in self._wanted.items())
         for key, wanted in self._wanted.items():

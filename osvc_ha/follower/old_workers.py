@@ -39,7 +39,7 @@ class OldWorkers:
 
     def follow(self, cluster: Cluster, followed: Sequence[Followed]) -> None:
         """The look before this call may have reloaded HAProxy."""
-        self._config = next((one.config for one in followed if one.system.name == "haproxy"), None)
+        self._config = next((resource.config for resource in followed if resource.system.name == "haproxy"), None)
         if self._config is not None and self._thread.ident is None:
             self._thread.start()
         self._woken.set()
@@ -74,8 +74,8 @@ class OldWorkers:
         if not workers:
             return False
         backends = electing(self._host.read(config.config_file) or "")
-        down = {one for one in parse_runtime(self._host.exchange(str(config.runtime_socket), LOOK))[2] if one[0] in backends}
-        due = frozenset((pid, *one) for pid in workers for one in down)
+        down = {server for server in parse_runtime(self._host.exchange(str(config.runtime_socket), LOOK))[2] if server[0] in backends}
+        due = frozenset((pid, *server) for pid in workers for server in down)
         if due - self._cut and (count := cut_sessions(self._host, str(config.master_socket), down)):
             LOG.info("haproxy: sessions from before a reload whose server has lost its role are closed: %d", count)
         self._cut = due

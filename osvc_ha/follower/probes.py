@@ -59,7 +59,7 @@ class Probe:
         # By the time of the request, the oldest first.
         self._open: Dict[float, socket.socket] = {}
 
-    def knock(self, now: float) -> None:
+    def probe(self, now: float) -> None:
         """Send a request that is known by its time, ``now``."""
         while self._open and (len(self._open) >= MOST or now - min(self._open) > OLDEST_SECONDS):
             self._open.pop(min(self._open)).close()

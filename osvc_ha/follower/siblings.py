@@ -85,5 +85,5 @@ def _variables(text: str) -> dict[str, str]:
 
 def resources_of(system: str, cluster: Cluster, service: str = "") -> Tuple[Tuple[str, str], ...]:
     """(service, resource) for each resource of the system on this node, or only in one service."""
-    here = ((path, one) for path, one in sorted(cluster.objects_here().items()) if path == service or not service)
-    return tuple((path, rid) for path, one in here for rid, name in resources_in(one.config).items() if name == system)
+    here = ((path, owner) for path, owner in sorted(cluster.objects_here().items()) if path == service or not service)
+    return tuple((path, rid) for path, service in here for rid, name in resources_in(service.config).items() if name == system)

@@ -88,23 +88,23 @@ def hear(before: Hearing, answered: Optional[float], now: float) -> Hearing:
     return Hearing(since, now, before.asked - since if known else 0.0, known)
 
 
-def is_shared(deaf: int, members: int) -> bool:
-    """Has a majority heard nothing? The silent one is a member, too, and whoever does not answer is not deaf."""
-    return 2 * deaf > members
+def is_shared(witnesses: int, members: int) -> bool:
+    """Has a majority heard nothing? The silent one is a member, too, and a member that does not answer is no witness."""
+    return 2 * witnesses > members
 
 
 class _Node:
     """Another node of a group. cluster: of the follower's last look."""
 
-    def __init__(self, one: Followed, neighbours: Neighbours[Any, Any], name: str, place: Tuple[str, int], cluster: Cluster) -> None:
-        self.one, self.neighbours, self.name, self.place, self.cluster = one, neighbours, name, place, cluster
-        self.patience: float = one.config.node_silence
+    def __init__(self, resource: Followed, neighbours: Neighbours[Any, Any], name: str, place: Tuple[str, int], cluster: Cluster) -> None:
+        self.one, self.neighbours, self.name, self.place, self.cluster = resource, neighbours, name, place, cluster
+        self.patience: float = resource.config.node_silence
         self.hearing = Hearing()
         # Until it is heard again.
         self.replacing = self.shared = False
         self._missed = False
         self._where = resolve(*place)
-        self._door = Probe(self._where)
+        self._probe = Probe(self._where)
 
     @property
     def turn(self) -> int:
@@ -136,13 +136,13 @@ class _Node:
 
     def beat(self, now: float) -> None:
         """Hear what it has answered, and ask the next question."""
-        answered = self._door.answered()
+        answered = self._probe.answered()
         before, self.hearing, self._missed = self.hearing, hear(self.hearing, answered, now), answered is None
         if self.hearing.known and not before.known:
             LOG.info("%s: %s answers; it counts as lost when it is silent for %g s", self.one.system.name, self.name, self.patience)
         self.replacing = self.replacing and self.hearing.silence > 0
         self.shared = self.shared and self.replacing
-        self._door.knock(now)
+        self._probe.probe(now)
 
     def hang_up(self, host: Host) -> None:
         """End this machine's connections to its server."""
@@ -152,7 +152,7 @@ class _Node:
     def close(self) -> None:
         """Ask no more. It no longer counts as lost."""
         self.hearing = Hearing()
-        self._door.close()
+        self._probe.close()
 
 
 class Listener:
@@ -192,12 +192,12 @@ class Listener:
 
         return marked
 
-    def look(self, one: Followed, cluster: Cluster, actual: Any, began: float) -> None:
+    def look(self, resource: Followed, cluster: Cluster, actual: Any, began: float) -> None:
         """Take over from the follower's look who has the role now. Where nobody is seen to have it, who had it may have fallen silent."""
-        neighbours, name = one.system.failover.neighbours, one.system.name
-        if neighbours is None or not one.config.node_silence:
+        neighbours, name = resource.system.failover.neighbours, resource.system.name
+        if neighbours is None or not resource.config.node_silence:
             return
-        head = neighbours.head(one.config, cluster, actual)
+        head = neighbours.head(resource.config, cluster, actual)
         if not head:
             return
         former = self._nodes.get((name, self._heads.get(name, "")))
@@ -205,20 +205,20 @@ class Listener:
         if former is not None and head not in (former.name, cluster.local) and former.is_awaited:
             former.hang_up(self._host)
         nodes = {key: node for key, node in self._nodes.items() if key[0] != name}
-        for other in cluster.own_scope(one.config.path) if neighbours.hangs_up else (head,):
+        for other in cluster.own_scope(resource.config.path) if neighbours.hangs_up else (head,):
             try:
                 if other != cluster.local:
-                    nodes[name, other] = self._node(one, neighbours, other, cluster)
+                    nodes[name, other] = self._node(resource, neighbours, other, cluster)
             except OSError as error:
                 LOG.warning("%s: cannot listen to %s: %s", name, other, error)
         self._nodes = nodes
         self._needed.set()
 
-    def _node(self, one: Followed, neighbours: Neighbours[Any, Any], name: str, cluster: Cluster) -> _Node:
+    def _node(self, resource: Followed, neighbours: Neighbours[Any, Any], name: str, cluster: Cluster) -> _Node:
         """The one that is listened to already, if it is still the same."""
-        known, place = self._nodes.get((one.system.name, name)), neighbours.place(one.config, cluster, name)
-        if known is None or (known.one, known.place) != (one, place) or known.is_over:
-            return _Node(one, neighbours, name, place, cluster)
+        known, place = self._nodes.get((resource.system.name, name)), neighbours.place(resource.config, cluster, name)
+        if known is None or (known.one, known.place) != (resource, place) or known.is_over:
+            return _Node(resource, neighbours, name, place, cluster)
         known.cluster = cluster
         return known
 
@@ -250,12 +250,12 @@ class Listener:
 
     def _replace(self, node: _Node) -> None:
         """Ask the members that are left until a majority shares the silence. Then, in this node's turn, have a leader replaced."""
-        one, name, due = node.one, node.one.system.name, time.monotonic() + TURN_SECONDS * node.turn
+        resource, name, due = node.one, node.one.system.name, time.monotonic() + TURN_SECONDS * node.turn
         while node.is_lost and not self._ended.is_set():
             silence, acts = node.hearing.silence, self._heads[name] == node.name and time.monotonic() >= due
             try:
                 asks = acts or not node.shared
-                shared = asks and is_shared(*node.neighbours.unheard(one.config, node.cluster, node.name, self._host))
+                shared = asks and is_shared(*node.neighbours.unheard(resource.config, node.cluster, node.name, self._host))
             except HaError as error:
                 LOG.warning("%s: %s is silent, and the other members cannot be asked: %s", name, node.name, error)
                 return
@@ -265,7 +265,9 @@ class Listener:
                 if node.neighbours.hangs_up:
                     threading.Thread(target=self._hang_up, args=(node,), name=f"hang up on {node.name}").start()
             if shared and node.is_lost and acts:
-                self._take_over(one, f"{node.name} has been silent for {silence:.1f} s, also for a majority of the members", (node.name,))
+                self._take_over(
+                    resource, f"{node.name} has been silent for {silence:.1f} s, also for a majority of the members", (node.name,)
+                )
                 # To learn who has the role now.
                 self._wake()
                 return

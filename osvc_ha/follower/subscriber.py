@@ -62,7 +62,7 @@ class Attendant(threading.Thread):
         self._ear, self._mouth = socket.socketpair()
         self._ear.setblocking(False)
         self._mouth.setblocking(False)
-        self._deaf_until = 0.0
+        self._muted_until = 0.0
         self._left_out: Dict[Peer, Tuple[float, float]] = {}
         self._subscriptions = {sentinel: Subscription(node, sentinel, events) for node, sentinel in group.sentinels}
 
@@ -103,8 +103,8 @@ class Attendant(threading.Thread):
     def _listen(self) -> Heard:
         """Wait for something, for TICK at most."""
         poller = select.poll()
-        deaf = self._deaf_until - time.monotonic()
-        if deaf <= 0:
+        muted = self._muted_until - time.monotonic()
+        if muted <= 0:
             poller.register(self._ear, select.POLLIN)
         by_number = {}
         for sentinel, subscription in self._subscriptions.items():
@@ -114,7 +114,7 @@ class Attendant(threading.Thread):
                 by_number[subscription.fileno()] = sentinel
                 poller.register(subscription, select.POLLOUT if subscription.wants_to_write else select.POLLIN)
         before, began = self.listening, time.monotonic()
-        ready = [by_number[number] for number, _ in poller.poll(1000 * min(TICK, deaf if deaf > 0 else TICK)) if number in by_number]
+        ready = [by_number[number] for number, _ in poller.poll(1000 * min(TICK, muted if muted > 0 else TICK)) if number in by_number]
         stalled = time.monotonic() - began > TICK + STALL_SECONDS
         speakers = [sentinel for sentinel in ready if self._has_news(self._subscriptions[sentinel])]
         return Heard(tuple(speakers), self._is_poked(), self.listening > before, stalled)
@@ -125,13 +125,13 @@ class Attendant(threading.Thread):
     def _is_poked(self) -> bool:
         """Was ``look`` called? One look answers all calls, and for POKED_EVERY no others are read."""
         now = time.monotonic()
-        if now < self._deaf_until:
+        if now < self._muted_until:
             return False
         try:
             self._ear.recv(65536)
         except BlockingIOError:
             return False
-        self._deaf_until = now + POKED_EVERY
+        self._muted_until = now + POKED_EVERY
         return True
 
     def ask(self, only: Collection[Peer] = (), suspects: Collection[Peer] = ()) -> Mapping[Peer, Answer]:

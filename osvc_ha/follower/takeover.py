@@ -65,11 +65,11 @@ class Takeovers:
     def __exit__(self, *_: object) -> None:
         self._deaths.__exit__()
 
-    def look(self, one: Followed, cluster: Cluster, actual: Any, began: float) -> None:
+    def look(self, resource: Followed, cluster: Cluster, actual: Any, began: float) -> None:
         """Take over what the loop has seen of a system. began: when it began to look (time.monotonic)."""
-        name, system = one.system.name, one.system
+        name, system = resource.system.name, resource.system
         first = name not in self._followed
-        self._cluster, self._followed[name] = cluster, one
+        self._cluster, self._followed[name] = cluster, resource
         if system.failover.servers is None:
             return
         pids = system.failover.servers(actual)
@@ -77,9 +77,9 @@ class Takeovers:
         if not self._deaths.watch(name, pids, began):
             self._wake()
         if first and system.failover.takes_over and not (pids and all(pids)):
-            self._begin(one, "a server does not run at the follower's first check")
+            self._begin(resource, "a server does not run at the follower's first check")
 
-    def run(self, one: Followed, why: str, lost: Collection[str] = ()) -> bool:
+    def run(self, resource: Followed, why: str, lost: Collection[str] = ()) -> bool:
         """Run one TAKEOVER now, and log in one line what was asked, or why nothing was. Returns True when anything was asked.
 
         May be called from any thread, after the loop's first look. lost: nodes that have died, although OpenSVC may not know it yet. For
@@ -87,38 +87,38 @@ class Takeovers:
         """
         steps: List[Step] = []
         reasons: Tuple[str, ...] = ()
-        trouble, before, group = "", self._seen.get(one.system.name), one.system.failover.neighbours
+        trouble, before, group = "", self._seen.get(resource.system.name), resource.system.failover.neighbours
         with self._running:
             began = time.monotonic()
             try:
-                reasons = reconcile(one.system, one.config, self._now(lost), Verb.TAKEOVER, self._host, steps.append).notes
+                reasons = reconcile(resource.system, resource.config, self._now(lost), Verb.TAKEOVER, self._host, steps.append).notes
             except HaError as error:
                 trouble = f"; {error}"
         asked = [f"{step.do} {step.on}: {step.why}" for step in steps if not step.theirs]
         said = asked or ["nothing is asked", *(step.why for step in steps), *reasons]
-        line = " ".join(f"{one.system.name}: {why}; {'; '.join(said)}{trouble}".split())
+        line = " ".join(f"{resource.system.name}: {why}; {'; '.join(said)}{trouble}".split())
         LOG.log(logging.WARNING if trouble else logging.INFO, "%s (%.2f s)", line, time.monotonic() - began)
-        if asked and group and before and group.head(one.config, *before) in (before[0].local, *lost):
-            self._replaced(one.system.name, began - (one.config.node_silence if lost else 0.0))
+        if asked and group and before and group.head(resource.config, *before) in (before[0].local, *lost):
+            self._replaced(resource.system.name, began - (resource.config.node_silence if lost else 0.0))
         return bool(asked)
 
     def _died(self, name: str, pid: int) -> None:
         self._begin(self._followed[name], f"process {pid} has ended")
 
-    def _begin(self, one: Followed, why: str) -> None:
+    def _begin(self, resource: Followed, why: str) -> None:
         # No daemon thread: the process ends after it.
-        threading.Thread(target=self._replace, args=(one, why), name=f"takeover {one.system.name}").start()
+        threading.Thread(target=self._replace, args=(resource, why), name=f"takeover {resource.system.name}").start()
 
-    def _replace(self, one: Followed, why: str) -> None:
+    def _replace(self, resource: Followed, why: str) -> None:
         soon = threading.Timer(WAKE_AFTER, self._wake)
         soon.start()
         try:
-            name, now, pause = one.system.name, time.monotonic(), one.system.failover.takeover_pause(one.config)
-            if not one.system.failover.takes_over:
+            name, now, pause = resource.system.name, time.monotonic(), resource.system.failover.takeover_pause(resource.config)
+            if not resource.system.failover.takes_over:
                 LOG.info("%s: %s", name, why)
             elif now - self._asked.get(name, -math.inf) < pause:
                 LOG.warning("%s: %s, the second within %g s; nothing is asked, the usual rules apply", name, why, pause)
-            elif self.run(one, why):
+            elif self.run(resource, why):
                 self._asked[name] = now
         finally:
             soon.cancel()

@@ -34,20 +34,20 @@ class Unfollowed:
         self._deaths: Optional[Deaths] = None
         self._cluster: Optional[Cluster] = None
         self._watched: Dict[int, Server] = {}
-        self._told: Set[Server] = set()
+        self._seedlists: Set[Server] = set()
 
     def follow(self, cluster: Cluster, followed: Sequence[Followed]) -> None:
         """Watch the servers that the drivers name now. ObserveError when their files cannot be read."""
         self._cluster = cluster
         now = set(servers.named(self._host))
-        self._told &= now
-        for one in now - self._told:
-            if identity(one.pid, self._host) != one.begun:
-                self._died(one)
-            elif self._watched.get(one.pid) != one:
-                self._watched[one.pid] = one
+        self._seedlists &= now
+        for server in now - self._seedlists:
+            if identity(server.pid, self._host) != server.begun:
+                self._died(server)
+            elif self._watched.get(server.pid) != server:
+                self._watched[server.pid] = server
                 self._deaths = self._deaths or Deaths(lambda _, pid: self._died(self._watched[pid]), self._host).__enter__()
-                self._deaths.watch(one.rid, [one.pid], time.monotonic())
+                self._deaths.watch(server.rid, [server.pid], time.monotonic())
 
     def look(self) -> None:
         """There is nothing to look at between two deaths."""
@@ -58,18 +58,22 @@ class Unfollowed:
             self._deaths.__exit__()
         self._deaths = None
 
-    def _died(self, one: Server) -> None:
-        self._told.add(one)
-        threading.Thread(target=self._tell, args=(one,), name="tell a death", daemon=True).start()
+    def _died(self, server: Server) -> None:
+        self._seedlists.add(server)
+        threading.Thread(target=self._tell, args=(server,), name="tell a death", daemon=True).start()
 
-    def _tell(self, one: Server) -> None:
+    def _tell(self, server: Server) -> None:
         """Not down but a warning: for a resource that is down, an agent would skip the stop, and children of the server may still live."""
         try:
             assert self._cluster is not None
-            if one in servers.named(self._host) and self._cluster.runs(one.service, self._cluster.local):
-                told = push(self._host, one.service, {one.rid: Health(Status.WARN, (f"process {one.pid} has died",))})
+            if server in servers.named(self._host) and self._cluster.runs(server.service, self._cluster.local):
+                reported = push(self._host, server.service, {server.rid: Health(Status.WARN, (f"process {server.pid} has died",))})
                 LOG.info(
-                    "%s %s: process %d has died; the agent %s", one.service, one.rid, one.pid, "is told" if told else "knows, or is busy"
+                    "%s %s: process %d has died; the agent %s",
+                    server.service,
+                    server.rid,
+                    server.pid,
+                    "is told" if reported else "knows, or is busy",
                 )
         except HaError as error:
-            LOG.warning("%s %s: process %d has died, and the agent cannot be told: %s", one.service, one.rid, one.pid, error)
+            LOG.warning("%s %s: process %d has died, and the agent cannot be told: %s", server.service, server.rid, server.pid, error)

@@ -12,7 +12,7 @@ from typing import Callable, Dict, Optional, Tuple
 from osvc_ha import __version__
 from osvc_ha.agents.feed import Feed
 from osvc_ha.agents.om import Om, find_om
-from osvc_ha.agents.sockets import find_door, local_name
+from osvc_ha.agents.sockets import find_agent, local_name
 from osvc_ha.cluster.types import full_path
 from osvc_ha.host import Host
 from osvc_ha.install import client, drivers
@@ -86,9 +86,9 @@ def carry_out(node: Node, gone: bool, report: Callable[[Step], None]) -> Answer:
         # The import of the drivers can only be tested now. The label tells the other nodes the result.
         _take(files, node, report)
         actual = replace(actual, drivers=_import_errors(node))
-        told = tuple(step for step in plan(actual, wanted, node.places) if step.do not in client.FILES)
-        _take(told, node, report)
-        todo = (*files, *told)
+        reported = tuple(step for step in plan(actual, wanted, node.places) if step.do not in client.FILES)
+        _take(reported, node, report)
+        todo = (*files, *reported)
     else:
         _take(todo, node, report)
     if files:
@@ -126,8 +126,8 @@ def _import_errors(node: Node) -> Dict[str, str]:
 
 
 def _answer(node: Node, wanted: Desired, actual: Actual, steps: Plan) -> Answer:
-    told = notes(actual, wanted) + (() if wanted.gone else _old_daemon(node))
-    return Answer(steps, foreign(actual, wanted, node.places), dict(actual.drivers), told, bool(actual.silence))
+    reported = notes(actual, wanted) + (() if wanted.gone else _old_daemon(node))
+    return Answer(steps, foreign(actual, wanted, node.places), dict(actual.drivers), reported, bool(actual.silence))
 
 
 def links_to_make(node: Node) -> Tuple[str, ...]:
@@ -157,8 +157,8 @@ def _old_daemon(node: Node) -> Tuple[str, ...]:
             return ()
         status = node.om.status()
         started = float(status["listener"]["created"])
-        told = status["monitor"]["nodes"][local_name()]["services"]["config"]
-        edited = {full_path(path): float(about["updated"]) for path, about in told.items()}
+        reported = status["monitor"]["nodes"][local_name()]["services"]["config"]
+        edited = {full_path(path): float(about["updated"]) for path, about in reported.items()}
     except (HaError, KeyError, TypeError, ValueError):
         # Without a running daemon there is no old driver in memory.
         return ()
@@ -166,7 +166,7 @@ def _old_daemon(node: Node) -> Tuple[str, ...]:
     changed = drivers.newest(node.places.package, links)
     if changed <= started:
         return ()
-    users = drivers.known_before(users, changed, edited, find_door().socket.parent.parent, node.host)
+    users = drivers.known_before(users, changed, edited, find_agent().socket.parent.parent, node.host)
     if not users:
         return ()
     return (f"the agent's daemon still uses older drivers for {', '.join(users)}; restart it: om daemon restart",)

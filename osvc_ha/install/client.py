@@ -44,7 +44,7 @@ def look(path: Path) -> Found:
 
 def _links_of_ours(places: Places) -> Tuple[Path, ...]:
     """Every link in directories that only osvc_ha uses, and every link to one of its drivers, also from other versions."""
-    folders = [places.stable / "bin", places.stable / "hooks", *(places.stable / "service_templates" / one for one in ("2.1", "3"))]
+    folders = [places.stable / "bin", places.stable / "hooks", *(places.stable / "service_templates" / version for version in ("2.1", "3"))]
     found = [path for folder in folders for path in _entries(folder) if path.is_symlink()]
     for group in _entries(places.site / "resource") if places.site else ():
         found += [path for path in _entries(group) if path.is_symlink() and "/osvc_ha/site_opensvc/" in os.readlink(path)]

@@ -45,12 +45,12 @@ def import_errors(python: AgentPython, drivers: Iterable[str], host: Host) -> Di
     env = {"PATH": "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "PYTHONPATH": path, "PYTHONDONTWRITEBYTECODE": "1"}
     try:
         done = host.run([python.program, "-c", TRY, *modules], SECONDS, env=env)
-        told = json.loads(done.out.strip().rpartition("\n")[2] or "null")
+        reported = json.loads(done.out.strip().rpartition("\n")[2] or "null")
     except (ApplyError, ValueError) as error:
         raise ObserveError(f"agent 2.1's Python, {python.program}: {error}") from error
-    if done.code or not isinstance(told, dict):
+    if done.code or not isinstance(reported, dict):
         raise ObserveError(f"agent 2.1's Python, {python.program}: {done.words}")
-    return {name: str(told.get(module, "not tried")) for module, name in modules.items()}
+    return {name: str(reported.get(module, "not tried")) for module, name in modules.items()}
 
 
 def types_of(drivers: Iterable[str]) -> Tuple[str, ...]:
@@ -62,7 +62,9 @@ def users_of(cluster: Cluster, drivers: Iterable[str]) -> Tuple[str, ...]:
     """Objects with a config on this node that use one of these types. The daemon has loaded their drivers."""
     types = set(types_of(drivers))
     return tuple(
-        path for path, one in sorted(cluster.objects_here().items()) if any(keys.get("type") in types for keys in one.config.values())
+        path
+        for path, service in sorted(cluster.objects_here().items())
+        if any(keys.get("type") in types for keys in service.config.values())
     )
 
 
@@ -83,11 +85,11 @@ def met(path: str, var: Path, host: Host) -> float:
     directory = var.joinpath(*(() if namespace == "root" else ("namespaces", namespace)), kind, name)
     try:
         # Python's library cannot read a file's birth time.
-        told = host.run(("stat", "--format=%W", str(directory))).out.strip()
+        reported = host.run(("stat", "--format=%W", str(directory))).out.strip()
     except ApplyError:
         return math.inf
     # 0 or - if the file system does not store it.
-    return float(told) if told.isdecimal() and int(told) else math.inf
+    return float(reported) if reported.isdecimal() and int(reported) else math.inf
 
 
 def newest(package: Path, links: Iterable[Path]) -> float:

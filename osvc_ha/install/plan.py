@@ -58,21 +58,21 @@ def is_ours(path: str, found: Found, places: Places) -> bool:
 def plan(actual: Actual, wanted: Desired, places: Places) -> Plan:
     """The steps in order. Files come first, so that the agent is never pointed to a missing one."""
     links = (*_make(actual, wanted, places), *_executable(actual, wanted), *_unmake(actual, wanted, places))
-    told = tuple(_tell(actual, wanted))
-    return (*told, *links) if wanted.gone else (*links, *told)
+    reported = tuple(_tell(actual, wanted))
+    return (*reported, *links) if wanted.gone else (*links, *reported)
 
 
 def foreign(actual: Actual, wanted: Desired, places: Places) -> Tuple[str, ...]:
     """A sentence for each foreign file that is in the way, or that an uninstall leaves."""
-    told = []
+    reported = []
     for path in wanted.kept:
         found = actual.entries.get(path, ABSENT)
         if found.kind == "absent" or is_ours(path, found, places):
             continue
         what = f"a link to {found.target}" if found.kind == "link" else f"a {found.kind}"
         way = "" if wanted.gone else "; move it away, then install again"
-        told.append(f"{path}: {what} that osvc-ha did not create; it is left unchanged{way}")
-    return tuple(told)
+        reported.append(f"{path}: {what} that osvc-ha did not create; it is left unchanged{way}")
+    return tuple(reported)
 
 
 def notes(actual: Actual, wanted: Desired) -> Tuple[str, ...]:

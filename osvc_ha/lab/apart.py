@@ -37,10 +37,10 @@ def apart(script: str, words: Sequence[str], say: Callable[[str], None]) -> Any:
             for line in child.stderr:
                 last = line.rstrip("\n")
                 say(last)
-            told = child.stdout.read()
+            reported = child.stdout.read()
         finally:
             child.terminate()
             child.wait(END_SECONDS)
     if child.returncode:
         raise ApplyError(f"the run in a namespace ended with exit code {child.returncode}: {last}")
-    return json.loads(told)
+    return json.loads(reported)

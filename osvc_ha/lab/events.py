@@ -67,7 +67,9 @@ class Logs:
         seen = [event for event in way.needs if self._happened(event)]
         faults = [self._missing(event) for event in way.needs if event not in seen]
         faults += [f"not intended: {event.what}" for event in way.bars if self._happened(event)]
-        return Findings(tuple(event.what for event in seen), tuple(faults), tuple(one.what for one in way.slow if self._happened(one)))
+        return Findings(
+            tuple(event.what for event in seen), tuple(faults), tuple(event.what for event in way.slow if self._happened(event))
+        )
 
     def _happened(self, event: Event) -> bool:
         return bool(self._matches(event.files, event.pattern))

@@ -71,7 +71,7 @@ def _end(how: str, lab: FarLab, leader: str) -> Iterator[None]:
 def _cut(peers: int, both_ways: bool, seconds: float, lab: FarLab, leader: str) -> Iterator[None]:
     """The links from the leader to so many peers, for these seconds; 0: until another node leads."""
     ways = [(leader, other) for other in lab.nodes if other != leader][:peers]
-    lab.network.drop(*ways, *((other, one) for one, other in ways if both_ways))
+    lab.network.drop(*ways, *((other, source) for source, other in ways if both_ways))
     if seconds:
         _pass(seconds)
     else:
@@ -97,7 +97,7 @@ FAULTS: Mapping[str, Fault] = {
 def _perform(lab: FarLab, fault: str, tag: str) -> List[Any]:
     lab.await_whole()
     leader = lab.await_master()
-    clients = [one for node in lab.nodes if (node, fault) != (leader, "power") for one in lab.writers(tag, node, RATE)]
+    clients = [client for node in lab.nodes if (node, fault) != (leader, "power") for client in lab.writers(tag, node, RATE)]
     wait_flowing(clients, seconds=PATIENCE)
     since = time.time()
     # So that a write which the fault interrupts has begun within the scene.
@@ -109,7 +109,7 @@ def _perform(lab: FarLab, fault: str, tag: str) -> List[Any]:
         ledgers = collect(clients, PATIENCE)
         heir = next(iter(set(lab.leaders()) - {leader}), leader)
     lab.await_whole()
-    seen = summarise([one.window(since, until) for one in ledgers], {one.name: lab.written(one) for one in clients})
+    seen = summarise([ledger.window(since, until) for ledger in ledgers], {client.name: lab.written(client) for client in clients})
     print(f"{fault} at {leader}: outage {seen.outage:.2f} s, failed {seen.failed}, lost {seen.lost}; {heir} leads", file=sys.stderr)
     refused = max(len(ledger.window(since, until).failed) for ledger in ledgers if not ledger.persistent)
     return [fault, asdict(seen), heir != leader, lab.await_master() != heir, heir, refused]

@@ -68,7 +68,7 @@ def main(argv: Sequence[str]) -> int:
     visitor = Visitor(address, int(port), name, ca, method, path)
     with open(records, "ab", buffering=0) as sink, ThreadPoolExecutor(MOST_AT_ONCE) as pool:
         for number in ticks(float(rate), sys.stdin.fileno()):
-            pool.submit(lambda one: sink.write(visitor.operate(one).line().encode()), number)
+            pool.submit(lambda due: sink.write(visitor.operate(due).line().encode()), number)
     return 0
 
 

@@ -66,7 +66,7 @@ class HttpLab(Lab):
     def lose(self, node: str) -> None:
         """Kill everything on a node. OpenSVC has not noticed yet."""
         settings = str(self.directory(node) / "traefik.yml")
-        for found in processes.search(lambda one: one.has(settings, "--configFile"), self.host):
+        for found in processes.search(lambda process: process.has(settings, "--configFile"), self.host):
             Process(f"traefik {node}", found.pid).kill()
         self.member_watchers.pop(node).kill()
         self.kill(node)
@@ -108,7 +108,7 @@ class HttpLab(Lab):
         self._set((node for node in self.nodes if node not in nodes), avail="down")
         wanted = Outcome.OK if nodes else Outcome.UNAVAILABLE
         visitors = [self.visitor(node) for node in self.nodes]
-        wait_until("an answer through every node", lambda: all(one.operate(0).outcome is wanted for one in visitors * 2), PATIENCE)
+        wait_until("an answer through every node", lambda: all(visitor.operate(0).outcome is wanted for visitor in visitors * 2), PATIENCE)
 
     def visitor(self, node: str) -> Visitor:
         """For single requests to a node."""

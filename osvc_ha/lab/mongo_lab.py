@@ -63,7 +63,7 @@ class MongoLab(Lab):
             try:
                 with session(Peer(address, self.port), STATUS_SECONDS) as talk:
                     members = talk.ask("replSetGetStatus")["members"]
-                    found[node] = next(str(one["stateStr"]) for one in members if one.get("self"))
+                    found[node] = next(str(member["stateStr"]) for member in members if member.get("self"))
             except (Trouble, StopIteration):
                 continue
         return found
@@ -91,7 +91,7 @@ class MongoLab(Lab):
                 status = talk.ask("replSetGetStatus")
         except Trouble:
             return False
-        elected = [one["electionDate"] for one in status["members"] if one["stateStr"] == "PRIMARY"]
+        elected = [member["electionDate"] for member in status["members"] if member["stateStr"] == "PRIMARY"]
         if not elected:
             return False
         # The plan counts from the start of the term. That comes after the election, whose date also lacks the fraction of its second.

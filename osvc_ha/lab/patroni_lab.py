@@ -126,7 +126,7 @@ class PatroniLab(Lab):
         self.start(*self.nodes)
         self.sql(self.await_master(), "CREATE TABLE drill (client text, number int)")
         self.start_front_doors()
-        self.await_doors()
+        self.await_listeners()
 
     def sql(self, node: str, statement: str, port: int = 0) -> str:
         """The rows. port: of a listener; by default the node's own server is asked. ApplyError with the server's words."""

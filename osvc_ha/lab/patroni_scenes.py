@@ -20,7 +20,7 @@ def play(lab: PatroniLab, scene: Scene[PatroniLab], number: int) -> SceneResult:
     """Run one scene under the writers, and judge it."""
     clients = [lab.client(f"pg{number}-{node}", node, RATE) for node in lab.nodes]
     ledgers, found = perform(lab, scene, clients)
-    return judge(scene.name, scene.limits, summarise(ledgers, {one.name: lab.kept(one) for one in clients}), found=found)
+    return judge(scene.name, scene.limits, summarise(ledgers, {client.name: lab.kept(client) for client in clients}), found=found)
 
 
 def move_leader(lab: PatroniLab) -> None:

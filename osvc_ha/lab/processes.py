@@ -134,13 +134,13 @@ class Run:
         return self
 
     def __exit__(self, *error: object) -> None:
-        with self._deaf():
+        with self._uninterrupted():
             left = self._end_all()
         if left:
             raise ApplyError(f"processes {', '.join(map(str, left))} of {self.directory} survived SIGKILL; the directory is kept")
 
     @contextlib.contextmanager
-    def _deaf(self) -> Iterator[None]:
+    def _uninterrupted(self) -> Iterator[None]:
         # A second Ctrl-C must not interrupt the clean-up.
         for number in self._handlers:
             signal.signal(number, signal.SIG_IGN)

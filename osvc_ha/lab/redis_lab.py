@@ -128,7 +128,7 @@ class Lab:
 
     def _instances(self) -> Mapping[str, Mapping[str, object]]:
         own = {node: self.instances[node] for node in self.scope or self.instances}
-        return {node: {"overall": told["avail"], "frozen": False, "provisioned": True, **told} for node, told in own.items()}
+        return {node: {"overall": reported["avail"], "frozen": False, "provisioned": True, **reported} for node, reported in own.items()}
 
     def program(self, node: str) -> list[str]:
         """The command line of ``osvc-ha`` on a node."""
@@ -166,9 +166,9 @@ class Lab:
             self.finish([self.driver(node, self.system, "stop")])
             self._set((node,), avail="down", state="idle")
 
-    def _set(self, nodes: Iterable[str], **told: object) -> None:
+    def _set(self, nodes: Iterable[str], **reported: object) -> None:
         for node in nodes:
-            self.instances[node].update(told)
+            self.instances[node].update(reported)
         self.publish()
 
     def bring_up(self, first: str = "") -> None:
@@ -178,7 +178,7 @@ class Lab:
             self.start(first)
         self.start(*(node for node in self.nodes if node != first))
         self.await_master()
-        self.await_doors()
+        self.await_listeners()
 
     def start_front_doors(self) -> None:
         """Start HAProxy and the follower on every node, as the ingress service does."""
@@ -267,7 +267,7 @@ class Lab:
         facts = dict(zip(answer[::2], answer[1::2])) if isinstance(answer, list) else {}
         return int(facts.get("role-reported-time", 0)) > int(facts.get("failover-timeout", 0))
 
-    def await_doors(self, seconds: float = 30.0) -> None:
+    def await_listeners(self, seconds: float = 30.0) -> None:
         """Wait until every node accepts writers and readers. START waits for the group, but not for every HAProxy."""
         doors = [(node, port, role) for node in self.nodes for port, role in ((self.write_port, "master"), (self.read_port, "slave"))]
         wait_until("the listener of every node", lambda: all(self.role(node, port) == role for node, port, role in doors), seconds)

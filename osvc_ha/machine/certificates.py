@@ -163,9 +163,9 @@ def _load(context: ssl.SSLContext, text: str, ca: str) -> None:
             raise Unfit(f"cannot be verified, because {ca} has no certificate in PEM; put the CA's certificate there") from error
 
 
-def _names_in(told: Any) -> set[str]:
-    common = [pair for part in told.get("subject", ()) for pair in part if pair[0] == "commonName"]
-    return {str(value).strip().lower() for _, value in told.get("subjectAltName") or common}
+def _names_in(reported: Any) -> set[str]:
+    common = [pair for part in reported.get("subject", ()) for pair in part if pair[0] == "commonName"]
+    return {str(value).strip().lower() for _, value in reported.get("subjectAltName") or common}
 
 
 def _refuse_disorder(chain: str, key: str) -> None:

@@ -121,19 +121,19 @@ class Deaths:
         named = {(owner, pid) for pid in pids if pid > 0}
         ended, doubted = set(), False
         with self._lock:
-            self._ended -= {one for one in self._ended if one[0] == owner and one not in named}
-            for one in named - set(self._watched):
-                handle = open_pidfd(one[1])
+            self._ended -= {process for process in self._ended if process[0] == owner and process not in named}
+            for item in named - set(self._watched):
+                handle = open_pidfd(item[1])
                 # Read after the pidfd was opened: if this is the right process, so is the one of the pidfd.
-                was = identity(one[1], self._host)
-                younger = age_of(one[1], self._host) + TICK < time.monotonic() - looked_at
+                was = identity(item[1], self._host)
+                younger = age_of(item[1], self._host) + TICK < time.monotonic() - looked_at
                 if was and not younger:
-                    self._watched[one] = handle, was
+                    self._watched[item] = handle, was
                     continue
                 if handle is not None:
                     os.close(handle)
                 doubted = doubted or bool(was)
-                ended |= set() if was else {one}
+                ended |= set() if was else {item}
             new, self._ended = ended - self._ended, (self._ended | ended) - set(self._watched)
         os.write(self._waker, b"w")
         for _, pid in new:
@@ -151,7 +151,7 @@ class Deaths:
             ready = {number for number, _ in poller.poll(POLL * 1000 if blind else None)}
             if self._woken in ready and not os.read(self._woken, 4096):
                 break
-            self._report({one for one, (handle, was) in watched.items() if self._is_over(one[1], handle, was, ready)})
+            self._report({process for process, (handle, was) in watched.items() if self._is_over(process[1], handle, was, ready)})
         for handle, _ in self._watched.values():
             if handle is not None:
                 os.close(handle)
@@ -161,8 +161,8 @@ class Deaths:
 
     def _report(self, ended: Set[Named]) -> None:
         with self._lock:
-            for one in ended:
-                handle, _ = self._watched.pop(one)
+            for process in ended:
+                handle, _ = self._watched.pop(process)
                 if handle is not None:
                     os.close(handle)
             self._ended |= ended

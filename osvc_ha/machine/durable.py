@@ -25,10 +25,10 @@ def sync_folder(folder: Path) -> None:
 
 def make_folders(folder: Path, mode: int) -> None:
     """Make a directory and those above it, where they are missing, and save their names."""
-    missing = [one for one in (folder, *folder.parents) if not one.exists()]
+    missing = [path for path in (folder, *folder.parents) if not path.exists()]
     folder.mkdir(mode, parents=True, exist_ok=True)
-    for one in missing:
-        sync_folder(one.parent)
+    for new_folder in missing:
+        sync_folder(new_folder.parent)
 
 
 def rename(path: Path, to: Path) -> None:

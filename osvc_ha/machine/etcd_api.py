@@ -41,7 +41,7 @@ class Keys:
     def read(self) -> Dict[str, str]:
         """All of them, without the prefix, as a majority has them."""
         found = self._call("kv/range", **self._all()).get("kvs", ())
-        return {_text(one["key"])[len(self._prefix) :]: _text(one.get("value", "")) for one in found}
+        return {_text(pair["key"])[len(self._prefix) :]: _text(pair.get("value", "")) for pair in found}
 
     def put(self, key: str, value: str, seconds: int = 0) -> None:
         """Write one. seconds: etcd deletes it after so long."""
@@ -53,7 +53,7 @@ class Keys:
         named = {"key": self._key(key)}
         same = {"target": "CREATE", "create_revision": 0} if old is None else {"target": "VALUE", "value": _coded(old)}
         then = {"request_delete_range": named} if new is None else {"request_put": {**named, "value": _coded(new)}}
-        touches = ({"request_put": {"key": self._key(one), "ignore_value": True}} for one in touched)
+        touches = ({"request_put": {"key": self._key(name), "ignore_value": True}} for name in touched)
         self._call("kv/txn", compare=[{**named, **same}], success=[then, *touches])
 
     def clear(self, below: str = "") -> None:
@@ -89,7 +89,7 @@ class Keys:
 
 
 def _value(answer: Dict[str, Any]) -> str:
-    return "".join(_text(one.get("value", "")) for one in answer.get("kvs", ()))
+    return "".join(_text(pair.get("value", "")) for pair in answer.get("kvs", ()))
 
 
 def _coded(text: str) -> str:

@@ -35,14 +35,14 @@ def command(*extras: str) -> str:
 def _requirement(extras: str) -> str:
     """As pip was told before: a folder, a URL, or the name alone. pip notes which in direct_url.json (PEP 610)."""
     wanted = f"[{extras}]" if extras else ""
-    told = _origin()
-    url = str(told.get("url", ""))
+    reported = _origin()
+    url = str(reported.get("url", ""))
     if not url:
         return shlex.quote(DISTRIBUTION + wanted)
-    if "dir_info" in told:
-        editable = bool(told["dir_info"].get("editable")) if isinstance(told["dir_info"], dict) else False
+    if "dir_info" in reported:
+        editable = bool(reported["dir_info"].get("editable")) if isinstance(reported["dir_info"], dict) else False
         return ("-e " if editable else "") + shlex.quote(unquote(urlsplit(url).path) + wanted)
-    source = told.get("vcs_info")
+    source = reported.get("vcs_info")
     if isinstance(source, dict):
         url = f"{source.get('vcs', 'git')}+{url}@{source.get('requested_revision') or source.get('commit_id', '')}".rstrip("@")
     return shlex.quote(f"{DISTRIBUTION}{wanted} @ {url}")

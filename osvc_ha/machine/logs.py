@@ -38,8 +38,8 @@ class Logs:
     def last_words(self) -> str:
         """The last lines that matter, else the last lines at all; and who has the port, where that is the reason."""
         found = [(line, self._matters(line)) for line in map(str.strip, self.lines()) if line]
-        told = [words for _, words in found if words] or [line for line, words in found if words is not None]
-        words = clean(" / ".join(dict.fromkeys(told[-MOST_LINES:])))[-MOST_LETTERS:]
+        reported = [words for _, words in found if words] or [line for line, words in found if words is not None]
+        words = clean(" / ".join(dict.fromkeys(reported[-MOST_LINES:])))[-MOST_LETTERS:]
         words = words or f"no error in {' or '.join(map(str, self._sizes))}"
         if not self._port or "in use" not in words.lower():
             return words

@@ -125,10 +125,10 @@ def _group(text: str) -> str:
     return next((path for path in named if path.strip("/")), "")
 
 
-def _service(told: Dict[str, str]) -> str:
-    if told.get(SERVICE):
-        return told[SERVICE]
-    parts = [told.get(f"OPENSVC_{key}", "") for key in ("NAMESPACE", "KIND", "NAME")]
+def _service(reported: Dict[str, str]) -> str:
+    if reported.get(SERVICE):
+        return reported[SERVICE]
+    parts = [reported.get(f"OPENSVC_{key}", "") for key in ("NAMESPACE", "KIND", "NAME")]
     return "/".join(parts) if all(parts) else ""
 
 

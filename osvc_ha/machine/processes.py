@@ -36,7 +36,9 @@ class Process(NamedTuple):
     def has(self, value: str, *options: str) -> bool:
         """Does the command line give one of these options that value, as ``--option value`` or ``--option=value``?"""
         pairs = zip(self.argv, self.argv[1:])
-        return any(option in options and found == value for option, found in pairs) or any(f"{one}={value}" in self.argv for one in options)
+        return any(option in options and found == value for option, found in pairs) or any(
+            f"{option}={value}" in self.argv for option in options
+        )
 
 
 Ours = Callable[[Process], bool]
@@ -46,7 +48,7 @@ def search(ours: Ours, host: Host, names: Collection[str] = ()) -> Tuple[Process
     """Every running process that is ours, by pid. names: only programs of these names are looked at."""
     pids = sorted(int(name) for name in host.names(PROC) if name.isdecimal())
     named = (pid for pid in pids if not names or text_of(pid, "comm", host).strip() in names)
-    return tuple(one for one in (Process(pid, command_line(pid, host)) for pid in named) if one.argv and ours(one))
+    return tuple(process for process in (Process(pid, command_line(pid, host)) for pid in named) if process.argv and ours(process))
 
 
 def confirm(pid: int, ours: Ours, host: Host) -> int:

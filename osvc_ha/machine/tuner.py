@@ -64,9 +64,9 @@ class Tuner:
 
     def _tried(self) -> Dict[str, Tried]:
         try:
-            return {key: Tried(**one) for key, one in json.loads(self._host.read(self._file, lossy=True) or "{}").items()}
+            return {key: Tried(**entry) for key, entry in json.loads(self._host.read(self._file, lossy=True) or "{}").items()}
         except (ValueError, TypeError, AttributeError):
             return {}
 
     def _remember(self, tried: Mapping[str, Tried]) -> None:
-        self._host.replace(self._file, json.dumps({key: one._asdict() for key, one in tried.items()}, indent=1), 0o600)
+        self._host.replace(self._file, json.dumps({key: other._asdict() for key, other in tried.items()}, indent=1), 0o600)

@@ -14,7 +14,7 @@ from typing import Optional, Tuple
 
 from osvc_ha.planner.errors import ConfigError
 
-MOST_POKES = 1000
+MOST_WAKEUPS = 1000
 Wake = Callable[[], None]
 
 
@@ -56,7 +56,7 @@ def _mark(path: Path) -> Optional[Tuple[int, int, int]]:
 
 
 @contextlib.contextmanager
-def follow_pokes(path: Optional[Path], wake: Wake) -> Iterator[None]:
+def follow_wakeups(path: Optional[Path], wake: Wake) -> Iterator[None]:
     """Listen on a unix datagram socket with mode 0600. Every datagram wakes; its content is ignored. Does nothing without a path.
 
     The socket of a dead watcher is replaced. ConfigError when another watcher listens there, or the socket cannot be created.
@@ -133,6 +133,6 @@ def _hear(ear: socket.socket, ended: socket.socket, wake: Wake) -> None:
             return
         # Limited, so that constant pokes cannot delay the wake-up for ever.
         with contextlib.suppress(BlockingIOError):
-            for _ in range(MOST_POKES):
+            for _ in range(MOST_WAKEUPS):
                 ear.recv(1)
         wake()

@@ -78,7 +78,7 @@ def hold(target: Target, node: str, seconds: int, make: Callable[[ExitStack], No
             raise UnsafePlan("another drill runs on this node, or a restart; wait for its end") from error
         if tidy:
             undo.callback(target.host.wait, tidy, seconds, 0.5)
-        if _told(seconds) and _exchange(seconds):
+        if _await_line(seconds) and _exchange(seconds):
             with ExitStack() as made:
                 make(made)
                 _exchange(2 * seconds)
@@ -88,10 +88,10 @@ def hold(target: Target, node: str, seconds: int, make: Callable[[ExitStack], No
 
 def _exchange(seconds: float) -> bool:
     answer()
-    return _told(seconds)
+    return _await_line(seconds)
 
 
-def _told(seconds: float) -> bool:
+def _await_line(seconds: float) -> bool:
     return bool(select.select([sys.stdin], [], [], seconds)[0] and os.read(sys.stdin.fileno(), 1))
 
 

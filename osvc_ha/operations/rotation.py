@@ -104,7 +104,7 @@ def _tell_poolers(target: Target) -> None:
 
 
 def _proxy_files(target: Target) -> set[Path]:
-    return {Path(one.auth) for one in discover(target.read()).listeners if one.path == target.path and one.auth}
+    return {Path(listener.auth) for listener in discover(target.read()).listeners if listener.path == target.path and listener.auth}
 
 
 def _proxy_logins(target: Target) -> Dict[Path, str]:

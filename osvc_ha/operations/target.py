@@ -89,12 +89,16 @@ class Target:
         everywhere = group or (service.topology == "flex" and resources_in(service.config))
         yield from (f"{name} is down" for name, node in cluster.nodes.items() if not node.alive)
         for node in service.scope:
-            one = service.instances.get(node)
-            if one is None or one.state != "idle" or one.avail not in (("up",) if everywhere else ("up", "down", "stdby up")):
-                yield f"the instance on {node} is {f'{one.avail}, {one.state}' if one else 'missing'}"
-            elif one.frozen or cluster.node(node).frozen:
+            instance = service.instances.get(node)
+            if (
+                instance is None
+                or instance.state != "idle"
+                or instance.avail not in (("up",) if everywhere else ("up", "down", "stdby up"))
+            ):
+                yield f"the instance on {node} is {f'{instance.avail}, {instance.state}' if instance else 'missing'}"
+            elif instance.frozen or cluster.node(node).frozen:
                 yield f"the instance on {node} is frozen, so OpenSVC would restart nothing"
-            elif service.topology != "flex" and one.overall == "warn":
+            elif service.topology != "flex" and instance.overall == "warn":
                 yield f"the instance on {node} has a warning"
         if len(service.scope) < 2 or len(service.placed()) < (2 if service.topology == "flex" else 1):
             yield f"it runs on {len(service.placed())} of {len(service.scope)} nodes"
@@ -102,7 +106,8 @@ class Target:
     def _members(self, cluster: Cluster, actual: Any) -> Iterator[str]:
         assert self.system and self.system.reporting.measures
         numbers = {
-            one.name: one.value for one in self.system.reporting.measures(actual, self.system.desired(self.config, cluster, Verb.FOLLOW))
+            measure.name: measure.value
+            for measure in self.system.reporting.measures(actual, self.system.desired(self.config, cluster, Verb.FOLLOW))
         }
         if numbers["members_healthy"] < numbers["members_expected"]:
             yield f"only {numbers['members_healthy']} of its members can serve"
@@ -112,11 +117,13 @@ class Target:
         if health.status is not Status.UP:
             yield "; ".join(health.lines) or health.status.value
 
-    def door(self, node: str) -> Endpoint:
+    def listener(self, node: str) -> Endpoint:
         """The listener for writers, on that node."""
         cluster, group = self.read(), self.system and self.system.failover.neighbours
-        for one in discover(cluster).listeners:
-            if one.path == self.path and (one.check.single_writer or not group) and not one.check.replicas:
+        for listener in discover(cluster).listeners:
+            if listener.path == self.path and (listener.check.single_writer or not group) and not listener.check.replicas:
                 there = cluster.node(node)
-                return binds_of(one, there, cluster.resolved)[0] if one.bind else address_of(there, cluster.resolved), one.port
+                return binds_of(listener, there, cluster.resolved)[0] if listener.bind else address_of(
+                    there, cluster.resolved
+                ), listener.port
         raise ConfigError(f"{self.path}: has no listener for writers; add one (docs/labels.md)")

@@ -44,7 +44,7 @@ def keywords_of(config: Any) -> Tuple[Keyword, ...]:
 
 def declared(config: Any) -> Tuple[Tuple[str, Keyword], ...]:
     """(field, keyword) of a Config."""
-    found = ((one.name, one.metadata["keyword"]) for one in fields(config) if "keyword" in one.metadata)
+    found = ((field.name, field.metadata["keyword"]) for field in fields(config) if "keyword" in field.metadata)
     return tuple((name, replace(keyword, name=keyword.name or name)) for name, keyword in found)
 
 
@@ -145,7 +145,7 @@ def files(text: str, **more: Any) -> Tuple[str, ...]:
 
 def many(text: str, read: Callable[[str], ValueT], default: str = "", by: Optional[str] = None, **more: Any) -> Tuple[ValueT, ...]:
     """Several of what ``read`` takes. by: what separates them; None for spaces."""
-    return value(text, lambda written: tuple(read(one) for one in written.split(by)), default, (), type="list" if by else "words", **more)
+    return value(text, lambda written: tuple(read(word) for word in written.split(by)), default, (), type="list" if by else "words", **more)
 
 
 def program(text: str, default: str) -> str:

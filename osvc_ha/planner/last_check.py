@@ -47,12 +47,12 @@ def parse_seen(text: Optional[str]) -> Seen:
             pid=int(found.get("pid", 0)),
             looked_at=float(found.get("looked_at", 0.0)),
             problem=str(found.get("problem", "")),
-            systems={str(name): _health(told) for name, told in found.get("systems", {}).items()},
+            systems={str(name): _health(reported) for name, reported in found.get("systems", {}).items()},
         )
     except (ValueError, TypeError, AttributeError, KeyError, OverflowError, RecursionError):
         return Seen()
 
 
-def _health(told: Mapping[str, Any]) -> Health:
-    facts = tuple((str(name), str(value)) for name, value in told.get("facts", ()))
-    return Health(Status(told["status"]), tuple(str(line) for line in told.get("lines", ())), facts)
+def _health(reported: Mapping[str, Any]) -> Health:
+    facts = tuple((str(name), str(value)) for name, value in reported.get("facts", ()))
+    return Health(Status(reported["status"]), tuple(str(line) for line in reported.get("lines", ())), facts)

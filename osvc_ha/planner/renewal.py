@@ -18,10 +18,12 @@ class Renewal(NamedTuple):
 
 def renewal_steps(renewals: Iterable[Renewal], context: object) -> Plan:
     """Each takes its new certificate."""
-    fit = (one for one in renewals if not one.unfit)
-    return tuple(Step("renew", one.server, f"{one.file} was renewed", needs=Follows.MEMBERSHIP, context=context) for one in fit)
+    fit = (renewal for renewal in renewals if not renewal.unfit)
+    return tuple(Step("renew", renewal.server, f"{renewal.file} was renewed", needs=Follows.MEMBERSHIP, context=context) for renewal in fit)
 
 
 def renewal_notes(renewals: Iterable[Renewal]) -> Tuple[str, ...]:
     """Why each has not."""
-    return tuple(f"{one.server} shows an older certificate: {one.file} {one.unfit or 'waits for the follower'}" for one in renewals)
+    return tuple(
+        f"{renewal.server} shows an older certificate: {renewal.file} {renewal.unfit or 'waits for the follower'}" for renewal in renewals
+    )

@@ -73,8 +73,8 @@ class Filter:
 
     def __init__(self, secrets: Iterable[str], names: Collection[str] = ()) -> None:
         known = set(secrets)
-        words = {one for one in known if len(one) < LONG and (_is_ordinary(one) or any(one in name for name in names))}
-        self._forms = sorted({form for one in known - words for form in _forms(one)}, key=lambda form: (-len(form), form))
+        words = {secret for secret in known if len(secret) < LONG and (_is_ordinary(secret) or any(secret in name for name in names))}
+        self._forms = sorted({form for secret in known - words for form in _forms(secret)}, key=lambda form: (-len(form), form))
         self._words = sorted(words, key=lambda word: (-len(word), word))
 
     def __call__(self, text: str) -> str:
@@ -112,7 +112,7 @@ def _forms(secret: str) -> set[str]:
     quoted = {secret.replace("\\", "\\\\").replace("'", "''"), secret.replace("'", "''"), secret.replace("'", "'\"'\"'")}
     # In base64, the letters depend on how many bytes come before. The letters at both ends depend on the neighbours too.
     coded = {base64.b64encode(raw[skip : len(raw) - (len(raw) - skip) % 3]).decode() for skip in range(3)}
-    coded = {one for one in (*coded, base64.b64encode(raw).decode(), raw.hex()) if len(one) >= 8}
+    coded = {form for form in (*coded, base64.b64encode(raw).decode(), raw.hex()) if len(form) >= 8}
     return {secret, " ".join(secret.split()), quote(raw), quote(raw, safe=""), quote_plus(raw), *escaped, *quoted, *coded}
 
 

@@ -67,17 +67,17 @@ class InForce(NamedTuple):
     settings: Mapping[str, str]
 
 
-def differences(members: Mapping[str, InForce], prefix: str, told: Collection[str]) -> Iterator[str]:
+def differences(members: Mapping[str, InForce], prefix: str, reported: Collection[str]) -> Iterator[str]:
     """A sentence for each setting with several values. Members of different versions have different defaults, and are not compared.
 
-    prefix: of these settings in a service's [env]. told: the keys that are there; each node compares those with its own server.
+    prefix: of these settings in a service's [env]. reported: the keys that are there; each node compares those with its own server.
     """
-    for version in sorted({one.version for one in members.values()}):
-        alike = {node: one.settings for node, one in members.items() if one.version == version}
+    for version in sorted({member.version for member in members.values()}):
+        alike = {node: member.settings for node, member in members.items() if member.version == version}
         for name in sorted(set.intersection(*map(set, alike.values()))):
             nodes: Dict[str, List[str]] = {}
             for node, settings in alike.items():
                 nodes.setdefault(settings[name], []).append(node)
-            if len(nodes) > 1 and (prefix + name).lower() not in told:
+            if len(nodes) > 1 and (prefix + name).lower() not in reported:
                 values = ", ".join(f"{value[:LONGEST_VALUE]!r} on {' and '.join(where)}" for value, where in nodes.items())
                 yield f"{name} differs between the members: {values}; set {prefix}{name} in the service's [env]"

@@ -93,9 +93,9 @@ def is_address(text: str) -> bool:
     return True
 
 
-def same_host(one: str, other: str) -> bool:
+def same_host(first: str, other: str) -> bool:
     """Are these two spellings of one name or address? What is neither equals only itself."""
-    return _spelled(one) == _spelled(other)
+    return _spelled(first) == _spelled(other)
 
 
 def _spelled(text: str) -> str:

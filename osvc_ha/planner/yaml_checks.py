@@ -31,9 +31,9 @@ def refuse_unfit(text: str, compose: Callable[[str], Any]) -> None:
             raise Unfit(f"has more than {LONGEST} characters with its aliases written out; use fewer aliases")
         if node.id == "mapping":
             _refuse_twice(node)
-            waiting += [(one, depth + 1) for pair in node.value for one in pair]
+            waiting += [(child, depth + 1) for pair in node.value for child in pair]
         elif node.id == "sequence":
-            waiting += [(one, depth + 1) for one in node.value]
+            waiting += [(child, depth + 1) for child in node.value]
 
 
 def _refuse_twice(mapping: Any) -> None:

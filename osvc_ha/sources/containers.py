@@ -93,10 +93,10 @@ class Engines:
         """The usual API version, or the nearest one that the engine supports; "" when it does not say."""
         try:
             status, body = self._get(socket, "/version")
-            told = parse_json(body, _named(socket)) if status == 200 else {}
+            reported = parse_json(body, _named(socket)) if status == 200 else {}
         except ObserveError:
             return ""
-        newest, oldest = _numbers(told.get("ApiVersion")), _numbers(told.get("MinAPIVersion"))
+        newest, oldest = _numbers(reported.get("ApiVersion")), _numbers(reported.get("MinAPIVersion"))
         return _text(max(min(USUAL, newest), oldest or (0, 0))) if newest else ""
 
     def _get(self, socket: str, route: str) -> Tuple[int, str]:

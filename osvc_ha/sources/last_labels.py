@@ -66,7 +66,7 @@ def addresses_recalled(
     one until Tailscale is up.
     """
     file = _file(cluster, directory, ".addresses")
-    before = {name: str(told.get("address")) for name, told in _read(file, "nodes", host).items()}
+    before = {name: str(reported.get("address")) for name, reported in _read(file, "nodes", host).items()}
     known = {name: address for name, address in before.items() if name in names}
     known.update({name: address for name, address in found.items() if is_loopback(known.get(name, address)) or not is_loopback(address)})
     if known != before:
@@ -89,7 +89,7 @@ def _read(file: Path, what: str, host: Host) -> Mapping[str, Mapping[str, Any]]:
     """The stored values under ``what``, by name."""
     try:
         found = json.loads(host.read(file) or "{}")
-        return {str(name): dict(told) for name, told in found[what].items()} if found else {}
+        return {str(name): dict(reported) for name, reported in found[what].items()} if found else {}
     except (ObserveError, ValueError, TypeError, KeyError, AttributeError) as error:
         LOG.warning("%s: ignored, because it is damaged: %s", file, error)
         return {}

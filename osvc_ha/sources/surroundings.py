@@ -78,7 +78,7 @@ def _best(addresses: Iterable[Any]) -> str:
             continue
         if not parsed.is_link_local:
             usable.append(parsed)
-    usable.sort(key=lambda one: (is_loopback(str(one)), one.version, int(one)))
+    usable.sort(key=lambda address: (is_loopback(str(address)), address.version, int(address)))
     return str(usable[0]) if usable else ""
 
 

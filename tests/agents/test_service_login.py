@@ -75,7 +75,7 @@ TLS = {
 @pytest.fixture(autouse=True)
 def door(monkeypatch: pytest.MonkeyPatch) -> None:
     """An agent 2.1 on this node."""
-    monkeypatch.setattr(service_login, "find_door", lambda: AgentSocket("2.1", Path(SOCKET)))
+    monkeypatch.setattr(service_login, "find_agent", lambda: AgentSocket("2.1", Path(SOCKET)))
 
 
 def node(agent: Agent) -> FakeHost:

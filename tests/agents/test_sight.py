@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING
 import pytest
 
 from osvc_ha.agents import feed, follow
-from osvc_ha.agents.feed import Feed, Sight
+from osvc_ha.agents.feed import Feed, SharedStatus
 from osvc_ha.agents.follow import follow_agent
-from osvc_ha.agents.sockets import find_door
+from osvc_ha.agents.sockets import find_agent
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 
@@ -43,7 +43,7 @@ def test_a_change_costs_the_daemon_one_large_question(agent: Agent, host: Host, 
     monkeypatch.setattr(follow, "BACKSTOP", 60.0)
     agent.holds = False
     watcher = Watcher(host)
-    with follow_agent(host, watcher.wake, watcher.feed.sight):
+    with follow_agent(host, watcher.wake, watcher.feed.shared_status):
         watcher.read()
         for count, avail in enumerate(("down", "up", "warn"), 2):
             agent.change("n2", "fo", avail=avail)
@@ -53,7 +53,7 @@ def test_a_change_costs_the_daemon_one_large_question(agent: Agent, host: Host, 
 
 def test_what_was_left_is_taken_once_and_only_while_it_is_fresh(agent: Agent, host: Host, monkeypatch: pytest.MonkeyPatch) -> None:
     """A poke or a resync, behind which nobody has looked, reads what is true now."""
-    seen, door = Sight(host), find_door()
+    seen, door = SharedStatus(host), find_agent()
     agent.holds = False
     seen.leave(door, seen.status(door))
     assert seen.take(door) is not None

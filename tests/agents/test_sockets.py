@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from osvc_ha.agents import sockets
-from osvc_ha.agents.sockets import AgentSocket, find_door
+from osvc_ha.agents.sockets import AgentSocket, find_agent
 from osvc_ha.planner.errors import ConfigError
 
 
@@ -39,16 +39,16 @@ def elsewhere(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]
 def test_an_agent_in_another_directory_is_found(elsewhere: Path, tmp_path: Path, line: str) -> None:
     """Its defaults file says where it is, as it does to the agent's own command; a login shell or a follower has no such variable."""
     with pytest.raises(ConfigError, match="this node has no OpenSVC agent"):
-        find_door()
+        find_agent()
     (tmp_path / "defaults").write_text(line.format(elsewhere))
-    assert find_door() == AgentSocket("2.1", elsewhere / "var" / "lsnr" / "lsnr.sock")
+    assert find_agent() == AgentSocket("2.1", elsewhere / "var" / "lsnr" / "lsnr.sock")
 
 
 def test_a_value_that_only_a_shell_can_tell_is_left_out(elsewhere: Path, tmp_path: Path) -> None:
     """Nobody guesses what `$HOME` was."""
     (tmp_path / "defaults").write_text("OSVC_ROOT_PATH=$BASE/opensvc\n")
     with pytest.raises(ConfigError, match="no OpenSVC agent"):
-        find_door()
+        find_agent()
 
 
 @pytest.mark.parametrize("closed", ["opt", "opt/var", "opt/var/lsnr", "opt/var/lsnr/lsnr.sock"])
@@ -59,7 +59,7 @@ def test_who_is_not_root_is_told_so(elsewhere: Path, tmp_path: Path, monkeypatch
     for folder in (tmp_path, *tmp_path.parents):
         if folder.owner() == "root" and "pytest" in str(folder):
             folder.chmod(0o755)
-    assert _as_nobody(find_door) == f"ConfigError: {sockets.ONLY_ROOT}"
+    assert _as_nobody(find_agent) == f"ConfigError: {sockets.ONLY_ROOT}"
 
 
 def _as_nobody(ask: Callable[[], object]) -> str:

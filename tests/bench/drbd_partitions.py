@@ -103,7 +103,7 @@ class Partition:
         if self._moves:
             self._take_over()
         else:
-            lab.await_told(active, "cstate", "WFConnection")
+            lab.await_state(active, "cstate", "WFConnection")
         was = self._acked(self._writer) if self._moves else frozenset()
         self._await_write(active)
         outage = time.monotonic() - cut

@@ -90,7 +90,7 @@ def _killed(lab: DrbdLab, how: str) -> tuple[float, float]:
     if how != "program":
         _stand_by(lab, how)
     lab.nodes["n1"].kill()
-    lab.await_told("n2", "cstate", "WFConnection")
+    lab.await_state("n2", "cstate", "WFConnection")
     lab.await_alive("n2", "n2", "n3")
     took = _timed(lab, "n2", f"{OURS} && {MOUNT}") if how == "program" else _go(lab)
     return took, float(len(lab.acknowledged("n1") - lab.held("n2")))

@@ -105,7 +105,7 @@ def measure(runs: int, say: Say) -> list[Case]:
             lab.begin(active, run)
             time.sleep(moments.uniform(0, LONGEST_MOMENT))
             lab.nodes[active].kill()
-            lab.await_told(other, "cstate", "WFConnection")
+            lab.await_state(other, "cstate", "WFConnection")
             lab.await_alive(other, other, "n3")
             began = time.monotonic()
             lab.resource(other, "start")

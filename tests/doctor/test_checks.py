@@ -129,7 +129,7 @@ WRONG: list[tuple[str, dict[str, Any], Verdict, str, str]] = [
     ),
     ("podman", {"lists": True, "agent": {"services": False}}, FAIL, "cannot read this version's `inspect`", "docs/doctor.md"),
     ("podman", {"lists": True, "agent": {"podman": ("prod/svc/c",)}}, FAIL, "as prod/svc/c does", "type=docker"),
-    ("strangers", {"open_doors": ("redis-server of prod/svc/c answers everybody",)}, WARN, "answers everybody", "osvc-ha doctor"),
+    ("strangers", {"open_ports": ("redis-server of prod/svc/c answers everybody",)}, WARN, "answers everybody", "osvc-ha doctor"),
     (
         "backups",
         {"backups": (Backups("prod/svc/c", Task(failed=1.0, error="disk full"), Task(), 0, 0, 2),)},

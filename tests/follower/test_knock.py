@@ -43,7 +43,7 @@ def test_the_node_answers_and_its_server_hears_nothing(server: socket.socket) ->
     """No connection reaches the server, however often somebody knocks."""
     with door_to(server.getsockname()[1]) as door:
         for number in range(20):
-            door.knock(float(number))
+            door.probe(float(number))
             assert heard(door) == number
     with pytest.raises(BlockingIOError):
         server.accept()
@@ -54,7 +54,7 @@ def test_a_node_whose_server_has_died_answers() -> None:
     with socket.create_server((ADDRESS, 0)) as gone:
         port = gone.getsockname()[1]
     with door_to(port) as door:
-        door.knock(1.0)
+        door.probe(1.0)
         assert heard(door) == 1.0
 
 
@@ -64,9 +64,9 @@ def test_silence_is_no_answer_and_costs_few_sockets(server: socket.socket) -> No
     with contextlib.ExitStack() as guests, door_to(port) as door:
         guests.enter_context(socket.create_connection((ADDRESS, port)))
         for number in range(3 * MOST):
-            door.knock(number / 100)
+            door.probe(number / 100)
             assert door.answered() is None
         assert len(door._open) == MOST
         server.accept()[0].close()
-        door.knock(100.0)
+        door.probe(100.0)
         assert heard(door) == 100.0

@@ -14,7 +14,7 @@ from typing import Any
 
 import pytest
 
-from osvc_ha.machine.wakeups import follow_pokes
+from osvc_ha.machine.wakeups import follow_wakeups
 from osvc_ha.planner.errors import ConfigError
 
 HOOK = Path(__file__).parents[2] / "hooks" / "placement"
@@ -48,7 +48,7 @@ def hears(sock: socket.socket) -> bool:
 def test_any_datagram_wakes(tmp_path: Path, text: bytes) -> None:
     """What a poke says means nothing: empty, garbage or polite, the watcher looks."""
     woken = threading.Event()
-    with follow_pokes(tmp_path / "deep" / "watch.sock", woken.set):
+    with follow_wakeups(tmp_path / "deep" / "watch.sock", woken.set):
         poke(tmp_path / "deep" / "watch.sock", text)
         assert woken.wait(20)
 
@@ -58,7 +58,7 @@ def test_only_the_owner_may_poke(tmp_path: Path) -> None:
     path = tmp_path / "watch.sock"
     before = os.umask(0)
     try:
-        with follow_pokes(path, lambda: None):
+        with follow_wakeups(path, lambda: None):
             assert stat.S_IMODE(path.stat().st_mode) == 0o600
     finally:
         os.umask(before)
@@ -69,7 +69,7 @@ def test_a_socket_left_by_a_dead_watcher_is_replaced(tmp_path: Path, ear: socket
     """After kill -9 of a watcher the next one listens at the same place."""
     ear.close()
     woken = threading.Event()
-    with follow_pokes(tmp_path / "watch.sock", woken.set):
+    with follow_wakeups(tmp_path / "watch.sock", woken.set):
         poke(tmp_path / "watch.sock")
         assert woken.wait(20)
 
@@ -77,8 +77,8 @@ def test_a_socket_left_by_a_dead_watcher_is_replaced(tmp_path: Path, ear: socket
 def test_a_second_watcher_is_refused(tmp_path: Path) -> None:
     """Two watchers of one HAProxy are a mistake: the second says so, and the first still listens."""
     path, woken = tmp_path / "watch.sock", threading.Event()
-    with follow_pokes(path, woken.set):
-        with pytest.raises(ConfigError, match=r"watch\.sock: another watcher listens there"), follow_pokes(path, lambda: None):
+    with follow_wakeups(path, woken.set):
+        with pytest.raises(ConfigError, match=r"watch\.sock: another watcher listens there"), follow_wakeups(path, lambda: None):
             pass
         poke(path)
         assert woken.wait(20)
@@ -88,14 +88,17 @@ def test_a_file_that_is_no_socket_is_left_alone(tmp_path: Path) -> None:
     """--poke with the name of somebody's file destroys nothing."""
     path = tmp_path / "precious"
     path.write_text("data")
-    with pytest.raises(ConfigError, match="precious: not a socket"), follow_pokes(path, lambda: None):
+    with pytest.raises(ConfigError, match="precious: not a socket"), follow_wakeups(path, lambda: None):
         pass
     assert path.read_text() == "data"
 
 
 def test_a_place_that_cannot_be_is_named(tmp_path: Path) -> None:
     """A path too long for a socket is a sentence with the way out."""
-    with pytest.raises(ConfigError, match="too long; choose another path with --poke"), follow_pokes(tmp_path / ("x" * 120), lambda: None):
+    with (
+        pytest.raises(ConfigError, match="too long; choose another path with --poke"),
+        follow_wakeups(tmp_path / ("x" * 120), lambda: None),
+    ):
         pass
 
 

@@ -12,10 +12,10 @@ from collections.abc import Callable
 from pathlib import Path
 
 from osvc_ha.agents import feed
-from osvc_ha.agents.feed import Sight
+from osvc_ha.agents.feed import SharedStatus
 from osvc_ha.agents.follow import follow_agent
 from osvc_ha.agents.push import push
-from osvc_ha.agents.sockets import AgentSocket, find_door
+from osvc_ha.agents.sockets import AgentSocket, find_agent
 from osvc_ha.cluster.snapshot import snapshot_of
 from osvc_ha.cluster.types import Instance
 from osvc_ha.host import Host
@@ -70,7 +70,7 @@ def change(path: str, count: str) -> None:
         # As on a node with a follower of its own, which has looked before anything happens.
         time.sleep(1)
         for _ in range(int(count)):
-            door = find_door()
+            door = find_agent()
             was = instance_here(door, path).avail
             verb = "stop" if was == "up" else "start"
             # On a busy machine an agent may not do what it was told, or not see that it did: who asks again is heard.
@@ -95,7 +95,7 @@ def changed(door: AgentSocket, path: str, was: str, verb: str) -> bool:
 
 def instance_here(door: AgentSocket, path: str) -> Instance:
     """This node's, as the local agent has it."""
-    cluster = feed.Glancer(Sight(HOST)).glance(door)[0]
+    cluster = feed.StatusReader(SharedStatus(HOST)).read(door)[0]
     return cluster.object(path).instances[cluster.local]
 
 
@@ -111,7 +111,7 @@ def by_om() -> None:
         raise ObserveError("no socket, for this test")
 
     by_socket = snapshot_of(feed.Feed(HOST).read())
-    feed.find_door = no_door  # type: ignore[attr-defined]
+    feed.find_agent = no_door  # type: ignore[attr-defined]
     tell(same=snapshot_of(feed.Feed(HOST).read()) == by_socket)
 
 

@@ -209,7 +209,7 @@ class World:
         disk = replace(Disk(config=mongod.config_file, has_data=mongod.data or mongod.document is not None), **self.disk_spoil)
         actual = Actual(local, self.time, views, disk, self.unreached, self.late)
         told = self.told[local] if local in self.told else seedlist(actual, self.desired(local, Verb.FOLLOW))
-        return replace(actual, disk=replace(disk, told=told))
+        return replace(actual, disk=replace(disk, reported=told))
 
     def view(self, node: str) -> MemberView:
         """One mongod by its own words."""

@@ -33,7 +33,7 @@ class OutsideKnot(DnsServer):
         """Of a name below the domain."""
         return self.ask(f"{name}.{DOMAIN}", "A")
 
-    def told_by(self) -> list[str]:
+    def contents_of(self) -> list[str]:
         """The nodes' addresses, one for each update that Knot has let in so far."""
         assert self.process is not None and self.process.log is not None
         return re.findall(r"action update, remote ([0-9.]+)@", self.process.log.read_text(encoding="utf-8"))

@@ -34,9 +34,9 @@ def wrong_keyword(bench: Bench) -> None:
     before = bench.files()
     bench.give(**{keyword: value})
     bench.refuse("start", keyword, value)
-    told = bench.expect("undef", when=f"with {keyword}={value}")
-    if keyword not in told.said:
-        raise Failed(f"status names {keyword}", str(told))
+    reported = bench.expect("undef", when=f"with {keyword}={value}")
+    if keyword not in reported.said:
+        raise Failed(f"status names {keyword}", str(reported))
     if bench.files() != before or bench.parts():
         raise Failed("nothing is started and no file changes", f"{changes(before, bench.files())} {bench.describe(bench.parts())}")
 
@@ -46,9 +46,9 @@ def wrong_keyword_while_running(bench: Bench) -> None:
     keyword, value = bench.subject.wrong
     running = bench.up()
     bench.give(**{keyword: value})
-    told = bench.expect("up", *UNSURE, when=f"with {keyword}={value} while it runs")
-    if keyword not in told.said:
-        raise Failed(f"status names {keyword}", str(told))
+    reported = bench.expect("up", *UNSURE, when=f"with {keyword}={value} while it runs")
+    if keyword not in reported.said:
+        raise Failed(f"status names {keyword}", str(reported))
     # It may refuse, or use the last valid keywords. Then the status is up, and agent 3 asks no more for a start.
     ended = bench.run("start")
     if ended.code != 0 and keyword not in ended.said:

@@ -25,14 +25,16 @@ def version(facts: Facts) -> Finding:
     """All nodes should run one version of one agent. The drivers are tested with 2.1 and 3.0 (docs/agents.md)."""
     if facts.agent is None:
         return fail(facts.silence, "om daemon start  # on a node with an agent")
-    told = {name: node.version for name, node in facts.agent.nodes.items() if node.version}
-    if len(set(told.values())) > 1:
-        return warn(", ".join(f"{name} {said}" for name, said in sorted(told.items())), "upgrade the agents to one version, node by node")
-    silent = sorted(set(facts.agent.nodes) - set(told))
+    reported = {name: node.version for name, node in facts.agent.nodes.items() if node.version}
+    if len(set(reported.values())) > 1:
+        return warn(
+            ", ".join(f"{name} {said}" for name, said in sorted(reported.items())), "upgrade the agents to one version, node by node"
+        )
+    silent = sorted(set(facts.agent.nodes) - set(reported))
     if silent:
         said = f"agent {facts.agent.kind}; its version is unknown on {', '.join(silent)}"
         return warn(said, "install a released agent: this build has no version")
-    return ok(f"agent {facts.agent.kind}, version {next(iter(told.values()))}, on {', '.join(sorted(told))}")
+    return ok(f"agent {facts.agent.kind}, version {next(iter(reported.values()))}, on {', '.join(sorted(reported))}")
 
 
 def quorum(facts: Facts) -> Finding:
@@ -62,14 +64,14 @@ def _arbitrators(agent: AgentFacts) -> Finding:
 
     2.1 ignores an arbitrator without a secret (core/node/node.py, arbitrators). One that is down still counts as a vote that is needed.
     """
-    told = {name: node.votes for name, node in sorted(agent.nodes.items()) if node.votes is not None}
+    reported = {name: node.votes for name, node in sorted(agent.nodes.items()) if node.votes is not None}
     for arbitrator in sorted(agent.arbitrators):
-        ignoring = [name for name, votes in told.items() if arbitrator not in votes]
+        ignoring = [name for name, votes in reported.items() if arbitrator not in votes]
         if ignoring:
             needs = "name and secret" if agent.kind == "2.1" else "uri"
             said = f"arbitrator#{arbitrator} has no vote: {', '.join(ignoring)} ignores it; it needs {needs}"
             return fail(said, _add(agent, arbitrator))
-        down = [name for name, votes in told.items() if votes[arbitrator] != "up"]
+        down = [name for name, votes in reported.items() if votes[arbitrator] != "up"]
         if down:
             said = f"arbitrator#{arbitrator} is down for {', '.join(down)}: its vote is missing, but still counted"
             fix = (
@@ -78,7 +80,7 @@ def _arbitrators(agent: AgentFacts) -> Finding:
                 else f"om cluster config get --kw arbitrator#{arbitrator}.uri"
             )
             return fail(said, f"{fix}  # on {down[0]}; then start it, or fix the connection to it")
-    if not told:
+    if not reported:
         return ok(f"on, {len(agent.members)} nodes, {len(agent.arbitrators)} arbitrators, whose state the agents do not report")
     return ok(f"on, {len(agent.members)} nodes, {len(agent.arbitrators)} arbitrators, up")
 
@@ -102,15 +104,15 @@ def ready_period(facts: Facts) -> Finding:
         return unknown(facts.silence)
     if not agent.quorum or len(agent.members) < 2:
         return ok("not needed: without quorum no node crashes itself")
-    told = {name: node.ready for name, node in agent.nodes.items() if node.ready is not None}
-    if not told:
+    reported = {name: node.ready for name, node in agent.nodes.items() if node.ready is not None}
+    if not reported:
         return unknown("node.ready_period is unknown")
     delay = _suicide(agent)
     least = delay + max((beat.interval for beat in agent.heartbeats.values()), default=5.0)
-    name, ready = min(told.items(), key=lambda one: one[1])
+    name, ready = min(reported.items(), key=lambda pair: pair[1])
     said = f"{ready:g} s on {name}; a side without quorum crashes {delay:.3g} s after it notices the split"
     command = spelled(agent.kind, "node_set", f"node.ready_period={math.ceil(least)}s")
-    fix, own = f"{command}  # on {name}", [Change(command)] * (told.get(agent.local, least) < least)
+    fix, own = f"{command}  # on {name}", [Change(command)] * (reported.get(agent.local, least) < least)
     if ready <= delay:
         return fail(f"{said}: until then both sides run the services", fix, *own)
     if ready < least:
@@ -127,8 +129,8 @@ def split_action(facts: Facts) -> Finding:
     if disabled and agent.quorum:
         fix = spelled(agent.kind, "node_set", "node.split_action=crash") + f"  # on {', '.join(disabled)}"
         return fail(f"disabled on {', '.join(disabled)}: these nodes keep running their services without quorum", fix)
-    told = sorted({node.split for node in agent.nodes.values() if node.split})
-    return ok(", ".join(told)) if told else unknown("not told")
+    reported = sorted({node.split for node in agent.nodes.values() if node.split})
+    return ok(", ".join(reported)) if reported else unknown("not told")
 
 
 def stonith(facts: Facts) -> Finding:
@@ -224,12 +226,12 @@ def links(facts: Facts) -> Finding:
     if not found.measured:
         return ok("no living node on another machine")
     said = "; ".join(map(str, found.measured))
-    if any(one.round_trip is None for one in found.measured):
+    if any(link.round_trip is None for link in found.measured):
         return warn(f"{said}: the agent's port is not reached there", "osvc-ha status  # names a broken link; check the VPN and firewalls")
     for node, mtu in sorted(found.too_large.items()):
         fix = "ip link set dev <VPN device> mtu 1280  # on every node, and in the VPN's configuration"
         return warn(f"packets of {mtu} bytes do not reach {node}, although the route's MTU allows them, so replication hangs", fix)
-    longest = max(one.round_trip or 0.0 for one in found.measured)
+    longest = max(link.round_trip or 0.0 for link in found.measured)
     for name, beat in sorted(agent.heartbeats.items()) if longest > 1000 * NEAR else ():
         least = ceil(2 * beat.interval + REPEAT_SECONDS + BEAT_TRIPS * longest / 1000)
         if beat.timeout < least:

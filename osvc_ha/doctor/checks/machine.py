@@ -40,7 +40,9 @@ def of_system(system: str) -> Check:
 
 def others(facts: Facts) -> Finding:
     """The programs without a row of their own. Any version will do."""
-    missing = sorted({one.name for usual in facts.rowless for one in facts.programs.get(usual, ()) if one.launched and not one.said})
+    missing = sorted(
+        {program.name for usual in facts.rowless for program in facts.programs.get(usual, ()) if program.launched and not program.said}
+    )
     if missing:
         return fail(f"not installed, but a service here needs it: {', '.join(missing)}", f"type {missing[0]}  # after its installation")
     return ok("none is missing")
@@ -50,11 +52,11 @@ def _versions(facts: Facts, system: str, program: ProgramKeyword) -> Finding:
     """The worst finding of the programs in use, or their versions if all are right."""
     if system in facts.untold:
         return unknown(facts.untold[system])
-    found = [_version(one, program) for one in facts.programs.get(program.usual, ())]
+    found = [_version(other, program) for other in facts.programs.get(program.usual, ())]
     if not found:
         return unknown("not asked")
-    worst = max(found, key=lambda one: WORSE.index(one.verdict))
-    return worst if worst.verdict is not Verdict.OK else ok("; ".join(one.found for one in found))
+    worst = max(found, key=lambda finding: WORSE.index(finding.verdict))
+    return worst if worst.verdict is not Verdict.OK else ok("; ".join(finding.found for finding in found))
 
 
 def _version(found: Program, program: ProgramKeyword) -> Finding:
@@ -109,10 +111,10 @@ def agent_ports(facts: Facts) -> Finding:
             if facts.datagrams is not None and port not in facts.datagrams:
                 return fail(f"{name}: no program listens on port {port} (UDP)", "om daemon restart")
             continue
-        holders = [one for one in facts.sockets if one.port == port]
+        holders = [socket for socket in facts.sockets if socket.port == port]
         if not holders:
             return fail(f"{name}: no program listens on port {port}", "om daemon restart")
-        strange = [one.program for one in holders if one.program and not one.program.startswith(DAEMONS)]
+        strange = [socket.program for socket in holders if socket.program and not socket.program.startswith(DAEMONS)]
         if strange:
             return fail(f"{name}: port {port} is used by {strange[0]}", f"ss -lntp sport = :{port}")
     return ok(", ".join(f"{name} {port}" for name, port in sorted(facts.agent.ports.items())) or "none told")
@@ -137,13 +139,13 @@ def files(facts: Facts) -> Finding:
 
 def secrets(facts: Facts) -> Finding:
     """Password files need mode 0600 (docs/systems/redis.md), and only their owner may change the files that name them."""
-    for one in facts.kept:
-        if one.secret and one.open:
-            return fail(f"{one.path}: mode {one.mode:04o} lets other users than its owner use it", f"chmod go-rwx {one.path}")
-        if one.mode & 0o002:
-            return fail(f"{one.path}: mode {one.mode:04o} lets every user change it", f"chmod o-w {one.path}")
-    told = f"{len(facts.kept)} files, not accessible to others" if facts.kept else "none here"
-    return unknown(f"{told}; {'; '.join(facts.untold.values())}") if facts.untold else ok(told)
+    for pooled in facts.kept:
+        if pooled.secret and pooled.open:
+            return fail(f"{pooled.path}: mode {pooled.mode:04o} lets other users than its owner use it", f"chmod go-rwx {pooled.path}")
+        if pooled.mode & 0o002:
+            return fail(f"{pooled.path}: mode {pooled.mode:04o} lets every user change it", f"chmod o-w {pooled.path}")
+    reported = f"{len(facts.kept)} files, not accessible to others" if facts.kept else "none here"
+    return unknown(f"{reported}; {'; '.join(facts.untold.values())}") if facts.untold else ok(reported)
 
 
 def kernel(facts: Facts) -> Finding:
@@ -157,7 +159,7 @@ def kernel(facts: Facts) -> Finding:
     if backlog is not None and backlog.isdecimal() and int(backlog) < BACKLOG:
         found.append(_sysctl("net.core.somaxconn", backlog, "4096", "bursts of new clients are refused"))
     found.append(_huge_pages(facts, pages) if pages is not None else ok("somaxconn and overcommit_memory suit Redis"))
-    return replace(found[0], changes=tuple(change for one in found for change in one.changes))
+    return replace(found[0], changes=tuple(change for finding in found for change in finding.changes))
 
 
 def _sysctl(name: str, value: str, wanted: str, harm: str) -> Finding:
@@ -173,8 +175,8 @@ def _pages(found: str, wanted: str) -> Finding:
 
 def _huge_pages(facts: Facts, pages: str) -> Finding:
     """MongoDB 8.0 and later needs huge pages, earlier versions need them off (its manual). Redis disables them for itself if it can."""
-    found = [NUMBER.search(one.said) for one in facts.programs.get("mongod", ()) if one.launched]
-    versions = [(int(one[1]), int(one[2])) for one in found if one]
+    found = [NUMBER.search(program.said) for program in facts.programs.get("mongod", ()) if program.launched]
+    versions = [(int(match[1]), int(match[2])) for match in found if match]
     if versions and min(versions) >= HUGE_PAGES_FROM:
         if "[always]" in pages:
             return ok("somaxconn, overcommit_memory and huge pages suit MongoDB and Redis")
@@ -188,9 +190,9 @@ def _huge_pages(facts: Facts, pages: str) -> Finding:
 def _holder(facts: Facts, port: int) -> Optional[Socket]:
     every = {"*", "0.0.0.0", "::"}
     # The kernel cuts process names at 15 characters.
-    ours = {"haproxy", *(PurePath(one.name).name[:15] for one in facts.programs.get("haproxy", ()))}
-    for one in facts.sockets or ():
-        same = one.address in every or set(facts.bind) & every or one.address in facts.bind
-        if one.port == port and same and one.program not in ours:
-            return one
+    ours = {"haproxy", *(PurePath(program.name).name[:15] for program in facts.programs.get("haproxy", ()))}
+    for socket in facts.sockets or ():
+        same = socket.address in every or set(facts.bind) & every or socket.address in facts.bind
+        if socket.port == port and same and socket.program not in ours:
+            return socket
     return None

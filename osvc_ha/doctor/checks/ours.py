@@ -56,7 +56,7 @@ def _missing(agent: AgentFacts) -> Tuple[Tuple[str, str, str, Tuple[str, ...]], 
     for path, rids in agent.native.items():
         there = {name: instances[path] for name, instances in sorted(agent.resources.items()) if path in instances}
         found += [(path, rid, kind, tuple(name for name, has in there.items() if rid not in has)) for rid, kind in rids.items()]
-    return tuple(one for one in found if one[3])
+    return tuple(pair for pair in found if pair[3])
 
 
 def _left_by_2(agent: AgentFacts) -> Finding:
@@ -74,8 +74,8 @@ def packages(facts: Facts) -> Finding:
         return unknown(facts.silence)
     missing = {name: absent for name, absent in facts.absent.items() if name in facts.agent.systems}
     if missing:
-        told = "; ".join(f"{name} needs {', '.join(absent)}" for name, absent in missing.items())
-        return fail(told, facts.to_add.get(next(iter(missing))) or f"pip install 'osvc-ha[{','.join(missing)}]'")
+        reported = "; ".join(f"{name} needs {', '.join(absent)}" for name, absent in missing.items())
+        return fail(reported, facts.to_add.get(next(iter(missing))) or f"pip install 'osvc-ha[{','.join(missing)}]'")
     return ok("all packages for the systems in use are installed")
 
 
@@ -113,8 +113,8 @@ def hook(facts: Facts) -> Finding:
     wanted = {"events": EVENTS[facts.agent.kind], "command": str(STABLE / "hooks" / "placement")}
     for key, value in wanted.items():
         if facts.agent.hook.get(key) != value:
-            told = f"{key} = {facts.agent.hook[key]}" if key in facts.agent.hook else "missing"
-            return warn(f"[{HOOK}] in the cluster's config: {told}", INSTALL)
+            reported = f"{key} = {facts.agent.hook[key]}" if key in facts.agent.hook else "missing"
+            return warn(f"[{HOOK}] in the cluster's config: {reported}", INSTALL)
     return ok(f"[{HOOK}] wakes the followers")
 
 
@@ -122,8 +122,8 @@ def watcher(facts: Facts) -> Finding:
     """Without a follower, this node's HAProxy does not learn of placement changes. The follower records each look (docs/watch.md)."""
     if facts.agent is not None and facts.agent.idle:
         return ok("not running, because its service is stopped here")
-    dead = [one for one in facts.watchers if not one.alive]
-    late = [one for one in facts.watchers if one.alive and one.looked_at and facts.now - one.looked_at > STALE]
+    dead = [watcher for watcher in facts.watchers if not watcher.alive]
+    late = [watcher for watcher in facts.watchers if watcher.alive and watcher.looked_at and facts.now - watcher.looked_at > STALE]
     if dead:
         return fail(
             f"{dead[0].path}: process {dead[0].pid} has died", "om '**' print status" if _kind(facts) == "2.1" else "om '**' instance ls"
@@ -134,13 +134,13 @@ def watcher(facts: Facts) -> Finding:
         if facts.agent is not None and "follow" in facts.agent.systems:
             return fail("a service here has a follower, but it is not running", "om mon")
         return warn("not running on this node", f"om l4 create --config {STABLE}/service_templates/{_kind(facts)}/l4-ingress.conf")
-    trouble = [line for one in facts.watchers for line in one.trouble]
-    young = [one for one in facts.watchers if not one.looked_at]
+    trouble = [line for watcher in facts.watchers for line in watcher.trouble]
+    young = [watcher for watcher in facts.watchers if not watcher.looked_at]
     if young:
         return warn(f"{young[0].path}: process {young[0].pid} has not checked yet", "osvc-ha doctor  # again in a minute")
     if trouble:
         return warn(trouble[0], "osvc-ha status")
-    return ok(f"{len(facts.watchers)} running, last check {max(facts.now - one.looked_at for one in facts.watchers):.0f} s ago")
+    return ok(f"{len(facts.watchers)} running, last check {max(facts.now - watcher.looked_at for watcher in facts.watchers):.0f} s ago")
 
 
 def _kind(facts: Facts) -> str:

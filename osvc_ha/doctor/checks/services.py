@@ -17,11 +17,11 @@ def own_name(facts: Facts) -> Finding:
 
 def taken(facts: Facts) -> Finding:
     """Debian's packages start their servers after the installation and at each boot. The service's own server then cannot start."""
-    wanted = [one for one in facts.taken if one.service]
-    for one in wanted or facts.taken:
-        said = f"port {one.port} of {one.server}{f' in {one.service}' if one.service else ''} is used by {one.who}"
-        fix = one.way_out.partition("free it: ")[2] or one.way_out
-        return fail(said, fix) if one.service else warn(f"{said}: a service could not use it", fix)
+    wanted = [port for port in facts.taken if port.service]
+    for claim in wanted or facts.taken:
+        said = f"port {claim.port} of {claim.server}{f' in {claim.service}' if claim.service else ''} is used by {claim.who}"
+        fix = claim.way_out.partition("free it: ")[2] or claim.way_out
+        return fail(said, fix) if claim.service else warn(f"{said}: a service could not use it", fix)
     return ok("no systemd unit uses a port of our servers")
 
 
@@ -29,8 +29,8 @@ def strangers(facts: Facts) -> Finding:
     """This node's servers are asked without a login, at the node's own address."""
     if facts.agent is None:
         return unknown(facts.silence)
-    if facts.open_doors:
-        return warn("; ".join(facts.open_doors), "osvc-ha doctor  # again after the change")
+    if facts.open_ports:
+        return warn("; ".join(facts.open_ports), "osvc-ha doctor  # again after the change")
     return ok("every server requires a login")
 
 
@@ -64,12 +64,15 @@ def backups(facts: Facts) -> Finding:
     """As in the status of each service. A service without backups is its owner's choice."""
     if facts.agent is None:
         return unknown(facts.silence)
-    for one in facts.backups:
-        if one.warnings():
+    for verdict in facts.backups:
+        if verdict.warnings():
             said = "; ".join(f"{each.path}: {line}" for each in facts.backups for line in each.warnings())
             # Each warning ends with its command.
-            return warn(said, one.warnings()[0].split("`")[-2])
-    return ok("; ".join(f"{one.path}: {name} {value}" for one in facts.backups for name, value in one.facts()) or "none is recorded here")
+            return warn(said, verdict.warnings()[0].split("`")[-2])
+    return ok(
+        "; ".join(f"{verdict.path}: {name} {value}" for verdict in facts.backups for name, value in verdict.facts())
+        or "none is recorded here"
+    )
 
 
 def podman(facts: Facts) -> Finding:

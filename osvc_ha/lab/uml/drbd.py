@@ -113,7 +113,7 @@ class DrbdLab(Lab):
         first, second = self.names[:2]
         for name in (first, second):
             self.nodes[name].must("drbdadm create-md --force r0 && drbdadm up r0")
-        self.await_told(first, "cstate", "Connected")
+        self.await_state(first, "cstate", "Connected")
         self.nodes[first].must("drbdadm primary --force r0")
         self.await_good()
         self.nodes[first].must("mkfs.ext4 -q /dev/drbd0 && drbdadm secondary r0")
@@ -159,14 +159,14 @@ class DrbdLab(Lab):
         """What ``drbdadm cstate|dstate|role r0`` says there, "" when it fails."""
         return said(self.nodes[name], what, RESOURCE)
 
-    def await_told(self, name: str, what: str, *wanted: str, seconds: float = 20.0) -> float:
+    def await_state(self, name: str, what: str, *wanted: str, seconds: float = 20.0) -> float:
         """Until it says one of these; the seconds it took. ApplyError with what it said instead."""
 
-        def told() -> str:
+        def reported() -> str:
             found = re.search(rf"^ *0:.* {IN_PROC[what]}:(\S+)", self.nodes[name].read("/proc/drbd"), re.MULTILINE)
             return found[1] if found else self.drbd(name, what)
 
-        return self.until(f"{name}: {what} {' or '.join(wanted)}", told, lambda found: found in wanted, seconds)
+        return self.until(f"{name}: {what} {' or '.join(wanted)}", reported, lambda found: found in wanted, seconds)
 
     def await_parted(self, seconds: float = 30.0) -> float:
         """Until one side has given up the other: which of the two depends on who sees first that both are Primary."""
@@ -178,4 +178,4 @@ class DrbdLab(Lab):
 
     def await_good(self, seconds: float = 30.0) -> float:
         """Until both sides say so: one alone may still hold the other for Inconsistent, and a cut then makes no new generation."""
-        return sum(self.await_told(name, "dstate", BOTH_GOOD, seconds=seconds) for name in self.names[:2])
+        return sum(self.await_state(name, "dstate", BOTH_GOOD, seconds=seconds) for name in self.names[:2])

@@ -205,7 +205,7 @@ class Lab:
     def alive_to(self, name: str) -> list[str]:
         """The nodes that the cluster's stand-in on this one takes for alive."""
         nodes = json.loads(self.nodes[name].read(SNAPSHOT) or "{}").get("nodes", {})
-        return sorted(node for node, told in nodes.items() if told["alive"])
+        return sorted(node for node, reported in nodes.items() if reported["alive"])
 
     def await_alive(self, name: str, *wanted: str, seconds: float = 15.0) -> float:
         """Until the cluster's stand-in there holds these, and no others, for alive."""

@@ -21,10 +21,10 @@ class Call(socketserver.StreamRequestHandler):
         command = self.rfile.readline().decode()
         try:
             done = subprocess.run(["sh", "-c", command], capture_output=True, text=True, timeout=SECONDS, check=False)
-            told, code = done.stdout + done.stderr, done.returncode
+            reported, code = done.stdout + done.stderr, done.returncode
         except subprocess.TimeoutExpired:
-            told, code = "no end\n", 124
-        answer = "".join(f".{line}\n" for line in told.splitlines())
+            reported, code = "no end\n", 124
+        answer = "".join(f".{line}\n" for line in reported.splitlines())
         self.wfile.write(f"{answer}CODE {code}\n".encode())
 
 

@@ -20,8 +20,8 @@ def main(file: str, acknowledged: str, number: int, pause: float) -> None:
         os.write(sink, f"{number}\n".encode())
         os.fsync(sink)
         # Opened each time: a hostfs passes on to the host what was written when the file is closed.
-        with open(acknowledged, "a", encoding="utf-8") as told:
-            told.write(f"{number}\n")
+        with open(acknowledged, "a", encoding="utf-8") as reported:
+            reported.write(f"{number}\n")
         number += 1
         if pause:
             time.sleep(pause)

@@ -48,7 +48,10 @@ def export(whole: bool, snapshot: Optional[Path], node: str, settings: Optional[
     here = Actual() if snapshot else Actual(addresses=local_addresses(host), memory=recall(config, host), now=host.now())
     found = outlook(replace(here, listing=Listing(())), wanted)
     notes = [*wanted.problems, *found.notes]
-    records = [{"name": one.name, "type": one.type, "value": one.value, "ttl": one.ttl, "proxied": one.proxied} for one in found.records]
+    records = [
+        {"name": record.name, "type": record.type, "value": record.value, "ttl": record.ttl, "proxied": record.proxied}
+        for record in found.records
+    ]
     text = zone_text(config.zone, found.records, whole)
     shape.show(form, {"zone": config.zone, "records": records, "notes": notes}, [text])
     for note in notes if form == "text" else ():
@@ -72,7 +75,7 @@ def remove(yes: bool, snapshot: Optional[Path], node: str, settings: Optional[Pa
     host = Host()
     [(_, config)] = options.systems_of(("dns",), settings, pairs, host)
     cluster = options.Source(snapshot, node, host).read()
-    writers = sorted(path for path, one in cluster.objects.items() if one.placed() and _writes(one.config, config.domain))
+    writers = sorted(path for path, service in cluster.objects.items() if service.placed() and _writes(service.config, config.domain))
     if writers:
         raise UnsafePlan(f"{', '.join(writers)} is up and would write the records again; purge it first: om {writers[0]} purge")
     provider = provider_of(config, cluster.id or cluster.name, host)

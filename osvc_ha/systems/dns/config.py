@@ -61,29 +61,29 @@ def _globals(text: str, others: Mapping[str, Any]) -> Tuple[GlobalName, ...]:
     found: dict[str, GlobalName] = {}
     for word in text.split():
         name, _, mode = word.partition("=")
-        if mode not in [one.value for one in Mode]:
-            raise ConfigError(f"{word!r} is not <name>=<mode>, the mode one of {', '.join(one.value for one in Mode)}")
-        one = GlobalName(absolute(name, others["domain"]), Mode(mode))
-        if one.name in found:
+        if mode not in [mode.value for mode in Mode]:
+            raise ConfigError(f"{word!r} is not <name>=<mode>, the mode one of {', '.join(mode.value for mode in Mode)}")
+        parsed = GlobalName(absolute(name, others["domain"]), Mode(mode))
+        if parsed.name in found:
             raise ConfigError(f"{name} comes twice")
-        if one.mode is Mode.LOAD_BALANCER and one.name.startswith("*."):
+        if parsed.mode is Mode.LOAD_BALANCER and parsed.name.startswith("*."):
             raise ConfigError(f"{word!r}: a load balancer has one host name; name the hosts")
-        found[one.name] = one
+        found[parsed.name] = parsed
     return tuple(found.values())
 
 
 def _names(text: str, others: Mapping[str, Any]) -> Tuple[str, ...]:
-    return tuple(absolute(one, others["domain"]) for one in text.split())
+    return tuple(absolute(word, others["domain"]) for word in text.split())
 
 
 def _addresses(text: str) -> Tuple[str, ...]:
     try:
-        found = [ip_address(one.strip()) for one in text.split(",")]
+        found = [ip_address(word.strip()) for word in text.split(",")]
     except ValueError as error:
         raise ConfigError(f"{error}; want an IPv4, an IPv6, or both separated by a comma") from error
-    if len({one.version for one in found}) < len(found):
+    if len({address.version for address in found}) < len(found):
         raise Unfit("has two addresses of one family; a VIP is one address")
-    return tuple(str(one) for one in found)
+    return tuple(str(address) for address in found)
 
 
 def _server(text: str) -> str:
@@ -239,8 +239,8 @@ def _runtime_dir(path: str) -> Path:
 
 def _refusals(found: Config) -> list[str]:
     """What cannot go together, one sentence each."""
-    modes = {one.mode for one in found.global_names}
-    names = {one.name for one in found.global_names}
+    modes = {name.mode for name in found.global_names}
+    names = {name.name for name in found.global_names}
     cloudflare = found.provider == "cloudflare"
     ttls = (found.node_ttl, found.global_ttl, found.service_ttl, found.mongo_ttl)
     stray = [name for name in found.global_proxied if name not in names]

@@ -40,8 +40,8 @@ class Role:
         line = re.search(rf"^ *{MINOR}: .*\bro:(\w+)", text, re.MULTILINE)
         if not text.startswith("version: 8"):
             # DRBD 9 lists no resources in /proc/drbd.
-            told = subprocess.run(["drbdsetup", "role", RES], capture_output=True, text=True, timeout=SECONDS, check=False)
-            line = re.match(r"(\w+)", told.stdout)
+            reported = subprocess.run(["drbdsetup", "role", RES], capture_output=True, text=True, timeout=SECONDS, check=False)
+            line = re.match(r"(\w+)", reported.stdout)
         return ("Primary",) if line and line.group(1) == "Primary" else ()
 
     def lasting(self, home: Path) -> Tuple[str, ...]:

@@ -17,7 +17,7 @@ FIXED = (3, 5, 24)
 
 def examine(resources: Iterable[Mapping[str, str]], agent: str, host: Host) -> Optional[Finding]:
     """Every member but the first has joined as a learner. Older versions do not store its promotion where 3.6 looks for it."""
-    for program in {one.get("etcd", "etcd") for one in resources}:
+    for program in {resource.get("etcd", "etcd") for resource in resources}:
         with suppress(ApplyError):
             version = re.search(r"etcd Version: ((\d+)\.(\d+)\.(\d+))", host.run([program, "--version"], env=server_environment("")).out)
             if version and tuple(map(int, version.groups()[1:])) < FIXED:

@@ -33,7 +33,7 @@ def restore(config: Config, cluster: Cluster, host: Host, yes: bool, file: Optio
     with opened(config, source, host) as copy:
         clusters = copies.clusters(copy)
         copies.refuse_running(clusters, copy, cluster)
-        lines += [f"Patroni's keys below {one} are left out: its nodes compare their data at their next start" for one in clusters]
+        lines += [f"Patroni's keys below {cluster} are left out: its nodes compare their data at their next start" for cluster in clusters]
         if yes:
             snapshots.restore(wanted, copy.without(clusters) if clusters else source, host)
     then = f"move {config.file(DATA)} away on the other nodes, then start the service"

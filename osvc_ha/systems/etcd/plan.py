@@ -51,7 +51,7 @@ def change(do: str, member: Member, why: str, actual: Actual, desired: Desired) 
     etcd refuses a change until its members have been connected for 5 s, so it is repeated. A follower looks again by itself.
     """
     at, patience = desired.url(actual.leader), 0.0 if desired.verb is Verb.FOLLOW else desired.config.ready_timeout
-    members = f"{zlib.crc32(' '.join(sorted(one.id for one in actual.members)).encode()):08x}"
+    members = f"{zlib.crc32(' '.join(sorted(member.id for member in actual.members)).encode()):08x}"
     if not any(members in name and 0 <= age < FRESH_SECONDS for name, age in actual.snapshots.items()):
         return step("snapshot", f"{CHANGE}-{members}", f"save a snapshot first: {why}", desired, patience, at=at)
     return step(do, member.node, why, desired, patience, at=at, id=member.id)
@@ -60,7 +60,7 @@ def change(do: str, member: Member, why: str, actual: Actual, desired: Desired) 
 def own_member(actual: Actual, desired: Desired) -> Optional[Member]:
     """This node's entry in the member list."""
     name = desired.config.member(desired.local)
-    return next((one for one in actual.members if one.name == name or one.peer == desired.peer(desired.local)), None)
+    return next((member for member in actual.members if member.name == name or member.peer == desired.peer(desired.local)), None)
 
 
 def is_ours(member: Member, desired: Desired) -> bool:
@@ -70,9 +70,9 @@ def is_ours(member: Member, desired: Desired) -> bool:
 
 def stranger(actual: Actual, desired: Desired) -> str:
     """A sentence when what answers is not the cluster of this node's data, or not this service's."""
-    if actual.members and not any(is_ours(one, desired) for one in actual.members):
+    if actual.members and not any(is_ours(member, desired) for member in actual.members):
         return f"another etcd answers at {desired.url(actual.leader)}; stop it, or set other values for port and peer_port"
-    ids = {node: one.cluster for node, one in actual.answers.items()}
+    ids = {node: answer.cluster for node, answer in actual.answers.items()}
     if actual.has_data and actual.identity:
         ids.setdefault(desired.local, actual.identity)
     if len(set(ids.values())) > 1:
@@ -145,12 +145,12 @@ def _join(actual: Actual, desired: Desired) -> Step:
     if own is not None and own.name:
         return change("remove", own, f"{desired.local} has lost its data, so its old member is removed", actual, desired)
     if own is not None:
-        members = ",".join(f"{name if one is own else one.name or one.id}={one.peer}" for one in actual.members)
+        members = ",".join(f"{name if member is own else member.name or member.id}={member.peer}" for member in actual.members)
         return step("launch", "etcd", f"{desired.local} was added, and copies the data", desired, members=members)
-    for one in actual.silent:
-        if _is_dead(one, actual, desired):
-            return change("remove", one, f"{one.node} is down, and etcd adds no member beside a dead one", actual, desired)
-    learner = next((one for one in actual.members if one.learner), None)
+    for peer in actual.silent:
+        if _is_dead(peer, actual, desired):
+            return change("remove", peer, f"{peer.node} is down, and etcd adds no member beside a dead one", actual, desired)
+    learner = next((member for member in actual.members if member.learner), None)
     if learner is not None:
         return step("wait", learner.peer, f"{learner.peer} joins first: etcd takes one at a time", desired, desired.config.ready_timeout)
     return change("add", Member("", name, ""), f"{desired.local} joins as a learner", actual, desired)
@@ -181,8 +181,8 @@ def unprovision(actual: Actual, desired: Desired) -> Optional[Step]:
             why = "the other members have no majority, so this node's data may be needed; start them, or purge the whole service"
             return step("wait", "majority", why, desired, desired.config.election_timeout / 200)
         if own is not None:
-            voters = [one for one in actual.members if one != own and not one.learner]
-            there = [one for one in voters if one not in actual.silent]
+            voters = [member for member in actual.members if member != own and not member.learner]
+            there = [member for member in voters if member not in actual.silent]
             if 2 * len(there) <= len(voters):
                 return resolve(f"only {len(there)} of the {len(voters)} other members answer, which is no majority; start them", desired)
             return change("remove", own, f"{desired.local} is unprovisioned, and leaves the cluster", actual, desired)
@@ -207,25 +207,29 @@ def follow(actual: Actual, desired: Desired) -> Optional[Step]:
         return step("snapshot", DAILY, "this node has no snapshot of the last 24 hours", desired, at=desired.url(desired.local))
     if actual.leader != desired.local or not desired.majority:
         return None
-    for one in actual.silent:
-        if is_ours(one, desired) and one.node not in desired.scope:
-            return change("remove", one, f"{one.node} is no node of the service any more", actual, desired)
+    for member in actual.silent:
+        if is_ours(member, desired) and member.node not in desired.scope:
+            return change("remove", member, f"{member.node} is no node of the service any more", actual, desired)
     return None if actual.silent else _space(actual, desired) or _reclaim(actual, desired)
 
 
 def _space(actual: Actual, desired: Desired) -> Optional[Step]:
     """A member serves nobody while it is defragmented. So all have to answer, and a leader hands over first."""
     quota, here = desired.config.quota_mb * MB, desired.url(desired.local)
-    wasteful = [node for node, one in actual.answers.items() if one.size - one.used > max(WASTE * quota, min(one.used, quota - one.size))]
-    heirs = [one for one in actual.members if not one.learner and one.node != desired.local]
+    wasteful = [
+        node
+        for node, answer in actual.answers.items()
+        if answer.size - answer.used > max(WASTE * quota, min(answer.used, quota - answer.size))
+    ]
+    heirs = [member for member in actual.members if not member.learner and member.node != desired.local]
     if wasteful == [desired.local] and heirs:
         why = f"{desired.local} leads, and has to be defragmented"
         return step("move-leader", heirs[0].node, why, desired, at=here, id=heirs[0].id)
     if wasteful:
-        node = min(wasteful, key=lambda one: one == desired.local)
+        node = min(wasteful, key=lambda name: name == desired.local)
         why = f"the database on {node} uses {actual.answers[node].used // MB} of its {actual.answers[node].size // MB} MB"
         return step("defragment", node, why, desired, at=desired.url(node))
-    if "NOSPACE" in actual.alarms and all(one.size < FULL * quota for one in actual.answers.values()):
+    if "NOSPACE" in actual.alarms and all(answer.size < FULL * quota for answer in actual.answers.values()):
         return step("disarm", "NOSPACE", "every member has space again", desired, 2.0, at=here)
     return None
 
@@ -251,8 +255,8 @@ def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
     if not actual.pid or not desired.scope:
         return ()
     quota = desired.config.quota_mb
-    found = [f"the member {one.node} does not answer" for one in actual.silent]
-    size = max((one.size for one in actual.answers.values()), default=0)
+    found = [f"the member {member.node} does not answer" for member in actual.silent]
+    size = max((answer.size for answer in actual.answers.values()), default=0)
     if size > FULL * quota * MB:
         found.append(f"the database has {size // MB} MB, and refuses writes at quota_mb={quota}; delete keys, or lower history")
     found += [f"etcd has the alarm {alarm}, and refuses writes; see docs/operations-postgres.md" for alarm in actual.alarms]
@@ -272,7 +276,7 @@ def facts(actual: Actual, desired: Desired) -> Facts:
         return ()
     return (
         ("leader", actual.leader or "none"),
-        ("members", " ".join(sorted(one.node + " (learner)" * one.learner for one in actual.members)) or "unknown"),
+        ("members", " ".join(sorted(member.node + " (learner)" * member.learner for member in actual.members)) or "unknown"),
         ("database", f"{here.size / MB:.1f} of {desired.config.quota_mb} MB"),
         ("alarms", " ".join(actual.alarms) or "none"),
     )
@@ -280,7 +284,7 @@ def facts(actual: Actual, desired: Desired) -> Facts:
 
 def group(actual: Actual, desired: Desired) -> Group:
     """Who leads, and who follows."""
-    healthy = sum(bool(one.leader) for one in actual.answers.values())
+    healthy = sum(bool(answer.leader) for answer in actual.answers.values())
     return Group(actual.leader, bool(actual.leader), len(desired.scope), healthy, url=",".join(map(desired.url, desired.addresses)))
 
 

@@ -41,16 +41,16 @@ class Answer(NamedTuple):
     revision: int = 0
 
 
-def parse_member(told: Mapping[str, Any]) -> Member:
+def parse_member(reported: Mapping[str, Any]) -> Member:
     """From the member list."""
-    return Member(told["ID"], told.get("name", ""), "".join(told.get("peerURLs", ())[:1]), told.get("isLearner", False))
+    return Member(reported["ID"], reported.get("name", ""), "".join(reported.get("peerURLs", ())[:1]), reported.get("isLearner", False))
 
 
-def parse_answer(told: Mapping[str, Any]) -> Answer:
+def parse_answer(reported: Mapping[str, Any]) -> Answer:
     """From a member's status."""
-    head, alarms = told.get("header", {}), (line.partition("alarm:")[2].strip() for line in told.get("errors", ()))
-    size, used = int(told.get("dbSize", 0)), int(told.get("dbSizeInUse", 0))
-    who = head.get("cluster_id", ""), head.get("member_id", ""), told.get("leader", "")
+    head, alarms = reported.get("header", {}), (line.partition("alarm:")[2].strip() for line in reported.get("errors", ()))
+    size, used = int(reported.get("dbSize", 0)), int(reported.get("dbSizeInUse", 0))
+    who = head.get("cluster_id", ""), head.get("member_id", ""), reported.get("leader", "")
     return Answer(*who, size, used, tuple(filter(None, alarms)), int(head.get("revision", 0)))
 
 
@@ -85,17 +85,17 @@ class Actual:
     @property
     def leader(self) -> str:
         """The node whose member calls itself the leader; "" without one."""
-        return next((node for node, one in self.answers.items() if one.id and one.leader == one.id), "")
+        return next((node for node, answer in self.answers.items() if answer.id and answer.leader == answer.id), "")
 
     @property
     def silent(self) -> Tuple[Member, ...]:
         """The members that do not answer."""
-        return tuple(one for one in self.members if all(answer.id != one.id for answer in self.answers.values()))
+        return tuple(member for member in self.members if all(answer.id != member.id for answer in self.answers.values()))
 
     @property
     def alarms(self) -> Tuple[str, ...]:
         """NOSPACE and CORRUPT."""
-        return tuple(sorted({alarm for one in self.answers.values() for alarm in one.alarms}))
+        return tuple(sorted({alarm for answer in self.answers.values() for alarm in answer.alarms}))
 
 
 @dataclass(frozen=True)

@@ -37,11 +37,11 @@ def _find(config: Config, host: Host) -> int:
     would come up after a stop that overlooked it.
     """
 
-    def ours(one: Process) -> bool:
-        return "watch" in one.argv and one.has(str(config.runtime_dir), "--runtime-dir")
+    def ours(process: Process) -> bool:
+        return "watch" in process.argv and process.has(str(config.runtime_dir), "--runtime-dir")
 
     reported = parse_seen(host.read(config.seen_file)).pid
-    return processes.confirm(reported, ours, host) or next((one.pid for one in processes.search(ours, host)), 0)
+    return processes.confirm(reported, ours, host) or next((process.pid for process in processes.search(ours, host)), 0)
 
 
 def _command(argv: Tuple[str, ...]) -> Tuple[str, ...]:

@@ -150,7 +150,7 @@ class Config:
 
     def may_reach(self, target: str) -> bool:
         """Whoever sets labels must not open a way to every server that the nodes reach, their own loopback included."""
-        return any(target == one or (one.startswith("*.") and target.endswith(one[1:])) for one in self.target_hosts)
+        return any(target == host or (host.startswith("*.") and target.endswith(host[1:])) for host in self.target_hosts)
 
     @property
     def runtime_socket(self) -> Path:

@@ -9,14 +9,14 @@ from osvc_ha.doctor.facts import Finding, warn
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ConfigError
 from osvc_ha.systems.haproxy import SYSTEM
-from osvc_ha.systems.haproxy.client.process import deaf
+from osvc_ha.systems.haproxy.client.process import master_socket_error
 
 
 def examine(resources: Iterable[Mapping[str, str]], agent: str, host: Host) -> Optional[Finding]:
     """Can osvc_ha tell the older workers that a server has left, where systemd or a container runs HAProxy?"""
     for keywords in resources:
         try:
-            reason = deaf(SYSTEM.parse({name: value for name, value in keywords.items() if name != "path"}), host)
+            reason = master_socket_error(SYSTEM.parse({name: value for name, value in keywords.items() if name != "path"}), host)
         except ConfigError:
             # The resource's own status reports the wrong keyword.
             continue

@@ -38,14 +38,14 @@ def verify(config: Config, file: Path, folder: Path, host: Host) -> str:
 def _read_all(peer: Peer) -> str:
     collections = documents = 0
     with session(peer, scratch.SECONDS) as talk:
-        for database in (one["name"] for one in talk.ask("listDatabases", nameOnly=True)["databases"] if one["name"] not in OWN):
+        for database in (entry["name"] for entry in talk.ask("listDatabases", nameOnly=True)["databases"] if entry["name"] not in OWN):
             listed = talk.ask("listCollections", 1, database, nameOnly=True, filter={"type": "collection"}, cursor={"batchSize": 10**6})
-            for name in (one["name"] for one in listed["cursor"]["firstBatch"]):
-                told = talk.ask("validate", name, database)
-                if not told["valid"]:
-                    raise ApplyError(f"{database}.{name} is damaged: {'; '.join(told['errors'])}")
+            for name in (entry["name"] for entry in listed["cursor"]["firstBatch"]):
+                reported = talk.ask("validate", name, database)
+                if not reported["valid"]:
+                    raise ApplyError(f"{database}.{name} is damaged: {'; '.join(reported['errors'])}")
                 if name != "system.views":
-                    collections, documents = collections + 1, documents + told["nrecords"]
+                    collections, documents = collections + 1, documents + reported["nrecords"]
     return f"{documents} documents in {collections} collections"
 
 

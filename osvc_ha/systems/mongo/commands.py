@@ -140,7 +140,7 @@ def force_reconfig(survivors: str, path: str, yes: bool, settings: Optional[Path
     host = Host()
     config = _config(path, settings, pairs, host)
     remains = ask_all(config, _hosts(survivors), host)
-    lines = list(_told(remains))
+    lines = list(_describe(remains))
     if form == "text":
         shape.show(form, {}, lines)
     head, document = leader(remains), forced(remains)
@@ -184,10 +184,10 @@ def rename_members(names: tuple[str, ...], path: str, yes: bool, settings: Optio
 
 def _renamings(names: Sequence[str]) -> list[tuple[str, str]]:
     found = []
-    for one in names:
-        old, equals, new = one.partition("=")
+    for name in names:
+        old, equals, new = name.partition("=")
         if not equals:
-            raise ConfigError(f"{one!r} is not OLD=NEW, each as host:port with the names that the set uses")
+            raise ConfigError(f"{name!r} is not OLD=NEW, each as host:port with the names that the set uses")
         found.append((_hosts(old)[0], _hosts(new)[0]))
     return found
 
@@ -214,10 +214,10 @@ def _config(path: str, settings: Optional[Path], pairs: Sequence[str], host: Hos
 
 def _hosts(text: str) -> tuple[str, ...]:
     found = tuple(dict.fromkeys(word.strip() for word in text.split(",") if word.strip()))
-    for one in found:
-        name, colon, port = one.rpartition(":")
+    for member in found:
+        name, colon, port = member.rpartition(":")
         if not (name and colon and port.isascii() and port.isdigit() and 0 < int(port) < 65536):
-            raise ConfigError(f"--survivors: {one!r} is not host:port with a name that the set uses")
+            raise ConfigError(f"--survivors: {member!r} is not host:port with a name that the set uses")
     if not found:
         raise ConfigError("--survivors: contains no member")
     return found
@@ -239,7 +239,7 @@ def ask(config: Config, at: str, host: Host) -> Report:
     try:
         with session(peer_at(config, at, host)) as talk:
             status = talk.ask("replSetGetStatus")
-            own: Mapping[str, Any] = next((one for one in status["members"] if one.get("self")), {})
+            own: Mapping[str, Any] = next((member for member in status["members"] if member.get("self")), {})
             state = str(own.get("stateStr", ""))
             return Report(at, "", True, state, _optime(own.get("optime")), talk.ask("replSetGetConfig")["config"])
     except Trouble as trouble:
@@ -255,14 +255,14 @@ def _optime(found: Any) -> tuple[int, int, int]:
     return int(found["t"]), int(found["ts"].time), int(found["ts"].inc)
 
 
-def _told(remains: Remains) -> list[str]:
-    told = []
-    for one in remains.reports:
-        part = "survives" if remains.survives(one.host) else "is dropped"
-        moment = datetime.fromtimestamp(one.optime[1], timezone.utc).isoformat(timespec="seconds").replace("+00:00", "Z")
-        last = f"last operation {moment} (term {one.optime[0]}, {one.optime[1]}.{one.optime[2]})" if one.optime[1] else ""
-        told.append(f"{one.host} {part}: {', '.join(filter(None, (one.state, last, one.trouble)))}")
-    return told
+def _describe(remains: Remains) -> list[str]:
+    reported = []
+    for report in remains.reports:
+        part = "survives" if remains.survives(report.host) else "is dropped"
+        moment = datetime.fromtimestamp(report.optime[1], timezone.utc).isoformat(timespec="seconds").replace("+00:00", "Z")
+        last = f"last operation {moment} (term {report.optime[0]}, {report.optime[1]}.{report.optime[2]})" if report.optime[1] else ""
+        reported.append(f"{report.host} {part}: {', '.join(filter(None, (report.state, last, report.trouble)))}")
+    return reported
 
 
 def force(config: Config, head: str, document: Mapping[str, Any], host: Host) -> str:

@@ -49,7 +49,7 @@ def take(config: Config, cluster: Cluster, storage: Storage, host: Host, kind: s
 def saved(config: Config, storage: Storage, host: Host) -> List[Saved]:
     """The size is that of the database."""
     stanza = repository.Stanza(config, host)
-    return [Saved(one.label, one.ended, stanza.sizes[one.label]) for one in stanza.backups]
+    return [Saved(backup.label, backup.ended, stanza.sizes[backup.label]) for backup in stanza.backups]
 
 
 def verify(config: Config, label: str, folder: Path, host: Host) -> str:
@@ -61,7 +61,7 @@ def verify(config: Config, label: str, folder: Path, host: Host) -> str:
     there = replace(config, directory=str(folder))
     server = Scratch(there.file(DATA), config.programs, config.user, config.role, host)
     server.prepare(folder, config.file(DATA))
-    number = next((one.repository for one in stanza.backups if one.label == label), 1)
+    number = next((backup.repository for backup in stanza.backups if backup.label == label), 1)
     # pgBackRest allows one restore or backup of a stanza at a time.
     own = f"--lock-path={folder}/lock", "--log-level-file=off"
     which = f"--set={label}", f"--repo={number}", f"--tablespace-map-all={folder}/tablespaces", "--no-link-all"

@@ -125,6 +125,6 @@ def apply_settings(asked: options.Asked, yes: bool) -> None:
     nodes = turns(found.due, found.actual.stored.leader)
     if yes and nodes:
         applying.restart(config, asked.cluster, nodes, asked.host, shape.progress())
-    lines = [f"on {node} {one}" for node, due in sorted(found.due.items()) for one in due]
+    lines = [f"on {node} {difference}" for node, due in sorted(found.due.items()) for difference in due]
     end = ["done; they are in force"] if yes else [f"would restart PostgreSQL on {', then '.join(nodes)}", shape.UNCONFIRMED]
     shape.show(asked.form, {"nodes": nodes, "done": yes}, [*lines, *end] if nodes else ["no parameter needs a restart"])

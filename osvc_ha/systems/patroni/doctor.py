@@ -28,19 +28,19 @@ def examine(resources: Iterable[Mapping[str, str]], agent: str, host: Host) -> O
         with suppress(ConfigError):
             config = parse_here({**{name: keywords.get(name, "") for name in NEEDED}, "path": "any"})
             found.append(_version(config, host) if config.launch else ok("runs in a container"))
-    return max(found, key=lambda one: bool(one.fix), default=None)
+    return max(found, key=lambda finding: bool(finding.fix), default=None)
 
 
 def _version(config: Config, host: Host) -> Finding:
     if not major_of(config.programs, host):
         return fail(f"programs={config.programs}: PostgreSQL is not there", "apt-get install postgresql  # or set programs=auto")
     try:
-        told = host.run([*run_as(config.user), program(config) or config.patroni, "--version"]).words
+        reported = host.run([*run_as(config.user), program(config) or config.patroni, "--version"]).words
     except ApplyError as error:
-        told = str(error)
-    version = re.search(r"^patroni (\d+)\..*", told, re.MULTILINE)
+        reported = str(error)
+    version = re.search(r"^patroni (\d+)\..*", reported, re.MULTILINE)
     if version is None:
-        return fail(f"the account {config.user} cannot run Patroni: {told}", extras.command("patroni"))
+        return fail(f"the account {config.user} cannot run Patroni: {reported}", extras.command("patroni"))
     if int(version[1]) < 4:
         return warn(f"{version[0]} has no quorum commit, so a lost replica stops all commits for seconds", extras.command("patroni"))
     return ok(version[0])

@@ -53,7 +53,9 @@ def _version(config: Config, pid: int, host: Host) -> Tuple[int, ...]:
 
 def _find(config: Config, host: Host) -> int:
     words = (config.pgbouncer, str(config.file(INI)))
-    found = processes.search(lambda one: one.argv[-2:] == words or (one.argv[1:] == words[1:] and one.argv[0].endswith("pgbouncer")), host)
+    found = processes.search(
+        lambda process: process.argv[-2:] == words or (process.argv[1:] == words[1:] and process.argv[0].endswith("pgbouncer")), host
+    )
     return found[0].pid if found else 0
 
 

@@ -52,7 +52,7 @@ def pooling(version: Tuple[int, ...], config: Config) -> Dict[str, object]:
     if config.pool_mode == "auto" and version < PREPARES:
         # Each client then holds a server. With the default of 20, the next client would wait although PostgreSQL has room.
         found.update(pool_mode="session", default_pool_size=100)
-    found.update(one.partition("=")[::2] for one in config.options)
+    found.update(option.partition("=")[::2] for option in config.options)
     # An older one does not start with a setting that it does not know.
     return {name: value for name, value in found.items() if name != PREPARED or version >= PREPARES}
 

@@ -20,8 +20,8 @@ def refusal(config: Config, cluster: Cluster, host: Host) -> str:
     for node in set(actual.servers) - set(cluster.alive()):
         if {actual.servers[node].health, actual.sentinels[node].health} - {Health.ABSENT, Health.SILENT}:
             return f"Redis answers on {node}, so that node is not lost; start its agent, or switch it off"
-    speaking = [one for one in actual.sentinels.values() if one.speaks]
-    known = max((1 + len(one.sentinels) for one in speaking), default=0)
+    speaking = [sentinel for sentinel in actual.sentinels.values() if sentinel.speaks]
+    known = max((1 + len(sentinel.sentinels) for sentinel in speaking), default=0)
     if 2 * len(speaking) > max(known, len(actual.sentinels)):
         return f"{len(speaking)} of {max(known, len(actual.sentinels))} Sentinels answer, and they elect a master by themselves"
     return ""

@@ -44,8 +44,8 @@ def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
     view = view_of(get_json(config.api, "/api/entrypoints", host), get_json(config.api, "/api/rawdata", host))
     if text is None:
         return replace(seen, view=view)
-    disabled = (one for kind in ("http", "tcp") for one in _listed(config, host, f"{kind}/routers?search=osvc-&status=disabled"))
-    refused = {_name(one): " ".join(one.get("error") or ()) for one in disabled}
+    disabled = (router for kind in ("http", "tcp") for router in _listed(config, host, f"{kind}/routers?search=osvc-&status=disabled"))
+    refused = {_name(router): " ".join(router.get("error") or ()) for router in disabled}
     loaded = _loaded(config, host)
     silent = tuple(node for node, up in _checked(config, host, "osvc-at-") if not up)
     relayed = tuple(node for node, up in _checked(config, host, THROUGH) if up) if silent else ()
@@ -106,7 +106,7 @@ def _version(config: Config, host: Host) -> Optional[Version]:
 
 def _loaded(config: Config, host: Host) -> str:
     """The digest of the file that is in force, "" for none."""
-    return next((digest_of(_name(one)) for one in _listed(config, host, f"http/middlewares?search={SIGN}")), "")
+    return next((digest_of(_name(middleware)) for middleware in _listed(config, host, f"http/middlewares?search={SIGN}")), "")
 
 
 def _checked(config: Config, host: Host, prefix: str) -> Iterator[Tuple[str, bool]]:
@@ -123,4 +123,4 @@ def _name(entry: Dict[str, Any]) -> str:
 
 def _listed(config: Config, host: Host, what: str) -> List[Dict[str, Any]]:
     found = get_json(config.api, f"/api/{what}", host)
-    return [one for one in found if isinstance(one, dict)] if isinstance(found, list) else []
+    return [item for item in found if isinstance(item, dict)] if isinstance(found, list) else []

@@ -91,7 +91,7 @@ def unissued(config: Config, host: Host) -> Optional[float]:
         return None
     with suppress(ValueError, LookupError, TypeError):
         issued = json.loads(host.read(config.file(STORE), lossy=True) or "")["acme"]["Certificates"]
-        if any(one["domain"]["main"] == f"*.{config.domain}" for one in issued):
+        if any(entry["domain"]["main"] == f"*.{config.domain}" for entry in issued):
             return None
     with suppress(OSError):
         return abs(host.now() - config.file(CERTIFICATE).stat().st_mtime)
@@ -113,7 +113,7 @@ def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
 
 def _find(config: Config, host: Host) -> int:
     """Traefik's pid on this node, also in a container; 0 when it does not run. A `docker run` for it has more arguments."""
-    found = processes.search(lambda one: len(one.argv) <= 3 and one.has(str(config.file(SETTINGS)), "--configFile"), host)
+    found = processes.search(lambda process: len(process.argv) <= 3 and process.has(str(config.file(SETTINGS)), "--configFile"), host)
     return found[0].pid if found else 0
 
 

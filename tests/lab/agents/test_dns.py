@@ -116,10 +116,10 @@ def test_records_follow_placement_and_so_does_who_writes_them(published: HaLab, 
     switched = lab.others(first)[0]
     lab.order(first, "switch", seconds=90.0, path=DNS, to=switched)
     lab.wait("it has moved", lambda: writers(lab) == [switched])
-    before = len(knot.told_by())
+    before = len(knot.contents_of())
     move_web(lab, "n3", *lab.names)
     answers(lab, knot, "web", "n3")
-    assert set(knot.told_by()[before:]) == {lab.machines.addresses[switched]}, "whom OpenSVC has moved it to writes, and nobody else"
+    assert set(knot.contents_of()[before:]) == {lab.machines.addresses[switched]}, "whom OpenSVC has moved it to writes, and nobody else"
 
     lab.cut_power(switched)
     left = lab.others(switched)
@@ -153,22 +153,22 @@ def test_a_daemon_killed_alone_leaves_one_writer(published: HaLab, knot: Outside
     lab.kill_daemon(first)
     lab.missed(first)
     second = other_writer(lab, *left)
-    before = len(knot.told_by())
+    before = len(knot.contents_of())
     third = next(name for name in left if name != second)
     move_web(lab, third, *left)
     answers(lab, knot, "web", third)
     assert look_now(lab, first, DNS).problem, "without its agent it cannot tell what there is"
-    assert set(knot.told_by()[before:]) == {lab.machines.addresses[second]}
+    assert set(knot.contents_of()[before:]) == {lab.machines.addresses[second]}
 
     lab.order(first, "run")
     lab.wait_complete()
     await_both(lab, first, second)
-    before = len(knot.told_by())
+    before = len(knot.contents_of())
     move_web(lab, second, *lab.names)
     answers(lab, knot, "web", second)
     for name in (first, second):
         look_now(lab, name, DNS)
-    assert set(knot.told_by()[before:]) == {lab.machines.addresses[min(first, second)]}, "of two the first in scope order writes"
+    assert set(knot.contents_of()[before:]) == {lab.machines.addresses[min(first, second)]}, "of two the first in scope order writes"
     assert follower_of(lab, first, DNS) == alive
 
 
@@ -201,21 +201,21 @@ def test_a_writer_that_is_cut_off_writes_nothing(published: HaLab, knot: Outside
     lab.machines.part(first, *left)
     lab.missed(first)
     lab.wait(f"{first} misses the others", lambda: lab.cluster(first).alive() == (first,))
-    before = len(knot.told_by())
+    before = len(knot.contents_of())
     refusal = look_now(lab, first, DNS).systems["dns"].lines
     assert any("only 1 of 3 are present, which is no majority" in line for line in refusal), refusal
     second = other_writer(lab, *left)
     answers(lab, knot, "anything", *left)
     look_now(lab, first, DNS)
-    assert set(knot.told_by()[before:]) == {lab.machines.addresses[second]}
+    assert set(knot.contents_of()[before:]) == {lab.machines.addresses[second]}
     assert "NO MAJORITY" in lab.osvc_ha(first, "status").out
 
-    before = len(knot.told_by())
+    before = len(knot.contents_of())
     lab.machines.heal(first)
     lab.wait_complete()
     await_both(lab, first, second)
     answers(lab, knot, "anything", *lab.names)
-    assert set(knot.told_by()[before:]) == {lab.machines.addresses[min(first, second)]}, "the other one does not take it for gone"
+    assert set(knot.contents_of()[before:]) == {lab.machines.addresses[min(first, second)]}, "the other one does not take it for gone"
 
 
 def move_web(lab: HaLab, target: str, *nodes: str) -> None:

@@ -44,12 +44,12 @@ def split(lab: DrbdLab) -> DrbdLab:
         lab.nodes[name].must("drbdadm disk-options --fencing=dont-care r0")
     lab.cut("n1")
     for name in ("n1", "n2"):
-        lab.await_told(name, "cstate", "WFConnection")
+        lab.await_state(name, "cstate", "WFConnection")
         assert lab.primary(name).code == 0
         lab.nodes[name].must(f"echo {name} >/srv/data/who; sync")
     lab.heal()
     for name in ("n1", "n2"):
-        lab.await_told(name, "cstate", "StandAlone")
+        lab.await_state(name, "cstate", "StandAlone")
     return lab
 
 

@@ -35,7 +35,7 @@ def test_the_survivor_of_a_killed_writer_has_every_acknowledged_write(writing: D
     lab = writing
     lab.nodes["n1"].kill()
     acknowledged = lab.acknowledged("n1")
-    lab.await_told("n2", "cstate", "WFConnection")
+    lab.await_state("n2", "cstate", "WFConnection")
     lab.await_alive("n2", "n2", "n3")
     done = lab.promote("n2")
     assert done.code == 0, [done.err, evidence("n2")]
@@ -55,7 +55,7 @@ def test_the_minority_stands_still_and_the_majority_goes_on(writing: DrbdLab, ev
     """The writer is cut off: it acknowledges nothing from then on, the other side takes over without loss, and it is no split brain."""
     lab = writing
     lab.cut("n1")
-    lab.await_told("n2", "cstate", "WFConnection")
+    lab.await_state("n2", "cstate", "WFConnection")
     lab.await_alive("n2", "n2", "n3")
     done = lab.promote("n2")
     assert done.code == 0, [done.err, evidence("n2")]
@@ -110,7 +110,7 @@ def test_the_passive_side_cannot_outdate_the_writer(writing: DrbdLab, evidence) 
         lab.nodes[name].must("drbdadm disk-options --fencing=resource-only r0")
     lab.nodes["n1"].must("mv /usr/local/bin/remote /usr/local/bin/remote.away")
     lab.cut("n1:n2:7788")
-    lab.await_told("n2", "cstate", "WFConnection")
+    lab.await_state("n2", "cstate", "WFConnection")
     assert "the kernel runs r0 with fencing resource-only, the file says resource-and-stonith" in lab.promote("n2").err
     assert evidence("n2") == []
     assert "Refusing to be Primary" in lab.primary("n2").err

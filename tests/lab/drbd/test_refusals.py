@@ -40,6 +40,6 @@ def test_a_resync_is_waited_for_where_that_is_wanted(lab: DrbdLab) -> None:
 def test_a_connection_that_somebody_ended_is_made_again_before(lab: DrbdLab) -> None:
     """StandAlone by hand, the peer alive: connected, compared, and promoted."""
     lab.nodes["n2"].must("drbdadm disconnect r0")
-    lab.await_told("n2", "cstate", "StandAlone")
+    lab.await_state("n2", "cstate", "StandAlone")
     assert lab.promote("n2").code == 0
     assert lab.drbd("n2", "role") == "Primary/Secondary"

@@ -18,9 +18,9 @@ def test_the_doors_are_awaited_on_every_node_and_for_readers_too(run: Run) -> No
         lab.watchers["n3"].kill()
         set_readers(lab, "n3", "maint")
         with pytest.raises(ApplyError, match="timed out after 1 s: the listener of every node"):
-            lab.await_doors(1.0)
+            lab.await_listeners(1.0)
         set_readers(lab, "n3", "ready")
-        lab.await_doors()
+        lab.await_listeners()
 
 
 def set_readers(lab: Lab, node: str, state: str) -> None:

@@ -63,12 +63,12 @@ def test_h3_from_the_first_millisecond_no_connection_reaches_a_replica(cache, as
     seen: list[str] = []
     done = threading.Event()
 
-    def knock() -> None:
+    def probe() -> None:
         while not done.is_set():
             words = ask(cache.addresses["n1"], cache.port, "ROLE").split("\r\n")
             seen.append(words[2] if len(words) > 2 else "")
 
-    knocking = [threading.Thread(target=knock) for _ in range(3)]
+    knocking = [threading.Thread(target=probe) for _ in range(3)]
     for thread in knocking:
         thread.start()
     try:

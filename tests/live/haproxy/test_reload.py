@@ -24,9 +24,9 @@ class Load:
         self.target = (address, port)
         self.seen: Counter[str] = Counter()
         self.ended = threading.Event()
-        self.threads = [threading.Thread(target=self.knock) for _ in range(clients)]
+        self.threads = [threading.Thread(target=self.probe) for _ in range(clients)]
 
-    def knock(self) -> None:
+    def probe(self) -> None:
         """Until the end."""
         while not self.ended.is_set():
             self.seen[self.once()] += 1

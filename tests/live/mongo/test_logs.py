@@ -16,7 +16,7 @@ def log_of(group, node):
     return group.directory / node / "mongod.log"
 
 
-def knock(group, times):
+def probe(group, times):
     """What HAProxy's checks do: connect, ask, go."""
     for _ in range(times):
         group.ask("n1", "hello")
@@ -32,7 +32,7 @@ def test_checks_do_not_fill_the_log(make_group, logins, quiet):
     group.reconcile("n1", Verb.FOLLOW)
     assert group.plan("n1", Verb.FOLLOW) == ()
     before = len(log_of(group, "n1").read_text())
-    knock(group, 20)
+    probe(group, 20)
     group.client = {"username": "admin", "password": "nonsense"}
     with pytest.raises(OperationFailure):
         group.ask("n1", "ping")

@@ -7,7 +7,7 @@ import dns_servers
 import pytest
 from dns_stage import provider, record
 
-from osvc_ha.cluster.seedlist import seedlist_file, told_seedlist
+from osvc_ha.cluster.seedlist import parse_seedlist, seedlist_file
 from osvc_ha.planner.types import Verb
 from osvc_ha.systems.dns.state import Change, Do
 from osvc_ha.systems.mongo.client import seedlist
@@ -31,7 +31,7 @@ class Published:
     def follow(self):
         """Both followers of n1 look: the set's tells, and DNS' writes."""
         self.group.reconcile("n1", Verb.FOLLOW)
-        told = told_seedlist(seedlist_file(self.group.directory / "n1" / "seedlists", "prod/svc/grp").read_text())
+        told = parse_seedlist(seedlist_file(self.group.directory / "n1" / "seedlists", "prod/svc/grp").read_text())
         wanted = {host for host, _ in told.members}
         self.members_when_changed = list(self.group.votes())
         self.provider.listing()

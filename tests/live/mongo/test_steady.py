@@ -5,7 +5,7 @@ import signal
 
 import pytest
 
-from osvc_ha.cluster.seedlist import seedlist_file, told_seedlist
+from osvc_ha.cluster.seedlist import parse_seedlist, seedlist_file
 from osvc_ha.lab.processes import wait_until
 from osvc_ha.planner.errors import UnsafePlan
 from osvc_ha.planner.types import Status, Verb
@@ -30,7 +30,7 @@ def test_m15_followers_tell_who_can_be_found(shared):
 
     def told(node):
         text = seedlist_file(shared.directory / node / "seedlists", "prod/svc/grp").read_text()
-        seeds = told_seedlist(text)
+        seeds = parse_seedlist(text)
         assert json.loads(text)["replica_set"] == "grp"
         return {host for host, _ in seeds.members}
 

@@ -39,4 +39,4 @@ def test_nodes_with_a_release_of_osvc_ha_work_beside_newer_ones(redis, release):
 
     [ledger] = run_under([client], upgrade)
     assert ledger.acked <= set(survivors([client], redis.addresses[redis.await_master()], redis.redis_port)[client.name])
-    redis.await_doors()
+    redis.await_listeners()

@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from osvc_ha.cluster.seedlist import told_seedlist
+from osvc_ha.cluster.seedlist import parse_seedlist
 from osvc_ha.planner.errors import UnsafePlan
 from osvc_ha.planner.types import Verb
 from osvc_ha.testing import Case, load_cases
@@ -26,7 +26,7 @@ def test_placement_labels_and_zone_become_steps(make_world, case: Case, keeps_ar
     world = make_world(told.get("cluster"), told.get("zone", ()), **told.get("keywords", {}))
     world.lowest_ttl = told.get("lowest_ttl", 1)
     world.actual = replace(world.actual, holds=told.get("holds", False), addresses=tuple(told.get("addresses", ())))
-    world.actual = replace(world.actual, told={path: told_seedlist(json.dumps(one)) for path, one in told.get("told", {}).items()})
+    world.actual = replace(world.actual, reported={path: parse_seedlist(json.dumps(one)) for path, one in told.get("told", {}).items()})
     verb = Verb(told.get("verb", "follow"))
     if "refused" in told:
         with pytest.raises(UnsafePlan) as refused:

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from osvc_ha.cluster.seedlist import Seedlist, told_seedlist
+from osvc_ha.cluster.seedlist import Seedlist, parse_seedlist
 from osvc_ha.planner.errors import UnsafePlan
 from osvc_ha.planner.types import Verb
 from osvc_ha.systems.mongo.plan import facts, guard, notes, plan
@@ -43,7 +43,7 @@ def test_case(world, case, keeps_args):
     assert [f"{step.do} {step.on}" for step in steps] == case["steps"], [step.why for step in steps]
     keeps_args("mongo", steps)
     if "tells" in case:
-        seeds = told_seedlist(steps[0].payload)
+        seeds = parse_seedlist(steps[0].payload)
         assert seeds is not None and [host for host, _ in seeds.members] == case["tells"]
     for words in case.get("says", []):
         assert any(words in step.why for step in steps), [step.why for step in steps]

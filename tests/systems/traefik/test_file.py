@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 
 from osvc_ha.cluster.types import Instance
 from osvc_ha.planner.errors import Unfit
-from osvc_ha.systems.traefik.state import Known, Route, Settings, digest_of, refuse_broken, render, told_by
+from osvc_ha.systems.traefik.state import Known, Route, Settings, contents_of, digest_of, refuse_broken, render
 
 SETTINGS = Settings("hop.ha.example.com", "websecure")
 NODES = {"n1": "10.0.0.1", "n2": "fd00::2"}
@@ -163,9 +163,9 @@ def test_the_file_remembers_its_routes() -> None:
         route("Path(`/{{`)", name="b", host="a.org", sticky=True, entry_points=("web", "websecure")),
     )
     text = render("n3", SETTINGS, NODES, routes, (3, 6))
-    assert told_by(text) == ((3, 6), "", tuple(replace(one, nodes=()) for one in routes), Known())
+    assert contents_of(text) == ((3, 6), "", tuple(replace(one, nodes=()) for one in routes), Known())
     damaged = text.replace('"priority": ', '"priority": "x').replace('{"path": "prod/svc/shop", "name": "b"', "{")
-    assert told_by(damaged).routes == ()
+    assert contents_of(damaged).routes == ()
 
 
 def test_the_digest_names_the_file(make_world: Any) -> None:

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Dict, List, Tuple
 from weakref import WeakKeyDictionary
 
-from osvc_ha.cluster.seedlist import Seedlist, seedlist_file, told_seedlist
+from osvc_ha.cluster.seedlist import Seedlist, parse_seedlist, seedlist_file
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.machine.extras import missing
@@ -95,7 +95,11 @@ def local_addresses(host: Host) -> Tuple[str, ...]:
         address
         for family in (2, 10)
         for name in names
-        for address in (one.address.partition("%")[0] for one in found.get(name, ()) if int(one.family) == family)
+        for address in (
+            interface_address.address.partition("%")[0]
+            for interface_address in found.get(name, ())
+            if int(interface_address.family) == family
+        )
         if address not in unstable
     )
 
@@ -127,7 +131,7 @@ def _text(path: Path, host: Host) -> str:
 
 
 LOG = logging.getLogger("osvc_ha.dns")
-CHANGES = frozenset(one.value for one in Do)
+CHANGES = frozenset(action.value for action in Do)
 LOCK_SECONDS = 60.0
 _PROVIDERS: WeakKeyDictionary[Host, Dict[Tuple[Config, str], Provider]] = WeakKeyDictionary()
 
@@ -143,7 +147,7 @@ def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
         return Actual(holds=held)
     # Read this before the zone: a write in between then makes the look outdated.
     before = written(config, host)
-    actual = Actual(held, None, "", host.now(), local_addresses(host), recall(config, host), before, _told(config, host))
+    actual = Actual(held, None, "", host.now(), local_addresses(host), recall(config, host), before, _seedlists(config, host))
     if config.provider == "cloudflare":
         actual = replace(actual, calls_left=Budget(config.runtime_dir / FILE, config.budget, host).left())
     identity = cluster.id or cluster.name
@@ -158,10 +162,10 @@ def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
     return replace(actual, listing=listing)
 
 
-def _told(config: Config, host: Host) -> Dict[str, Seedlist]:
+def _seedlists(config: Config, host: Host) -> Dict[str, Seedlist]:
     """The members of replica sets, as their services report them on this node."""
     files = {seed.service: seedlist_file(config.seedlists, seed.service) for seed in config.mongo if seed.service}
-    found = {service: told_seedlist(host.read(file, lossy=True)) for service, file in files.items()}
+    found = {service: parse_seedlist(host.read(file, lossy=True)) for service, file in files.items()}
     return {service: seeds for service, seeds in found.items() if seeds is not None}
 
 

@@ -81,7 +81,7 @@ class Cloudflare:
         return refused + self.balancers.write(ended)
 
     def _balanced(self) -> bool:
-        return self.memory.zone().balanced or any(one.mode is Mode.LOAD_BALANCER for one in self.config.global_names)
+        return self.memory.zone().balanced or any(name.mode is Mode.LOAD_BALANCER for name in self.config.global_names)
 
     def _look(self) -> Listing:
         with undisturbed():
@@ -126,9 +126,9 @@ class Cloudflare:
             rows: dict[str, dict[str, Any]] = {}
             page, totals = 1, [1]
             while (page - 1) * PAGE < totals[-1]:
-                told = self.calls.get(f"zone {self.config.zone}: listing its records", READ, _page(zone, page))
-                rows.update((row["id"], row) for row in told["result"])
-                totals.append(int(told["result_info"]["total_count"]))
+                reported = self.calls.get(f"zone {self.config.zone}: listing its records", READ, _page(zone, page))
+                rows.update((row["id"], row) for row in reported["result"])
+                totals.append(int(reported["result_info"]["total_count"]))
                 page += 1
             if {len(rows)} == set(totals[1:]):
                 return list(rows.values())

@@ -161,8 +161,8 @@ class Balancers:
         return " ".join([*origins, *([MONITOR + _check(monitor)] if monitor else [])])
 
 
-def _by_id(told: Row) -> dict[str, Row]:
-    return {row["id"]: row for row in told.get("result") or ()}
+def _by_id(reported: Row) -> dict[str, Row]:
+    return {row["id"]: row for row in reported.get("result") or ()}
 
 
 def _ours(rows: dict[str, Row], about: str) -> Optional[Row]:

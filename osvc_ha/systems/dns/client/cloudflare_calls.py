@@ -66,9 +66,9 @@ class Refusal(HaError):
         self.said = said
 
     @classmethod
-    def of(cls, what: str, status: int, told: object, ray: str) -> Refusal:
+    def of(cls, what: str, status: int, reported: object, ray: str) -> Refusal:
         """From an answer's body. A proxy on the way may have replaced Cloudflare's JSON."""
-        codes, words = _errors(told)
+        codes, words = _errors(reported)
         said = "; ".join(words) or "no reason given"
         request = f", request {ray}" if ray else ""
         shown = "/".join(str(code) for code in codes)
@@ -97,16 +97,16 @@ class Refusal(HaError):
         return max((number for number in numbers if 0 < number < size), default=None)
 
 
-def _errors(told: object) -> tuple[tuple[int, ...], list[str]]:
-    if not isinstance(told, Mapping) or not isinstance(told.get("errors"), list):
-        return (), [str(told)[:200]] if told else []
+def _errors(reported: object) -> tuple[tuple[int, ...], list[str]]:
+    if not isinstance(reported, Mapping) or not isinstance(reported.get("errors"), list):
+        return (), [str(reported)[:200]] if reported else []
     codes: list[int] = []
     words: list[str] = []
-    for error in told["errors"]:
+    for error in reported["errors"]:
         # The general message, "DNS Validation Error", gives no reason; the chain does.
         chain = error.get("error_chain") or []
-        codes += [int(one.get("code") or 0) for one in [error, *chain]]
-        words += [str(one.get("message") or "") for one in chain or [error]]
+        codes += [int(cause.get("code") or 0) for cause in [error, *chain]]
+        words += [str(cause.get("message") or "") for cause in chain or [error]]
     return tuple(codes), words
 
 
@@ -215,8 +215,8 @@ class Calls:
     def _verified(self) -> Optional[str]:
         """The token's state at Cloudflare: active, disabled or expired. None when it is unknown there, or the question fails."""
         try:
-            told = self._once("verifying the token", lambda client: client.user.tokens.with_streaming_response.verify())
-            return str(told["result"]["status"])
+            reported = self._once("verifying the token", lambda client: client.user.tokens.with_streaming_response.verify())
+            return str(reported["result"]["status"])
         except (HaError, KeyError, TypeError):
             return None
 

@@ -108,7 +108,7 @@ class ZoneMemory:
             )
         # The nearest parent first: for a.ha.example.com, ha.example.com before example.com.
         labels = name.split(".")
-        parent = next((one for one in (".".join(labels[at:]) for at in range(1, len(labels) - 1)) if self._named(one)), "")
+        parent = next((parent for parent in (".".join(labels[at:]) for at in range(1, len(labels) - 1)) if self._named(parent)), "")
         if parent:
             raise ObserveError(f"zone {name}: Cloudflare has no zone of this name, but it has its parent {parent}; set zone={parent}")
         raise ObserveError(

@@ -29,7 +29,7 @@ class Line:
     value: str
 
 
-class Told(NamedTuple):
+class Listed(NamedTuple):
     """The records that one RRset became in a listing, with their two source RRsets. They stay valid while both sources are unchanged."""
 
     values: Dict[str, int]
@@ -43,7 +43,7 @@ class Told(NamedTuple):
 class Zone:
     """A zone. rrsets: (name, type) -> value -> ttl; an RRset is replaced, never modified. complete: False if only some names were read.
 
-    told: what the last listing was made of. It makes the next listing of a large zone cheap.
+    reported: what the last listing was made of. It makes the next listing of a large zone cheap.
     """
 
     name: str
@@ -51,7 +51,7 @@ class Zone:
     rrsets: Dict[Key, Dict[str, int]] = field(default_factory=dict)
     complete: bool = True
     notes: Tuple[str, ...] = ()
-    told: Dict[Key, Told] = field(default_factory=dict)
+    reported: Dict[Key, Listed] = field(default_factory=dict)
 
     def values(self, key: Key) -> Tuple[str, ...]:
         """The values of an RRset in the server's spelling; none if it does not exist."""
@@ -80,17 +80,17 @@ class Zone:
         others: List[Record] = []
         for key in sorted(self.rrsets):
             if not in_registry(key[0], self.name):
-                told = self._tell(key, cluster_id)
-                (ours if told.owner is Owner.OURS else others).extend(told.records)
+                reported = self._tell(key, cluster_id)
+                (ours if reported.owner is Owner.OURS else others).extend(reported.records)
         return Listing(tuple(ours), tuple(others), notes=(*self.notes, *self._left(cluster_id)))
 
-    def _tell(self, key: Key, cluster_id: str) -> Told:
-        values, told = self.rrsets[key], self.told.get(key)
-        if told is None or told.values is not values or told.mark is not self.rrsets.get(told.mark_key):
+    def _tell(self, key: Key, cluster_id: str) -> Listed:
+        values, reported = self.rrsets[key], self.reported.get(key)
+        if reported is None or reported.values is not values or reported.mark is not self.rrsets.get(reported.mark_key):
             owner, mark_key = self.owner(key, cluster_id) or Owner.FOREIGN, self.mark_of(key)
             records = tuple(Record(*key, value, ttl, owner=owner) for value, ttl in sorted(self.canonical(key).items()))
-            told = self.told[key] = Told(values, mark_key, self.rrsets.get(mark_key), owner, records)
-        return told
+            reported = self.reported[key] = Listed(values, mark_key, self.rrsets.get(mark_key), owner, records)
+        return reported
 
     def orphans(self, cluster_id: str) -> Tuple[Key, ...]:
         """RRsets that somebody deleted by hand, while our mark is still there. Only known if the whole zone was read."""
@@ -112,7 +112,7 @@ class Zone:
             for line in lines[:-1]:
                 made._add(line)
             return made
-        made = Zone(self.name, newest, dict(self.rrsets), told=self.told)
+        made = Zone(self.name, newest, dict(self.rrsets), reported=self.reported)
         adding = True
         for line in lines[1:-1]:
             if line.type == SOA:

@@ -97,7 +97,9 @@ class Rfc2136:
                     denials.setdefault(str(error), []).extend(left)
                 elif left:
                     keys = {edit.key for edit in left}
-                    again, words = edits_of((one for one in changes if (one.record.name, one.record.type) in keys), zone, self._cluster_id)
+                    again, words = edits_of(
+                        (change for change in changes if (change.record.name, change.record.type) in keys), zone, self._cluster_id
+                    )
                     edits += again
                     refused += words
                     alone = alone or denied or turn == ROUNDS - 2

@@ -69,7 +69,7 @@ def measures(actual: Actual, desired: Desired) -> Measures:
 
 # Refuses dangerous changes, independently of how the plan was made.
 
-CHANGES = frozenset(one.value for one in Do)
+CHANGES = frozenset(action.value for action in Do)
 OVERRIDE = "allow_mass_change=true"
 
 
@@ -130,9 +130,11 @@ def _unexplained(
 ) -> int:
     """Count the changes that no placement explains: records whose name vanishes, and node names with new addresses."""
     vanished = sum(len(records) for key, records in before.items() if not after[key])
-    moved = [one for one in changes if one.do is Do.UPDATE and one.before is not None and one.before.value != one.record.value]
+    moved = [
+        change for change in changes if change.do is Do.UPDATE and change.before is not None and change.before.value != change.record.value
+    ]
     nodes = {key for key, entry in wanted.items() if entry.kind is Kind.NODE}
-    return vanished + sum(1 for one in moved if key_of(one.record) in nodes)
+    return vanished + sum(1 for change in moved if key_of(change.record) in nodes)
 
 
 __all__ = ["Outlook", "desired", "facts", "guard", "keys_wanted", "notes", "outlook", "plan", "writer_of"]

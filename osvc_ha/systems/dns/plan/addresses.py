@@ -17,12 +17,12 @@ from osvc_ha.systems.dns.state.wanted import Publics
 LABEL = "osvc_ha_public_address"
 # Not ipaddress' is_global: that calls the ranges for documentation private, and its answers change with Python's version.
 PRIVATE = tuple(
-    ip_network(one)
-    for one in ("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "169.254.0.0/16", "127.0.0.0/8")
+    ip_network(network)
+    for network in ("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "169.254.0.0/16", "127.0.0.0/8")
     + ("fc00::/7", "fe80::/10", "::1/128")
 )
 # Addresses that no host has, in no network.
-NEVER = tuple(ip_network(one) for one in ("0.0.0.0/8", "224.0.0.0/4", "240.0.0.0/4", "::/128", "ff00::/8"))
+NEVER = tuple(ip_network(network) for network in ("0.0.0.0/8", "224.0.0.0/4", "240.0.0.0/4", "::/128", "ff00::/8"))
 Address = Union[IPv4Address, IPv6Address]
 
 
@@ -76,9 +76,9 @@ def publishable(words: Iterable[str], allow_private: bool) -> Tuple[str, ...]:
     found: List[Address] = []
     for word in words:
         address = _parsed(word)
-        if address is not None and not refusal(word, allow_private) and all(one.version != address.version for one in found):
+        if address is not None and not refusal(word, allow_private) and all(other.version != address.version for other in found):
             found.append(address)
-    return tuple(str(one) for one in sorted(found, key=lambda one: one.version))
+    return tuple(str(other) for other in sorted(found, key=lambda address: address.version))
 
 
 def type_of(address: str) -> str:

@@ -28,7 +28,7 @@ from .records import ADDRESS, Draft, fill, fill_below, fill_seeds, gives_way
 def give_way(draft: Draft) -> None:
     """Remove from the entries every record that conflicts with somebody else's."""
     # Addresses first: they decide whether a CNAME of ours is replaced.
-    for key, entry in sorted(draft.entries.items(), key=lambda one: one[1].family != ADDRESS):
+    for key, entry in sorted(draft.entries.items(), key=lambda pair: pair[1].family != ADDRESS):
         draft.entries[key] = _allowed(draft, entry)
 
 
@@ -37,12 +37,19 @@ def _allowed(draft: Draft, entry: Entry) -> Entry:
     cut = _cut_off(draft, entry.name) or _own_alias(draft, entry)
     allowed: List[Tuple[Record, str]] = []
     for record, why in entry.records:
-        same = next((one for one in draft.others.get(entry.name, ()) if (one.type, one.value) == (record.type, record.value)), None)
+        same = next(
+            (
+                candidate
+                for candidate in draft.others.get(entry.name, ())
+                if (candidate.type, candidate.value) == (record.type, record.value)
+            ),
+            None,
+        )
         if same is not None:
             draft.note(f"{record} already exists and {_whose(same)}; it is left unchanged. Delete it, and osvc_ha writes it")
             continue
         blocking = cut or _blocking(draft, record, held)
-        if blocking is None or any((one.type, one.value) == (record.type, record.value) for one in held):
+        if blocking is None or any((candidate.type, candidate.value) == (record.type, record.value) for candidate in held):
             allowed.append((record, why))
         else:
             draft.note(f"{record} is not written: {blocking} exists and {_whose(blocking)}; delete that one, or choose another name")
@@ -55,7 +62,7 @@ def _blocking(draft: Draft, record: Record, held: Tuple[Record, ...]) -> Optiona
     """A foreign record that may not stand beside this one, or whose RRset this one would take over."""
     for other in draft.others.get(record.name, ()):
         alone = "CNAME" in (other.type, record.type)
-        taken = other.type == record.type and all(one.type != record.type for one in held)
+        taken = other.type == record.type and all(candidate.type != record.type for candidate in held)
         mixed = other.type in ADDRESS_TYPES and record.type in ADDRESS_TYPES and not held
         if alone or taken or mixed:
             return other
@@ -77,7 +84,7 @@ def _own_alias(draft: Draft, entry: Entry) -> Optional[Record]:
     """A CNAME of this cluster that no wanted address replaces: no other record may stand beside it."""
     if entry.family == ADDRESS or _addresses_wanted(draft, entry.name):
         return None
-    return next((one for one in draft.held((entry.name, ADDRESS)) if one.type == "CNAME"), None)
+    return next((record for record in draft.held((entry.name, ADDRESS)) if record.type == "CNAME"), None)
 
 
 def _addresses_wanted(draft: Draft, name: str) -> int:
@@ -128,7 +135,7 @@ def _outlook(actual: Actual, desired: Desired) -> Outlook:
     fill_below(draft)
     give_way(draft)
     changes = _changes(draft)
-    return Outlook(changes, tuple(draft.notes), draft.memory, tuple(sorted(draft.entries.items(), key=lambda one: one[0])))
+    return Outlook(changes, tuple(draft.notes), draft.memory, tuple(sorted(draft.entries.items(), key=lambda pair: pair[0])))
 
 
 def keys_wanted(actual: Actual, desired: Desired) -> Tuple[Key, ...]:
@@ -167,7 +174,7 @@ def _changes(draft: Draft) -> Tuple[Reasoned, ...]:
 
 def _unasked(draft: Draft, key: Key, lists: _Lists) -> None:
     config, name = draft.desired.config, key[0]
-    what = f"{name} {'/'.join(sorted({one.type for one in draft.held(key)}))} is no longer requested"
+    what = f"{name} {'/'.join(sorted({record.type for record in draft.held(key)}))} is no longer requested"
     if config.policy != "sync":
         draft.note(f"{what}; it stays (policy=sync would delete it)")
     elif draft.desired.unsure:
@@ -178,7 +185,7 @@ def _unasked(draft: Draft, key: Key, lists: _Lists) -> None:
 
 def _compare(draft: Draft, entry: Entry, held: List[Record], lists: _Lists) -> None:
     """Compare one name. Records with a wanted value stay; the others are updated to missing values of the same type, or deleted."""
-    wanted: Dict[Tuple[str, str], Tuple[Record, str]] = {(one.type, one.value): (one, why) for one, why in entry.records}
+    wanted: Dict[Tuple[str, str], Tuple[Record, str]] = {(record.type, record.value): (record, why) for record, why in entry.records}
     spare: List[Record] = []
     for record in sorted(held):
         found = wanted.pop((record.type, record.value), None)
@@ -188,9 +195,9 @@ def _compare(draft: Draft, entry: Entry, held: List[Record], lists: _Lists) -> N
             shall = replace(found[0], ident=record.ident)
             lists.makes.append((Change(Do.UPDATE, shall, record), f"{shall}: {_settings(record)} becomes {_settings(shall)}"))
     if entry.keep:
-        spare = [one for one in spare if gives_way(one, entry)]
+        spare = [record for record in spare if gives_way(record, entry)]
     for key, (record, why) in sorted(wanted.items()):
-        old = next((one for one in spare if one.type == record.type), None)
+        old = next((candidate for candidate in spare if candidate.type == record.type), None)
         if old is not None:
             spare.remove(old)
             del wanted[key]
@@ -198,7 +205,7 @@ def _compare(draft: Draft, entry: Entry, held: List[Record], lists: _Lists) -> N
             lists.makes.append((change, f"{record} replaces {old.value}: {why}"))
     new = [(Change(Do.CREATE, record), f"{record}: {why}") for record, why in wanted.values()]
     gone = [(Change(Do.DELETE, record), f"{record} is deleted: {entry.whole or 'not wanted'}") for record in spare]
-    if new and "CNAME" in {one.type for one in [*spare, *(one.record for one, _ in new)]}:
+    if new and "CNAME" in {record.type for record in [*spare, *(change.record for change, _ in new)]}:
         lists.swaps += [*gone, *new]
     else:
         lists.makes += new

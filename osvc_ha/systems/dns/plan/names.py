@@ -50,7 +50,7 @@ def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
         mute=_mute(config, cluster),
         ingress=ingress,
         ingress_scope=scope,
-        problems=tuple([*(one.message for one in wrong), *problems]),
+        problems=tuple([*(problem.message for problem in wrong), *problems]),
         unsure=unsure,
     )
 
@@ -96,7 +96,7 @@ def _nodes(config: Config, cluster: Cluster, problems: List[str]) -> Iterator[Wa
         except ConfigError as error:
             problems.append(f"node {shown(node)} gets no DNS name: {error}")
             continue
-        one = Want(
+        wish = Want(
             name,
             Kind.NODE,
             config.node_ttl,
@@ -105,17 +105,17 @@ def _nodes(config: Config, cluster: Cluster, problems: List[str]) -> Iterator[Wa
             node=node,
             asker=f"node {node}",
         )
-        yield one
-        yield replace(one, name=f"*.{name}", proxied=config.node_proxied, wildcard_of=node)
+        yield wish
+        yield replace(wish, name=f"*.{name}", proxied=config.node_proxied, wildcard_of=node)
 
 
 def _globals(config: Config) -> Iterator[Want]:
-    for one in config.global_names:
-        want = Want(one.name, Kind.GLOBAL, config.global_ttl, "", proxied=one.name in config.global_proxied, asker="the keyword global")
-        if one.mode is Mode.VIP:
+    for name in config.global_names:
+        want = Want(name.name, Kind.GLOBAL, config.global_ttl, "", proxied=name.name in config.global_proxied, asker="the keyword global")
+        if name.mode is Mode.VIP:
             yield replace(want, fixed=config.vip, whole="the VIP has changed")
         else:
-            yield _following_ingress(replace(want, balanced=one.mode is Mode.LOAD_BALANCER), config)
+            yield _following_ingress(replace(want, balanced=name.mode is Mode.LOAD_BALANCER), config)
 
 
 def _following_ingress(want: Want, config: Config) -> Want:
@@ -123,25 +123,30 @@ def _following_ingress(want: Want, config: Config) -> Want:
 
 
 def _services(config: Config, cluster: Cluster, asked: Tuple[Asked, ...], problems: List[str]) -> Iterator[Want]:
-    for one in asked:
-        label = f"service {shown(one.path)}: {PREFIX}name={shown(one.name)}"
+    for request in asked:
+        label = f"service {shown(request.path)}: {PREFIX}name={shown(request.name)}"
         try:
-            name = absolute(one.name, config.domain)
+            name = absolute(request.name, config.domain)
             if not is_below(name, config.domain):
                 raise ConfigError(f"is not below {config.domain}; remove the trailing dot, or choose another name")
-            if one.target == INGRESS and not config.ingress:
+            if request.target == INGRESS and not config.ingress:
                 raise ConfigError("needs the ingress nodes, but the keyword ingress is not set; set it, or set osvc.dns.target=instance")
         except ConfigError as error:
             problems.append(f"{label}: {error}")
             continue
-        want = Want(name, Kind.SERVICE, one.ttl or config.service_ttl, "", proxied=one.proxied, asker=f"service {shown(one.path)}")
-        if one.target == INGRESS:
+        want = Want(
+            name, Kind.SERVICE, request.ttl or config.service_ttl, "", proxied=request.proxied, asker=f"service {shown(request.path)}"
+        )
+        if request.target == INGRESS:
             yield _following_ingress(want, config)
             continue
-        nodes = _serving(cluster.objects[one.path], cluster)
-        whole = f"{one.path} is up on {', '.join(nodes) or 'no node'}"
+        nodes = _serving(cluster.objects[request.path], cluster)
+        whole = f"{request.path} is up on {', '.join(nodes) or 'no node'}"
         yield replace(
-            want, whole=whole, nodes=tuple((node, f"instance on {node} is up") for node in nodes), empty=f"no instance of {one.path} is up"
+            want,
+            whole=whole,
+            nodes=tuple((node, f"instance on {node} is up") for node in nodes),
+            empty=f"no instance of {request.path} is up",
         )
 
 
@@ -174,7 +179,7 @@ def _without_proxied_tcp(config: Config, cluster: Cluster, wants: List[Want], pr
 
 def _behind_proxy(cluster: Cluster, want: Want) -> Iterator[str]:
     """Problems for ports that Cloudflare's proxy does not accept."""
-    ports = {one.port for one in discover(cluster, ()).listeners if want.asker == f"service {shown(one.path)}"}
+    ports = {listener.port for listener in discover(cluster, ()).listeners if want.asker == f"service {shown(listener.path)}"}
     if ports and not ports & PROXIED_PORTS:
         yield (f"{want.name} is proxied, but Cloudflare's proxy does not accept port {_listed(ports)}; use one of {_listed(PROXIED_PORTS)}")
 
@@ -187,7 +192,7 @@ def _tcp_names(config: Config, cluster: Cluster) -> Dict[str, str]:
     """Names that clients reach by a protocol other than HTTP -> the service that speaks it."""
     tcp = tcp_services(cluster)
     said = [(cluster.objects[path].name, path) for path in sorted(tcp)]
-    said += [(one.name, one.path) for one in names_asked(cluster)[0] if one.path in tcp]
+    said += [(request.name, request.path) for request in names_asked(cluster)[0] if request.path in tcp]
     said += [(host, "MongoDB") for seed in config.mongo for host in (seed.name, *(host for host, _ in seed.members))]
     found: Dict[str, str] = {}
     for name, who in said:

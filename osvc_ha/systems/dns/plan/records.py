@@ -195,8 +195,10 @@ def effective(draft: Draft, key: Key) -> Tuple[Record, ...]:
         return ()
     wanted = [record for record, _ in entry.records]
     # A held record with a wanted value is updated, so its old TTL does not stay.
-    values = {(one.type, one.value) for one in wanted}
-    kept = (one for one in draft.held(key) if entry.keep and (one.type, one.value) not in values and not gives_way(one, entry))
+    values = {(record.type, record.value) for record in wanted}
+    kept = (
+        record for record in draft.held(key) if entry.keep and (record.type, record.value) not in values and not gives_way(record, entry)
+    )
     return (*wanted, *kept)
 
 
@@ -215,7 +217,7 @@ def fill_below(draft: Draft) -> None:
     domain = draft.desired.config.domain
     existing = {name for (name, _), entry in draft.entries.items() if effective(draft, (name, entry.family))}
     levels = {level for name in existing for level in (name, *parents(name, domain)) if _is_bare(draft, level)}
-    for level in sorted(levels, key=lambda one: (one.count("."), one)):
+    for level in sorted(levels, key=lambda name: (name.count("."), name)):
         wildcard = _covering(draft, level, existing)
         if wildcard is not None:
             draft.add(_copy(draft, wildcard, level))
@@ -246,8 +248,8 @@ def _above(draft: Draft, level: str) -> Iterator[str]:
 def _copy(draft: Draft, wildcard: Key, level: str) -> Entry:
     entry = draft.entries[wildcard]
     why = f"copied from {wildcard[0]}, which does not cover a name that exists (RFC 4592)"
-    found = [one for one in effective(draft, wildcard) if one.type in ("A", "AAAA")]
-    records = tuple((Record(level, one.type, one.value, one.ttl, one.proxied), why) for one in found)
+    found = [record for record in effective(draft, wildcard) if record.type in ("A", "AAAA")]
+    records = tuple((Record(level, record.type, record.value, record.ttl, record.proxied), why) for record in found)
     return Entry(level, ADDRESS, Kind.BELOW, records, entry.whole or why, entry.keep, entry.withdrawn)
 
 
@@ -277,11 +279,11 @@ def _fill(draft: Draft, seed: Seedlist) -> None:
         draft.add(Entry(name, "SRV", Kind.SEED, keep=True))
         draft.add(Entry(host, "TXT", Kind.SEED, keep=True))
         return
-    told = draft.actual.told.get(seed.service)
-    if told is not None:
+    reported = draft.actual.reported.get(seed.service)
+    if reported is not None:
         # A member known by a node's bare name is relative to our domain.
-        members = tuple((f"{member}." if "." in member else member, port) for member, port in told.members)
-        seed = replace(told, name=seed.name, members=members)
+        members = tuple((f"{member}." if "." in member else member, port) for member, port in reported.members)
+        seed = replace(reported, name=seed.name, members=members)
     targets: List[Tuple[str, int]] = []
     unsure = False
     for member, port in seed.members:
@@ -304,9 +306,9 @@ def _mute(draft: Draft, seed: Seedlist) -> str:
     """Why the members are unknown, as a clause; "" when they are known."""
     if not seed.service:
         return ""
-    told = draft.actual.told.get(seed.service)
+    reported = draft.actual.reported.get(seed.service)
     unheard = f"the follower of {seed.service} on {draft.desired.local} has not reported its members yet"
-    return draft.desired.mute.get(seed.service, "") or ("" if told is not None and told.members else unheard)
+    return draft.desired.mute.get(seed.service, "") or ("" if reported is not None and reported.members else unheard)
 
 
 def _refusal(draft: Draft, host: str, member: str) -> Tuple[str, bool]:

@@ -70,10 +70,10 @@ def with_ingress(config: Config, cluster: Cluster, problems: List[str]) -> Confi
     """Resolve ``auto`` to the one service with an osvc_ha HAProxy resource; to "" when there is none, or more than one."""
     if config.ingress != AUTO:
         return config
-    found = sorted(path for path, one in cluster.objects.items() if any(is_front(section) for section in one.config.values()))
+    found = sorted(path for path, service in cluster.objects.items() if any(is_front(section) for section in service.config.values()))
     found = [path for path in found if path in cluster.objects_here()] or found
     if len(found) > 1:
         problems.append(f"ingress=auto is ambiguous: {' and '.join(found)} run HAProxy; set ingress to the service that clients use")
-    if not found and any(one.mode is not Mode.VIP for one in config.global_names):
+    if not found and any(name.mode is not Mode.VIP for name in config.global_names):
         problems.append("ingress=auto: no service of this cluster runs HAProxy; create one from l4-ingress.conf, or set ingress")
     return replace(config, ingress=found[0] if len(found) == 1 else "")

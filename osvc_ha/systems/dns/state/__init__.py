@@ -114,7 +114,7 @@ class Actual:
 
     holds: this node has the writer's mark. addresses: this machine's, on the interface of its default route.
     memory: ``node:<name>`` and ``ingress:<name>`` -> Turn. written: this node's write counter when the zone was read.
-    told: service -> its replica set, for services that report it on this node. calls_left: of Cloudflare's budget.
+    reported: service -> its replica set, for services that report it on this node. calls_left: of Cloudflare's budget.
     """
 
     holds: bool = False
@@ -124,7 +124,7 @@ class Actual:
     addresses: Tuple[str, ...] = ()
     memory: Mapping[str, Turn] = field(default_factory=dict)
     written: str = ""
-    told: Mapping[str, Seedlist] = field(default_factory=dict)
+    reported: Mapping[str, Seedlist] = field(default_factory=dict)
     calls_left: Optional[int] = None
 
 
@@ -143,19 +143,19 @@ def to_step(change: Change, why: str, cluster: str = "", written: str = "") -> S
 
 def change_of(step: Step) -> Change:
     """The change in a step. ValueError when the step has none."""
-    told = json.loads(step.payload)
-    return Change(Do(step.do), _unpacked(told["record"]), told["before"] and _unpacked(told["before"]))
+    reported = json.loads(step.payload)
+    return Change(Do(step.do), _unpacked(reported["record"]), reported["before"] and _unpacked(reported["before"]))
 
 
 def origin_of(step: Step) -> Tuple[str, str]:
     """The cluster id and the write counter in a step."""
-    told = json.loads(step.payload)
-    return str(told["cluster"]), str(told["written"])
+    reported = json.loads(step.payload)
+    return str(reported["cluster"]), str(reported["written"])
 
 
 def _packed(record: Record) -> dict[str, Any]:
     return {**asdict(record), "owner": record.owner.value}
 
 
-def _unpacked(told: Mapping[str, Any]) -> Record:
-    return Record(**{**told, "owner": Owner(told["owner"])})
+def _unpacked(reported: Mapping[str, Any]) -> Record:
+    return Record(**{**reported, "owner": Owner(reported["owner"])})

@@ -39,7 +39,7 @@ def absolute(name: str, domain: str) -> str:
 def canonical_name(name: str) -> str:
     """Lower case, A-labels, no last dot. ConfigError names the invalid label."""
     bare = name[:-1] if name.endswith(".") else name
-    labels = [_label(one, name) for one in bare.replace("。", ".").split(".")]
+    labels = [_label(label, name) for label in bare.replace("。", ".").split(".")]
     if "*" in labels[1:]:
         raise ConfigError(f"{shown(name)}: a * is only allowed as the first label")
     found = ".".join(labels)
@@ -117,9 +117,9 @@ def _host(text: str) -> str:
 def _srv(text: str) -> str:
     """``priority weight port target``."""
     parts = text.split()
-    if len(parts) != 4 or not all(one.isascii() and one.isdecimal() and int(one) <= 65535 for one in parts[:3]):
+    if len(parts) != 4 or not all(part.isascii() and part.isdecimal() and int(part) <= 65535 for part in parts[:3]):
         raise ConfigError(f"SRV {text!r} is not <priority> <weight> <port> <target>")
-    return " ".join([*(str(int(one)) for one in parts[:3]), _host(parts[3])])
+    return " ".join([*(str(int(part)) for part in parts[:3]), _host(parts[3])])
 
 
 def txt_text(value: str) -> str:
@@ -127,7 +127,7 @@ def txt_text(value: str) -> str:
     text = value.strip()
     if not text.startswith('"'):
         return text
-    return "".join(_plain(one.group(1) if one.group(1) is not None else one.group(2)) for one in _STRINGS.finditer(text))
+    return "".join(_plain(match.group(1) if match.group(1) is not None else match.group(2)) for match in _STRINGS.finditer(text))
 
 
 def _plain(text: str) -> str:
@@ -137,7 +137,7 @@ def _plain(text: str) -> str:
 def txt(text: str) -> str:
     """A text as a TXT value: quoted strings of at most 255 characters."""
     pieces: List[str] = [text[at : at + LONGEST_STRING] for at in range(0, len(text), LONGEST_STRING)] or [""]
-    return " ".join('"' + one.replace("\\", "\\\\").replace('"', '\\"') + '"' for one in pieces)
+    return " ".join('"' + piece.replace("\\", "\\\\").replace('"', '\\"') + '"' for piece in pieces)
 
 
 # The keyword ``server``: one or several addresses of a primary.

@@ -135,9 +135,9 @@ class Inquiry:
 
     def _promotion(self) -> int:
         """The pid of the `drbdsetup primary` that waits for this resource, or 0."""
-        found = processes.search(lambda one: one.argv[1:2] == ("primary",), self._host, SETUP)
+        found = processes.search(lambda process: process.argv[1:2] == ("primary",), self._host, SETUP)
         minors = set(self._drbd("sh-minor").split()) if found else set()
-        return next((one.pid for one in found if minors.intersection(one.argv[2:3])), 0)
+        return next((process.pid for process in found if minors.intersection(process.argv[2:3])), 0)
 
     def evidence(self) -> Evidence:
         """As it is now."""
@@ -155,10 +155,10 @@ class Inquiry:
             self._local = cluster.local
             self._send_out(cluster)
         words = {name: question.answer for name, question in self._witnesses.items() if question.answer is not None}
-        fenced = fenced.union(*(one.fenced for one in words.values()))
+        fenced = fenced.union(*(word.fenced for word in words.values()))
         names = {node for node, _ in fenced if node != self._local or is_fenced(fenced, node, self._lineage)}
         word = self._outdating.answer if self._outdating is not None else None
-        noted = {name for name, one in words.items() if one.noted}
+        noted = {name for name, answer in words.items() if answer.noted}
         if (case.peer, self._lineage.noted) in ours:
             noted.add(self._local)
         total = len(cluster.nodes) if cluster is not None else 0
@@ -170,7 +170,7 @@ class Inquiry:
             nodes=tuple(sorted(cluster.nodes)) if cluster is not None else (),
             alive=cluster.alive() if cluster is not None else (),
             trouble=trouble,
-            witnesses=tuple(Witness(name, one.hears_peer, one.hears_us) for name, one in sorted(words.items())),
+            witnesses=tuple(Witness(name, answer.hears_peer, answer.hears_us) for name, answer in sorted(words.items())),
             word=word or self._unanswered,
             fenced=tuple(sorted(names)),
             noted=bool(total) and 2 * len(noted) > total,
@@ -217,8 +217,8 @@ class Inquiry:
         words += ["--lineage", str(self._lineage), "--seconds", f"{WITNESS_SECONDS:g}", *(["--note"] if self._note else [])]
         if case.snapshot is not None:
             words += ["--snapshot", str(case.snapshot)]
-        told = witness.read(self._there(address, shlex.join(words)))
-        return told if told is not None and told.node == name else None
+        reported = witness.read(self._there(address, shlex.join(words)))
+        return reported if reported is not None and reported.node == name else None
 
     def _ask_peer(self, address: str) -> Word:
         """To outdate itself, unless it has data that we lack, which may be the better copy. Only its state afterwards counts."""

@@ -110,7 +110,7 @@ def _show(config: Config, host: Host) -> Tuple[Optional[Configured], str]:
 def _sizes(shown: Configured, host: Host) -> Dict[int, int]:
     """Minor -> KiB. The kernel counts sectors of 512 bytes, whatever the disk has."""
     found = {}
-    for minor in (minor for one in shown.hosts for minor in one.minors):
+    for minor in (minor for host in shown.hosts for minor in host.minors):
         sectors = (host.read(BLOCK / f"drbd{minor}" / "size", lossy=True) or "").strip()
         if sectors.isascii() and sectors.isdigit():
             found[minor] = int(sectors) // 2

@@ -52,14 +52,14 @@ class Fenced:
             noted = self.read()
             if is_fenced(noted, by, lineage):
                 return False
-            self._save(noted, frozenset(one for one in noted if one[0] != by) | {(node, lineage.noted)})
+            self._save(noted, frozenset(note for note in noted if note[0] != by) | {(node, lineage.noted)})
         return True
 
     def remove(self, node: str) -> None:
         """The node was resynced."""
         with self._host.lock(self._lock, LOCK_SECONDS):
             noted = self.read()
-            self._save(noted, frozenset(one for one in noted if one[0] != node))
+            self._save(noted, frozenset(note for note in noted if note[0] != node))
 
     def _save(self, before: Noted, noted: Noted) -> None:
         if noted != before:

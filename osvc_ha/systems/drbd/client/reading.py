@@ -228,7 +228,7 @@ def _metadata(
     config: Config, resource: Optional[Resource], configured: Optional[Configured], local: str, host: Host
 ) -> Tuple[Metadata, ...]:
     """Only before `up`, and of disks that are not UpToDate. Not of a Primary: a failed disk would hang whoever reads it."""
-    here = next((one for one in configured.hosts if one.host == local), None) if configured else None
+    here = next((host for host in configured.hosts if host.host == local), None) if configured else None
     if here is None or (resource is not None and (resource.primary or all(volume.disk == UP_TO_DATE for volume in resource.volumes))):
         return ()
     disks = dict(zip(here.numbers, here.disks)) if here.numbers else dict(enumerate(here.disks))

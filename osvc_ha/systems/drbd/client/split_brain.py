@@ -158,8 +158,8 @@ def connect_there(config: Config, node: str, remote: str, host: Host) -> str:
 def given(words: Sequence[str]) -> Tuple[Optional[Generations], ...]:
     """The identifiers that a person copied from the other node. ConfigError for anything but a line of get-gi."""
     found = tuple(parse_identifiers(word) for word in words)
-    for word, one in zip(words, found):
-        if one is None:
+    for word, generation in zip(words, found):
+        if generation is None:
             raise ConfigError(
                 f"--peer-gi {word}: not a line of `drbdadm get-gi`, such as 6BC7C8F31FC309D5:52746FFE7952A516:4CB8…:0000…:1:1:…"
             )
@@ -180,7 +180,7 @@ def _questions(config: Config, actual: Actual, node: str, peer: str) -> str:
 
 
 def _disks(actual: Actual, node: str) -> List[Tuple[int, str]]:
-    of: Optional[OnHost] = next((one for one in actual.configured.hosts if one.host == node), None) if actual.configured else None
+    of: Optional[OnHost] = next((host for host in actual.configured.hosts if host.host == node), None) if actual.configured else None
     return list(enumerate(of.disks)) if of else []
 
 
@@ -249,7 +249,7 @@ class Resolver:
     def _save(self, directory: Path, victim: Side) -> List[str]:
         resource, configured = self._actual.resource, self._actual.configured
         assert resource is not None and configured is not None
-        here = next(one for one in configured.hosts if one.host == self._actual.local)
+        here = next(host for host in configured.hosts if host.host == self._actual.local)
         stamp = datetime.fromtimestamp(self._host.now(), timezone.utc).strftime("%Y%m%dT%H%M%SZ")
         lines = []
         for at, volume in enumerate(resource.volumes):

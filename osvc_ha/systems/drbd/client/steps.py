@@ -86,7 +86,7 @@ def _shared(config: Config, text: str, others: str, host: Host) -> str:
 def _others(config: Config, host: Host) -> Dict[str, str]:
     """Name -> text of the resources that stay when ours is written. Empty while drbdadm rejects the files: ours may be the repair."""
     done = host.run((config.drbdadm, "dump"), SECONDS)
-    found = {one.group(1): one.group(0) for one in RESOURCE.finditer("" if done.code else done.out)}
+    found = {match.group(1): match.group(0) for match in RESOURCE.finditer("" if done.code else done.out)}
     if host.read(Path(config.file), lossy=True) is not None:
         found.pop(config.res, None)
     return found

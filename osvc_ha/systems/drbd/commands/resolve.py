@@ -68,7 +68,7 @@ def command(
 
 
 def _other(actual: Actual, keep: str, res: str) -> str:
-    hosts = [one.host for one in actual.configured.hosts] if actual.configured else []
+    hosts = [host.host for host in actual.configured.hosts] if actual.configured else []
     if keep not in hosts:
         there = actual.config_trouble or "; ".join(actual.doubts) or f"there are {' '.join(hosts) or 'none'}"
         raise ConfigError(f"--keep {keep}: no node of {res}; {there}")
@@ -140,8 +140,11 @@ def _show(ours: Side, theirs: Side, keep: str) -> None:
     table = listing.new_table(("node", "", "role", "disk", "connection", "generation : before it", "file system written", "out of sync"))
     for side in (ours, theirs):
         part = "stays" if side.node == keep else "goes"
-        identifiers = "\n".join(f"{one.current} : {one.bitmap or '-'}" if one else "unknown" for one in side.generations) or "unknown"
-        written = "\n".join(_written(one) for one in side.superblocks) or "unknown"
+        identifiers = (
+            "\n".join(f"{generation.current} : {generation.bitmap or '-'}" if generation else "unknown" for generation in side.generations)
+            or "unknown"
+        )
+        written = "\n".join(_written(superblock) for superblock in side.superblocks) or "unknown"
         count = "unknown" if side.out_of_sync is None else f"{side.out_of_sync} KiB"
         disks = "\n".join(side.disks) or "unknown"
         table.add_row(side.node, part, side.role or "unknown", disks, side.connection or "unknown", identifiers, written, count)

@@ -65,16 +65,16 @@ def _look(names: Tuple[str, ...], config_dir: str, host: Host) -> Rows:
             raise ConfigError(f"{name}: no such resource on {local}; there are {' '.join(_names(config_dir, host)) or 'none'}")
         troubles = list(wrong(actual, alone(config, local)))
         rows.append({"name": name, **_row(actual), "wrong": troubles})
-        told = ObserveError.exit_code if actual.doubts else 0
-        worst = max(worst, told, DOWN if actual.resource is None else NotConverged.exit_code if troubles else 0)
+        reported = ObserveError.exit_code if actual.doubts else 0
+        worst = max(worst, reported, DOWN if actual.resource is None else NotConverged.exit_code if troubles else 0)
     return {"node": local, "resources": rows}, worst
 
 
 def _names(config_dir: str, host: Host) -> Tuple[str, ...]:
     """Of the files and of the kernel. Of files that drbdadm cannot read, by their names."""
-    told = ask(host, ("drbdadm", "sh-resources"))
-    found = set(told.out.split())
-    if told.code:
+    reported = ask(host, ("drbdadm", "sh-resources"))
+    found = set(reported.out.split())
+    if reported.code:
         found |= {name[: -len(FILE)] for name in host.names(Path(config_dir)) if name.endswith(FILE)}
     if host.read(Path(PROC)) is not None:
         lines = ask(host, ("drbdsetup", "events2", "--now")).out.splitlines()
@@ -90,8 +90,14 @@ def _row(actual: Actual) -> dict[str, Any]:
         "role": resource.role,
         "suspended": resource.suspended,
         "volumes": [
-            {"volume": one.number, "device": f"/dev/drbd{one.minor}", "disk": one.disk, "size": one.size, "quorum": one.quorum}
-            for one in resource.volumes
+            {
+                "volume": volume.number,
+                "device": f"/dev/drbd{volume.minor}",
+                "disk": volume.disk,
+                "size": volume.size,
+                "quorum": volume.quorum,
+            }
+            for volume in resource.volumes
         ],
         "peers": [
             {
@@ -100,14 +106,14 @@ def _row(actual: Actual) -> dict[str, Any]:
                 "role": peer.role,
                 "volumes": [
                     {
-                        "volume": one.number,
-                        "disk": one.disk,
-                        "replication": one.replication,
-                        "done": one.done,
-                        "left": one.left,
-                        "out_of_sync": one.out_of_sync,
+                        "volume": volume.number,
+                        "disk": volume.disk,
+                        "replication": volume.replication,
+                        "done": volume.done,
+                        "left": volume.left,
+                        "out_of_sync": volume.out_of_sync,
                     }
-                    for one in peer.volumes
+                    for volume in peer.volumes
                 ],
             }
             for peer in resource.peers
@@ -124,7 +130,7 @@ def _fill(console: Console, document: dict[str, Any]) -> None:
     for row in document["resources"]:
         table.add_row(row["name"], document["node"], row["role"] or "not up", *_volume_cells(row["volumes"]), "", "")
         for peer in row["peers"]:
-            disks = " ".join(one["disk"] for one in peer["volumes"])
+            disks = " ".join(volume["disk"] for volume in peer["volumes"])
             table.add_row("", peer["name"], peer["role"], "", disks, peer["connection"], _resync(peer["volumes"]))
     console.print(table)
     for row in document["resources"]:
@@ -135,16 +141,16 @@ def _fill(console: Console, document: dict[str, Any]) -> None:
 
 
 def _volume_cells(volumes: list[dict[str, Any]]) -> Tuple[str, str]:
-    return " ".join(one["device"] for one in volumes), " ".join(one["disk"] for one in volumes)
+    return " ".join(volume["device"] for volume in volumes), " ".join(volume["disk"] for volume in volumes)
 
 
 def _resync(volumes: list[dict[str, Any]]) -> str:
-    told = []
-    for one in volumes:
-        if one["replication"] not in ("Off", "Established"):
-            done = "" if one["done"] is None else f" {one['done']:g} %"
-            left = "" if one["left"] is None else f", {one['left']} s left"
-            told.append(f"{one['replication']}{done}{left}")
-        elif one["out_of_sync"]:
-            told.append(f"{one['out_of_sync']} KiB out of sync")
-    return " ".join(told)
+    reported = []
+    for volume in volumes:
+        if volume["replication"] not in ("Off", "Established"):
+            done = "" if volume["done"] is None else f" {volume['done']:g} %"
+            left = "" if volume["left"] is None else f", {volume['left']} s left"
+            reported.append(f"{volume['replication']}{done}{left}")
+        elif volume["out_of_sync"]:
+            reported.append(f"{volume['out_of_sync']} KiB out of sync")
+    return " ".join(reported)

@@ -54,13 +54,13 @@ def known_harmless(peer: Peer) -> bool:
 def proven(actual: Actual, resource: Resource, peer: Peer) -> bool:
     """It cannot have written while disconnected: a majority had fenced it from this very data, or this node has the quorum of DRBD 9."""
     return peer.name in actual.outdone or (
-        _majority_here(actual) and bool(resource.volumes) and all(one.quorum for one in resource.volumes)
+        _majority_here(actual) and bool(resource.volumes) and all(volume.quorum for volume in resource.volumes)
     )
 
 
 def _majority_here(actual: Actual) -> bool:
     """Is the quorum that the kernel runs with one that only one group of nodes can have?"""
-    quorums = [one.quorum for one in (actual.configured, actual.running) if one is not None]
+    quorums = [configured.quorum for configured in (actual.configured, actual.running) if configured is not None]
     copies = actual.configured.copies if actual.configured is not None else 0
     return actual.versions.nine and copies > 0 and all(is_majority(quorum, copies) for quorum in quorums)
 

@@ -127,11 +127,11 @@ def _votes(seen: Evidence) -> Answer:
     asked = f"asked to outdate its copy: {seen.word.value}"
     if seen.peer in seen.alive:
         return Answer(REFUSED, f"{seen.peer} is alive; {asked}", ask=True)
-    others = [one for one in seen.witnesses if one.node in seen.nodes and one.node not in (seen.local, seen.peer)]
-    hearing = sorted({one.node for one in others if one.hears_peer})
+    others = [witness for witness in seen.witnesses if witness.node in seen.nodes and witness.node not in (seen.local, seen.peer)]
+    hearing = sorted({witness.node for witness in others if witness.hears_peer})
     if hearing:
         return Answer(REFUSED, f"{seen.peer} is dead to {seen.local}, but alive to {' '.join(hearing)}; {asked}", ask=True)
-    agreeing = sorted({seen.local, *(one.node for one in others if one.hears_us)})
+    agreeing = sorted({seen.local, *(witness.node for witness in others if witness.hears_us)})
     count = f"{len(agreeing)} of {len(seen.nodes)} nodes ({' '.join(agreeing)})"
     if 2 * len(agreeing) <= len(seen.nodes):
         return Answer(REFUSED, f"only {count} report {seen.peer} dead, which is no majority; start the others")

@@ -141,7 +141,9 @@ def _disks(actual: Actual, desired: Desired, resource: Resource) -> Optional[Out
 def _without_disk(actual: Actual, resource: Resource) -> Optional[Outlook]:
     """A diskless node (DRBD 9) writes to the disks of others, so one of them has to be connected and UpToDate."""
     for number in (volume.number for volume in resource.volumes if volume.client):
-        if not any(peer.connected and one.number == number and one.disk == UP_TO_DATE for peer in resource.copies for one in peer.volumes):
+        if not any(
+            peer.connected and volume.number == number and volume.disk == UP_TO_DATE for peer in resource.copies for volume in peer.volumes
+        ):
             names = " or ".join(peer.name for peer in resource.copies)
             why = f"{actual.local} has no disk for volume {number} of {resource.name}, and no peer that is UpToDate is connected"
             return Outlook(Kind.CONNECTING, f"{why}; start {names}, or start the service there")

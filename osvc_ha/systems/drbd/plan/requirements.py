@@ -84,7 +84,7 @@ def config_refusal(actual: Actual, desired: Desired) -> str:
         return f"{config.file} is missing on {actual.local}; copy it from another node"
     if actual.configured is None:
         return f"{config.file} defines no resource {config.res}; correct the keyword res, or the file"
-    hosts = [one.host for one in actual.configured.hosts]
+    hosts = [host.host for host in actual.configured.hosts]
     if actual.local not in hosts:
         return f"{config.res} has no `on {actual.local}` section, only {' '.join(hosts) or 'none'}; add it to {config.file}"
     return ""
@@ -137,7 +137,7 @@ def _fencing_refusal(configured: Configured, running: Optional[Configured], res:
     if not configured.handlers.get("fence-peer"):
         return f"{res} has fencing but no fence-peer handler{way}"
     # 8.4 keeps this option with the disk, and reports none for a detached one.
-    attached = running is not None and any(any(one.disks) for one in running.hosts)
+    attached = running is not None and any(any(host.disks) for host in running.hosts)
     if attached and running is not None and running.fencing != configured.fencing:
         return f"the kernel runs {res} with fencing {running.fencing}, the file says {configured.fencing}; run drbdadm adjust {res}"
     return ""
@@ -182,7 +182,7 @@ def _differences(actual: Actual, desired: Desired) -> Tuple[str, ...]:
     if configured is None or running is None:
         return ()
     res = desired.config.res
-    here = next((one for one in configured.hosts if one.host == actual.local), None)
+    here = next((host for host in configured.hosts if host.host == actual.local), None)
     lines = []
     # The kernel leaves out defaults, so only what it reports can be compared.
     for key in sorted(set(running.net) & set(configured.net) & {"verify-alg", *HARMLESS, "allow-two-primaries"}):

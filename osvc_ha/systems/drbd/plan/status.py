@@ -137,7 +137,7 @@ def _problems(actual: Actual, resource: Resource) -> List[str]:
 
 def _disk_problem(actual: Actual, resource: Resource, volume: Volume) -> str:
     where = f"volume {volume.number} of {resource.name} on {actual.local} is {volume.disk}"
-    running = [progress(peer, one) for peer, one in receiving(resource) if one.number == volume.number]
+    running = [progress(peer, other) for peer, other in receiving(resource) if other.number == volume.number]
     if running:
         return f"{where}: {running[0]}; {_patience(running[0], resource.name)}"
     return f"{where}: {disk_way(resource, volume.disk, volume.quorum)}"

@@ -168,7 +168,7 @@ class Configured:
     @property
     def copies(self) -> int:
         """How many nodes have a disk."""
-        return sum(1 for one in self.hosts if not one.client)
+        return sum(1 for host in self.hosts if not host.client)
 
     @property
     def two_primaries(self) -> bool:

@@ -86,7 +86,7 @@ def parse_dump(text: str, name: str) -> Optional[Configured]:
     shared = _volumes(own)
     return Configured(
         name,
-        tuple(_host(node_name(one.words[1]), one, shared, own.values) for one in own.named("on") if len(one.words) > 1),
+        tuple(_host(node_name(section.words[1]), section, shared, own.values) for section in own.named("on") if len(section.words) > 1),
         net=_options([*common, own], "net"),
         disk=_disk([*common, own]),
         options=_options([*common, own], "options"),
@@ -104,7 +104,7 @@ def parse_show(text: str, name: str) -> Optional[Configured]:
     parts = [own, *own.named("connection")]
     return Configured(
         name,
-        tuple(_host("", one, {}, {}) for one in here),
+        tuple(_host("", section, {}, {}) for section in here),
         net=_options(parts, "net"),
         disk=_disk([own, *here, *(volume for host in here for volume in host.named("volume"))]),
         options=_options([own], "options"),
@@ -113,7 +113,7 @@ def parse_show(text: str, name: str) -> Optional[Configured]:
 
 
 def _resource(root: Section, name: str) -> Optional[Section]:
-    return next((one for one in root.named("resource") if one.words[1:2] == (name,)), None)
+    return next((section for section in root.named("resource") if section.words[1:2] == (name,)), None)
 
 
 def _options(sections: Iterable[Section], name: str) -> Mapping[str, str]:
@@ -131,7 +131,7 @@ def _disk(sections: Iterable[Section]) -> Mapping[str, str]:
 
 
 def _volumes(section: Section) -> Dict[str, Dict[str, str]]:
-    return {one.words[1]: one.values for one in section.named("volume") if len(one.words) > 1}
+    return {other.words[1]: other.values for other in section.named("volume") if len(other.words) > 1}
 
 
 def _host(host: str, section: Section, shared: Mapping[str, Mapping[str, str]], outer: Mapping[str, str]) -> OnHost:

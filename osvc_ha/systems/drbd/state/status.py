@@ -51,20 +51,20 @@ def parse_events(text: str, name: str) -> Optional[Resource]:
             raise ObserveError(f"{EVENTS}: unexpected line {line!r}; this version of DRBD is not supported")
     if not ended:
         raise ObserveError(f"{EVENTS}: the output is cut short: {text[-80:]!r}")
-    own = {kind: [one for one in lines if one.get("name") == name] for kind, lines in found.items()}
+    own = {kind: [line for line in lines if line.get("name") == name] for kind, lines in found.items()}
     if not own["resource"]:
         return None
     suspended = own["resource"][0].get("suspended", "no")
     peers = []
-    for one in own["connection"]:
-        number = one.get("peer-node-id", "")
+    for connection in own["connection"]:
+        number = connection.get("peer-node-id", "")
         volumes = [_peer_volume(each, EVENTS) for each in own["peer-device"] if each.get("peer-node-id", "") == number]
         volumes.sort(key=lambda volume: volume.number)
-        peers.append(_peer(one, one.get("conn-name", ""), tuple(volumes), EVENTS))
+        peers.append(_peer(connection, connection.get("conn-name", ""), tuple(volumes), EVENTS))
     return Resource(
         name,
         _state(own["resource"][0], "role", ROLES, EVENTS),
-        tuple(sorted((_volume(one, EVENTS) for one in own["device"]), key=lambda volume: volume.number)),
+        tuple(sorted((_volume(device, EVENTS) for device in own["device"]), key=lambda volume: volume.number)),
         tuple(peers),
         suspended="" if suspended == "no" else suspended,
     )
@@ -78,18 +78,18 @@ def parse_status(text: str, name: str) -> Optional[Resource]:
         raise ObserveError(f"{STATUS}: the output is not JSON: {error}") from error
     if not isinstance(document, list):
         raise ObserveError(f"{STATUS}: expected a list, got {str(document)[:60]!r}")
-    found = next((one for one in document if isinstance(one, dict) and one.get("name") == name), None)
+    found = next((resource for resource in document if isinstance(resource, dict) and resource.get("name") == name), None)
     if found is None:
         return None
     peers = []
-    for one in _objects(found, "connections"):
-        volumes = tuple(_with_progress(_peer_volume(_fields(each), STATUS), each) for each in _objects(one, "peer_devices"))
-        peers.append(_peer(_fields(one), str(one.get("name", "")), volumes, STATUS))
+    for connection in _objects(found, "connections"):
+        volumes = tuple(_with_progress(_peer_volume(_fields(each), STATUS), each) for each in _objects(connection, "peer_devices"))
+        peers.append(_peer(_fields(connection), str(connection.get("name", "")), volumes, STATUS))
     suspended = ",".join(word for key, word in SUSPENSIONS.items() if found.get(key)) or "user"
     return Resource(
         name,
         _state(_fields(found), "role", ROLES, STATUS),
-        tuple(_volume(_fields(one), STATUS) for one in _objects(found, "devices")),
+        tuple(_volume(_fields(service), STATUS) for service in _objects(found, "devices")),
         tuple(peers),
         suspended=suspended if found.get("suspended") else "",
     )
@@ -97,7 +97,7 @@ def parse_status(text: str, name: str) -> Optional[Resource]:
 
 def _objects(found: Dict[str, Any], key: str) -> List[Dict[str, Any]]:
     value = found.get(key, [])
-    if not isinstance(value, list) or not all(isinstance(one, dict) for one in value):
+    if not isinstance(value, list) or not all(isinstance(item, dict) for item in value):
         raise ObserveError(f"{STATUS}: {key} is {str(value)[:60]!r}, not a list of objects")
     return value
 
@@ -170,12 +170,12 @@ def with_names(resource: Resource, configured: Optional[Configured], local: str)
     `drbdadm disconnect` of DRBD 9 removes a connection, and a resource that was never connected has none. Both count as StandAlone:
     a peer that DRBD does not mention may still have newer data.
     """
-    others = {one.host: one for one in configured.hosts if one.host != local} if configured else {}
+    others = {host.host: host for host in configured.hosts if host.host != local} if configured else {}
     only = next(iter(others)) if len(others) == 1 else ""
-    peers = [replace(one, name=only if only and one.name in NAMELESS else node_name(one.name)) for one in resource.peers]
+    peers = [replace(peer, name=only if only and peer.name in NAMELESS else node_name(peer.name)) for peer in resource.peers]
     peers += [Peer(name, STANDALONE) for name in others if name not in {peer.name for peer in peers}]
     # The kernel reports that a node has no disk only while the node is connected.
-    diskless = {name for name, one in others.items() if one.client}
+    diskless = {name for name, host in others.items() if host.client}
     found = [replace(peer, client=peer.name in diskless or _is_diskless(peer)) for peer in peers]
     return replace(resource, peers=tuple(sorted(found, key=lambda peer: peer.name)))
 
@@ -258,7 +258,7 @@ def shape_of(shown: Configured, sizes: Mapping[int, int]) -> Optional[Shape]:
 
 def same_shape(resource: Resource) -> Optional[Shape]:
     """The same from events2. None unless it has one peer."""
-    return tuple((one.number, one.minor, one.size) for one in resource.volumes) or None if len(resource.peers) == 1 else None
+    return tuple((volume.number, volume.minor, volume.size) for volume in resource.volumes) or None if len(resource.peers) == 1 else None
 
 
 def resting(text: str, name: str, shape: Shape) -> Optional[Resource]:

@@ -55,12 +55,12 @@ def _with_members(actual: Actual, wanted: Desired, silent: Set[str], host: Host)
         except ObserveError as error:
             return error
 
-    told = of_each(status, wanted.addresses)
+    reported = of_each(status, wanted.addresses)
     actual = replace(
         actual,
-        answers={node: one for node, one in told.items() if isinstance(one, Answer)},
-        troubles={node: str(one) for node, one in told.items() if isinstance(one, ObserveError)},
-        closed=tuple(node for node, one in told.items() if isinstance(one, Closed)),
+        answers={node: answer for node, answer in reported.items() if isinstance(answer, Answer)},
+        troubles={node: str(error) for node, error in reported.items() if isinstance(error, ObserveError)},
+        closed=tuple(node for node, answer in reported.items() if isinstance(answer, Closed)),
     )
     if actual.leader:
         with suppress(ObserveError):

@@ -41,11 +41,11 @@ class Copy(NamedTuple):
 
     def names(self) -> List[str]:
         """All keys."""
-        return [_text(one["key"]) for one in self._get("", "--keys-only")]
+        return [_text(pair["key"]) for pair in self._get("", "--keys-only")]
 
     def below(self, prefix: str) -> Dict[str, str]:
         """The keys that begin so, without the prefix, and their values."""
-        return {_text(one["key"])[len(prefix) :]: _text(one.get("value", "")) for one in self._get(prefix)}
+        return {_text(pair["key"])[len(prefix) :]: _text(pair.get("value", "")) for pair in self._get(prefix)}
 
     def without(self, prefixes: Iterable[str]) -> Path:
         """A snapshot without the keys that begin so."""
@@ -94,7 +94,7 @@ def clusters(copy: Copy) -> List[str]:
     """The prefix of each cluster's keys. Patroni keeps the identifier of the database in `initialize`."""
     names = set(copy.names())
     found = sorted(name.removesuffix("initialize") for name in names if name.endswith("/initialize"))
-    return [one for one in found if f"{one}config" in names and copy.below(one)["initialize"].isdecimal()]
+    return [scope for scope in found if f"{scope}config" in names and copy.below(scope)["initialize"].isdecimal()]
 
 
 def refuse_running(prefixes: Sequence[str], copy: Copy, cluster: Cluster) -> None:

@@ -27,7 +27,7 @@ END_SECONDS = 10.0
 
 def find(config: Config, host: Host) -> int:
     """The pid of the etcd with our data; 0 when it does not run."""
-    return next((one.pid for one in processes.search(lambda one: one.has(str(config.file(DATA)), "--data-dir"), host)), 0)
+    return next((other.pid for other in processes.search(lambda process: process.has(str(config.file(DATA)), "--data-dir"), host)), 0)
 
 
 def has_data(config: Config, host: Host) -> bool:
@@ -44,8 +44,8 @@ def alone(desired: Desired) -> Tuple[str, ...]:
 def matters(line: str) -> Optional[str]:
     """What to quote of a line of the log."""
     try:
-        told = json.loads(line)
-        return f"{told['msg']}: {told.get('error', '')}" if told["level"] in ("fatal", "panic") else None
+        reported = json.loads(line)
+        return f"{reported['msg']}: {reported.get('error', '')}" if reported["level"] in ("fatal", "panic") else None
     except (ValueError, LookupError, TypeError):
         return line if line.startswith("panic: ") else ""
 

@@ -28,7 +28,7 @@ NAME = re.compile(rf"(\d{{8}}T\d{{6}})Z-({DAILY}|{CHANGE}-\w+)\.db\Z")
 def ages(config: Config, host: Host) -> Dict[str, float]:
     """Name -> seconds since it was saved, the oldest first."""
     found = filter(None, map(NAME.match, host.names(config.file(SNAPSHOTS))))
-    return {one[0]: host.now() - datetime.strptime(f"{one[1]}Z", f"{TIME}%z").timestamp() for one in found}
+    return {match[0]: host.now() - datetime.strptime(f"{match[1]}Z", f"{TIME}%z").timestamp() for match in found}
 
 
 def own_database(config: Config) -> Path:
@@ -84,10 +84,10 @@ def describe(config: Config, file: Path, host: Host) -> Tuple[int, int]:
     if not file.is_file() or not file.stat().st_size:
         raise ConfigError(f"{file}: is missing or empty; this node's snapshots are in {config.file(SNAPSHOTS)}")
     try:
-        told = json.loads(run(host, _tool(config), "snapshot", "status", str(file), "--write-out=json"))
+        reported = json.loads(run(host, _tool(config), "snapshot", "status", str(file), "--write-out=json"))
     except ApplyError as error:
         raise ConfigError(f"{file}: cannot be read as a snapshot of etcd ({error}); name another") from error
-    return told["revision"], told["totalSize"]
+    return reported["revision"], reported["totalSize"]
 
 
 def own_revision(config: Config, host: Host) -> int:

@@ -22,7 +22,7 @@ from osvc_ha.systems.haproxy.state.parts import STARTUP, digest_of
 from .claim import claim, forget, is_anothers, owners, refuse_anothers, remove_ours, runs_there, strangers
 from .loading import move, rejected, reload, start, start_again, write
 from .names import changed_names
-from .process import LOOK, ask, deaf, end, has_died, living_master, master_pid, run, said
+from .process import LOOK, ask, end, has_died, living_master, master_pid, master_socket_error, run, said
 
 # The credentials and certificates that labels may name. An error has the file's name and the reason, never its content.
 
@@ -111,7 +111,7 @@ def _look(config: Config, host: Host, found: Mapping[str, str], another: bool) -
         refused=refused,
         ipv6=bool(host.read(IPV6_ADDRESSES)),
         file_limit=_file_limit(config, host),
-        deaf=deaf(config, host),
+        master_socket_error=master_socket_error(config, host),
         moved=moved,
         unresolved=unresolved,
         round_trip=distance.planned(noted_in(text)),

@@ -31,7 +31,21 @@ from osvc_ha.systems.haproxy.state import (
 
 from .claim import keep_edits, refuse_strangers
 from .names import remember
-from .process import ASKED_SECONDS, LOOK, PROCESSES, START_SECONDS, ask, bury, deaf, end, has_died, living_master, run, said, stray_master
+from .process import (
+    ASKED_SECONDS,
+    LOOK,
+    PROCESSES,
+    START_SECONDS,
+    ask,
+    await_orphaned_workers,
+    end,
+    has_died,
+    living_master,
+    master_socket_error,
+    run,
+    said,
+    stray_master,
+)
 
 if TYPE_CHECKING:
     from osvc_ha.cluster.listeners import RedisGroup
@@ -41,7 +55,7 @@ if TYPE_CHECKING:
 LOOK_SECONDS = 0.1
 
 
-def open_doors(groups: Sequence[RedisGroup], config: Config, host: Host) -> None:
+def grant_at_start(groups: Sequence[RedisGroup], config: Config, host: Host) -> None:
     """Open each group's master for ``lease`` seconds, if its Sentinels agree on it now. A failure only leaves it to the checks."""
     # Not at the top: both import this system.
     from osvc_ha.sentinel.authority import authority
@@ -70,7 +84,7 @@ JITTER = 0.2
 def start(config: Config, step: Step, host: Host) -> None:
     """Start HAProxy, and wait until it has looked at every server once."""
     if has_died(config, host):
-        bury(config, host)
+        await_orphaned_workers(config, host)
     if ask(config, host):
         return
     _save_state(config, host, step.payload, dump="")
@@ -88,7 +102,7 @@ def start(config: Config, step: Step, host: Host) -> None:
         host.replace(config.pid_file, f"{server.pid}\n")
     try:
         _await_loaded(config, host, server)
-        open_doors(step.context or (), config, host)
+        grant_at_start(step.context or (), config, host)
         _await_checks(config, host)
     except ApplyError:
         # It has no clients yet. If it went on, it might come up after a later STOP that found no HAProxy.
@@ -162,7 +176,7 @@ def _save_state(config: Config, host: Host, placements: str, dump: str) -> None:
     """Write the state file that the next worker loads. Without a dump every server is DOWN until its first check."""
     admin = {tuple(line.split(" ")[:2]): line.split(" ")[2] for line in placements.splitlines()}
     servers = servers_in(host.read(config.config_file) or "")
-    host.replace(config.state_file, merge_state(dump, (one._replace(admin=admin.get(one[:2], "ready")) for one in servers)))
+    host.replace(config.state_file, merge_state(dump, (server._replace(admin=admin.get(server[:2], "ready")) for server in servers)))
 
 
 def _await_loaded(config: Config, host: Host, server: Start) -> None:
@@ -200,7 +214,11 @@ def move(config: Config, step: Step, host: Host) -> None:
 
 def _cut(config: Config, host: Host, servers: Collection[Tuple[str, str]]) -> None:
     """End the sessions in workers from before a reload, if these can be reached. A reload closes the master's socket for a moment."""
-    if not servers or deaf(config, host) or not host.wait(lambda: bool(said(host, config.master_socket, PROCESSES)), ASKED_SECONDS):
+    if (
+        not servers
+        or master_socket_error(config, host)
+        or not host.wait(lambda: bool(said(host, config.master_socket, PROCESSES)), ASKED_SECONDS)
+    ):
         return
     with contextlib.suppress(ObserveError):
         cut_sessions(host, str(config.master_socket), servers)

@@ -55,5 +55,5 @@ def _resolved(wanted: Collection[str], host: Host) -> Dict[str, Tuple[str, ...]]
 def _look_up(name: str) -> None:
     found: Tuple[str, ...] = ()
     with contextlib.suppress(OSError, UnicodeError):
-        found = tuple(sorted({str(one[4][0]) for one in socket.getaddrinfo(name, None, type=socket.SOCK_STREAM)}))
+        found = tuple(sorted({str(row[4][0]) for row in socket.getaddrinfo(name, None, type=socket.SOCK_STREAM)}))
     _FOUND[name] = found

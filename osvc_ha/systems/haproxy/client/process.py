@@ -17,7 +17,7 @@ from osvc_ha.systems.haproxy.config import Config
 PROCESSES = "show proc\nquit\n"
 ASKED_SECONDS = 3.0
 START_SECONDS = 30.0
-BURY_SECONDS = 1.0
+ORPHAN_SECONDS = 1.0
 # Pause before a question is sent again whose connection was reset.
 AGAIN_SECONDS = 0.05
 LOOK = "show info;show servers state\n"
@@ -25,7 +25,7 @@ LOOK = "show info;show servers state\n"
 
 def _ours(config: Config) -> Ours:
     """A master and its workers have our configuration on their command line."""
-    return lambda one: one.has(str(config.config_file), "-f")
+    return lambda process: process.has(str(config.config_file), "-f")
 
 
 def master_pid(config: Config, host: Host) -> int:
@@ -40,24 +40,24 @@ def has_died(config: Config, host: Host) -> bool:
     """
     if config.start_command or not processes.pid_in(config.pid_file, host) or master_pid(config, host):
         return False
-    ours = {one.pid for one in processes.search(_ours(config), host)}
+    ours = {process.pid for process in processes.search(_ours(config), host)}
     return not any(processes.parent_of(pid) in ours for pid in ours)
 
 
-def bury(config: Config, host: Host) -> None:
+def await_orphaned_workers(config: Config, host: Host) -> None:
     """Wait for the workers of a master that has died. They end by themselves, at once. ApplyError names one that hangs."""
 
     def left() -> Tuple[int, ...]:
-        return tuple(one.pid for one in processes.search(_ours(config), host))
+        return tuple(process.pid for process in processes.search(_ours(config), host))
 
-    if not host.wait(lambda: not left(), BURY_SECONDS):
+    if not host.wait(lambda: not left(), ORPHAN_SECONDS):
         pids = " and ".join(map(str, left()))
         raise ApplyError(f"HAProxy's master process has died, and its worker has not ended: process {pids}; end it by hand")
 
 
 def stray_master(config: Config, host: Host) -> int:
     """A master whose start was killed before it wrote the pid file, 0 when there is none. A second one would share its ports."""
-    ours = {one.pid for one in processes.search(_ours(config), host)}
+    ours = {process.pid for process in processes.search(_ours(config), host)}
     return next((pid for pid in sorted(ours) if processes.parent_of(pid) not in ours and host.alive(pid)), 0)
 
 
@@ -119,7 +119,7 @@ def run(host: Host, argv: Sequence[str]) -> None:
         raise ApplyError(f"{' '.join(argv)}: {done.words}")
 
 
-def deaf(config: Config, host: Host) -> str:
+def master_socket_error(config: Config, host: Host) -> str:
     """Why workers from before a reload cannot be reached, "" when they can. This is for an HAProxy that another program keeps."""
     if not config.start_command or config.master_socket.is_socket() or not config.runtime_socket.is_socket():
         return ""

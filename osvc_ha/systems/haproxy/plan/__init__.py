@@ -90,11 +90,11 @@ class Needed(NamedTuple):
 
 def needed_here(config: Config, cluster: Cluster, listeners: Sequence[Listener]) -> Needed:
     """What the placement allows each such listener now."""
-    problems = [one for one in clashes(cluster, listeners, config.bind) if cluster.local in one.nodes]
-    barred = {one.listener for one in problems if not one.shared}
-    shared = {one.listener for one in problems if one.shared}
+    problems = [problem for problem in clashes(cluster, listeners, config.bind) if cluster.local in problem.nodes]
+    barred = {problem.listener for problem in problems if not problem.shared}
+    shared = {problem.listener for problem in problems if problem.shared}
     held_only, looping = set(), set()
-    for listener in (one for one in listeners if one.key in shared):
+    for listener in (listener for listener in listeners if listener.key in shared):
         owner = cluster.objects.get(listener.path)
         instance = owner.instances.get(cluster.local) if owner else None
         ready = {node for node, where in listener.nodes if where is Placement.READY}
@@ -105,7 +105,7 @@ def needed_here(config: Config, cluster: Cluster, listeners: Sequence[Listener])
             barred.add(listener.key)
         elif instance and instance.up:
             held_only.add(listener.key)
-    return Needed(tuple(one.message for one in problems), frozenset(barred), frozenset(held_only), frozenset(looping))
+    return Needed(tuple(problem.message for problem in problems), frozenset(barred), frozenset(held_only), frozenset(looping))
 
 
 __all__ = ["candidate", "desired", "guard", "measures", "notes", "plan", "redis_groups"]
@@ -132,7 +132,7 @@ def _desired(config: Config, cluster: Cluster, verb: Verb, round_trip: int) -> D
     wrong = {problem.listener or problem.path: placements(cluster, problem.path) for problem in found.problems if problem.closes}
     ports = needed_here(config, cluster, found.listeners)
     problems += ports.warnings
-    for listener in (one for one in found.listeners if one.key not in ports.barred):
+    for listener in (listener for listener in found.listeners if listener.key not in ports.barred):
         if listener.target_host and not config.may_reach(listener.target_host):
             problems.append(f"{listener.key}: osvc.l4.target_host={listener.target_host} is not allowed; add it to haproxy's target_hosts")
             wrong[listener.key] = placements(cluster, listener.path)
@@ -180,13 +180,13 @@ def _own_ports(config: Config, listeners: Iterable[Fragment], own: str, peers: P
     """Prometheus' page and the relay, where they are wanted and no listener has their ports."""
     wanted = [Fragment(METRICS, render_metrics(config), config.metrics_port)] if config.metrics_port else []
     wanted += [relay_fragment(config, own, peers)] if peers else []
-    owners = {one.port: one.key for one in reversed(tuple(listeners))}
-    for one in wanted:
-        if one.port in owners:
-            problems.append(f"{one.key}_port={one.port} is the port of {owners[one.port]}; choose another")
+    owners = {fragment.port: fragment.key for fragment in reversed(tuple(listeners))}
+    for rival in wanted:
+        if rival.port in owners:
+            problems.append(f"{rival.key}_port={rival.port} is the port of {owners[rival.port]}; choose another")
         else:
-            owners[one.port] = one.key
-            yield one
+            owners[rival.port] = rival.key
+            yield rival
 
 
 def _at(config: Config, cluster: Cluster, listener: Listener) -> Optional[Config]:
@@ -261,18 +261,27 @@ def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
     usable, dropped = judge(actual, desired)
     strange = tuple(filter(None, (of_strangers(actual),)))
     kept = ("no service is labelled; the last good listeners stay (allow_empty=true removes them)",) if keeps_last(actual, desired) else ()
-    deaf = (actual.deaf,) if actual.running and actual.deaf else ()
+    master_socket_error = (actual.master_socket_error,) if actual.running and actual.master_socket_error else ()
     unknown = tuple(f"HAProxy could not resolve {name}; check the node label osvc_ha_address, and DNS" for name in actual.unresolved)
-    return strange + desired.problems + dropped + kept + lowered(actual, desired) + deaf + unknown + tuple(_closed(actual, usable))
+    return (
+        strange
+        + desired.problems
+        + dropped
+        + kept
+        + lowered(actual, desired)
+        + master_socket_error
+        + unknown
+        + tuple(_closed(actual, usable))
+    )
 
 
 def measures(actual: Actual, desired: Desired) -> Measures:
     """For each listener, whether it refuses clients and why."""
     desired = _at_distance(actual, desired)
-    usable = {one.key: one for one in judge(actual, desired)[0] if _is_listener(one)}
+    usable = {fragment.key: fragment for fragment in judge(actual, desired)[0] if _is_listener(fragment)}
     served = {key.rpartition(":")[0] for key in usable}
     reasons = dict.fromkeys((key for key in (*desired.wrong, *desired.barred) if key not in served), "labels")
-    reasons.update((one.key, "config") for one in desired.fragments if _is_listener(one))
+    reasons.update((fragment.key, "config") for fragment in desired.fragments if _is_listener(fragment))
     for key, fragment in usable.items():
         placed = {server[:2] for server in fragment.servers if server.admin == "ready"}
         loaded = placed & actual.servers.keys()
@@ -297,7 +306,7 @@ def _closed(actual: Actual, usable: Iterable[Fragment]) -> Iterator[str]:
             yield f"{fragment.key}: clients are sent to {through}, because this node reaches no server; check the links to the other nodes"
         else:
             hint = f"; is {fragment.auth} right?" if fragment.auth else ""
-            names = tuple(dict.fromkeys(one.name for one in placed))
+            names = tuple(dict.fromkeys(server.name for server in placed))
             yield f"{fragment.key}: clients are refused: {', '.join(names)} {'fail' if len(names) > 1 else 'fails'} the check{hint}"
 
 

@@ -121,10 +121,10 @@ def of_strangers(actual: Actual) -> str:
     """Why START is refused where another program's files are, and the way out; "" where there are none."""
     if not actual.strangers:
         return ""
-    one, first = len(actual.strangers) == 1, actual.strangers[0]
+    single, first = len(actual.strangers) == 1, actual.strangers[0]
     return (
-        f"osvc_ha did not write {' and '.join(actual.strangers)}, so {'it stays as it is' if one else 'they stay as they are'}; "
-        f"set another config_file or runtime_dir, or move {'it' if one else 'them'} away: `mv {first} {first}.before`"
+        f"osvc_ha did not write {' and '.join(actual.strangers)}, so {'it stays as it is' if single else 'they stay as they are'}; "
+        f"set another config_file or runtime_dir, or move {'it' if single else 'them'} away: `mv {first} {first}.before`"
     )
 
 

@@ -43,7 +43,7 @@ Peers = Tuple[Tuple[str, str], ...]
 def peers_of(config: Config, addresses: Mapping[str, str], local: str) -> Peers:
     """The nodes of the relay; none where it is off. Its port is open to IP addresses alone, so a node with a name takes no part."""
     known = {node: at for node, at in sorted(addresses.items()) if is_address(at)}
-    return tuple(one for one in known.items() if one[0] != local) if config.relay_port and local in known and len(known) > 2 else ()
+    return tuple(peer for peer in known.items() if peer[0] != local) if config.relay_port and local in known and len(known) > 2 else ()
 
 
 def relay_fragment(config: Config, own: str, peers: Peers) -> Fragment:
@@ -64,7 +64,7 @@ def relay_fragment(config: Config, own: str, peers: Peers) -> Fragment:
     # The detour has to last until this node's own checks have confirmed the leader, which for Redis takes `claim` and its round trips.
     # It should be ready before those checks close the leader, and is not used until then.
     pace = default_server(f"{every(config, config.check_interval // 4)} fall 2 rise {3 * config.claim // config.check_interval + 2}")
-    text += "".join(f"backend {one.backend}\n{pace}    server {one.name} {one.address}:{one.port}\n" for one in servers)
+    text += "".join(f"backend {server.backend}\n{pace}    server {server.name} {server.address}:{server.port}\n" for server in servers)
     return Fragment(RELAY, text, config.relay_port, servers)
 
 
@@ -86,20 +86,20 @@ def detours(config: Config, listener: Listener, backend: str, servers: Sequence[
     if not peers:
         return waits, ()
     relayed = f"backend {RELAY}:{backend}\n    retries 0\n{behind(listener, relayed=True)}{default_server(CUT)}"
-    relayed += "".join(_following(one.name, one, "send-proxy-v2" * listener.send_proxy) for one in servers)
+    relayed += "".join(_following(server.name, server, "send-proxy-v2" * listener.send_proxy) for server in servers)
     if not listener.check.single_writer:
         return _while_a_link_is_down(config, backend, servers, peers) + relayed, ()
     relays = tuple(Server(f"{VIA}{backend}", node, at, config.relay_port) for node, at in peers)
-    text = "".join(_following(f"via.{one.name}", one, f"backup {HEADER}") for one in relays)
+    text = "".join(_following(f"via.{server.name}", server, f"backup {HEADER}") for server in relays)
     return text + waits + relayed + _via(config, backend, servers, relays), relays
 
 
 def _while_a_link_is_down(config: Config, backend: str, servers: Sequence[Server], peers: Peers) -> str:
     """With a weight of 0 these servers get clients by their rules alone, and the listener does not count as open."""
-    text, scope = "", {one.name for one in servers}
+    text, scope = "", {server.name for server in servers}
     for link in _links(config, peers):
         missed = [f"{{ nbsrv({backend}) eq 0 }} {{ nbsrv({LINK}{node}) eq 0 }}" for node, _ in peers if node in scope - {link.name}]
-        text += "".join(f"{TRIED}{link.name} if {one}\n" for one in missed)
+        text += "".join(f"{TRIED}{link.name} if {node}\n" for node in missed)
         text += _following(f"via.{link.name}", link, f"weight 0 {HEADER}") if missed else ""
     return text
 
@@ -111,7 +111,7 @@ def _links(config: Config, peers: Peers) -> Tuple[Server, ...]:
 def tried_through(fragment: Fragment, actual: Actual) -> str:
     """The node to which a listener without a leader's check sends its clients while none of its servers is up; "" for none."""
     links = {node: (backend, node) not in actual.down for backend, node in actual.servers if backend.startswith(LINK)}
-    missed = {one.name for one in fragment.servers if links.get(one.name) is False}
+    missed = {server.name for server in fragment.servers if links.get(server.name) is False}
     return next((node for node, up in links.items() if up and missed and f"{TRIED}{node} " in fragment.text), "")
 
 
@@ -122,14 +122,14 @@ def _following(name: str, checked: Server, words: str = "") -> str:
 
 def _via(config: Config, backend: str, servers: Sequence[Server], relays: Sequence[Server]) -> str:
     """One backend for both sides of the check: its rules answer the other nodes, and its servers ask them."""
-    reached = "&".join(f"{one.name}=%[str({LINK}{one.name}),nbsrv]" for one in relays)
+    reached = "&".join(f"{server.name}=%[str({LINK}{server.name}),nbsrv]" for server in relays)
     serves = "    http-request return status 200 if {{ url_param({0}) -m str 0 }} {{ srv_is_up({1}/{0}) }}\n"
     return (
         f"backend {VIA}{backend}\n    mode http\n"
-        + "".join(serves.format(one.name, backend) for one in servers)
+        + "".join(serves.format(server.name, backend) for server in servers)
         + "    http-request return status 503\n    option tcp-check\n    tcp-check connect send-proxy\n"
         + f'    tcp-check send-lf "GET /{backend}/?{reached} HTTP/1.0\\r\\n\\r\\n"\n'
         + "    tcp-check expect min-recv 12 rstring ^HTTP/1.[01]\\ 200\n"
         + default_server(f"{every(config, config.check_interval)} downinter {max(IDLE_PACE, config.check_interval)}ms")
-        + "".join(f"    server {one.name} {one.address}:{one.port}\n" for one in relays)
+        + "".join(f"    server {server.name} {server.address}:{server.port}\n" for server in relays)
     )

@@ -47,7 +47,7 @@ def frontend(config: Config, listener: Listener) -> str:
         text += f"    maxconn {listener.maxconn}\n"
     if listener.accept_proxy:
         # From nobody else, because a PROXY header can name any client.
-        text += "".join(f"    acl balancer src {one}\n" for one in listener.accept_proxy)
+        text += "".join(f"    acl balancer src {source}\n" for source in listener.accept_proxy)
         text += "    tcp-request connection expect-proxy layer4 if balancer\n"
     if not listener.shares:
         return text + _only_allowed(listener, "session")
@@ -67,7 +67,7 @@ def _only_allowed(listener: Listener, moment: str) -> str:
     """Who may connect. A line for each network, because HAProxy reads no more than 64 words of one."""
     if not listener.allow:
         return ""
-    return "".join(f"    acl allowed src {one}\n" for one in listener.allow) + f"    tcp-request {moment} reject if !allowed\n"
+    return "".join(f"    acl allowed src {source}\n" for source in listener.allow) + f"    tcp-request {moment} reject if !allowed\n"
 
 
 # The check-only backends of a Redis group, and how long its checks wait for a busy master. Pure; ``plan`` has the theory.

@@ -146,8 +146,8 @@ def _backend(
         if node in addresses
     )
     # The line stays, because a push names every node. Its weight also holds where HAProxy starts without the servers' states.
-    words = {one.name: extra + _tls(listener, one.address) + (" weight 0" if one.name == itself else "") for one in servers}
-    lines = "".join(f"    server {one.name} {one.address}:{port}{words[one.name]}\n" for one in servers)
+    words = {server.name: extra + _tls(listener, server.address) + (" weight 0" if server.name == itself else "") for server in servers}
+    lines = "".join(f"    server {server.name} {server.address}:{port}{words[server.name]}\n" for server in servers)
     return f"backend {name}\n{behind(listener)}{rules}{lines}", servers
 
 

@@ -76,7 +76,7 @@ def candidate(actual: Actual, desired: Desired, usable: Iterable[Fragment]) -> s
 
 def keeps_last(actual: Actual, desired: Desired) -> bool:
     """Do the listeners on disk stay because no label asks for any?"""
-    asked, there = ([one.key for one in desired.fragments], _last_good(actual.text or ""))
+    asked, there = ([fragment.key for fragment in desired.fragments], _last_good(actual.text or ""))
     return not desired.allow_empty and not {*asked} - {METRICS, RELAY} and bool({*there} - {METRICS, RELAY})
 
 
@@ -85,7 +85,7 @@ def judge(actual: Actual, desired: Desired) -> Tuple[Tuple[Fragment, ...], Tuple
     bar = _Bar(actual, desired)
     most = limits(actual, desired, sharing(actual, desired))[0] if actual.rejected else 0
     usable: List[Fragment] = []
-    reasons = [f"{one.key}: {STAYS}" for one in bar.stays if one.port]
+    reasons = [f"{fragment.key}: {STAYS}" for fragment in bar.stays if fragment.port]
     for fragment in desired.fragments:
         text = text_of(actual, fragment, most) if actual.rejected else ""
         refused = actual.rejected.get(digest_of(text)) if text else None
@@ -104,7 +104,11 @@ def judge(actual: Actual, desired: Desired) -> Tuple[Tuple[Fragment, ...], Tuple
 def sharing(actual: Actual, desired: Desired) -> Tuple[Fragment, ...]:
     """The listeners that share HAProxy's limits. Refused ones count, so that a refusal changes no other listener's text."""
     bar = _Bar(actual, desired)
-    fits = (one for one in desired.fragments if not bar.why_not(one) or (one.key in bar.last and not bar.why_not(bar.last[one.key])))
+    fits = (
+        fragment
+        for fragment in desired.fragments
+        if not bar.why_not(fragment) or (fragment.key in bar.last and not bar.why_not(bar.last[fragment.key]))
+    )
     return (*fits, *bar.stays)
 
 
@@ -118,8 +122,11 @@ class _Bar:
         self._ours = _ours(actual)
         self._ports = _of_others(actual.busy, self._ours)
         self._held: Mapping[int, Tuple[Fragment, ...]] = {}
-        self.stays = tuple(one for one in _kept(desired, self.last) if not self.why_not(one))
-        self._held = {port: tuple(one for one in self.stays if one.port == port) for port in {one.port for one in self.stays} - {0}}
+        self.stays = tuple(fragment for fragment in _kept(desired, self.last) if not self.why_not(fragment))
+        self._held = {
+            port: tuple(fragment for fragment in self.stays if fragment.port == port)
+            for port in {fragment.port for fragment in self.stays} - {0}
+        }
 
     def why_not(self, fragment: Fragment) -> str:
         """The end of a sentence, "" when nothing does."""
@@ -127,9 +134,9 @@ class _Bar:
             refused = _refused(self._actual, name, label == "auth")
             if refused:
                 return f"osvc.l4.{label}={refused}"
-        for one in self._held.get(fragment.port, ()):
-            if not may_share(one.text, fragment.text):
-                return f"port {fragment.port} belongs to {one.key}, which had it first; choose another osvc.l4.port"
+        for rival in self._held.get(fragment.port, ()):
+            if not may_share(rival.text, fragment.text):
+                return f"port {fragment.port} belongs to {rival.key}, which had it first; choose another osvc.l4.port"
         if fragment.port in self._ports:
             bind = taken(addresses_in(fragment.text), fragment.port, self._actual.busy, self._ours)
             if bind:
@@ -180,9 +187,9 @@ def _refused(actual: Actual, name: str, login: bool) -> str:
 def _in_place(fragments: Sequence[Fragment], stays: Sequence[Fragment], order: Tuple[str, ...]) -> Tuple[Fragment, ...]:
     """Each listener that stays keeps its place in the file: a mistake in a label must not even reload HAProxy."""
     found = list(fragments)
-    for one in stays:
-        before = order[: order.index(one.key)]
-        found.insert(max((number for number, other in enumerate(found, 1) if other.key in before), default=0), one)
+    for fragment in stays:
+        before = order[: order.index(fragment.key)]
+        found.insert(max((number for number, other in enumerate(found, 1) if other.key in before), default=0), fragment)
     return tuple(found)
 
 
@@ -254,18 +261,18 @@ def limits(actual: Actual, desired: Desired, fragments: Iterable[Fragment]) -> T
     asked = sorted(ports.values()) or [usual]
     questions = SPARE_CONNECTIONS + sum(1 for fragment in found for server in fragment.servers if ":rw:" in server.backend)
     usual_binds = len(desired.bind) + actual.ipv6
-    binds = sum(max(usual_binds, len(addresses_in(one.text) if one.port else ())) for one in found)
-    files = actual.file_limit - SPARE_FDS - sum(len(one.servers) for one in found) - binds
+    binds = sum(max(usual_binds, len(addresses_in(fragment.text) if fragment.port else ())) for fragment in found)
+    files = actual.file_limit - SPARE_FDS - sum(len(fragment.servers) for fragment in found) - binds
     room = files // FDS_PER_CONNECTION - questions
     most = asked[-1]
     if sum(asked) > room:
         left = room
-        for number, one in enumerate(asked):
+        for number, limit in enumerate(asked):
             most = max(1, left // (len(asked) - number))
-            if one > most:
+            if limit > most:
                 break
-            left -= one
-    return most, questions, sum(min(one, most) for one in asked) + questions
+            left -= limit
+    return most, questions, sum(min(limit, most) for limit in asked) + questions
 
 
 def lowered(actual: Actual, desired: Desired) -> Tuple[str, ...]:
@@ -274,9 +281,9 @@ def lowered(actual: Actual, desired: Desired) -> Tuple[str, ...]:
     most, *_ = limits(actual, desired, found)
     fit = f"needs more than {actual.file_limit} open files, so it is {most} now; raise LimitNOFILE"
     said = [f"maxconn={desired.maxconn} {fit}"] if most < (desired.maxconn or 0) else []
-    for one in found:
-        if (asked := _asked(one, 0)) > most:
-            said.append(f"{one.key}: osvc.l4.maxconn={asked} {fit}")
+    for fragment in found:
+        if (asked := _asked(fragment, 0)) > most:
+            said.append(f"{fragment.key}: osvc.l4.maxconn={asked} {fit}")
     if most < FEW and not desired.maxconn and not said:
         said.append(f"each listener takes at most {most} clients, because all share {actual.file_limit} open files; raise LimitNOFILE")
     return tuple(said)

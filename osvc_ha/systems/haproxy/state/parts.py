@@ -59,7 +59,7 @@ class Actual:
     certificates: file with a certificate and its key -> digest.
     owners: path -> the service that its mark names, or "" (``claim.owner_in``). held: another service is named, and an HAProxy runs there.
     strangers: files of other programs in the places of ours. refused: file of credentials -> why not. ipv6: does this node have it?
-    deaf: why workers from before a reload cannot be reached, "" when they can.
+    master_socket_error: why workers from before a reload cannot be reached, "" when they can.
     moved: name of a node -> its addresses now, which the worker does not have. unresolved: other names for which it has no address.
     round_trip: the milliseconds that the config has to allow for one (``planner/round_trips.py``).
     """
@@ -81,7 +81,7 @@ class Actual:
     refused: Mapping[str, str] = field(default_factory=dict)
     certificates: Mapping[str, str] = field(default_factory=dict)
     ipv6: bool = False
-    deaf: str = ""
+    master_socket_error: str = ""
     moved: Mapping[str, str] = field(default_factory=dict)
     unresolved: Tuple[str, ...] = ()
     round_trip: int = 0

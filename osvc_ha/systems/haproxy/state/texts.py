@@ -51,11 +51,11 @@ class Front(NamedTuple):
         return self.name.startswith("-m end"), -len(self.name), self.name
 
 
-def may_share(one: str, other: str) -> bool:
+def may_share(item: str, other: str) -> bool:
     """Can the listeners of these two fragments have one port?"""
-    if WAITS not in one or WAITS not in other:
+    if WAITS not in item or WAITS not in other:
         return False
-    first, second = _front(one), _front(other)
+    first, second = _front(item), _front(other)
     return first.common == second.common and first.name != second.name and not (first.others and second.others)
 
 
@@ -113,14 +113,14 @@ def _frontend(fronts: Sequence[Front]) -> str:
     """The common frontend. Its limit is the highest that its listeners have."""
     first = fronts[0]
     lines = [f"{PORT}{first.port}", f"frontend port:{first.port}", *first.common]
-    if all(one.maxconn for one in fronts):
-        lines.append(f"{MAXCONN}{max(one.maxconn for one in fronts)}")
+    if all(frontend.maxconn for frontend in fronts):
+        lines.append(f"{MAXCONN}{max(frontend.maxconn for frontend in fronts)}")
     lines += [WAITS.strip("\n"), "    tcp-request content accept if { req.ssl_hello_type 1 }"]
-    others = [one for one in fronts if one.others]
+    others = [frontend for frontend in fronts if frontend.others]
     lines.append(OTHERS if others else "    tcp-request content reject")
-    for one in sorted(fronts, key=lambda front: front.rank):
-        lines += [_only(one.name, route) for route in one.routes if one.name]
-    lines += [route for one in others for route in one.routes]
+    for sharer in sorted(fronts, key=lambda front: front.rank):
+        lines += [_only(sharer.name, route) for route in sharer.routes if sharer.name]
+    lines += [route for frontend in others for route in frontend.routes]
     return "\n".join(lines) + "\n"
 
 

@@ -111,11 +111,11 @@ class Archive:
 
     def _described(self, raw: bytes) -> bytes:
         entry = _decoded(raw)
-        told = json.loads(entry.get("metadata") or "{}")
-        if not self._notes(entry.get("db", ""), entry.get("collection", ""), told.get("options") or {}):
+        reported = json.loads(entry.get("metadata") or "{}")
+        if not self._notes(entry.get("db", ""), entry.get("collection", ""), reported.get("options") or {}):
             return raw
-        told["options"]["validationLevel"] = "off"
-        return _encoded({**entry, "metadata": json.dumps(told)})
+        reported["options"]["validationLevel"] = "off"
+        return _encoded({**entry, "metadata": json.dumps(reported)})
 
     def _collection(self, part: Iterator[bytes]) -> Iterator[bytes]:
         raw = next(part, b"")
@@ -145,7 +145,7 @@ class Archive:
         if word == "collMod" and command.get("index", {}).keys() & {"prepareUnique", "unique", "forceNonUnique"}:
             self._obstacle = f"the uniqueness of an index of {database}.{what} was changed"
         if word == "applyOps":
-            yield {**entry, "o": {**command, word: [one for inner in what for one in self._entries(inner)]}}
+            yield {**entry, "o": {**command, word: [entry for inner in what for entry in self._entries(inner)]}}
         elif word in ("create", "collMod") and self._notes(database, what, command):
             yield {**entry, "o": {**command, "validationLevel": "off"}}
         else:

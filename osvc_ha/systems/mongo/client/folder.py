@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import Optional
 
-from osvc_ha.cluster.seedlist import seedlist_file, told_seedlist
+from osvc_ha.cluster.seedlist import parse_seedlist, seedlist_file
 from osvc_ha.host import Host
 from osvc_ha.machine import tuner
 from osvc_ha.machine.accounts import account, give
@@ -43,7 +43,7 @@ def disk(config: Config, name: str, others: Iterable[str], runs: bool, process: 
         has_data=any(name.startswith("WiredTiger") or name == "storage.bson" for name in host.names(Path(config.data))),
         secret_trouble=secret_trouble(config, host),
         log=_log_size(config),
-        told=told_seedlist(host.read(seedlist_file(Path(config.seedlists), config.path), lossy=True)),
+        reported=parse_seedlist(host.read(seedlist_file(Path(config.seedlists), config.path), lossy=True)),
         process=process,
         data_folder=_is_there(config.data, host),
     )

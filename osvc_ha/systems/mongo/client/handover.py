@@ -111,8 +111,8 @@ def wait_primary(config: Config, step: Step, host: Host) -> None:
 
     limit = config.election_timeout / 1000 + config.catch_up
     if not host.wait(elected, limit, POLL):
-        told = ", ".join(f"{node} names {name or 'none'}" for node, name in seen.items())
-        raise ApplyError(f"no new primary instead of {before} was elected within {limit:g} s ({told})")
+        reported = ", ".join(f"{node} names {name or 'none'}" for node, name in seen.items())
+        raise ApplyError(f"no new primary instead of {before} was elected within {limit:g} s ({reported})")
 
 
 def freeze(config: Config, step: Step, host: Host) -> None:

@@ -107,17 +107,17 @@ class Aside:
 
     def do(self, job: Callable[[], ResultT], seconds: float) -> ResultT:
         """What it returns, or the HaError that it raises; TimeoutError after so many seconds."""
-        told: queue.SimpleQueue[Tuple[Optional[ResultT], Optional[HaError]]] = queue.SimpleQueue()
+        reported: queue.SimpleQueue[Tuple[Optional[ResultT], Optional[HaError]]] = queue.SimpleQueue()
 
         def run() -> None:
             try:
-                told.put((job(), None))
+                reported.put((job(), None))
             except HaError as error:
-                told.put((None, error))
+                reported.put((None, error))
 
         self._jobs.put(run)
         try:
-            result, error = told.get(timeout=max(0.0, seconds))
+            result, error = reported.get(timeout=max(0.0, seconds))
         except queue.Empty as late:
             raise TimeoutError from late
         if error is not None:
@@ -152,18 +152,18 @@ _lock = threading.Lock()
 def take(peer: Peer) -> Optional[Kept]:
     """One that nobody else uses. One that has lost its server would wait half a second before it looks for it again, so it is closed."""
     with _lock:
-        spent = [one for one in _idle if time.monotonic() - one.made > OLDEST_SECONDS or not one.client.nodes]
-        _idle[:] = [one for one in _idle if not any(one is other for other in spent)]
-        found = next((_idle.pop(number) for number, one in enumerate(_idle) if one.peer == peer), None)
-    for one in spent:
-        threading.Thread(target=one.client.close, daemon=True).start()
+        spent = [pooled for pooled in _idle if time.monotonic() - pooled.made > OLDEST_SECONDS or not pooled.client.nodes]
+        _idle[:] = [pooled for pooled in _idle if not any(pooled is other for other in spent)]
+        found = next((_idle.pop(number) for number, pooled in enumerate(_idle) if pooled.peer == peer), None)
+    for closing in spent:
+        threading.Thread(target=closing.client.close, daemon=True).start()
     return found
 
 
-def give_back(one: Kept) -> None:
+def give_back(pooled: Kept) -> None:
     """After a conversation without trouble."""
     with _lock:
-        _idle.append(one)
+        _idle.append(pooled)
 
 
 # Does a mongod's port take connections? That also measures how far it is.
@@ -179,7 +179,7 @@ def unreached(peer: Peer, seconds: float = 0.5) -> Optional[Trouble]:
     """Why no connection gets there; None when one does."""
     aside = Aside()
     try:
-        knock(peer, aside, time.monotonic() + seconds)
+        probe(peer, aside, time.monotonic() + seconds)
     except Trouble as trouble:
         return trouble
     finally:
@@ -187,7 +187,7 @@ def unreached(peer: Peer, seconds: float = 0.5) -> Optional[Trouble]:
     return None
 
 
-def knock(peer: Peer, aside: Aside, give_up: float) -> None:
+def probe(peer: Peer, aside: Aside, give_up: float) -> None:
     """A connection, and its end; of several addresses the first that takes one. Trouble when there is none by then."""
     began = time.monotonic()
     try:
@@ -331,7 +331,7 @@ def session(peer: Peer, seconds: float = LOOK_SECONDS, login: bool = True) -> It
     give_up, aside, ends = time.monotonic() + seconds, Aside(), contextlib.ExitStack()
     try:
         # pymongo tries a refused port again and again until its deadline: one member down would make each look as long as that.
-        knock(peer, aside, give_up)
+        probe(peer, aside, give_up)
         if login and peer.username and peer.no_login:
             raise Trouble(Fault.LOGIN, f"{peer}: {peer.no_login}")
         give_up = distance.allow(give_up, TO_BEGIN, peer.host)
@@ -339,20 +339,20 @@ def session(peer: Peer, seconds: float = LOOK_SECONDS, login: bool = True) -> It
         old = take(peer) if keeps else None
         keeps = keeps and (login or old is not None or not peer.username)
         patience = distance.allow(LOOK_SECONDS, TO_BEGIN, peer.host) if keeps else max(0.05, give_up - time.monotonic())
-        one = old or Kept(peer, _client(peer, ends.enter_context(_place(peer)), patience, login, keeps), time.monotonic())
+        pooled = old or Kept(peer, _client(peer, ends.enter_context(_place(peer)), patience, login, keeps), time.monotonic())
     except Trouble:
         distance.note_silence(peer.host)
         aside.end(ends.close)
         raise
-    talk = Session(peer, one.client, aside, seconds, give_up, old is not None)
+    talk = Session(peer, pooled.client, aside, seconds, give_up, old is not None)
     try:
         yield talk
     finally:
         if keeps and not talk.broken:
-            give_back(one)
+            give_back(pooled)
         else:
             # That asks the server to forget our sessions, and waits for it.
-            ends.callback(one.client.close)
+            ends.callback(pooled.client.close)
         aside.end(ends.close)
 
 
@@ -417,10 +417,10 @@ def options_of(peer: Peer, seconds: float, login: bool) -> Mapping[str, Any]:
 def _trouble(peer: Peer, command: str, error: Exception) -> Trouble:
     from pymongo.errors import OperationFailure, ServerSelectionTimeoutError
 
-    said, told = f"{peer}: {command}: ", getattr(error, "details", None)
+    said, reported = f"{peer}: {command}: ", getattr(error, "details", None)
     # A primary that is none any more is an error of the connection there, and has the reply with it all the same.
-    if isinstance(error, OperationFailure) or (isinstance(told, Mapping) and told):
-        details = told if isinstance(told, Mapping) else {}
+    if isinstance(error, OperationFailure) or (isinstance(reported, Mapping) and reported):
+        details = reported if isinstance(reported, Mapping) else {}
         code = int(details.get("code") or getattr(error, "code", 0) or 0)
         words = str(details.get("errmsg") or error)
         return Trouble(Fault.LOGIN if code == AUTHENTICATION_FAILED else Fault.COMMAND, said + words, code)

@@ -104,7 +104,7 @@ def hellos(peers: Dict[str, Peer]) -> Dict[str, Mapping[str, Any]]:
     replies = ask(peers)
     known = [*(str(peer) for peer in peers.values()), *(str(reply.get("me", "")) for reply in replies.values())]
     for name in {str(reply.get("primary", "")) for reply in replies.values()} - {""}:
-        if not any(same_host(name, one) for one in known):
+        if not any(same_host(name, member) for member in known):
             host, _, port = name.rpartition(":")
             peers[name] = replace(next(iter(peers.values())), host=host.strip("[]"), port=int(port))
             replies.update(ask({name: peers[name]}))

@@ -50,16 +50,16 @@ def find_process(config: Config, host: Host) -> int:
     """
     file = str(configuration(config))
 
-    def ours(one: processes.Process) -> bool:
-        return one.has(file, "--config", "-f")
+    def ours(process: processes.Process) -> bool:
+        return process.has(file, "--config", "-f")
 
-    def beside_us(one: processes.Process) -> bool:
+    def beside_us(process: processes.Process) -> bool:
         # The mongod of a machine within this one has a file of that name, too. A container that somebody else runs may share ours.
-        return ours(one) and (not config.launch or processes.shares(one.pid, "mnt"))
+        return ours(process) and (not config.launch or processes.shares(process.pid, "mnt"))
 
     noted = processes.confirm(processes.pid_in(Path(config.directory) / "mongod.pid", host), ours, host)
     # Of a script and the mongod that it waits for, the latter.
-    return noted or max((one.pid for one in processes.search(beside_us, host)), default=0)
+    return noted or max((process.pid for process in processes.search(beside_us, host)), default=0)
 
 
 def launch(config: Config, step: Step, host: Host) -> None:

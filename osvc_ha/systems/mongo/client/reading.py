@@ -57,8 +57,8 @@ def look(config: Config, wanted: Desired, host: Host, parameters: bool = False) 
     views = _Views(config, host, names_of(hosts), parameters)
 
     def ask(node: str) -> None:
-        for told in views.own(node, peers[node]) if node == wanted.local else [views.other(node, peers[node])]:
-            found[node] = told
+        for reported in views.own(node, peers[node]) if node == wanted.local else [views.other(node, peers[node])]:
+            found[node] = reported
 
     preload("pymongo")
     now = host.now()

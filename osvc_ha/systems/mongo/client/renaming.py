@@ -48,15 +48,19 @@ def prepare(config: Config, pairs: Sequence[Tuple[str, str]], host: Host) -> Ren
     for one in new:
         if not one.document:
             raise UnsafePlan(f"{one.at} does not answer as a mongod with the set's data ({one.trouble}); nothing was changed")
-    base = max(new, key=lambda one: parse_config(one.document).stamp)
-    if len({parse_config(one.document).id for one in new}) > 1:
-        raise UnsafePlan(f"{' and '.join(one.at for one in new)} are of several replica sets; nothing was changed")
+    base = max(new, key=lambda member: parse_config(member.document).stamp)
+    if len({parse_config(member.document).id for member in new}) > 1:
+        raise UnsafePlan(f"{' and '.join(member.at for member in new)} are of several replica sets; nothing was changed")
     names = [member.host for member in parse_config(base.document).members]
-    there = [one for one in _all(config, names, host) if one.document and parse_config(one.document).id == parse_config(base.document).id]
+    there = [
+        member
+        for member in _all(config, names, host)
+        if member.document and parse_config(member.document).id == parse_config(base.document).id
+    ]
     _refuse_another(pairs, new, there)
-    head = next((one for one in (*new, *there) if one.leads), None)
+    head = next((member for member in (*new, *there) if member.leads), None)
     # Whoever has less would roll back what only the others have.
-    on = head or max((*new, *there), key=lambda one: one.last)
+    on = head or max((*new, *there), key=lambda member: member.last)
     lines = [f"{before} becomes {after}" for before, after in pairs]
     lines.append(
         f"{on.at} is the primary, and takes the change" if head else f"there is no primary: by force on {on.at}, which has the newest data"
@@ -67,7 +71,7 @@ def prepare(config: Config, pairs: Sequence[Tuple[str, str]], host: Host) -> Ren
 def _refuse_another(pairs: Sequence[Tuple[str, str]], new: Sequence[Found], there: Sequence[Found]) -> None:
     """Where the old name still leads to a mongod of the set, it has to be the very one that gets the new name."""
     for (before, after), found in zip(pairs, new):
-        other = next((one for one in there if one.at == before), None)
+        other = next((member for member in there if member.at == before), None)
         if other is not None and other.process != found.process and not is_loopback(before.rpartition(":")[0].strip("[]")):
             raise UnsafePlan(f"{before} answers, and is another mongod than {after}; stop the one whose data is to go; nothing was changed")
 
@@ -84,7 +88,7 @@ def rename(config: Config, wanted: Renaming, host: Host) -> str:
     names = [str(entry["host"]) for entry in made["members"]]
 
     def led() -> bool:
-        found.extend(one.at for one in _all(config, names, host) if one.leads)
+        found.extend(member.at for member in _all(config, names, host) if member.leads)
         return bool(found)
 
     host.wait(led, config.election_timeout / 1000 + CHANGE_SECONDS, POLL)

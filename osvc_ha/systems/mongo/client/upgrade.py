@@ -23,15 +23,15 @@ def versions(wanted: Desired, host: Host) -> Tuple[Peer, str, str]:
     with session(member_peer(config, wanted.member_at(wanted.local), host), ASK_SECONDS) as talk:
         members = talk.ask("replSetGetStatus")["members"]
         old = talk.ask("getParameter", featureCompatibilityVersion=1)["featureCompatibilityVersion"]["version"]
-    for one in members:
-        if one["stateStr"] not in ("PRIMARY", "SECONDARY", "ARBITER"):
-            raise UnsafePlan(f"{one['name']} is {one['stateStr']}; every member has to serve")
-        with session(member_peer(config, one["name"], host), ASK_SECONDS) as talk:
-            found[one["name"]] = ".".join(talk.ask("buildInfo")["version"].split(".")[:2])
+    for member in members:
+        if member["stateStr"] not in ("PRIMARY", "SECONDARY", "ARBITER"):
+            raise UnsafePlan(f"{member['name']} is {member['stateStr']}; every member has to serve")
+        with session(member_peer(config, member["name"], host), ASK_SECONDS) as talk:
+            found[member["name"]] = ".".join(talk.ask("buildInfo")["version"].split(".")[:2])
     if len(set(found.values())) > 1:
         versions = ", ".join(map(" runs ".join, found.items()))
         raise UnsafePlan(f"{versions}; install one version, and run `osvc-ha restart {config.path} --yes`")
-    head = max(members, key=lambda one: one["stateStr"] == "PRIMARY")["name"]
+    head = max(members, key=lambda member: member["stateStr"] == "PRIMARY")["name"]
     return member_peer(config, head, host), old, found[head]
 
 

@@ -64,11 +64,11 @@ def unheard(config: Config, cluster: Cluster, node: str, host: Host) -> Tuple[in
     This node's is one of them: its own follower asks.
     """
     wanted = desired(config, cluster, Verb.FOLLOW)
-    others = [one for one in wanted.scope if one not in (node, cluster.local)]
-    told = of_each(lambda other: _status(peer_at(config, wanted.member_at(other), host)), others).values()
-    deaf = sum(is_unheard(status, wanted.member_at(node), config.node_silence) for status in told)
-    members = max((len(status.get("members", ())) for status in told), default=0)
-    return 1 + deaf, members or len(wanted.scope)
+    others = [peer for peer in wanted.scope if peer not in (node, cluster.local)]
+    reported = of_each(lambda other: _status(peer_at(config, wanted.member_at(other), host)), others).values()
+    witnesses = sum(is_unheard(status, wanted.member_at(node), config.node_silence) for status in reported)
+    members = max((len(status.get("members", ())) for status in reported), default=0)
+    return 1 + witnesses, members or len(wanted.scope)
 
 
 def _status(peer: Peer) -> Mapping[str, Any]:
@@ -87,11 +87,11 @@ def is_unheard(status: Mapping[str, Any], silent: str, seconds: float) -> bool:
     quarter more. Of a member that it takes for down, mongod knows no state, and its ``lastHeartbeat`` is the last one that failed.
     """
     members: Sequence[Mapping[str, Any]] = status.get("members", ())
-    found = next((one for one in members if same_host(str(one.get("name", "")), silent)), None)
+    found = next((member for member in members if same_host(str(member.get("name", "")), silent)), None)
     if found is None:
         return False
-    told = ("lastHeartbeat", "lastHeartbeatRecv") if found.get("health") else ("lastHeartbeatRecv",)
-    last = max(float(found.get(name, 0.0)) for name in told)
+    reported = ("lastHeartbeat", "lastHeartbeatRecv") if found.get("health") else ("lastHeartbeatRecv",)
+    last = max(float(found.get(name, 0.0)) for name in reported)
     return float(status["date"]) - last >= max(seconds, 1.25 * float(status.get("heartbeatIntervalMillis", 2000)) / 1000)
 
 

@@ -61,9 +61,9 @@ def two_sets(actual: Actual, desired: Desired) -> str:
     ids = {view.config.id: view.node for view in of_set(actual, desired) if view.config is not None and view.config.id}
     if len(ids) < 2:
         return ""
-    told = " and ".join(f"{node} has {made}" for made, node in sorted(ids.items(), key=lambda item: desired.scope.index(item[1])))
+    reported = " and ".join(f"{node} has {made}" for made, node in sorted(ids.items(), key=lambda item: desired.scope.index(item[1])))
     return (
-        f"there are {len(ids)} replica sets named {desired.config.replica_set} ({told}); stop mongod where the data is not needed, "
+        f"there are {len(ids)} replica sets named {desired.config.replica_set} ({reported}); stop mongod where the data is not needed, "
         f"and empty {desired.config.data} there"
     )
 
@@ -168,10 +168,10 @@ def unready(actual: Actual, desired: Desired) -> str:
     if config is None or lost(actual, desired):
         return ""
     there = [presence(member, actual, desired) is Presence.THERE for member in config.voters]
-    told = ", ".join(_how(member, actual, desired) for member, ready in zip(config.voters, there) if not ready)
+    reported = ", ".join(_how(member, actual, desired) for member, ready in zip(config.voters, there) if not ready)
     return (
         f"{desired.config.replica_set} has no primary yet: {sum(there)} of {len(config.voters)} voting members are ready and "
-        f"{config.majority} are needed ({told})"
+        f"{config.majority} are needed ({reported})"
     )
 
 

@@ -111,10 +111,10 @@ def unmounted(config: Config, owner: Object) -> str:
     if config.launch:
         return ""
     for rid, section in owner.config.items():
-        told = filled(" ".join(value for key, value in section.items() if key.partition("@")[0] in TOLD_IN), owner)
-        places = [PurePosixPath(place) for place in (*BY_COLON.findall(told), *BY_NAME.findall(told))]
+        reported = filled(" ".join(value for key, value in section.items() if key.partition("@")[0] in TOLD_IN), owner)
+        places = [PurePosixPath(place) for place in (*BY_COLON.findall(reported), *BY_NAME.findall(reported))]
         # A reference that only the agent can resolve may stand for any path.
-        if not rid.startswith(CONTAINER) or PurePosixPath(config.directory) not in places or "{" in told:
+        if not rid.startswith(CONTAINER) or PurePosixPath(config.directory) not in places or "{" in reported:
             continue
         for keyword, file in _files(config):
             if not any(place == file or place in file.parents for place in places):

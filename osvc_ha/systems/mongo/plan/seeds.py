@@ -23,11 +23,11 @@ def seedlist(actual: Actual, desired: Desired, name: str = "") -> Seedlist:
     It has no members while no configuration is in force: the writer of the records then keeps the last ones.
     """
     config = configuration(actual, desired)
-    told = actual.disk.told.members if actual.disk.told is not None else ()
+    reported = actual.disk.reported.members if actual.disk.reported is not None else ()
     seeds = (
         _split(member.host)
         for member in (config.members if config is not None else ())
-        if member.visible and _stays(member, actual, desired) and (well(member, actual, desired) or _split(member.host) in told)
+        if member.visible and _stays(member, actual, desired) and (well(member, actual, desired) or _split(member.host) in reported)
     )
     return Seedlist(
         name=name,
@@ -47,7 +47,7 @@ def tell(actual: Actual, desired: Desired) -> Plan:
     """Write the file with the members, when it differs."""
     seeds = seedlist(actual, desired)
     unclear = problems.refusal(actual, desired) or problems.leaderless(actual, desired)
-    if not seeds.members or seeds == actual.disk.told or unclear:
+    if not seeds.members or seeds == actual.disk.reported or unclear:
         return ()
     why = f"publish the members for clients: {' '.join(host for host, _ in seeds.members)}"
     return (Step("tell", desired.config.path, why, payload=render_seedlist(seeds), needs=Follows.MEMBERSHIP),)

@@ -45,7 +45,7 @@ def _costs(actual: Actual, desired: Desired) -> str:
     config, mine = configuration(actual, desired), member_of(desired.local, actual, desired)
     if config is None or mine is None or not mine.votes or not desired.staying or not keeps_majority(config, actual, desired):
         return ""
-    left = [where(one, actual, desired) for one in config.voters if well(one, actual, desired)]
+    left = [where(member, actual, desired) for member in config.voters if well(member, actual, desired)]
     left = [place for place in left if place in desired.staying or place not in desired.scope]
     if len(left) >= config.majority:
         return ""

@@ -95,10 +95,10 @@ def _unfit(member: Member, actual: Actual, desired: Desired) -> str:
         return f"{place} can never be primary"
     if place in desired.lost:
         return f"the node {place} is silent"
-    own, told = actual.views.get(place), reports(place, actual, desired)
+    own, reported = actual.views.get(place), reports(place, actual, desired)
     if own is not None and not own.answers:
         return f"mongod on {place} {own.health.words}"
-    state = own.state if own is not None else next((peer.state for peer in told if peer.healthy), "")
+    state = own.state if own is not None else next((peer.state for peer in reported if peer.healthy), "")
     if state != "SECONDARY":
         return f"{place} is {state or 'not reached'}"
     if place in desired.scope and place not in desired.staying and (place != desired.local or desired.leaving):

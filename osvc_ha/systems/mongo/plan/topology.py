@@ -83,8 +83,8 @@ def committed(actual: Actual, desired: Desired) -> bool:
     config, head = configuration(actual, desired), primary(actual, desired)
     if config is None or not head:
         return False
-    told = actual.views[head].committed if head in actual.views else config.term >= 0
-    return told or (config.term < 0 and _installed(config, actual, desired) >= config.majority)
+    reported = actual.views[head].committed if head in actual.views else config.term >= 0
+    return reported or (config.term < 0 and _installed(config, actual, desired) >= config.majority)
 
 
 def _installed(config: SetConfig, actual: Actual, desired: Desired) -> int:
@@ -142,10 +142,10 @@ def seen_by_primary(place: str, actual: Actual, desired: Desired) -> Optional[Pe
     None for the primary itself, and while there is no primary.
     """
     head = primary(actual, desired)
-    told = reports(place, actual, desired) if head else ()
+    reported = reports(place, actual, desired) if head else ()
     if head in actual.views:
-        told = tuple(peer for peer in actual.views[head].peers if peer.where == place)
-    return max(told, key=lambda peer: (peer.healthy, -peer.silent_for, peer.optime), default=None)
+        reported = tuple(peer for peer in actual.views[head].peers if peer.where == place)
+    return max(reported, key=lambda peer: (peer.healthy, -peer.silent_for, peer.optime), default=None)
 
 
 def unheard(place: str, actual: Actual, desired: Desired) -> Optional[Peer]:
@@ -154,10 +154,10 @@ def unheard(place: str, actual: Actual, desired: Desired) -> Optional[Peer]:
     Not only the primary's: after a jump of its clock, one node would take the member for gone too early. A node that has just started and
     never reached it knows less than one that did.
     """
-    told = reports(place, actual, desired)
-    if any(peer.healthy for peer in told):
+    reported = reports(place, actual, desired)
+    if any(peer.healthy for peer in reported):
         return None
-    return min([peer for peer in told if peer.heard] or told, key=lambda peer: peer.silent_for, default=None)
+    return min([peer for peer in reported if peer.heard] or reported, key=lambda peer: peer.silent_for, default=None)
 
 
 def well(member: Member, actual: Actual, desired: Desired) -> bool:
@@ -205,7 +205,7 @@ def lag(place: str, actual: Actual, desired: Desired) -> Optional[float]:
     Both times come from the primary's clock, which stamps each operation. An idle primary writes one every 10 s.
     """
     head = primary(actual, desired)
-    first, theirs = (_optime(one, actual, desired) for one in (head, place))
+    first, theirs = (_optime(node, actual, desired) for node in (head, place))
     return max(0.0, first - theirs) if head and first and theirs else None
 
 
@@ -226,10 +226,12 @@ def caught_up(place: str, seconds: float, actual: Actual, desired: Desired) -> b
 
 def without(config: SetConfig, host: str) -> SetConfig:
     """The configuration after that member's removal."""
-    return replace(config, version=config.version + 1, members=tuple(one for one in config.members if not same_host(one.host, host)))
+    return replace(
+        config, version=config.version + 1, members=tuple(member for member in config.members if not same_host(member.host, host))
+    )
 
 
 def with_votes(config: SetConfig, host: str, votes: int, priority: float) -> SetConfig:
     """The configuration after that member got or lost its vote."""
-    members = (replace(one, votes=votes, priority=priority) if same_host(one.host, host) else one for one in config.members)
+    members = (replace(member, votes=votes, priority=priority) if same_host(member.host, host) else member for member in config.members)
     return replace(config, version=config.version + 1, members=tuple(members))

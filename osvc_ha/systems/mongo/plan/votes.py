@@ -48,7 +48,7 @@ def wants_vote(node: str, config: SetConfig, actual: Actual, desired: Desired) -
     if not mine or mine[0].votes or not mine[0].ours:
         return False
     ready = candidates(config, actual, desired)
-    turn = tuple(one for one in desired.scope if one in ready or one == node)
+    turn = tuple(name for name in desired.scope if name in ready or name == node)
     return node in turn[: wanted_votes(len(config.voters), len(turn)) - len(config.voters)]
 
 
@@ -85,15 +85,15 @@ def _place(member: Member, actual: Actual, desired: Desired) -> int:
 
 
 def _voting(node: str, config: SetConfig, actual: Actual, desired: Desired) -> SetConfig:
-    member = next(one for one in config.members if where(one, actual, desired) == node)
+    member = next(member for member in config.members if where(member, actual, desired) == node)
     return with_votes(config, member.host, 1, desired.priority(node))
 
 
 def vote(node: str, config: SetConfig, actual: Actual, desired: Desired) -> Step:
     """The reconfig that gives a node's member its vote and its priority."""
-    member = next(one for one in config.members if where(one, actual, desired) == node)
+    member = next(member for member in config.members if where(member, actual, desired) == node)
     priority = desired.priority(node)
-    later = " in a second change, as MongoDB demands beside an arbiter" if any(one.arbiter for one in config.members) else ""
+    later = " in a second change, as MongoDB demands beside an arbiter" if any(member.arbiter for member in config.members) else ""
     why = f"{node} has the data and gets its vote, and priority {priority}{later}"
     after = with_votes(config, member.host, 1, priority)
     return reconfig("vote", node, why, Change("vote", member.host, ((member.host, priority),)), desired, config, after, actual)
@@ -108,7 +108,7 @@ def priorities(config: SetConfig, nodes: Tuple[str, ...], actual: Actual, desire
             wrong.append((member.host, desired.priority(place)))
     if not wrong:
         return None
-    told = ", ".join(f"{host} {priority}" for host, priority in wrong)
+    reported = ", ".join(f"{host} {priority}" for host, priority in wrong)
     change = Change("priority", wrong[0][0], tuple(wrong))
-    why = f"priorities {'follow the order of the scope' if desired.config.prefer_first else 'are equal'}: {told}"
+    why = f"priorities {'follow the order of the scope' if desired.config.prefer_first else 'are equal'}: {reported}"
     return reconfig("priority", desired.config.replica_set, why, change, desired, config, config, actual)

@@ -131,7 +131,7 @@ class Disk:
     """What this node's directory has. has_data: data files, so a mongod ran there before.
 
     config: mongod.conf exists and is what ``render_mongod`` makes of the current keywords.
-    told: the members that this node published last, None if it has not: see ``osvc_ha.cluster.seedlist``.
+    reported: the members that this node published last, None if it has not: see ``osvc_ha.cluster.seedlist``.
     log: size of mongod.log in bytes, None if it is missing: it was renamed, and mongod has not opened a new one yet.
     secret_trouble: why the keyfile, the password file or the certificate's key must not be used (missing, open to others), or "".
     process: a mongod runs in the directory, although its port is closed: it still reads its journal, or is about to end.
@@ -142,7 +142,7 @@ class Disk:
     config: bool = False
     has_data: bool = False
     secret_trouble: str = ""
-    told: Optional[Seedlist] = None
+    reported: Optional[Seedlist] = None
     log: Optional[int] = 0
     process: bool = False
     taken: str = ""

@@ -41,8 +41,8 @@ class Change:
 
         ``add h:1=1795971431``, ``vote h:1=99``, ``priority h:1=99 i:1=98``, ``remove h:1``."""
         numbers = ((self.host, self.now),) if self.now else self.priorities
-        told = [f"{host}={number}" for host, number in numbers]
-        return " ".join([self.do, *(told or [self.host])])
+        reported = [f"{host}={number}" for host, number in numbers]
+        return " ".join([self.do, *(reported or [self.host])])
 
     @staticmethod
     def parse(text: str) -> Change:
@@ -203,7 +203,7 @@ def renamed(document: Mapping[str, object], pairs: Pairs) -> Document:
             raise UnsafePlan(f"{before} is not a member of {old.name}; its members are {members}; nothing was changed")
         if old.at(after) is not None:
             raise UnsafePlan(f"{after} is already a member of {old.name}, besides {before}; nothing was changed")
-        entry = next(one for one in entries if same_host(one["host"], before))
+        entry = next(entry for entry in entries if same_host(entry["host"], before))
         entry["host"] = after
         if not managed and not member.special:
             entry["tags"] = {**entry.get("tags", {}), MARK: "member"}

@@ -57,8 +57,8 @@ class Member:
     @property
     def added(self) -> float:
         """When osvc_ha added it, in seconds since the epoch; 0 if unknown."""
-        told = dict(self.tags).get(ADDED, "")
-        return float(told) if told.isascii() and told.isdigit() else 0.0
+        reported = dict(self.tags).get(ADDED, "")
+        return float(reported) if reported.isascii() and reported.isdigit() else 0.0
 
     @property
     def electable(self) -> bool:
@@ -120,9 +120,9 @@ class SetConfig:
         return "1" if arbiters and len(self.voters) - arbiters <= self.majority else "majority"
 
 
-def same_host(one: str, other: str) -> bool:
+def same_host(first: str, other: str) -> bool:
     """Are these the same host:port? Case, a final dot of the name, and the spelling of an IPv6 address do not matter."""
-    return spelled(one) == spelled(other)
+    return spelled(first) == spelled(other)
 
 
 @lru_cache(maxsize=1024)

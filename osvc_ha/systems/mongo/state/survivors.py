@@ -50,20 +50,22 @@ class Remains:
     @property
     def named(self) -> Tuple[Report, ...]:
         """The survivors' reports."""
-        return tuple(one for one in self.reports if self.survives(one.host))
+        return tuple(report for report in self.reports if self.survives(report.host))
 
     @property
     def base(self) -> Report:
         """The survivor with the newest configuration."""
-        return max((one for one in self.named if one.config), key=lambda one: one.config.stamp if one.config else (-1, -1))
+        return max(
+            (report for report in self.named if report.config), key=lambda report: report.config.stamp if report.config else (-1, -1)
+        )
 
     def survives(self, host: str) -> bool:
         """Is that member one of the survivors?"""
-        return any(same_host(host, one) for one in self.survivors)
+        return any(same_host(host, survivor) for survivor in self.survivors)
 
     def report(self, host: str) -> Optional[Report]:
         """The report of that member."""
-        return next((one for one in self.reports if same_host(one.host, host)), None)
+        return next((report for report in self.reports if same_host(report.host, host)), None)
 
 
 def refusal(remains: Remains) -> str:
@@ -79,23 +81,23 @@ def _refusals(remains: Remains) -> Iterator[str]:
         if found is None or found.trouble or found.config is None:
             words = found.trouble if found is not None else ""
             yield f"{host} does not answer as a member ({words or 'it is in no replica set'}), so it cannot be a survivor"
-    ids = {one.config.id for one in remains.named if one.config}
+    ids = {report.config.id for report in remains.named if report.config}
     if len(ids) > 1:
         yield f"the survivors belong to {len(ids)} replica sets ({', '.join(sorted(ids))}); name the survivors of one set"
     config = remains.base.config
     assert config is not None
     for host in remains.survivors:
         if config.at(host) is None:
-            yield f"{host} is not a member of {config.name}; its members are {' '.join(one.host for one in config.members)}"
+            yield f"{host} is not a member of {config.name}; its members are {' '.join(member.host for member in config.members)}"
     yield _no_need(config, remains)
     yield _not_freshest(config, remains)
 
 
 def _no_need(config: SetConfig, remains: Remains) -> str:
-    head = next((one.host for one in remains.reports if one.state == "PRIMARY"), "")
+    head = next((report.host for report in remains.reports if report.state == "PRIMARY"), "")
     if head:
         return f"{head} is the primary, so the set has its majority; to remove a member, unprovision its instance"
-    there = [member.host for member in config.voters if (one := remains.report(member.host)) and one.there]
+    there = [member.host for member in config.voters if (other := remains.report(member.host)) and other.there]
     if len(there) >= config.majority:
         return (
             f"{len(there)} of {len(config.voters)} voting members answer ({' '.join(there)}), and {config.majority} are a majority, which "
@@ -106,21 +108,21 @@ def _no_need(config: SetConfig, remains: Remains) -> str:
 
 def _not_freshest(config: SetConfig, remains: Remains) -> str:
     """A member votes for no candidate with older data, and the writes that only it has would be rolled back. So the newest data leads."""
-    newest = max(one.optime for one in remains.reports)
-    holders = [one for one in remains.reports if one.optime == newest]
-    if not any(remains.survives(one.host) for one in holders):
+    newest = max(report.optime for report in remains.reports)
+    holders = [report for report in remains.reports if report.optime == newest]
+    if not any(remains.survives(report.host) for report in holders):
         return f"{holders[0].host} has newer data than every survivor; name it as a survivor too, or stop it if that data is not needed"
     if not _leader(config, remains):
-        told = ", ".join(f"{one.host} ({one.state or 'unknown'})" for one in holders)
-        return f"no survivor with the newest data can be primary: {told}"
+        reported = ", ".join(f"{report.host} ({report.state or 'unknown'})" for report in holders)
+        return f"no survivor with the newest data can be primary: {reported}"
     return ""
 
 
 def _leader(config: SetConfig, remains: Remains) -> str:
-    newest = max(one.optime for one in remains.reports)
-    fit = [one for one in remains.named if one.optime == newest and one.state in HAS_DATA and _may_lead(config.at(one.host))]
+    newest = max(report.optime for report in remains.reports)
+    fit = [report for report in remains.named if report.optime == newest and report.state in HAS_DATA and _may_lead(config.at(report.host))]
     # Among equals the one that would win an election.
-    return max(fit, key=lambda one: _priority(config.at(one.host))).host if fit else ""
+    return max(fit, key=lambda report: _priority(config.at(report.host))).host if fit else ""
 
 
 def _may_lead(member: Optional[Member]) -> bool:
@@ -164,4 +166,4 @@ def forced(remains: Remains) -> Document:
 def dropped(remains: Remains) -> Tuple[str, ...]:
     """The members that the forced configuration removes."""
     config = remains.base.config
-    return tuple(one.host for one in config.members if not remains.survives(one.host)) if config is not None else ()
+    return tuple(member.host for member in config.members if not remains.survives(member.host)) if config is not None else ()

@@ -42,12 +42,12 @@ def survey(config: Config, cluster: Cluster, host: Host) -> Survey:
         if answer is None or not there or not (answer.primary or answer.bystander or node in leader.streaming):
             return Survey(actual, {}, f"{node} does not follow the leader")
         values = own if node == wanted.local else shared
-        found.due[node] = [one for one in differences(values, server.in_force) if one.cause == RESTART]
-        for one in found.due[node]:
+        found.due[node] = [difference for difference in differences(values, server.in_force) if difference.cause == RESTART]
+        for change in found.due[node]:
             # Patroni writes the leader's higher value into the files of a replica that it starts.
-            kept = one.lowered and not answer.primary and answer.pending_restart
-            if one.name in values and not kept and not there[one.name].equal(one.wants, there[one.name].filed):
-                found = found._replace(behind=f"Patroni on {node} has not taken the new {one.name}")
+            kept = change.lowered and not answer.primary and answer.pending_restart
+            if change.name in values and not kept and not there[change.name].equal(change.wants, there[change.name].filed):
+                found = found._replace(behind=f"Patroni on {node} has not taken the new {change.name}")
     return found
 
 
@@ -68,7 +68,7 @@ def restart(config: Config, cluster: Cluster, nodes: List[str], host: Host, repo
         found = _await(config, cluster, host)
         if found.actual.stored.leader != leader:
             raise ApplyError(f"{found.actual.stored.leader} has taken over from {leader}; repeat this command")
-    left = [f"on {node} {one}" for node, due in sorted(_await(config, cluster, host).due.items()) for one in due]
+    left = [f"on {node} {difference}" for node, due in sorted(_await(config, cluster, host).due.items()) for difference in due]
     if left:
         raise ApplyError(f"after the restarts, {'; '.join(left)}; {config.file(LOG)} there says why")
 
@@ -84,7 +84,9 @@ def _await(config: Config, cluster: Cluster, host: Host) -> Survey:
         if found.trouble or found.behind:
             return f"{found.trouble}; see the status of {config.path}" if found.trouble else f"{found.behind}; {SAME}"
         reached.append(found.actual.answers[found.actual.stored.leader].lsn)
-        slow = [node for node, one in found.actual.answers.items() if one.lsn < reached[0] and any(due.lowered for due in found.due[node])]
+        slow = [
+            node for node, answer in found.actual.answers.items() if answer.lsn < reached[0] and any(due.lowered for due in found.due[node])
+        ]
         return f"{slow[0]} lags behind the leader; repeat this command later" if slow else ""
 
     if not host.wait(lambda: not trouble(), config.ready_timeout, 0.2) and (why := trouble()):

@@ -31,8 +31,8 @@ WAL_SECONDS = "15"
 
 def read_control(config: Config, data: Path, host: Host) -> Dict[str, str]:
     """The control file of a data directory, in the words of pg_controldata; {} when it has none."""
-    told = host.run([f"{config.programs}/pg_controldata", str(data)], env=plain_environment("")).out
-    return {key: value.strip() for key, _, value in (line.partition(":") for line in told.splitlines())}
+    reported = host.run([f"{config.programs}/pg_controldata", str(data)], env=plain_environment("")).out
+    return {key: value.strip() for key, _, value in (line.partition(":") for line in reported.splitlines())}
 
 
 def read_position(config: Config, exactly: bool, host: Host) -> Position:
@@ -112,7 +112,7 @@ def _taken(desired: Desired, host: Host) -> str:
     """Debian's own cluster listens on loopback only, but it has the socket."""
     config = desired.config
     owner = processes.pid_in(Path(config.socket_dir, f".s.PGSQL.{config.port}.lock"), host)
-    if not processes.confirm(owner, lambda one: "postgres" in one.argv[0], host) and host.bindable(
+    if not processes.confirm(owner, lambda process: "postgres" in process.argv[0], host) and host.bindable(
         desired.addresses[desired.local], config.port
     ):
         return ""

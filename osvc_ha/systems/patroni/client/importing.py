@@ -66,7 +66,7 @@ def _copy(source: Path, data: Path, host: Host) -> None:
             return [name for name in names if name not in templates]
         with_files = not (parts and parts[0] in EMPTY)
         paths = (Path(folder, name) for name in names)
-        return [one.name for one in paths if not (one.is_dir() or (with_files and one.is_file() and one.name != "postmaster.pid"))]
+        return [path.name for path in paths if not (path.is_dir() or (with_files and path.is_file() and path.name != "postmaster.pid"))]
 
     shutil.copytree(source, data, ignore=left_out, copy_function=shutil.copyfile, dirs_exist_ok=True)
     data.chmod(0o700)
@@ -161,9 +161,9 @@ def _room(config: Config, source: Path, host: Host) -> List[str]:
     for link in (source / name for name in host.names(source)):
         if link.is_symlink() and not link.exists():
             raise ConfigError(f"{link}: is a link to {os.readlink(link)}, which this node does not have; mount it there")
-    told = host.run(["du", "-sLk", str(source)], SINGLE_SECONDS).out.partition("\t")[0]
-    folder = next(one for one in config.file(DATA).parents if one.is_dir())
-    size, free = int(told or 0) >> 10, shutil.disk_usage(folder).free >> 20
+    reported = host.run(["du", "-sLk", str(source)], SINGLE_SECONDS).out.partition("\t")[0]
+    folder = next(path for path in config.file(DATA).parents if path.is_dir())
+    size, free = int(reported or 0) >> 10, shutil.disk_usage(folder).free >> 20
     return [f"the copy needs {size} MB, and {folder} has {free} MB free; make room, or set the keyword directory"] if size > free else []
 
 
@@ -208,7 +208,7 @@ def _within(file: Path, source: Path, data: Path) -> Path:
 
 def _open(config: Config, given: Given, data: Path, file: Path, host: Host, *more: str) -> Opened:
     """Set the passwords in a copy, and read its settings."""
-    options = (f"--{one}" for one in (f"data_directory={data}", f"config_file={file}", "exit_on_error=on", *QUIET, *more))
+    options = (f"--{setting}" for setting in (f"data_directory={data}", f"config_file={file}", "exit_on_error=on", *QUIET, *more))
     argv = [*run_as(config.user), f"{config.programs}/postgres", "--single", "-D", str(data), *options, "template1"]
     statements = STATEMENTS.format(replicator=REPLICATOR, role=config.role, password=_quoted(given.password))
     done = host.run(argv, SINGLE_SECONDS, statements, plain_environment(config.user))

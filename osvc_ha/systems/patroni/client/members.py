@@ -49,16 +49,22 @@ def ask(desired: Desired, given: Given, node: str) -> Union[Answer, ObserveError
     """What a node's Patroni says, or why it says nothing. One of another cluster on the same port does not count."""
     try:
         # /patroni says the same, but tries a dead PostgreSQL for a second first.
-        _, told = _api(desired, given, node).call("GET", "/health")
+        _, reported = _api(desired, given, node).call("GET", "/health")
     except ObserveError as error:
         return error
-    return parse_answer(told) if told.get("patroni", {}).get("scope") == desired.config.scope else ObserveError("another program answers")
+    return (
+        parse_answer(reported)
+        if reported.get("patroni", {}).get("scope") == desired.config.scope
+        else ObserveError("another program answers")
+    )
 
 
 def ask_all(desired: Desired, given: Given) -> Tuple[Dict[str, Answer], Tuple[str, ...]]:
     """The answers, and the nodes where nothing listens."""
-    told = of_each(lambda node: ask(desired, given, node), desired.asked).items()
-    return {node: one for node, one in told if isinstance(one, Answer)}, tuple(node for node, one in told if isinstance(one, Closed))
+    reported = of_each(lambda node: ask(desired, given, node), desired.asked).items()
+    return {node: answer for node, answer in reported if isinstance(answer, Answer)}, tuple(
+        node for node, answer in reported if isinstance(answer, Closed)
+    )
 
 
 def login(config: Config, host: Host) -> Login:
@@ -70,17 +76,17 @@ def ask_server(desired: Desired, node: str, host: Host) -> Server:
     """A node's PostgreSQL, by the way that clients take. One that cannot tell its settings serves all the same."""
     both = f"{QUESTION};\n\\set ON_ERROR_STOP off\n{parameters.QUESTION}"
     try:
-        told, _, row = login(desired.config, host).ask(desired.addresses[node], desired.config.port, both, host).partition("\n")
+        reported, _, row = login(desired.config, host).ask(desired.addresses[node], desired.config.port, both, host).partition("\n")
     except HaError as error:
         return Server(f"PostgreSQL takes no login with password_file: {error}")
-    writable, unarchived, overdue, archived = told.split("|")
+    writable, unarchived, overdue, archived = reported.split("|")
     server = Server("", True, unarchived, overdue, archived) if writable == "t" else Server("")
     return server._replace(in_force=parameters.in_force_of(row))
 
 
 def others(desired: Desired, answers: Mapping[str, Answer], host: Host) -> Dict[str, InForce]:
     """What the other members run with."""
-    running = [node for node, one in answers.items() if node != desired.local and one.state == "running"]
+    running = [node for node, answer in answers.items() if node != desired.local and answer.state == "running"]
     return of_each(lambda node: ask_server(desired, node, host).in_force, running)
 
 
@@ -156,12 +162,12 @@ def unheard(config: Config, cluster: Cluster, node: str, host: Host) -> Tuple[in
     """How many replicas get nothing from a leader, and how many members there are."""
     wanted = desired(config, cluster, Verb.FOLLOW)
 
-    def is_deaf(other: str) -> bool:
+    def hears_nothing(other: str) -> bool:
         with suppress(HaError):
             return login(config, host).ask(wanted.addresses[other], config.port, DEAF, host) == "t"
         return False
 
-    return sum(of_each(is_deaf, set(wanted.asked) - {node}).values()), len(wanted.scope)
+    return sum(of_each(hears_nothing, set(wanted.asked) - {node}).values()), len(wanted.scope)
 
 
 def elections(config: Config, cluster: Cluster, host: Host, heard: str) -> str:

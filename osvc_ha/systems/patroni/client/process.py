@@ -39,19 +39,21 @@ def program(config: Config) -> str:
 def find(config: Config, host: Host) -> int:
     """Patroni's pid; 0 when it does not run. An editor has the same file on its command line, and for a moment so has a child."""
     names, file = {"patroni", Path(config.patroni).name}, str(config.file(YML))
-    found = processes.search(lambda one: one.argv[-1] == file and len(one.argv) > 1 and Path(one.argv[-2]).name in names, host)
-    return next((one.pid for one in found if processes.parent_of(one.pid) not in (0, *(other.pid for other in found))), 0)
+    found = processes.search(
+        lambda process: process.argv[-1] == file and len(process.argv) > 1 and Path(process.argv[-2]).name in names, host
+    )
+    return next((process.pid for process in found if processes.parent_of(process.pid) not in (0, *(other.pid for other in found))), 0)
 
 
 def postmaster(config: Config, host: Host) -> int:
     """The pid of the server of our data; 0 when it does not run."""
     noted = processes.pid_in(config.file(DATA) / "postmaster.pid", host)
-    return processes.confirm(noted, lambda one: _works_on_data(config, one), host)
+    return processes.confirm(noted, lambda process: _works_on_data(config, process), host)
 
 
-def _works_on_data(config: Config, one: processes.Process) -> bool:
+def _works_on_data(config: Config, process: processes.Process) -> bool:
     with suppress(OSError):
-        return str(config.file(DATA)) in one.argv or os.readlink(f"/proc/{one.pid}/cwd") == os.path.realpath(config.file(DATA))
+        return str(config.file(DATA)) in process.argv or os.readlink(f"/proc/{process.pid}/cwd") == os.path.realpath(config.file(DATA))
     return False
 
 
@@ -100,7 +102,7 @@ def end_postgres(config: Config, seconds: float, host: Host) -> None:
     """What a dead, hung or paused Patroni leaves running. seconds: for a fast shutdown."""
 
     def left() -> List[int]:
-        return [one.pid for one in processes.search(lambda one: _works_on_data(config, one), host, ("postgres",))]
+        return [other.pid for other in processes.search(lambda process: _works_on_data(config, process), host, ("postgres",))]
 
     server = postmaster(config, host)
     end("PostgreSQL", lambda: [server] if host.alive(server) else [], host, (signal.SIGINT, seconds), (signal.SIGQUIT, KILL_SECONDS))

@@ -56,32 +56,34 @@ class Stanza:
 
     def __init__(self, config: Config, host: Host) -> None:
         self.name, self._config, self._host = config.stanza, config, host
-        self._told = self._info()
+        self._seedlists = self._info()
         # pgBackRest ends well also when it cannot reach a repository.
-        broken = [one["status"]["message"] for one in self._told.get("repo", ()) if one["status"]["code"] == 99]
+        broken = [repo["status"]["message"] for repo in self._seedlists.get("repo", ()) if repo["status"]["code"] == 99]
         if broken:
             raise ApplyError(f"pgbackrest info: {broken[0].splitlines()[0]}")
-        self.backups = archive.backups_in(self._told)
+        self.backups = archive.backups_in(self._seedlists)
 
     @property
     def is_used(self) -> bool:
         """Does it have any backup or WAL?"""
-        return bool(self.backups) or any(one.get("max") for one in self._told.get("archive", ()))
+        return bool(self.backups) or any(archive.get("max") for archive in self._seedlists.get("archive", ()))
 
     @cached_property
     def sizes(self) -> Dict[str, int]:
         """The label of each backup -> the bytes of its database."""
-        return {one["label"]: one["info"]["size"] for one in self._told.get("backup", ())}
+        return {backup["label"]: backup["info"]["size"] for backup in self._seedlists.get("backup", ())}
 
     @cached_property
     def owner(self) -> str:
         """The service that took the newest backup; "" when that does not say."""
         backups = self._info(f"--set={self.backups[-1].label}")["backup"] if self.backups else ()
-        return next((str((one.get("annotation") or {}).get(OWNER, "")) for one in backups if one["label"] == self.backups[-1].label), "")
+        return next(
+            (str((backup.get("annotation") or {}).get(OWNER, "")) for backup in backups if backup["label"] == self.backups[-1].label), ""
+        )
 
     def timelines(self, system: str) -> List[Timeline]:
         """Of this database. One that began before WAL was archived has no history file."""
-        found = {one.timeline: Timeline(one.timeline) for one in self.backups if one.system == system}
+        found = {backup.timeline: Timeline(backup.timeline) for backup in self.backups if backup.system == system}
         for repository, folder in self._archives(system):
             for name, entry in sorted(self._list(repository, folder).items(), reverse=True):
                 if HISTORY.match(name):
@@ -100,12 +102,12 @@ class Stanza:
                 if SEGMENT.match(f"{name}00000000") and name[:8] in line and name >= backup.first[:16]:
                     # A checksum follows the name. A file that is still being written ends in .tmp.
                     names = self._list(repository, f"{folder}/{name}")
-                    found |= {one[:24] for one in names if one[24:25] == "-" and not one.endswith(".tmp")}
+                    found |= {name[:24] for name in names if name[24:25] == "-" and not name.endswith(".tmp")}
         return found
 
     def _archives(self, system: str) -> List[Tuple[str, str]]:
-        own = (one for one in self._told.get("archive", ()) if archive.system_of(self._told, one) == system)
-        return [(f"--repo={one['database'].get('repo-key', 1)}", f"archive/{self.name}/{one['id']}") for one in own]
+        own = (item for item in self._seedlists.get("archive", ()) if archive.system_of(self._seedlists, item) == system)
+        return [(f"--repo={archive['database'].get('repo-key', 1)}", f"archive/{self.name}/{archive['id']}") for archive in own]
 
     def _list(self, repository: str, folder: str) -> Dict[str, Any]:
         return dict(self._json("repo-ls", repository, folder))
@@ -135,7 +137,7 @@ def check(desired: Desired, number: int, archived: str, host: Host) -> Checked:
 def _gap(stanza: Stanza, timeline: Timeline, archived: Sequence[str]) -> str:
     if not stanza.backups:
         return ""
-    backup = archive.base_of([one for one in stanza.backups if one.system == stanza.backups[-1].system], timeline)
+    backup = archive.base_of([backup for backup in stanza.backups if backup.system == stanza.backups[-1].system], timeline)
     if backup is None:
         return f"no base backup leads to timeline {timeline.number}, so a restore would not have the latest commits"
     there = stanza.files(backup, timeline)
@@ -188,15 +190,15 @@ def source_stanza(name: str, take_over: bool, actual: Actual, desired: Desired, 
 def choose(stanza: Stanza, time: Optional[datetime], number: Optional[int], accept_gap: bool) -> Tuple[Source, int, str]:
     """What to restore, its timeline, and the first WAL file that is missing on the way. number: a timeline that a person names."""
     when = f" from before {time}" if time else ""
-    backups = [one for one in stanza.backups if time is None or one.ended < int(time.timestamp())]
+    backups = [backup for backup in stanza.backups if time is None or backup.ended < int(time.timestamp())]
     if not backups:
         raise ConfigError(f"the repository has no backup of {stanza.name}{when}; `pgbackrest info` lists what it has")
-    timelines = {one.number: one for one in stanza.timelines(backups[-1].system)}
+    timelines = {timeline.number: timeline for timeline in stanza.timelines(backups[-1].system)}
     known = f"--timeline takes {', '.join(map(str, sorted(timelines)))}"
     if number is not None and number not in timelines:
         raise ConfigError(f"--timeline {number}: {stanza.name} has no such timeline; {known}")
     timeline = timelines[number] if number else archive.current_at(list(timelines.values()), time.timestamp() if time else None)
-    backup = archive.base_of([one for one in backups if one.system == backups[-1].system], timeline)
+    backup = archive.base_of([backup for backup in backups if backup.system == backups[-1].system], timeline)
     if backup is None:
         raise ConfigError(f"no backup of {stanza.name}{when} leads to timeline {timeline.number}; {known}")
     last, missing = _reach(stanza, backup, timeline)

@@ -38,7 +38,7 @@ def _check(desired: Desired, password: str, host: Host) -> None:
 def _accept(desired: Desired, password: str, host: Host) -> None:
     """On the leader. A replica may get the change between any two logins."""
     roles = "".join(f"ALTER ROLE \"{role}\" PASSWORD '{password}';" for role in (desired.config.role, REPLICATOR))
-    change = "".join(f"SET {one};" for one in QUIET) + f"BEGIN; {roles} COMMIT;"
+    change = "".join(f"SET {setting};" for setting in QUIET) + f"BEGIN; {roles} COMMIT;"
     try:
         _ask(desired, login(desired.config, host), f"SELECT NOT pg_is_in_recovery() AS leads \\gset\n\\if :leads\n{change}\n\\endif", host)
     except ApplyError:

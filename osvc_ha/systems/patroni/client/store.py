@@ -44,8 +44,8 @@ def _member(desired: Desired, node: str) -> Api:
 
 def _status(desired: Desired, node: str) -> Dict[str, Any]:
     with suppress(ObserveError):
-        told = call(_member(desired, node), "maintenance/status")
-        return {**told, **told.get("header", {})}
+        reported = call(_member(desired, node), "maintenance/status")
+        return {**reported, **reported.get("header", {})}
     return {}
 
 

@@ -26,7 +26,7 @@ SETTINGS = ("postgresql.base.conf", "postgresql.auto.conf", "patroni.dynamic.jso
 def versions(config: Config, old: Config, host: Host) -> Tuple[int, int]:
     """Of the data, and of ``programs``. ConfigError unless that is an upgrade. old: with the programs of the data."""
     data = (host.read(config.file(DATA) / "PG_VERSION") or "").strip()
-    before, after = (major_of(one.programs, host) for one in (old, config))
+    before, after = (major_of(other.programs, host) for other in (old, config))
     if data != str(before):
         raise ConfigError(
             f"{config.file(DATA)} has {f'version {data}' if data else 'no data'}, and --from has {before}; nothing is to upgrade"

@@ -40,7 +40,7 @@ def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
     """The members by placement, and where etcd is."""
     path, addresses = config.path, addresses_of(cluster, sorted(cluster.nodes))
     scope = cluster.own_scope(path) if verb is Verb.START else cluster.object(path).scope
-    etcd = {joined(*one): joined(*one) for one in config.etcd_hosts}
+    etcd = {joined(*host): joined(*host) for host in config.etcd_hosts}
     if not etcd and config.etcd in cluster.objects:
         etcd = {node: joined(addresses[node], config.etcd_port) for node in cluster.object(config.etcd).scope if node in addresses}
     return Desired(

@@ -77,33 +77,37 @@ def differences(wanted: Mapping[str, str], server: InForce) -> List[Difference]:
     """Of one member. They include what waits for a restart and is not in the keywords."""
     found = []
     for name in sorted({*wanted, *server.parameters}) if server.parameters else ():
-        one = server.parameters.get(name, Parameter())
-        if name in wanted and not one.holds(wanted[name]):
-            lowered = name in LIMITS and one.number(wanted[name]) < one.number(one.value)
-            found.append(Difference(name, one.shown, wanted[name], _cause(name, wanted[name], one), lowered))
-        elif name not in wanted and one.pending and not BY_ROLE.match(name):
-            found.append(Difference(name, one.shown, one.filed or "", RESTART))
+        parameter = server.parameters.get(name, Parameter())
+        if name in wanted and not parameter.holds(wanted[name]):
+            lowered = name in LIMITS and parameter.number(wanted[name]) < parameter.number(parameter.value)
+            found.append(Difference(name, parameter.shown, wanted[name], _cause(name, wanted[name], parameter), lowered))
+        elif name not in wanted and parameter.pending and not BY_ROLE.match(name):
+            found.append(Difference(name, parameter.shown, parameter.filed or "", RESTART))
     return found
 
 
-def _cause(name: str, text: str, one: Parameter) -> str:
-    if one.altered and not one.equal(text, one.filed):
+def _cause(name: str, text: str, parameter: Parameter) -> str:
+    if parameter.altered and not parameter.equal(text, parameter.filed):
         return f"ALTER SYSTEM overrules it; on this member run `ALTER SYSTEM RESET {name}` and `SELECT pg_reload_conf()`"
     if name in BY_PATRONI:
         return "Patroni sets it itself; remove it from the settings"
-    if not one.kind and "." not in name:
+    if not parameter.kind and "." not in name:
         return "PostgreSQL has no such parameter; correct its name"
-    least = LEAST.get(name, one.least)
-    if one.is_number and not float(least) <= one.number(text) <= float(one.most):
-        return f"it takes {least} to {one.most}{f' (in {one.unit})' if one.unit else ''}; correct the value"
-    return RESTART if one.at_start else ""
+    least = LEAST.get(name, parameter.least)
+    if parameter.is_number and not float(least) <= parameter.number(text) <= float(parameter.most):
+        return f"it takes {least} to {parameter.most}{f' (in {parameter.unit})' if parameter.unit else ''}; correct the value"
+    return RESTART if parameter.at_start else ""
 
 
 def turns(due: Mapping[str, Sequence[Difference]], leader: str) -> List[str]:
     """The members to restart, in order. A replica goes first where it can, so a value that PostgreSQL refuses stops no leader."""
     replicas = sorted(due.keys() - {leader})
-    first = [node for node in replicas if not all(one.lowered for one in due[node])]
-    return [*first, *([leader] if due.get(leader) else ()), *(node for node in replicas if any(one.lowered for one in due[node]))]
+    first = [node for node in replicas if not all(difference.lowered for difference in due[node])]
+    return [
+        *first,
+        *([leader] if due.get(leader) else ()),
+        *(node for node in replicas if any(difference.lowered for difference in due[node])),
+    ]
 
 
 def of_settings(actual: Actual, desired: Desired) -> Iterator[str]:
@@ -117,10 +121,10 @@ def of_settings(actual: Actual, desired: Desired) -> Iterator[str]:
         return
     found = differences(wanted_parameters(actual, desired), server)
     untaken = f"if that lasts, {config.file(LOG) if config.launch else 'the log of Patroni'} says why"
-    yield from (f"{one}; {one.cause or untaken}" for one in found if one.cause != RESTART)
-    due = [one for one in found if one.cause == RESTART]
+    yield from (f"{difference}; {difference.cause or untaken}" for difference in found if difference.cause != RESTART)
+    due = [difference for difference in found if difference.cause == RESTART]
     if due:
-        order = "the leader first" if any(one.lowered for one in due) else "the leader last"
+        order = "the leader first" if any(difference.lowered for difference in due) else "the leader last"
         own = f"`osvc-ha patroni apply-settings --service {config.path} --yes`"
         command = own if config.launch else config.patronictl(f"restart {config.scope} MEMBER")
         yield f"{', '.join(map(str, due))}; that needs a restart of PostgreSQL, {order}: {command}"
@@ -143,8 +147,10 @@ def _between(desired: Desired, node: str, here: InForce, there: InForce) -> Iter
     for name in sorted(here.parameters.keys() & there.parameters.keys()):
         pair = here.parameters[name], there.parameters[name]
         own = is_of_a_node(name) or (name == "archive_command" and bool(desired.config.pgbackrest_config))
-        written = any(one.filed is not None for one in pair) and not any(one.source in OF_THE_SESSION for one in pair)
-        mine, theirs = (one.shown or one.filed or "empty" for one in pair)
+        written = any(parameter.filed is not None for parameter in pair) and not any(
+            parameter.source in OF_THE_SESSION for parameter in pair
+        )
+        mine, theirs = (parameter.shown or parameter.filed or "empty" for parameter in pair)
         if written and not own and mine != theirs:
             said.append(name if is_private(name, mine) or is_private(name, theirs) else f"{name} ({theirs}, here {mine})")
     said += ["pg_hba.conf"] if there.parameters and here.rules != there.rules else []
@@ -168,7 +174,7 @@ def _overruled(actual: Actual, desired: Desired) -> Iterator[str]:
             yield f"postgresql.{'.'.join(path)} has no effect, because bootstrap.dcs has another value; remove one"
     if "pg_hba" in settings.get("postgresql", {}):
         lost = [*(["the rules below bootstrap"] if rules else ()), *(["the keyword clients"] if config.clients else ())]
-        yield from (f"postgresql.pg_hba in the settings replaces all rules, also {one}; remove one" for one in lost)
+        yield from (f"postgresql.pg_hba in the settings replaces all rules, also {rule}; remove one" for rule in lost)
         return
     for role in (config.role, REPLICATOR):
         if any(_rejects(rule) == role for rule in rules):
@@ -184,10 +190,10 @@ def _has(document: Any, path: Tuple[str, ...]) -> bool:
     return not path or (isinstance(document, dict) and path[0] in document and _has(document[path[0]], path[1:]))
 
 
-def _unequal(one: Mapping[str, Any], other: Mapping[str, Any]) -> Iterator[Tuple[str, ...]]:
+def _unequal(first: Mapping[str, Any], other: Mapping[str, Any]) -> Iterator[Tuple[str, ...]]:
     """The paths of the values that both have, and that differ."""
-    for key in sorted(one.keys() & other.keys()):
-        if isinstance(one[key], dict) and isinstance(other[key], dict):
-            yield from ((key, *below) for below in _unequal(one[key], other[key]))
-        elif spelled(one[key]) != spelled(other[key]):
+    for key in sorted(first.keys() & other.keys()):
+        if isinstance(first[key], dict) and isinstance(other[key], dict):
+            yield from ((key, *below) for below in _unequal(first[key], other[key]))
+        elif spelled(first[key]) != spelled(other[key]):
             yield (key,)

@@ -49,17 +49,19 @@ def newest(said: Mapping[str, Position], desired: Desired) -> str:
     A higher timeline wins over more WAL: what a deposed leader wrote after the fork, no replica has confirmed.
     """
     filled = {node: said[node] for node in desired.scope if node in said and said[node].system}
-    if len(filled) > 1 and (len({one.system for one in filled.values()}) > 1 or not all(one.lsn for one in filled.values())):
+    if len(filled) > 1 and (
+        len({position.system for position in filled.values()}) > 1 or not all(position.lsn for position in filled.values())
+    ):
         return ""
     best = max(filled, key=filled.__getitem__, default=desired.local)
     # Two primaries on one timeline are copies that went separate ways.
-    rivals = {one.lsn for one in filled.values() if one.primary and one.timeline == filled[best].timeline}
+    rivals = {position.lsn for position in filled.values() if position.primary and position.timeline == filled[best].timeline}
     return best if len(rivals) < 2 else ""
 
 
 def listed(said: Mapping[str, Position]) -> str:
     """For a message."""
-    return "; ".join(f"{node} has {one}" for node, one in sorted(said.items()))
+    return "; ".join(f"{node} has {position}" for node, position in sorted(said.items()))
 
 
 def _go_first(actual: Actual, desired: Desired) -> Plan:
@@ -70,7 +72,7 @@ def _go_first(actual: Actual, desired: Desired) -> Plan:
         if actual.disk.filled and stored.positions.get(desired.local) == Position():
             return step("set-aside", DATA, why, desired)
         return change(INITIALIZE, None, why, actual, desired)
-    if not actual.disk.filled and RESTORE not in stored.raw and any(one.system for one in stored.positions.values()):
+    if not actual.disk.filled and RESTORE not in stored.raw and any(position.system for position in stored.positions.values()):
         return resolve(f"{desired.local} was chosen to start first, and has no data ({listed(stored.positions)}); choose another", desired)
     return ()
 

@@ -30,7 +30,7 @@ def _of_cluster(actual: Actual, desired: Desired) -> Iterator[str]:
     config, stored = desired.config, actual.stored
     if actual.paused:
         yield f"Patroni is paused, so nothing fails over; {config.patronictl('resume')} ends that"
-    primaries = [*(node for node, one in actual.answers.items() if one.primary), *actual.strays]
+    primaries = [*(node for node, answer in actual.answers.items() if answer.primary), *actual.strays]
     if len(primaries) > 1:
         yield f"{' and '.join(primaries)} each run as a primary, and etcd names {stored.leader or 'none'}; see docs/operations-postgres.md"
     for node in desired.staying:
@@ -52,10 +52,12 @@ def _of_member(actual: Actual, desired: Desired) -> Iterator[str]:
     config = desired.config
     if actual.given.trouble:
         yield f"{actual.given.trouble}; the last good configuration stays in force"
-    told = {name: one.value for name, one in actual.server.in_force.parameters.items() if one.source not in OF_THE_SESSION}
-    if config.synchronous and told.get("synchronous_commit") in ("local", "off"):
-        yield f"synchronous_commit is {told['synchronous_commit']}, so a failover can lose acknowledged commits; set it to on"
-    if config.synchronous and told.get("client_min_messages") == "error":
+    reported = {
+        name: parameter.value for name, parameter in actual.server.in_force.parameters.items() if parameter.source not in OF_THE_SESSION
+    }
+    if config.synchronous and reported.get("synchronous_commit") in ("local", "off"):
+        yield f"synchronous_commit is {reported['synchronous_commit']}, so a failover can lose acknowledged commits; set it to on"
+    if config.synchronous and reported.get("client_min_messages") == "error":
         yield "client_min_messages is error, which hides from a client that no replica has its cancelled commit; set it to warning"
     if actual.disk.free < LITTLE_SPACE:
         yield f"only {actual.disk.free:.0%} of the disk of {config.directory} is free; PostgreSQL stops when it is full"
@@ -83,7 +85,11 @@ def facts(actual: Actual, desired: Desired) -> Facts:
     if here is None or actual.no_etcd:
         return ()
     leader = actual.answers.get(stored.leader)
-    lags = [f"{node} {max(0, leader.lsn - one.lsn)} bytes" for node, one in actual.answers.items() if leader and leader != one and one.lsn]
+    lags = [
+        f"{node} {max(0, leader.lsn - answer.lsn)} bytes"
+        for node, answer in actual.answers.items()
+        if leader and leader != answer and answer.lsn
+    ]
     return (
         ("leader", stored.leader or "none"),
         ("synchronous standbys", " ".join(stored.standbys) or "none"),
@@ -95,10 +101,10 @@ def facts(actual: Actual, desired: Desired) -> Facts:
 
 def group(actual: Actual, desired: Desired) -> Group:
     """Who leads, and who follows."""
-    name = next((node for node, one in actual.answers.items() if one.primary and actual.stored.leader in (node, "")), "")
+    name = next((node for node, answer in actual.answers.items() if answer.primary and actual.stored.leader in (node, "")), "")
     leader = actual.answers.get(name)
     healthy = 1 + len(leader.streaming.keys() & actual.answers.keys()) if leader else 0
-    lags = {node: max(0, leader.lsn - one.lsn) for node, one in actual.answers.items() if leader and one.lsn}
+    lags = {node: max(0, leader.lsn - answer.lsn) for node, answer in actual.answers.items() if leader and answer.lsn}
     return Group(name, not actual.no_etcd and not actual.paused, len(desired.scope), healthy, lags)
 
 

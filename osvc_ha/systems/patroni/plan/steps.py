@@ -73,7 +73,9 @@ def stranger(actual: Actual, desired: Desired) -> str:
         seen = f"{config.file(DATA)} is database {ours}, but etcd has scope={config.scope} as database {theirs}"
         return f"{seen}; choose another scope, or move the data away to copy the leader's"
     port = f":{config.rest_port}"
-    own = [name for name, one in stored.members.items() if name in desired.addresses and port in urlsplit(str(one.get("api_url"))).netloc]
+    own = [
+        name for name, member in stored.members.items() if name in desired.addresses and port in urlsplit(str(member.get("api_url"))).netloc
+    ]
     if stored.members and not own and not actual.disk.filled:
         return f"scope={config.scope} is used by another cluster, with the members {' '.join(stored.members)}; choose another scope"
     return ""
@@ -82,7 +84,9 @@ def stranger(actual: Actual, desired: Desired) -> str:
 def heirs(actual: Actual) -> Tuple[str, ...]:
     """The replicas of which one would be elected now. With quorum commit they have to compare their WAL, so enough must answer."""
     stored = actual.stored
-    found = [node for node, one in actual.answers.items() if node != stored.leader and one.state == "running" and not one.bystander]
+    found = [
+        node for node, answer in actual.answers.items() if node != stored.leader and answer.state == "running" and not answer.bystander
+    ]
     if not stored.is_synchronous:
         return tuple(found)
     found = [node for node in found if node in stored.standbys]

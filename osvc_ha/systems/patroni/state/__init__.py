@@ -30,19 +30,23 @@ class Answer(NamedTuple):
     major: int = 0
 
 
-def parse_answer(told: Mapping[str, Any]) -> Answer:
+def parse_answer(reported: Mapping[str, Any]) -> Answer:
     """From `GET /health`. Before version 4 a primary is called master."""
-    log, tags = told.get("xlog") or {}, told.get("tags") or {}
+    log, tags = reported.get("xlog") or {}, reported.get("tags") or {}
     return Answer(
-        told.get("state", "unknown"),
-        told.get("role") in ("primary", "master") and told.get("state") == "running",
-        told.get("timeline") or 0,
+        reported.get("state", "unknown"),
+        reported.get("role") in ("primary", "master") and reported.get("state") == "running",
+        reported.get("timeline") or 0,
         log.get("location") or log.get("replayed_location") or 0,
-        {one["application_name"]: one["sync_state"] for one in told.get("replication", ()) if one["state"] == "streaming"},
-        bool(told.get("pause")),
-        bool(told.get("pending_restart")),
+        {
+            replica["application_name"]: replica["sync_state"]
+            for replica in reported.get("replication", ())
+            if replica["state"] == "streaming"
+        },
+        bool(reported.get("pause")),
+        bool(reported.get("pending_restart")),
         bool(tags.get("nofailover") or tags.get("nosync") or tags.get("replicatefrom")) or tags.get("failover_priority") == 0,
-        (told.get("server_version") or 0) // 10000,
+        (reported.get("server_version") or 0) // 10000,
     )
 
 
@@ -130,7 +134,7 @@ class Actual:
     @property
     def paused(self) -> bool:
         """Has a person told Patroni to leave PostgreSQL alone?"""
-        return any(one.paused for one in self.answers.values()) if self.no_etcd else bool(self.stored.document(CONFIG).get("pause"))
+        return any(answer.paused for answer in self.answers.values()) if self.no_etcd else bool(self.stored.document(CONFIG).get("pause"))
 
 
 @dataclass(frozen=True)

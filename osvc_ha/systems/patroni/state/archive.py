@@ -74,19 +74,19 @@ def forks_in(history: str) -> Tuple[Fork, ...]:
 
 def system_of(stanza: Mapping[str, Any], entry: Mapping[str, Any]) -> str:
     """The identifier of the database of a backup or an archive in `pgbackrest info`. A major upgrade gives it a new one."""
-    return next((str(one["system-id"]) for one in stanza["db"] if entry["database"].items() <= one.items()), "")
+    return next((str(database["system-id"]) for database in stanza["db"] if entry["database"].items() <= database.items()), "")
 
 
 def backups_in(stanza: Mapping[str, Any]) -> Tuple[Backup, ...]:
     """From `pgbackrest info`, the oldest first. Before version 2.38 it has no positions, so the last WAL file stands for the end."""
     found = []
-    for one in stanza.get("backup", ()):
-        first, last, stop = one["archive"]["start"], one["archive"]["stop"], (one.get("lsn") or {}).get("stop")
+    for backup in stanza.get("backup", ()):
+        first, last, stop = backup["archive"]["start"], backup["archive"]["stop"], (backup.get("lsn") or {}).get("stop")
         lsn = position(stop) if stop else segment(last, SIZES[0]) * SIZES[0] + 1
         size = next((size for size in SIZES if (lsn - 1) // size == segment(last, size)), SIZES[0])
-        where = system_of(stanza, one), one["database"].get("repo-key", 1)
-        found.append(Backup(one["label"], one["timestamp"]["stop"], first, last, lsn, size, *where))
-    return tuple(sorted(found, key=lambda one: one.ended))
+        where = system_of(stanza, backup), backup["database"].get("repo-key", 1)
+        found.append(Backup(backup["label"], backup["timestamp"]["stop"], first, last, lsn, size, *where))
+    return tuple(sorted(found, key=lambda backup: backup.ended))
 
 
 def current_at(timelines: Sequence[Timeline], time: Optional[float]) -> Timeline:
@@ -95,18 +95,20 @@ def current_at(timelines: Sequence[Timeline], time: Optional[float]) -> Timeline
     Later failovers are followed: the last WAL file before a failover is archived only as a part of the next timeline.
     """
     found, *later = sorted(timelines)
-    for one in later:
-        continues = not one.forks or (one.forks[-1].timeline, one.forks[-1].reason) == (found.number, AT_THE_END)
-        if time is not None and one.begun + 1 > time and not continues:
+    for timeline in later:
+        continues = not timeline.forks or (timeline.forks[-1].timeline, timeline.forks[-1].reason) == (found.number, AT_THE_END)
+        if time is not None and timeline.begun + 1 > time and not continues:
             break
-        found = one
+        found = timeline
     return found
 
 
 def base_of(backups: Sequence[Backup], timeline: Timeline) -> Optional[Backup]:
     """The newest backup from which the WAL leads to this timeline."""
     ends = {fork.timeline: fork.lsn for fork in timeline.forks}
-    return next((one for one in reversed(backups) if one.timeline == timeline.number or one.lsn <= ends.get(one.timeline, 0)), None)
+    return next(
+        (backup for backup in reversed(backups) if backup.timeline == timeline.number or backup.lsn <= ends.get(backup.timeline, 0)), None
+    )
 
 
 def name_of(number: int, timeline: Timeline, size: int) -> str:

@@ -102,7 +102,7 @@ class Stored:
     @property
     def positions(self) -> Dict[str, Position]:
         """What each node has said of its data."""
-        return {node: Position(**told) for node, told in self._below(HAS).items() if set(told) == set(Position._fields)}
+        return {node: Position(**reported) for node, reported in self._below(HAS).items() if set(reported) == set(Position._fields)}
 
     @property
     def source(self) -> Optional[Source]:

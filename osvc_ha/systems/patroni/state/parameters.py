@@ -69,13 +69,13 @@ class Parameter(NamedTuple):
         amount = (int(found[1], 8) if found[1] and self.kind == "integer" else float(found[1] or found[2])) * scale
         return round(amount) if self.kind == "integer" else amount
 
-    def equal(self, one: str, other: Optional[str]) -> bool:
+    def equal(self, first: str, other: Optional[str]) -> bool:
         """Are these two spellings of one value? pg_settings has six digits of a real."""
-        if other is None or one == other:
-            return one == other
+        if other is None or first == other:
+            return first == other
         if self.is_number:
-            return math.isclose(self.number(one), self.number(other), rel_tol=1e-5 if self.kind == "real" else 0)
-        return self.kind != "string" and spelled(one) == spelled(other)
+            return math.isclose(self.number(first), self.number(other), rel_tol=1e-5 if self.kind == "real" else 0)
+        return self.kind != "string" and spelled(first) == spelled(other)
 
     def holds(self, text: str) -> bool:
         """Is this value in force? The server respells texts, and works out some numbers that are 0 or -1. Then its files tell."""
@@ -107,7 +107,7 @@ def in_force_of(row: str) -> InForce:
     """From the answer to QUESTION; empty when that has failed."""
     try:
         parameters, rules, errors = json.loads(row)
-        return InForce({name: Parameter(**one) for name, one in parameters.items()}, rules_in(rules), tuple(errors))
+        return InForce({name: Parameter(**fields) for name, fields in parameters.items()}, rules_in(rules), tuple(errors))
     except (ValueError, TypeError, AttributeError):
         return InForce()
 

@@ -181,8 +181,8 @@ def dynamic(actual: Actual, desired: Desired) -> Document:
     """The configuration that etcd should hold."""
     config = desired.config
     # Patroni 3 reads `quorum` as off, so every member has to be newer.
-    versions = [str(one.get("version", "")).partition(".")[0] for one in actual.stored.members.values()]
-    quorum = actual.stored.is_begun and bool(versions) and all(one.isdecimal() and int(one) >= 4 for one in versions)
+    versions = [str(member.get("version", "")).partition(".")[0] for member in actual.stored.members.values()]
+    quorum = actual.stored.is_begun and bool(versions) and all(version.isdecimal() and int(version) >= 4 for version in versions)
     # After a leader's restart its commits wait for a replica, which would try again only every 5 s.
     parameters = {"max_slot_wal_keep_size": f"{config.wal_keep_mb}MB", "wal_retrieve_retry_interval": "250ms"}
     if config.synchronous and not (quorum and len(desired.scope) > 2):

@@ -43,7 +43,7 @@ def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
     actual = Actual(cluster.local, found, postmaster=sorted_out.postmaster, orphans=sorted_out.orphans)
     actual = replace(actual, secret=trouble("password_file", config.password_file, host))
     if sorted_out.postmaster:
-        here = any(one.here for one in everybody if one.pid == sorted_out.postmaster)
+        here = any(process.here for process in everybody if process.pid == sorted_out.postmaster)
         return _running(
             replace(actual, elsewhere="" if here else served_instead(config, sorted_out.postmaster, host)), config, sorted_out, host
         )

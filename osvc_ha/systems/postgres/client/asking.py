@@ -55,7 +55,7 @@ def server_environment(config: Config) -> Dict[str, str]:
 
 
 ASK_SECONDS = 5.0
-KNOCK_SECONDS = 2.0
+PROBE_SECONDS = 2.0
 # Exit code of psql: it was let in, and the query failed (psql(1)).
 NOT_ALL = 3
 LARGEST_MESSAGE = 65536
@@ -64,15 +64,15 @@ LARGEST_MESSAGE = 65536
 def ask(config: Config, host: Host) -> Answer:
     """How the server is. What it does not say is part of the answer."""
     try:
-        told = _psql(config, QUESTION, host)
-        if told.code == NOT_ALL:
-            told = _psql(config, QUESTION_PLAIN, host)
-        if told.code and locale_lacking(told.words):
-            return Answer(Kind.LOCALE, locale_lacking(told.words))
-        if told.code:
-            refused = _knock(config)
-            return Answer(Kind.DENIED, _words(told)) if refused.kind is Kind.DENIED else refused
-        return parse_answer(told.out)
+        reported = _psql(config, QUESTION, host)
+        if reported.code == NOT_ALL:
+            reported = _psql(config, QUESTION_PLAIN, host)
+        if reported.code and locale_lacking(reported.words):
+            return Answer(Kind.LOCALE, locale_lacking(reported.words))
+        if reported.code:
+            refused = _probe(config)
+            return Answer(Kind.DENIED, _words(reported)) if refused.kind is Kind.DENIED else refused
+        return parse_answer(reported.out)
     except (ApplyError, ObserveError) as error:
         return Answer(Kind.SILENT, str(error))
 
@@ -90,8 +90,8 @@ def lacking(answer: Answer, host: Host) -> Tuple[Tuple[str, str], ...]:
     return tuple((database, locale) for database, locale in needed if there and spelled(locale) not in there)
 
 
-def _words(told: Completed) -> str:
-    return told.words.splitlines()[-1]
+def _words(reported: Completed) -> str:
+    return reported.words.splitlines()[-1]
 
 
 def _psql(config: Config, question: str, host: Host) -> Completed:
@@ -101,11 +101,11 @@ def _psql(config: Config, question: str, host: Host) -> Completed:
     return host.run([*as_owner(config), *argv], ASK_SECONDS, question, environment(config, {**options, **password_variable(config, host)}))
 
 
-def _knock(config: Config) -> Answer:
+def _probe(config: Config) -> Answer:
     """Without credentials: does it ask for a login, start, stop, or has it no connection left?"""
     try:
         with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as peer:
-            peer.settimeout(KNOCK_SECONDS)
+            peer.settimeout(PROBE_SECONDS)
             peer.connect(config.socket)
             peer.sendall(HELLO)
             return parse_refusal(peer.recv(LARGEST_MESSAGE))

@@ -46,11 +46,11 @@ def _programs(config: Config, host: Host) -> Tuple[str, str]:
     program = f"{config.programs}/postgres"
     way = "install it (Debian: apt-get install postgresql), or name its directory by the keyword programs"
     try:
-        told = host.run([program, "--version"])
+        reported = host.run([program, "--version"])
     except ApplyError as error:
         return "", f"{error}; {way}"
-    major = parse_major(told.out)
-    return major, "" if major else f"{program} --version: {told.words}"
+    major = parse_major(reported.out)
+    return major, "" if major else f"{program} --version: {reported.words}"
 
 
 def _configured(config: Config, directory: Directory, host: Host) -> str:
@@ -59,10 +59,10 @@ def _configured(config: Config, directory: Directory, host: Host) -> str:
         return ""
     ask = [f"{config.programs}/postgres", "-C", "data_directory", "-D", config.directory]
     try:
-        told = host.run([*as_owner(config), *ask], env=environment(config))
+        reported = host.run([*as_owner(config), *ask], env=environment(config))
     except ApplyError:
         return ""
-    return "" if told.code else other_directory(config, told.out.strip(), host)
+    return "" if reported.code else other_directory(config, reported.out.strip(), host)
 
 
 def other_directory(config: Config, named: str, host: Host) -> str:
@@ -125,9 +125,9 @@ HUNG: WeakSet[Host] = WeakSet()
 
 def processes(config: Config, host: Host) -> Tuple[Process, ...]:
     """All of them, with whether they work in the data directory."""
-    found = search(lambda one: True, host, NAMES)
-    here = _working_in(config.directory, [one.pid for one in found], host)
-    return tuple(Process(one.pid, parent_of(one.pid), one.argv, one.pid in here) for one in found)
+    found = search(lambda process: True, host, NAMES)
+    here = _working_in(config.directory, [process.pid for process in found], host)
+    return tuple(Process(process.pid, parent_of(process.pid), process.argv, process.pid in here) for process in found)
 
 
 def running(config: Config, host: Host, noted: int = 0) -> Found:

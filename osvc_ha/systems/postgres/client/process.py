@@ -44,15 +44,15 @@ class Recovery:
     def __init__(self, config: Config, pid: int, host: Host) -> None:
         self._config, self._pid, self._host = config, pid, host
         self._idle = Idle(host, min(MOST_SECONDS, config.ready_timeout / LOOKS))
-        self._told = host.monotonic() + config.ready_timeout
+        self._seedlists = host.monotonic() + config.ready_timeout
         self._children: Tuple[Process, ...] = ()
         self._at_disk = False
 
     def stands(self) -> bool:
         """Has it done nothing for so long?"""
         seconds = self._idle.seconds(self._work)
-        if self._host.monotonic() >= self._told and not self._idle.looks:
-            self._told = self._host.monotonic() + TELL_SECONDS
+        if self._host.monotonic() >= self._seedlists and not self._idle.looks:
+            self._seedlists = self._host.monotonic() + TELL_SECONDS
             words = progress(self._config, self._children, self._host) or "it gets on"
             LOG.warning("postgres %s: the recovery takes longer than ready_timeout, and is waited for: %s", self._config.directory, words)
         patience = max(self._config.ready_timeout, DISK_SECONDS * self._at_disk)
@@ -70,7 +70,7 @@ class Recovery:
 
 def work_of(children: Iterable[Process]) -> Tuple[str, ...]:
     """What has been done for the recovery; equal to an earlier one when nothing has been since. One that waits for WAL does nothing."""
-    done = ((" ".join(one.command), str(cpu_time(one.pid)), str(transferred(one.pid))) for one in works(children))
+    done = ((" ".join(process.command), str(cpu_time(process.pid)), str(transferred(process.pid))) for process in works(children))
     return tuple(word for words in done for word in words)
 
 
@@ -141,8 +141,8 @@ def _await(config: Config, start: Start, host: Host) -> None:
 
 
 def _phase(config: Config, pid: int, host: Host) -> str:
-    told = noted(config, host)
-    return told.phase if told.pid == pid else ""
+    reported = noted(config, host)
+    return reported.phase if reported.pid == pid else ""
 
 
 def _look(config: Config, pid: int, answer: Answer, host: Host) -> Actual:

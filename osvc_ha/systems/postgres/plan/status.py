@@ -117,19 +117,19 @@ def _not_in_force(actual: Actual, desired: Desired) -> Iterator[str]:
 def facts(actual: Actual, desired: Desired) -> Facts:
     """Process, port, version, role, connections and free space."""
     answer, found = actual.answer, actual.directory
-    told = [("process", str(actual.postmaster)), ("port", str(actual.noted.port or desired.config.port))]
+    reported = [("process", str(actual.postmaster)), ("port", str(actual.noted.port or desired.config.port))]
     if answer.kind is Kind.ANSWERS:
-        told += [
+        reported += [
             ("version", answer.version),
             ("role", "in recovery" if answer.in_recovery else "primary"),
             ("up for", f"{answer.uptime} s"),
         ]
         if answer.connections >= 0:
-            told.append(("connections", f"{answer.connections} of {answer.most_connections}"))
-            told.append(("checksums", "on" if answer.checksums else "off"))
+            reported.append(("connections", f"{answer.connections} of {answer.most_connections}"))
+            reported.append(("checksums", "on" if answer.checksums else "off"))
     if found.size:
-        told.append(("free", f"{_gigabytes(found.free)} of {_gigabytes(found.size)}"))
-    return tuple(told) if actual.postmaster else ()
+        reported.append(("free", f"{_gigabytes(found.free)} of {_gigabytes(found.size)}"))
+    return tuple(reported) if actual.postmaster else ()
 
 
 def _gigabytes(count: int) -> str:

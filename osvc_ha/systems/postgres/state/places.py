@@ -79,6 +79,6 @@ def left_behind(files: Mapping[str, str], places: Places, home: str, config_file
     return tuple(f"{name}={path}" for name, path in named if places.stays(path, home) and not (meant and path.startswith(f"{meant}/")))
 
 
-def parse_links(told: Iterable[Tuple[str, str, bool]], places: Places, home: str) -> Tuple[Link, ...]:
+def parse_links(reported: Iterable[Tuple[str, str, bool]], places: Places, home: str) -> Tuple[Link, ...]:
     """The links that client/peek.py reports."""
-    return tuple(Link(str(name), str(target), there is True, places.stays(str(target), home)) for name, target, there in told)
+    return tuple(Link(str(name), str(target), there is True, places.stays(str(target), home)) for name, target, there in reported)

@@ -48,25 +48,29 @@ class Found:
 
 def sort_out(processes: Iterable[Process], directory: str, noted: int = 0) -> Found:
     """directory: the data directory. noted: the pid in postmaster.pid, which decides while a new child has no title yet."""
-    everybody = tuple(sorted(processes, key=lambda one: one.pid))
-    pids = {one.pid for one in everybody}
-    heads = [one for one in everybody if not one.is_child and (one.here or one.names(directory))]
-    heads.sort(key=lambda one: (one.pid != noted, one.parent in pids, one.pid))
+    everybody = tuple(sorted(processes, key=lambda process: process.pid))
+    pids = {process.pid for process in everybody}
+    heads = [process for process in everybody if not process.is_child and (process.here or process.names(directory))]
+    heads.sort(key=lambda process: (process.pid != noted, process.parent in pids, process.pid))
     postmaster = heads[0].pid if heads else 0
-    rest = [one for one in everybody if one.here and one.pid != postmaster]
-    children = tuple(one for one in rest if one.parent == postmaster)
+    rest = [process for process in everybody if process.here and process.pid != postmaster]
+    children = tuple(process for process in rest if process.parent == postmaster)
     return Found(
         postmaster,
         children,
-        () if postmaster else tuple(one.pid for one in rest),
-        tuple(one.pid for one in everybody if not one.is_child and not one.here and one.parent not in pids and one.pid != postmaster),
+        () if postmaster else tuple(process.pid for process in rest),
+        tuple(
+            process.pid
+            for process in everybody
+            if not process.is_child and not process.here and process.parent not in pids and process.pid != postmaster
+        ),
     )
 
 
 def recovering(children: Iterable[Process]) -> str:
     """The WAL segment that the startup process replays, from its title; "" when it replays none."""
-    for one in children:
-        title = one.command[0] if one.is_child else ""
+    for process in children:
+        title = process.command[0] if process.is_child else ""
         if RECOVERING in title:
             return title.rpartition(RECOVERING)[2].split()[0] if title.rpartition(RECOVERING)[2].split() else ""
     return ""
@@ -74,10 +78,10 @@ def recovering(children: Iterable[Process]) -> str:
 
 def works(children: Iterable[Process]) -> Tuple[Process, ...]:
     """The processes that do a recovery: the startup process, and the checkpointer at its end. Empty while it waits for WAL."""
-    told = [(one, one.command[0]) for one in children if one.is_child]
-    if any("startup" in title and WAITING in title for _, title in told):
+    reported = [(process, process.command[0]) for process in children if process.is_child]
+    if any("startup" in title and WAITING in title for _, title in reported):
         return ()
-    return tuple(one for one, title in told if "startup" in title or "checkpointer" in title)
+    return tuple(process for process, title in reported if "startup" in title or "checkpointer" in title)
 
 
 def progress_of(segment: str, segments: Iterable[str]) -> str:

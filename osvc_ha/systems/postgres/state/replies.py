@@ -78,27 +78,27 @@ FOREIGN_LOCALE = re.compile(r"LC_(?:COLLATE|CTYPE)\W+([A-Za-z][\w.@-]*)")
 def parse_answer(text: str) -> Answer:
     """The row of QUESTION, as JSON."""
     try:
-        told = json.loads(text)
+        reported = json.loads(text)
         return Answer(
             Kind.ANSWERS,
-            in_recovery=_flag(told["in_recovery"]),
-            version=str(told["version"]).split(" ")[0],
-            uptime=_count(told, "uptime", 0),
-            connections=_count(told, "connections"),
-            most_connections=_count(told, "most_connections"),
-            checksums=told.get("checksums") is True,
-            checksum_failures=_count(told, "checksum_failures", 0),
-            archiving=str(told.get("archiving") or ""),
-            age=_count(told, "age", 0),
-            wrong_settings=_lines(told.get("wrong_settings")),
-            files=tuple((str(name), str(path)) for name, path in (told.get("files") or {}).items()),
-            data_directory=str(told.get("data_directory") or ""),
-            locales=tuple(dict.fromkeys((str(database), str(locale)) for database, locale in told.get("locales") or ())),
-            overdue=str(told.get("overdue") or ""),
-            listen=tuple(filter(None, str(told.get("listen") or "").replace(" ", "").split(","))),
-            unread=_lines(told.get("unread")),
-            waiting=_lines(told.get("waiting")),
-            sorted_otherwise=_lines(told.get("sorted_otherwise")),
+            in_recovery=_flag(reported["in_recovery"]),
+            version=str(reported["version"]).split(" ")[0],
+            uptime=_count(reported, "uptime", 0),
+            connections=_count(reported, "connections"),
+            most_connections=_count(reported, "most_connections"),
+            checksums=reported.get("checksums") is True,
+            checksum_failures=_count(reported, "checksum_failures", 0),
+            archiving=str(reported.get("archiving") or ""),
+            age=_count(reported, "age", 0),
+            wrong_settings=_lines(reported.get("wrong_settings")),
+            files=tuple((str(name), str(path)) for name, path in (reported.get("files") or {}).items()),
+            data_directory=str(reported.get("data_directory") or ""),
+            locales=tuple(dict.fromkeys((str(database), str(locale)) for database, locale in reported.get("locales") or ())),
+            overdue=str(reported.get("overdue") or ""),
+            listen=tuple(filter(None, str(reported.get("listen") or "").replace(" ", "").split(","))),
+            unread=_lines(reported.get("unread")),
+            waiting=_lines(reported.get("waiting")),
+            sorted_otherwise=_lines(reported.get("sorted_otherwise")),
         )
     except (ValueError, KeyError, TypeError, AttributeError, RecursionError) as error:
         raise ObserveError(f"PostgreSQL's answer cannot be read: {text[:200]!r}") from error
@@ -110,8 +110,8 @@ def _flag(value: object) -> bool:
     return value
 
 
-def _count(told: Dict[str, Any], name: str, default: int = -1) -> int:
-    value = told.get(name, default)
+def _count(reported: Dict[str, Any], name: str, default: int = -1) -> int:
+    value = reported.get(name, default)
     return value if isinstance(value, int) and not isinstance(value, bool) else default
 
 
@@ -167,9 +167,9 @@ def parse_peek(text: str, places: Places = Places(), volume: str = "") -> Direct
     volume: its mount point; "" for the file system of the directory.
     """
     try:
-        told = json.loads(text)
-        names, major, pid_file = told["names"], told.get("major"), told.get("pid_file")
-        found = Directory(Folder.ABSENT, free=told.get("free", 0), size=told.get("size", 0))
+        reported = json.loads(text)
+        names, major, pid_file = reported["names"], reported.get("major"), reported.get("pid_file")
+        found = Directory(Folder.ABSENT, free=reported.get("free", 0), size=reported.get("size", 0))
         if names is None:
             return found
         if not names:
@@ -180,13 +180,13 @@ def parse_peek(text: str, places: Places = Places(), volume: str = "") -> Direct
             found,
             folder=Folder.CLUSTER,
             major=major,
-            owner=told["owner"],
-            standby=told["standby"],
-            recovery=told["recovery"],
-            patroni=told["patroni"],
+            owner=reported["owner"],
+            standby=reported["standby"],
+            recovery=reported["recovery"],
+            patroni=reported["patroni"],
             pid_file=None if pid_file is None else parse_pid_file(pid_file),
-            configured=told["configured"],
-            links=parse_links(told["links"], places, volume or told["home"]),
+            configured=reported["configured"],
+            links=parse_links(reported["links"], places, volume or reported["home"]),
         )
     except (ValueError, KeyError, TypeError, AttributeError, RecursionError) as error:
         raise ObserveError(f"the answer about the data directory cannot be read: {text[:80]!r} ({error})") from error

@@ -26,7 +26,7 @@ from .peers import server_peer
 from .process import known_strangers, refuse_unheard
 from .reading import observe_authority, observe_group
 
-__all__ = ["apply", "doors", "observe", "observe_authority"]
+__all__ = ["apply", "proxies", "observe", "observe_authority"]
 
 
 def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
@@ -35,7 +35,7 @@ def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
     actual = observe_group(config, wanted.local, wanted.addresses, host, wanted.dead, wanted.silent)
     logged = replication_errors(folders.server_directory(config)) if behind(actual) else ()
     disk = replace(folders.disk(config, host), logged=logged, former=tuple(process.former_addresses(wanted, host)))
-    found = replace(actual, disk=disk, doors=doors(config, host))
+    found = replace(actual, disk=disk, proxies=proxies(config, host))
     at = wanted.addresses[wanted.local]
     refuse_unheard(config, found, at, cluster, host)
     if found.here.answers and not found.strangers(config):
@@ -54,7 +54,7 @@ def _with_pids(config: Config, actual: Actual, at: str, host: Host) -> Actual:
     return replace(actual, servers={**actual.servers, here.node: here}, sentinels={**actual.sentinels, watcher.node: watcher})
 
 
-def doors(config: Config, host: Host) -> Tuple[Proxy, ...]:
+def proxies(config: Config, host: Host) -> Tuple[Proxy, ...]:
     """The HAProxies of this node that answer."""
     found = []
     for socket in config.haproxy_sockets:

@@ -32,11 +32,11 @@ def source(actual: Actual, desired: Desired) -> str:
     """
     master = named_master(actual, desired)
     if master not in actual.masters():
-        answering = [one for one in actual.servers.values() if one.answers]
-        holders = [one for one in answering if one.keys and 2 * len(answering) <= len(desired.scope)]
-        return max(holders, key=lambda one: one.offset).node if holders else ""
+        answering = [server for server in actual.servers.values() if server.answers]
+        holders = [server for server in answering if server.keys and 2 * len(answering) <= len(desired.scope)]
+        return max(holders, key=lambda server: server.offset).node if holders else ""
     servers = (actual.servers[node] for node in reversed(desired.members))
-    return next((one.node for one in servers if one.answers and one.master == master and one.link_up), master)
+    return next((server.node for server in servers if server.answers and server.master == master and server.link_up), master)
 
 
 def save(desired: Desired, file: Path, host: Host) -> None:

@@ -42,7 +42,9 @@ class Directives(Tuner):
         info, *replies = tell(self._peer, ("INFO", "server"), *(("CONFIG", "GET", name) for name in names))
         found = {name: value for reply in replies for name, value in parse_pairs(reply).items() if name in names}
         if "loadmodule" in names:
-            found["loadmodule"] = ",".join(sorted(parse_pairs(one).get("path", "") for one in tell(self._peer, ("MODULE", "LIST"))[0]))
+            found["loadmodule"] = ",".join(
+                sorted(parse_pairs(module).get("path", "") for module in tell(self._peer, ("MODULE", "LIST"))[0])
+            )
         return parse_info(str(info)).get("run_id", ""), found
 
     def write(self, name: str, value: str) -> str:
@@ -66,7 +68,7 @@ def options(args: Iterable[Tuple[str, str]], conf: str) -> Iterator[str]:
 
 
 def _values(text: str) -> list[list[str]]:
-    return [one.split() for one in text.split(",") if one.strip()]
+    return [word.split() for word in text.split(",") if word.strip()]
 
 
 def _apply(config: Config, step: Step, host: Host) -> None:
@@ -91,12 +93,12 @@ def read_back(actual: Actual, wanted: Desired, host: Host) -> ReadBack:
     watcher = sentinel_peer(config, wanted.sentinel_at(wanted.local), host)
     asked = {**dict.fromkeys(peers.values(), QUESTIONS), **({watcher: (USERS,)} if actual.watcher.speaks else {})}
     answers = {peer: answer for peer, answer in links().ask(asked, LOOK_SECONDS).items() if isinstance(answer, list)}
-    told = {node: answers[peer] for node, peer in peers.items() if peer in answers}
-    own = parse_pairs(told[wanted.local][1]) if wanted.local in told else {}
+    reported = {node: answers[peer] for node, peer in peers.items() if peer in answers}
+    own = parse_pairs(reported[wanted.local][1]) if wanted.local in reported else {}
     ours = (("redis-server", peers[wanted.local]), ("Sentinel", watcher))
     return ReadBack(
-        settings={node: _in_force(str(info), parse_pairs(pairs)) for node, (info, pairs, _) in told.items() if isinstance(pairs, list)},
-        users={node: _digests(users) for node, (_, _, users) in told.items() if isinstance(users, list)},
+        settings={node: _in_force(str(info), parse_pairs(pairs)) for node, (info, pairs, _) in reported.items() if isinstance(pairs, list)},
+        users={node: _digests(users) for node, (_, _, users) in reported.items() if isinstance(users, list)},
         tls={name: file for name, file in own.items() if name.startswith("tls-") and name.endswith("-file")},
         no_login=tuple(
             what for what, peer in ours if peer in answers and {"on", "nopass"} <= {*_users(answers[peer][-1]).get("default", ())}

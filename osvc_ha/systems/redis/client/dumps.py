@@ -84,10 +84,10 @@ def _settings(folder: Path, host: Host) -> Mapping[str, str]:
 
 def _appended(said: Mapping[str, str]) -> str:
     """The append-only file, or the folder of one; "" for none. Redis 6.2 leaves an empty one behind when it is killed early."""
-    one, several = Path(said["dir"]) / said["appendfilename"], Path(said["dir"]) / said["appenddirname"]
+    path, several = Path(said["dir"]) / said["appendfilename"], Path(said["dir"]) / said["appenddirname"]
     if _size(several / f"{said['appendfilename']}.manifest"):
         return str(several)
-    return str(one) if _size(one) else ""
+    return str(path) if _size(path) else ""
 
 
 def _size(file: Path) -> int:

@@ -43,7 +43,7 @@ def obstacle(config: Config, host: Host) -> str:
     return next(filter(None, found), "")
 
 
-def careless(config: Config, host: Host) -> str:
+def exposed_secret(config: Config, host: Host) -> str:
     """A password that other accounts than root can read. A server that has it already keeps it."""
     return next(filter(None, (trouble(keyword, file, host) for keyword, file in _passwords(config))), "")
 
@@ -64,11 +64,11 @@ def _has_login(config: Config, sentinel: str, key: str, username: str, file: str
     if not file or not any(line.startswith(f"monitor {config.group} ") for line in lines):
         return True
 
-    def told(what: str) -> str:
+    def reported(what: str) -> str:
         return next((line[len(key % what) :] for line in lines if line.startswith(key % what)), "")
 
     try:
-        return told("pass") == read_password(file, host) and told("user") == username
+        return reported("pass") == read_password(file, host) and reported("user") == username
     except HaError:
         return True
 
@@ -196,7 +196,7 @@ def disk(config: Config, host: Host) -> Disk:
         logs_in=logs_in(config, sentinel, host),
         logs_in_to_sentinels=logs_in_to_sentinels(config, sentinel, host),
         obstacle=hindrance,
-        careless="" if hindrance else careless(config, host),
+        exposed_secret="" if hindrance else exposed_secret(config, host),
     )
 
 

@@ -60,10 +60,10 @@ def launch_sentinel(config: Config, step: Step, host: Host) -> None:
     folder = sentinel_directory(config)
     peer = sentinel_peer(config, step.arg("at"), host)
     _launch(config, [config.redis_sentinel, str(folder / "sentinel.conf")], folder, peer, host, listens)
-    quicken(config, peer)
+    shorten_ping_period(config, peer)
 
 
-def quicken(config: Config, peer: Peer) -> None:
+def shorten_ping_period(config: Config, peer: Peer) -> None:
     """Let a Sentinel with a short down-after ping more than once in that time, if it can (Redis 7 and later).
 
     Pings come once a second, and down-after counts from the first without an answer; so does the time between two attempts to reconnect to
@@ -135,7 +135,7 @@ def wait_process(config: Config, step: Step, host: Host) -> None:
     if not host.wait(lambda: listens(peer), LAUNCH_SECONDS, 0.1):
         raise ApplyError(f"nothing listens on {peer} after {LAUNCH_SECONDS:g} s; with launch=false its container or app has to run")
     if step.do == "wait-sentinel":
-        quicken(config, peer)
+        shorten_ping_period(config, peer)
 
 
 def end_server(config: Config, step: Step, host: Host) -> None:
@@ -167,7 +167,7 @@ def _pid(peer: Peer, pid_file: Path, host: Host) -> int:
     if not isinstance(answer, Silence) and not isinstance(answer[0], Refusal):
         return number(parse_info(str(answer[0])).get("process_id"))
     # Redis shows its address and port on its command line.
-    return processes.confirm(processes.pid_in(pid_file, host), lambda one: f":{peer.port}" in " ".join(one.argv), host)
+    return processes.confirm(processes.pid_in(pid_file, host), lambda process: f":{peer.port}" in " ".join(process.argv), host)
 
 
 def _await_end(peer: Peer, pid: int, logs: Logs, host: Host) -> None:
@@ -205,7 +205,7 @@ def readdress(config: Config, step: Step, host: Host) -> None:
     pid = processes.pid_in(file.with_suffix(".pid"), host)
     # Redis shows its address and port on its command line.
     title = f"{former}:{config.port if what == 'server' else config.sentinel_port}"
-    if processes.confirm(pid, lambda one: title in " ".join(one.argv).split(), host):
+    if processes.confirm(pid, lambda process: title in " ".join(process.argv).split(), host):
         daemon.end_process(f"the {what} at {title}", pid, host, (signal.SIGTERM, READDRESS_SECONDS))
     owner = os.stat(file)
     host.replace(file, readdressed(host.read(file) or "", former, step.arg("host"), step.arg("others").split()), 0o600)
@@ -277,7 +277,9 @@ def _holder(config: Config, port: int, address: str, cluster: Cluster, host: Hos
     if "choose another port" not in said:
         return said
     taken = {number for _, number in host.listening()}
-    taken.update(number for one in discover(cluster).listeners for number in (one.port, one.target_port, one.sentinel_port))
+    taken.update(
+        number for listener in discover(cluster).listeners for number in (listener.port, listener.target_port, listener.sentinel_port)
+    )
     values = {"port": config.port, "sentinel_port": config.sentinel_port}
     listener = cluster.object(config.path).env.get("osvc.l4.port", "")
     values.update({"osvc.l4.port": int(listener)} if is_whole(listener) else {})

@@ -39,8 +39,12 @@ def renewals(wanted: Desired, host: Host) -> Iterator[Renewal]:
     if files and reads_it(server_directory(config) / "redis.conf"):
         yield from renewed(SERVER, (at, config.port), files, True, host)
     if files and reads_it(sentinel_directory(config) / "sentinel.conf"):
-        for one in renewed(SENTINEL, (at, config.sentinel_port), files, True, host):
-            yield one if config.launch or one.unfit else one._replace(unfit=f"needs a restart; run `osvc-ha restart {config.path} --yes`")
+        for renewal in renewed(SENTINEL, (at, config.sentinel_port), files, True, host):
+            yield (
+                renewal
+                if config.launch or renewal.unfit
+                else renewal._replace(unfit=f"needs a restart; run `osvc-ha restart {config.path} --yes`")
+            )
 
 
 def _renew(config: Config, step: Step, host: Host) -> None:
@@ -63,7 +67,7 @@ def _restarted_alone(wanted: Desired, host: Host) -> bool:
     host.sleep(random.random())
     actual = observe_group(config, wanted.local, wanted.addresses, host)
     master = named_master(actual, wanted)
-    if master not in actual.masters() or not all(one.speaks and not one.failing_over for one in actual.sentinels.values()):
+    if master not in actual.masters() or not all(sentinel.speaks and not sentinel.failing_over for sentinel in actual.sentinels.values()):
         return False
     peer = server_peer(config, wanted.server_at(master), host)
     turn = replace(peer, lane="turn")

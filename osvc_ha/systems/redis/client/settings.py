@@ -37,9 +37,9 @@ ASK_SECONDS = 0.5
 
 def announce_age(config: Config, peer: Peer) -> Peer:
     """Say on this node's server how old its data is. The connection to ``drop`` when that is of no use any more."""
-    told = replace(peer, lane="age")
-    links().ask({told: [("SUBSCRIBE", f"{_channel(config)}{_last_written(server_directory(config))}")]}, ASK_SECONDS)
-    return told
+    reported = replace(peer, lane="age")
+    links().ask({reported: [("SUBSCRIBE", f"{_channel(config)}{_last_written(server_directory(config))}")]}, ASK_SECONDS)
+    return reported
 
 
 def ages(config: Config, peers: Mapping[str, Peer]) -> Dict[str, str]:
@@ -219,16 +219,16 @@ def _written(rivals: Tuple[str, ...], config: Config, wanted: Desired, host: Hos
     """When the data of each was last written; and time for the others to see the same, before this server ends."""
     if not rivals:
         return ""
-    peers, told = {node: server_peer(config, wanted.server_at(node), host) for node in rivals}, {}
+    peers, reported = {node: server_peer(config, wanted.server_at(node), host) for node in rivals}, {}
 
     def all_told() -> bool:
-        told.update(ages(config, peers))
-        return len(told) == len(peers)
+        reported.update(ages(config, peers))
+        return len(reported) == len(peers)
 
     # A server answers a moment before its own start has told its age.
     host.wait(all_told, LINGER_SECONDS, POLL)
     host.sleep(LINGER_SECONDS)
-    return "; last written: " + ", ".join(f"{node} {told.get(node, 'unknown')}" for node in rivals)
+    return "; last written: " + ", ".join(f"{node} {reported.get(node, 'unknown')}" for node in rivals)
 
 
 def wait_ready(config: Config, step: Step, host: Host) -> None:

@@ -136,7 +136,7 @@ def _risen(view: View, local: str) -> str:
     return others[0]
 
 
-def door(config: Config, step: Step, host: Host) -> None:
+def tell_proxy(config: Config, step: Step, host: Host) -> None:
     """Tell one HAProxy. A failure is no error: its own checks find the new master, only later."""
     wanted: Desired = step.context
     peer = server_peer(config, wanted.server_at(wanted.local), host)
@@ -230,7 +230,7 @@ DO: Mapping[str, Callable[[Config, Step, Host], None]] = {
     "failover": failover,
     "promoted": promoted,
     "demote": demote,
-    "door": door,
+    "door": tell_proxy,
     "disconnect": disconnect,
     "release": release,
     "settle": settle,

@@ -40,14 +40,14 @@ def unheard(config: Config, cluster: Cluster, node: str, host: Host) -> Tuple[in
     """
     addresses = desired(config, cluster, Verb.FOLLOW).addresses
     names = names_of(config, addresses)
-    peers = [sentinel_peer(config, joined(at, config.sentinel_port), host) for one, at in addresses.items() if one != node]
+    peers = [sentinel_peer(config, joined(at, config.sentinel_port), host) for peer, at in addresses.items() if peer != node]
     questions = (("SENTINEL", "MASTER", config.group), ("SENTINEL", "SENTINELS", config.group))
     answers = [
         answer for answer in links().ask({peer: questions for peer in peers}, ASK_SECONDS).values() if not isinstance(answer, Silence)
     ]
     least = max(1000 * config.node_silence, 1.5 * config.ping_period)
-    deaf = sum(silence_of(node, answer, names) >= least for answer in answers)
-    return deaf, max((1 + len(_items(answer[1])) for answer in answers), default=len(addresses))
+    witnesses = sum(silence_of(node, answer, names) >= least for answer in answers)
+    return witnesses, max((1 + len(_items(answer[1])) for answer in answers), default=len(addresses))
 
 
 def silence_of(node: str, answer: Sequence[Reply], names: Names) -> int:
@@ -55,8 +55,8 @@ def silence_of(node: str, answer: Sequence[Reply], names: Names) -> int:
     master, sentinels = parse_pairs(answer[0]), [parse_pairs(reply) for reply in _items(answer[1])]
     if names.server(master.get("ip", ""), master.get("port", "")) != node:
         return 0
-    others = [one for one in sentinels if names.sentinel(one.get("ip", ""), one.get("port", "")) == node]
-    return min(number(one.get("last-ok-ping-reply")) for one in (master, *others))
+    others = [sentinel for sentinel in sentinels if names.sentinel(sentinel.get("ip", ""), sentinel.get("port", "")) == node]
+    return min(number(entry.get("last-ok-ping-reply")) for entry in (master, *others))
 
 
 def _items(reply: Reply) -> Tuple[Reply, ...]:

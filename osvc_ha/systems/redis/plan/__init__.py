@@ -61,9 +61,9 @@ def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
     """What OpenSVC wants of the group. ConfigError for a node without a usable address, or one outside the scope."""
     scope = cluster.own_scope(config.path)
     labelled = {name: node.address for name, node in cluster.nodes.items() if node.address}
-    told = {node: address_of(cluster.node(node), cluster.resolved) for node in scope}
+    reported = {node: address_of(cluster.node(node), cluster.resolved) for node in scope}
     # Servers and Sentinels report an address in its shortest spelling, and a name as it was given.
-    addresses = {node: address(at) if is_address(at) else at for node, at in told.items()}
+    addresses = {node: address(at) if is_address(at) else at for node, at in reported.items()}
     refuse_loopback({**labelled, **addresses})
     service = cluster.object(config.path)
     check_cert = filled(service.env.get("osvc.l4.check_cert", ""), service)

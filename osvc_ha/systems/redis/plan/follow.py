@@ -41,8 +41,8 @@ def plan(actual: Actual, desired: Desired) -> Plan:
 
 def _renewals(actual: Actual, desired: Desired) -> Plan:
     """A Sentinel has to restart for its certificate, so it waits until all the others are there."""
-    spare = all(one.speaks for one in actual.sentinels.values()) and named_master(actual, desired) in actual.masters()
-    return renewal_steps((one for one in actual.renewals if spare or one.server != "Sentinel"), desired)
+    spare = all(sentinel.speaks for sentinel in actual.sentinels.values()) and named_master(actual, desired) in actual.masters()
+    return renewal_steps((renewal for renewal in actual.renewals if spare or renewal.server != "Sentinel"), desired)
 
 
 def _busy(actual: Actual) -> bool:
@@ -110,8 +110,8 @@ def _forget(actual: Actual, desired: Desired) -> Iterator[Step]:
     for sentinel in present:
         gone = sorted(set(_gone((*sentinel.replicas, *sentinel.sentinels), desired)))
         if gone:
-            told = f"{' and '.join(gone)}, down for more than {desired.config.grace:g} s"
-            yield Step("reset", sentinel.node, f"the Sentinel on {sentinel.node} forgets {told}", at_sentinel(desired, sentinel.node))
+            reported = f"{' and '.join(gone)}, down for more than {desired.config.grace:g} s"
+            yield Step("reset", sentinel.node, f"the Sentinel on {sentinel.node} forgets {reported}", at_sentinel(desired, sentinel.node))
             return
 
 

@@ -34,7 +34,7 @@ def hindrance(actual: Actual) -> str:
         for health, made in ((actual.here.health, disk.server_config), (actual.watcher.health, disk.sentinel_config))
         if health is Health.ABSENT
     ]
-    return (disk.obstacle if lacking else "") or ("" if all(lacking) else disk.careless)
+    return (disk.obstacle if lacking else "") or ("" if all(lacking) else disk.exposed_secret)
 
 
 def _first_configurations(actual: Actual, desired: Desired) -> Plan:

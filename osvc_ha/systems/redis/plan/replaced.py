@@ -53,13 +53,15 @@ def leaders(node: str, view: View) -> Tuple[str, ...]:
     return tuple(vote.sentinel for vote in view.votes if vote.elected and vote.master == node)
 
 
-def next_steps(view: View, desired: Desired, begun: Collection[str] = (), led: Collection[str] = (), doors: Tuple[Proxy, ...] = ()) -> Next:
-    """begun: the steps, by name, since the event. led: the ``leaders`` of all looks since then. doors: the HAProxies of this node."""
+def next_steps(
+    view: View, desired: Desired, begun: Collection[str] = (), led: Collection[str] = (), proxies: Tuple[Proxy, ...] = ()
+) -> Next:
+    """begun: the steps, by name, since the event. led: the ``leaders`` of all looks since then. proxies: the HAProxies of this node."""
     node = desired.local
     role = next((claim.role for claim in view.claims if claim.node == node), "")
     held = "pause" in begun and "release" not in begun
     if role == "master" and _successor(node, view):
-        return Next(_finish(view, desired, doors))
+        return Next(_finish(view, desired, proxies))
     if role != "slave" and leaders(node, view):
         return Next(tuple(step for step in _hold(view, desired) if step.do not in begun))
     if role != "slave" and (_may_go_on(node, view, led) if held else role == "master" and _is_deposed(node, view)):
@@ -91,10 +93,10 @@ def _successor(node: str, view: View) -> str:
     return others[0] if made else ""
 
 
-def _finish(view: View, desired: Desired, doors: Tuple[Proxy, ...]) -> Plan:
+def _finish(view: View, desired: Desired, proxies: Tuple[Proxy, ...]) -> Plan:
     """Without the wait for the Sentinels at its end: nothing here depends on them."""
     servers = {claim.node: Server(claim.node, Health.ANSWERS if claim.role else Health.SILENT, role=claim.role) for claim in view.claims}
-    switch = handover_plan(Actual(desired.local, servers, {}, doors=doors), desired)
+    switch = handover_plan(Actual(desired.local, servers, {}, proxies=proxies), desired)
     return tuple(step for step in switch if step.do != "settle")
 
 

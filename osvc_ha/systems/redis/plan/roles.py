@@ -135,8 +135,12 @@ def moved_master(actual: Actual, desired: Desired) -> str:
     if not is_astray(actual.watcher, desired) or actual.watcher.failing_over or not desired.related:
         return ""
     name = named_master(actual, desired)
-    speaking = [one for one in actual.sentinels.values() if one.speaks]
-    claims = [one.node for one in speaking if one.master == one.node and one.epoch == max(other.epoch for other in speaking)]
+    speaking = [sentinel for sentinel in actual.sentinels.values() if sentinel.speaks]
+    claims = [
+        sentinel.node
+        for sentinel in speaking
+        if sentinel.master == sentinel.node and sentinel.epoch == max(other.epoch for other in speaking)
+    ]
     return name if name in desired.scope else claims[0] if len(claims) == 1 else ""
 
 

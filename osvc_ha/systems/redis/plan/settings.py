@@ -46,8 +46,8 @@ def server_drift(server: Server, desired: Desired) -> Iterator[Step]:
     if server.answers:
         wanted = tuple(pair for pair, have in zip(wanted, actual) if pair[1] != have)
     if wanted:
-        told = ", ".join(" ".join(pair) for pair in wanted)
-        yield Step("set-server", server.node, f"redis-server on {server.node} gets {told}", (*at_server(desired, server.node), *wanted))
+        reported = ", ".join(" ".join(pair) for pair in wanted)
+        yield Step("set-server", server.node, f"redis-server on {server.node} gets {reported}", (*at_server(desired, server.node), *wanted))
 
 
 def sentinel_drift(sentinel: Sentinel, desired: Desired, quorum: int) -> Iterator[Step]:
@@ -55,11 +55,11 @@ def sentinel_drift(sentinel: Sentinel, desired: Desired, quorum: int) -> Iterato
     have = (str(sentinel.quorum), str(sentinel.down_after), str(sentinel.failover_timeout))
     wanted = tuple(pair for pair, value in zip(sentinel_settings(desired, quorum), have) if pair[1] != value)
     if wanted:
-        told = ", ".join(" ".join(pair) for pair in wanted)
+        reported = ", ".join(" ".join(pair) for pair in wanted)
         yield Step(
             "set-sentinel",
             sentinel.node,
-            f"the Sentinel on {sentinel.node} gets {told}",
+            f"the Sentinel on {sentinel.node} gets {reported}",
             (*at_sentinel(desired, sentinel.node), *wanted),
         )
 
@@ -95,7 +95,7 @@ def sentinel_logins(actual: Actual, desired: Desired) -> Iterator[Step]:
 
 
 def _denied(asked: Mapping[str, Union[Server, Sentinel]]) -> bool:
-    return any(one.health is Health.DENIED for one in asked.values())
+    return any(server.health is Health.DENIED for server in asked.values())
 
 
 def _new_login(actual: Actual, desired: Desired, what: str, where: str, keyword: str) -> Iterator[Step]:

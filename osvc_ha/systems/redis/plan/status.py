@@ -31,7 +31,9 @@ CUT_OFF = ("connection lost", "Connection reset", "Connection with master lost",
 
 def behind(actual: Actual) -> Tuple[Server, ...]:
     """The replicas that have a master in the group, and no link to it."""
-    return tuple(one for one in actual.servers.values() if one.answers and one.master in actual.masters() and not one.link_up)
+    return tuple(
+        server for server in actual.servers.values() if server.answers and server.master in actual.masters() and not server.link_up
+    )
 
 
 def causes(actual: Actual) -> Iterator[str]:
@@ -93,7 +95,7 @@ def _keywords(actual: Actual, desired: Desired) -> Iterator[str]:
 def _users(actual: Actual) -> Iterator[str]:
     users, settings = actual.read_back.users, actual.read_back.settings
     # Each version writes the same rules in its own way.
-    one_version = len({one.version for one in settings.values()}) == 1
+    one_version = len({member.version for member in settings.values()}) == 1
     for name in sorted({name for known in users.values() for name in known}):
         have = [node for node in users if name in users[node]]
         lack = [node for node in users if node not in have]
@@ -123,7 +125,7 @@ def missing(actual: Actual, desired: Desired) -> Tuple[str, ...]:
     master = named_master(actual, desired)
     if not master:
         return (disagreement(actual),)
-    if master not in actual.servers and any(is_astray(one, desired) for one in actual.sentinels.values()):
+    if master not in actual.servers and any(is_astray(sentinel, desired) for sentinel in actual.sentinels.values()):
         return (astray(master, desired),)
     if actual.servers.get(master, Server(master, Health.SILENT)).role != "master":
         return (f"the Sentinels report {master} as the master, but its redis-server is not a master",)
@@ -226,7 +228,7 @@ def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
             f"sooner, by its check_timeout; write `down_after = {desired.config.down_after}` into the service's [env]"
         )
     lines += filter(
-        None, (actual.disk.obstacle, actual.disk.careless, desired.unmounted, *actual.tuning.notes(), *renewal_notes(actual.renewals))
+        None, (actual.disk.obstacle, actual.disk.exposed_secret, desired.unmounted, *actual.tuning.notes(), *renewal_notes(actual.renewals))
     )
     return (
         *lines,
@@ -273,7 +275,7 @@ def group(actual: Actual, desired: Desired) -> Group:
     healthy = [
         node for node in _present(actual, desired) if master and (node == master or not any(_loose_ends(actual.servers[node], master)))
     ]
-    quorum = 2 * sum(one.speaks and not one.tilt for one in actual.sentinels.values()) > len(desired.scope)
+    quorum = 2 * sum(sentinel.speaks and not sentinel.tilt for sentinel in actual.sentinels.values()) > len(desired.scope)
     lags = {node: max(0, actual.servers[master].offset - actual.servers[node].offset) for node in healthy}
     takes_writes = bool(master) and actual.servers[master].good >= actual.servers[master].min_replicas
     return Group(master, quorum, len(desired.scope), len(healthy), lags, takes_writes=takes_writes)

@@ -37,7 +37,7 @@ from .steps import at_sentinel, at_server, group_step, resolve
 OVERRIDE = "allow_stop_without_handover=true"
 URGENT = "1"
 # The part of handover_timeout that all HAProxies together may take. The promotion may take half: both end before the pause does.
-DOOR_SHARE = 0.2
+PROXY_SHARE = 0.2
 # The pause is longer than the wait under it.
 DRAIN_MARGIN = 1.2
 
@@ -214,14 +214,14 @@ def _hold(heir: str, heirs: Tuple[str, ...], actual: Actual, desired: Desired) -
 def _finish(actual: Actual, desired: Desired, heir: str) -> Iterator[Step]:
     node = actual.local
     yield group_step("demote", node, f"{node} becomes a replica of the new master, {heir}", desired)
-    seconds = f"{desired.config.handover_timeout * DOOR_SHARE / max(1, len(actual.doors)):g}"
-    for door in actual.doors:
+    seconds = f"{desired.config.handover_timeout * PROXY_SHARE / max(1, len(actual.proxies)):g}"
+    for proxy in actual.proxies:
         yield group_step(
             "door",
-            door.socket,
+            proxy.socket,
             f"tell HAProxy to send writes to {heir}, not to {node}",
             desired,
-            (("backends", " ".join(door.backends)), ("seconds", seconds)),
+            (("backends", " ".join(proxy.backends)), ("seconds", seconds)),
         )
     yield Step("disconnect", node, f"disconnect the clients of {node}, so that they reconnect to {heir}", at_server(desired, node))
     yield release(node, desired)

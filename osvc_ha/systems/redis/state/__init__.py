@@ -29,7 +29,7 @@ class Disk:
     sentinels: ids of the Sentinels that this node's remembers.
     dump: an RDB file that Redis would ignore, because it loads only its append-only file and has none.
     torn: an append-only file that a power cut has left with zeros at its end.
-    obstacle: why neither server can start here. careless: a secret that other accounts can read; no new server is started with it.
+    obstacle: why neither server can start here. exposed_secret: a secret that other accounts can read; no new server is started with it.
     logged: the errors in redis.log since replication last worked; read only while a replica is not in sync.
     former: ("server" or "sentinel", address) for each configuration that has another address than the node.
     """
@@ -43,7 +43,7 @@ class Disk:
     sentinels: frozenset[str] = frozenset()
     dump: str = ""
     obstacle: str = ""
-    careless: str = ""
+    exposed_secret: str = ""
     logged: Tuple[str, ...] = ()
     former: Tuple[Tuple[str, str], ...] = ()
     torn: str = ""
@@ -219,7 +219,7 @@ class Actual:
     servers: Mapping[str, Server]
     sentinels: Mapping[str, Sentinel]
     disk: Disk = Disk()
-    doors: Tuple[Proxy, ...] = ()
+    proxies: Tuple[Proxy, ...] = ()
     tuning: Tuning = field(default_factory=Tuning)
     renewals: Tuple[Renewal, ...] = ()
     read_back: ReadBack = field(default_factory=ReadBack)

@@ -108,7 +108,7 @@ def readdressed(text: str, former: str, now: str, others: Collection[str]) -> st
     """The file with the node's new address. others: those of the other nodes. All else stays, the Sentinel's id and epochs above all."""
     lines = list(_lines(text, former, now, others))
     if not is_address(now) and any(line.startswith("sentinel ") for line in lines):
-        lines = [*(line for line in lines if not line.startswith(tuple(one.rpartition(" ")[0] for one in BY_NAME))), *BY_NAME]
+        lines = [*(line for line in lines if not line.startswith(tuple(directive.rpartition(" ")[0] for directive in BY_NAME))), *BY_NAME]
     return "\n".join(lines) + "\n"
 
 

@@ -34,12 +34,12 @@ from osvc_ha.systems.traefik.state import (
     Actual,
     Desired,
     Settings,
+    contents_of,
     digest_of,
     dotted,
     is_ours,
     render,
     routers_in,
-    told_by,
 )
 
 from .content import content
@@ -123,7 +123,7 @@ def candidate(actual: Actual, desired: Desired) -> Optional[str]:
 
 def version_for(actual: Actual, desired: Desired) -> Optional[Version]:
     """As the keyword says, as Traefik does, or as it did when the file was written."""
-    return desired.version or actual.version or told_by(actual.text).version
+    return desired.version or actual.version or contents_of(actual.text).version
 
 
 def guard(actual: Actual, desired: Desired, plan: Plan) -> None:
@@ -137,10 +137,10 @@ def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
     if strange:
         return (strange,)
     found = content(actual, desired, version_for(actual, desired) or AUTO_VERSION)
-    return (*desired.problems, *found.notes, *_told_by_traefik(actual, desired))
+    return (*desired.problems, *found.notes, *_traefik_warnings(actual, desired))
 
 
-def _told_by_traefik(actual: Actual, desired: Desired) -> Iterator[str]:
+def _traefik_warnings(actual: Actual, desired: Desired) -> Iterator[str]:
     version = version_for(actual, desired)
     if desired.settings.search and version and version < RETRIES_STATUS:
         yield f"search=true needs Traefik {dotted(RETRIES_STATUS)}, and {dotted(version)} runs here, so other nodes are not searched"
@@ -155,7 +155,7 @@ def _told_by_traefik(actual: Actual, desired: Desired) -> Iterator[str]:
         yield frozen
     for router, words in sorted(actual.refused.items()):
         yield f"{router}: Traefik refuses this router: {words}"
-    for node, _, entry_point in (one.removesuffix(":tls").partition(":") for one in actual.silent):
+    for node, _, entry_point in (service.removesuffix(":tls").partition(":") for service in actual.silent):
         if node in actual.relayed:
             yield f"node {node}: requests go through another node, because its Traefik does not answer this one; check that link"
         elif node in desired.alive and entry_point and node not in actual.silent:
@@ -176,7 +176,7 @@ def facts(actual: Actual, desired: Desired) -> Facts:
         return ()
     version = version_for(actual, desired)
     known = (("Traefik", dotted(version)),) if version else ()
-    return (*known, ("routes", str(len(told_by(actual.text).routes))))
+    return (*known, ("routes", str(len(contents_of(actual.text).routes))))
 
 
 def _frozen(actual: Actual, desired: Desired) -> str:
@@ -199,7 +199,7 @@ def _strange(actual: Actual, desired: Desired) -> str:
         return f"dynamic_dir={folder} is a file; give Traefik a directory (providers.file.directory), and in a container mount all of it"
     if not is_ours(actual.text):
         return f"{desired.target} was not written by osvc_ha, so it stays; move it, or set the keyword file to another name"
-    owner = told_by(actual.text).service
+    owner = contents_of(actual.text).service
     if desired.service and owner not in ("", desired.service) and (desired.there is False or owner in desired.services):
         return f"{desired.target} belongs to {owner}; give {desired.service} another name by the keyword file, or purge {owner}"
     return ""

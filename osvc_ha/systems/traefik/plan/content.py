@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import Dict, List, NamedTuple, Optional, Tuple
 
 from osvc_ha.cluster.alphabets import shown
-from osvc_ha.systems.traefik.state import UP, Actual, Desired, Known, Refusal, Route, Version, View, mentioned_in, told_by
+from osvc_ha.systems.traefik.state import UP, Actual, Desired, Known, Refusal, Route, Version, View, contents_of, mentioned_in
 
 from .guards import decide, of_other_routers, of_routes, of_strange_nodes, verdict_of
 
@@ -26,7 +26,7 @@ def content(actual: Actual, desired: Desired, version: Version) -> Content:
     kept = tuple(_kept(actual, desired))
     stays = (f"{path}: its last good routes stay until this is fixed" for path in dict.fromkeys(route.path for route in kept))
     asked, doubles = _without_doubles((*desired.routes, *kept))
-    view, known = actual.view, told_by(actual.text).known if desired.api else Known()
+    view, known = actual.view, contents_of(actual.text).known if desired.api else Known()
     routes, neutral = _judged(asked, desired, view, known)
     known = Known(view.entry_points if view else known.entry_points, neutral, known.refusals)
     sources = tuple(sorted({actual.sources.get(node, desired.own) for node in desired.addresses}))
@@ -44,7 +44,7 @@ def content(actual: Actual, desired: Desired, version: Version) -> Content:
 def _kept(actual: Actual, desired: Desired) -> Iterator[Route]:
     """The last good routes of the services with a mistake in their labels."""
     asked = {(route.path, route.name) for route in desired.routes}
-    for route in told_by(actual.text).routes if desired.wrong else ():
+    for route in contents_of(actual.text).routes if desired.wrong else ():
         if route.path in desired.wrong and (route.path, route.name) not in asked:
             yield replace(route, nodes=desired.wrong[route.path], here=desired.here.get(route.path, ""))
 
@@ -53,7 +53,7 @@ def _without_doubles(routes: Iterable[Route]) -> Tuple[List[Route], List[str]]:
     """One service for each rule: the first by path. Traefik would choose one of two by chance, and anew at each reload."""
     first: Dict[Tuple[str, Tuple[str, ...]], str] = {}
     found, problems = [], []
-    for route in sorted(routes, key=lambda one: (one.path, one.name)):
+    for route in sorted(routes, key=lambda route: (route.path, route.name)):
         taken = first.setdefault((route.rule.replace(" ", ""), route.entry_points), route.path)
         if taken == route.path:
             found.append(route)
@@ -80,7 +80,11 @@ def _not_served(view: View, routes: Sequence[Route], desired: Desired) -> Iterat
     """The routers of the containers here that Traefik does not build, and those whose connections another router keeps here."""
     passing = [route for route in routes if route.passed and not route.here]
     ended = {
-        (name, at): one.name for one in view.routers if passing and one.tls for name in mentioned_in(one.rule) for at in one.entry_points
+        (name, at): router.name
+        for router in view.routers
+        if passing and router.tls
+        for name in mentioned_in(router.rule)
+        for at in router.entry_points
     }
     for route in passing:
         at = route.via.name if route.via else desired.settings.entry_point

@@ -63,7 +63,7 @@ def decide(routes: Sequence[Route], desired: Desired, known: Known, sources: Tup
     for route in routes:
         if not route.url and desired.addresses:
             ways.choose(route)
-    return Decided(tuple(ways.chosen.get(_key(one), one) for one in routes), tuple(ways.passable), tuple(dict.fromkeys(ways.notes)))
+    return Decided(tuple(ways.chosen.get(_key(route), route) for route in routes), tuple(ways.passable), tuple(dict.fromkeys(ways.notes)))
 
 
 def _key(route: Route) -> Tuple[str, str]:
@@ -81,7 +81,7 @@ class _Ways:
 
     def __init__(self, routes: Sequence[Route], desired: Desired, known: Known, sources: Tuple[str, ...], version: Version) -> None:
         self._routes, self._desired, self._sources, self._version = routes, desired, sources, version
-        self._points = {one.name: one for one in known.entry_points}
+        self._points = {entry_point.name: entry_point for entry_point in known.entry_points}
         settings = desired.settings
         self._hop = self._points.get(settings.entry_point, EntryPoint(settings.entry_point, settings.port, settings.tls))
         self._by_name: Dict[str, List[Route]] = {}
@@ -111,14 +111,14 @@ class _Ways:
         # Another node may have other settings, and pass connections on although this one does not.
         exposed = not obstacle and bool(point.proxy) and bool(route.guard or route.allow)
         if exposed:
-            self.passable.extend((one, point) for one in group)
+            self.passable.extend((route, point) for route in group)
         if not distrust:
-            for one in group:
-                self._pass_connections(one, point)
+            for candidate in group:
+                self._pass_connections(candidate, point)
         elif route.guard or exposed:
             reason = route.guard or "its allow list reads the client's address"
-            for one in group if exposed else (route,):
-                self._close(one, f"{reason if one is route else f'it shares a name with {route.name}'}, and {distrust}")
+            for candidate in group if exposed else (route,):
+                self._close(candidate, f"{reason if candidate is route else f'it shares a name with {route.name}'}, and {distrust}")
         else:
             self._pass_requests(route, point)
             absent = ", ".join(self._shut_out(route))
@@ -157,12 +157,12 @@ class _Ways:
             return self._hop
         # The port of the nodes can belong to another entry point only inside of a container, which publishes it as another one.
         found = [one for name in route.entry_points if (one := self._points.get(name)) and one.port not in (0, self._desired.settings.port)]
-        return min(found, key=lambda one: one.redirects, default=None)
+        return min(found, key=lambda entry_point: entry_point.redirects, default=None)
 
     def _shut_out(self, route: Route) -> List[str]:
         """The nodes' addresses that an allow list refuses."""
         nodes = self._desired.numbers if route.allow else ()
-        return [address for address in nodes if not all(is_within(address, tuple(one.split(","))) for one in route.allow)]
+        return [address for address in nodes if not all(is_within(address, tuple(source.split(","))) for source in route.allow)]
 
     def _group(self, route: Route, point: EntryPoint) -> Tuple[List[Route], str]:
         """The routes that share server names with this one, and why their connections cannot be passed on; "" when they can."""
@@ -170,32 +170,34 @@ class _Ways:
             return [route], "only a connection with TLS can be passed on with that address; turn TLS on"
         if _key(route) not in self._groups:
             group = self._sharing(route, point)
-            found = group, next(filter(None, (self._obstacle(route, one, point) for one in group)), "")
-            self._groups.update({_key(one): found for one in group if one.path == route.path and self._point(one) is point})
+            found = group, next(filter(None, (self._obstacle(route, candidate, point) for candidate in group)), "")
+            self._groups.update(
+                {_key(candidate): found for candidate in group if candidate.path == route.path and self._point(candidate) is point}
+            )
         return self._groups[_key(route)]
 
     def _sharing(self, route: Route, point: EntryPoint) -> List[Route]:
         if not self._by_name:
-            for one in self._routes:
-                for name in mentioned_in(one.rule):
-                    self._by_name.setdefault(name, []).append(one)
+            for candidate in self._routes:
+                for name in mentioned_in(candidate.rule):
+                    self._by_name.setdefault(name, []).append(candidate)
         group, keys = [route], {_key(route)}
         names: set[str] = set()
         for member in group:
             new = mentioned_in(member.rule) - names if member.path == route.path else frozenset()
             names |= new
-            for one in self._named(new, point):
-                if _key(one) not in keys:
-                    keys.add(_key(one))
-                    group.append(one)
+            for candidate in self._named(new, point):
+                if _key(candidate) not in keys:
+                    keys.add(_key(candidate))
+                    group.append(candidate)
         return group
 
     def _named(self, names: FrozenSet[str], point: EntryPoint) -> Iterator[Route]:
         """The routes for which this node would end TLS under one of these names."""
         for name in sorted(names):
-            for one in self._by_name[name]:
-                if point.name in (one.entry_points or (point.name,)) and (point.tls or one.tls is not None):
-                    yield one
+            for route in self._by_name[name]:
+                if point.name in (route.entry_points or (point.name,)) and (point.tls or route.tls is not None):
+                    yield route
 
     def _obstacle(self, route: Route, other: Route, point: EntryPoint) -> str:
         passed = "a connection is passed on with that address by its name alone"
@@ -240,7 +242,7 @@ def of_strange_nodes(passable: Sequence[Tuple[Route, EntryPoint]], desired: Desi
     """Traefik skips the PROXY header of a node that it does not trust, such as a new one, and takes that node for the client."""
     refusals, notes = [], []
     for route, point in passable:
-        strange = tuple(one for one in desired.numbers if one in desired.addresses.values() and not is_within(one, point.proxy))
+        strange = tuple(number for number in desired.numbers if number in desired.addresses.values() and not is_within(number, point.proxy))
         if strange:
             rule = any_of("Host", sorted(common_names(route) | names_of(route.rule)))
             refusals.append(Refusal(rule, max(HIGHEST, route.priority), (point.name,), True, clients=strange))
@@ -253,8 +255,8 @@ def of_strange_nodes(passable: Sequence[Tuple[Route, EntryPoint]], desired: Desi
 
 def of_other_routers(view: View, ours: Sequence[Refusal], routes: Sequence[Route], desired: Desired) -> Tuple[List[Refusal], List[str]]:
     """For the routers in force that no refusal covers yet: of files, of other containers, or with older labels than the config's."""
-    covered: Dict[Tuple[str, str], Refusal] = {(one.rule, one.proof): one for one in ours}
-    foreseen = {(name, one.proof) for one in ours for name in mentioned_in(one.rule)}
+    covered: Dict[Tuple[str, str], Refusal] = {(refusal.rule, refusal.proof): refusal for refusal in ours}
+    foreseen = {(name, refusal.proof) for refusal in ours for name in mentioned_in(refusal.rule)}
     offered = frozenset(name for route in routes if not route.url and not route.passed for name in mentioned_in(route.rule))
     refusals, notes = [], []
     for router in view.routers:

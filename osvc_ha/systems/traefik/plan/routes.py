@@ -64,7 +64,7 @@ class Found(NamedTuple):
     middlewares: Table = {}
 
 
-def routes_of(owner: Object, local: str, config: Config, door: FindEntrance) -> Found:
+def routes_of(owner: Object, local: str, config: Config, find_entrance: FindEntrance) -> Found:
     """What the labels of one service ask for on this node."""
     routes: Dict[str, Route] = {}
     problems: List[str] = []
@@ -90,7 +90,7 @@ def routes_of(owner: Object, local: str, config: Config, door: FindEntrance) -> 
         for name in names:
             try:
                 route = _route(owner, name, labels, labels if rid == ENV else there.get(rid, labels), local, config, own)
-                route = _through(door, route, labels) if rid == ENV else route
+                route = _through(find_entrance, route, labels) if rid == ENV else route
             except ConfigError as error:
                 problems.append(f"{who}: {error}")
                 wrong = True
@@ -155,7 +155,7 @@ def _route(owner: Object, name: str, labels: Labels, there: Labels, local: str, 
     )
 
 
-def _through(door: FindEntrance, route: Route, labels: Labels) -> Route:
+def _through(find_entrance: FindEntrance, route: Route, labels: Labels) -> Route:
     """The route of a service that is no container: by this node's HAProxy, which knows where it runs."""
     options = labels.routers.get(route.name, {})
     service = _service(options, labels.services)
@@ -163,7 +163,7 @@ def _through(door: FindEntrance, route: Route, labels: Labels) -> Route:
     if scheme not in SCHEMES or not is_whole(port):
         raise ConfigError(f"{shown(scheme)}, port {shown(port)}: Traefik speaks {', '.join(SCHEMES)} to a port from 1 to 65535")
     steps = tuple(_steps(labels.middlewares, _names(options.get("middlewares", ""))))
-    entrance = door(route.path, int(port))
+    entrance = find_entrance(route.path, int(port))
     if labels.protocol == "http":
         return replace(route, host="", steps=steps, url=f"{scheme}://{entrance.address}")
     # Without a PROXY header HAProxy sees only Traefik, so Traefik has to refuse whom HAProxy would.

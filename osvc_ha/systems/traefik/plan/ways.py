@@ -38,8 +38,8 @@ class Ways(NamedTuple):
 def ways(config: Config, cluster: Cluster) -> Ways:
     """What the labels and the placement ask for."""
     addresses, problems = addresses_of(cluster)
-    doors = _Doors(config, cluster)
-    labelled = {path: routes_of(owner, cluster.local, config, doors.entrance) for path, owner in sorted(cluster.objects.items())}
+    entrances = _Entrances(config, cluster)
+    labelled = {path: routes_of(owner, cluster.local, config, entrances.entrance) for path, owner in sorted(cluster.objects.items())}
     definers: Dict[str, List[str]] = {}
     for path, found in labelled.items():
         for name in found.middlewares:
@@ -58,10 +58,10 @@ def ways(config: Config, cluster: Cluster) -> Ways:
             absent = set(placed.values()) <= {Placement.MAINT}
             unheard = tuple(node for node in placed if node not in owner.instances and not cluster.nodes[node].alive)
             routes.extend(
-                replace(one, absent=absent and not (config.relay and unheard))
-                if one.url
-                else replace(one, nodes=nodes, leaving=leaving, here=here[path], unheard=unheard)
-                for one in found.routes
+                replace(route, absent=absent and not (config.relay and unheard))
+                if route.url
+                else replace(route, nodes=nodes, leaving=leaving, here=here[path], unheard=unheard)
+                for route in found.routes
             )
             wrong.update({path: nodes} if found.wrong else {})
     middlewares = {name: labelled[paths[0]].middlewares[name] for name, paths in definers.items()}
@@ -107,7 +107,7 @@ def _defined_elsewhere(path: str, routes: Sequence[Route], cluster: Cluster, def
                 )
 
 
-class _Doors:
+class _Entrances:
     """The ports of HAProxy for services that are no containers. Read when the first one needs it, which takes time in a large cluster."""
 
     def __init__(self, config: Config, cluster: Cluster) -> None:
@@ -118,8 +118,8 @@ class _Doors:
         """Where this node's HAProxy leads to the service. ConfigError with the way out when it has no such port."""
         if self._ports is None:
             self._ports = {}
-            for one in discover(self._cluster, self._cluster.containers).listeners:
-                self._ports.setdefault(one.path, {})[one.port] = one
+            for candidate in discover(self._cluster, self._cluster.containers).listeners:
+                self._ports.setdefault(candidate.path, {})[candidate.port] = candidate
         ports = self._ports.get(path, {})
         if port not in ports and (port or len(ports) != 1):
             there = f"it has {', '.join(map(str, ports))}" if ports else "it has none"
@@ -131,5 +131,5 @@ class _Doors:
         binds = binds_of(listener, self._cluster.node(self._cluster.local), self._cluster.resolved)
         at = binds[0] if binds and self._config.listener not in binds else self._config.listener
         # A connection to an address of this node comes from that address.
-        proxy = is_address(at) and any(ip_address(at) in ip_network(one) for one in listener.accept_proxy)
+        proxy = is_address(at) and any(ip_address(at) in ip_network(source) for source in listener.accept_proxy)
         return Entrance(joined(at, listener.port), listener.allow, proxy)

@@ -2,7 +2,7 @@
 
 from .middlewares import ALLOW_LISTS, Table, Verdict, is_within, judge, proof_of, qualified
 from .parts import STARTING, UP, Actual, Desired, EntryPoint, Known, Refusal, Route, Router, Settings, Version, View
-from .reading import Told, is_ours, routers_in, told_by, view_of
+from .reading import Contents, contents_of, is_ours, routers_in, view_of
 from .rendering import HIGHEST, MARK, RELAYS, RETRIES_STATUS, SIGN, THROUGH, digest_of, dotted, render
 from .rules import BY_RULE, LONGEST, any_of, hosts_in, mentioned_in, names_of, reads_address, refuse_broken
 
@@ -27,7 +27,7 @@ __all__ = [
     "Router",
     "Settings",
     "Table",
-    "Told",
+    "Contents",
     "Verdict",
     "Version",
     "View",
@@ -46,6 +46,6 @@ __all__ = [
     "refuse_broken",
     "render",
     "routers_in",
-    "told_by",
+    "contents_of",
     "view_of",
 ]

@@ -100,7 +100,9 @@ def _unchained(names: Iterable[str], table: Table, neutral: Collection[str]) -> 
         if name not in within and name not in neutral:
             yield name
             members = table.get(name, {}).get("chain.middlewares", "").split(",", MOST)
-            inside = [(qualified(one.strip(), name.rpartition("@")[2]), (*within, name)) for one in reversed(members) if one.strip()]
+            inside = [
+                (qualified(member.strip(), name.rpartition("@")[2]), (*within, name)) for member in reversed(members) if member.strip()
+            ]
             waiting.extend(inside)
             count += len(inside)
 
@@ -119,7 +121,7 @@ def _reader(options: Mapping[str, str]) -> str:
 @lru_cache(maxsize=256)
 def _networks(name: str, option: str, value: str) -> str:
     try:
-        return ",".join(str(ip_network(one.strip(), strict=False)) for one in value.split(","))
+        return ",".join(str(ip_network(word.strip(), strict=False)) for word in value.split(","))
     except ValueError as error:
         label = f"traefik.http.middlewares.{shown(name.rpartition('@')[0])}.{option}"
         raise ConfigError(f"{label}={shown(value)}: {shown(str(error))}") from error

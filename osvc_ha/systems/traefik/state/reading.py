@@ -24,7 +24,7 @@ _ROUTE = "    # {"
 _ROUTER = re.compile(r'^    "osvc-([^"]+)": (\{"rule": .*)$', re.MULTILINE)
 
 
-class Told(NamedTuple):
+class Contents(NamedTuple):
     """version: None when the file does not say it. service: whose resource wrote it, "" when it was made by hand."""
 
     version: Optional[Version] = None
@@ -39,16 +39,16 @@ def is_ours(text: Optional[str]) -> bool:
 
 
 @lru_cache(maxsize=2)
-def told_by(text: Optional[str]) -> Told:
+def contents_of(text: Optional[str]) -> Contents:
     """The routes are without their nodes. A line that somebody has changed is left out."""
     if not text or not text.startswith(MARK):
-        return Told()
+        return Contents()
     found = _HEAD.search(text)
     routes = (_route(line[len(_ROUTE) - 1 :]) for line in text.splitlines() if line.startswith(_ROUTE))
-    whole = tuple(one for one in routes if one is not None)
+    whole = tuple(route for route in routes if route is not None)
     if found is None:
-        return Told(routes=whole)
-    return Told(tuple(map(int, found.group(1).split("."))), "" if found.group(2) == BY_HAND else found.group(2), whole, _known(text))
+        return Contents(routes=whole)
+    return Contents(tuple(map(int, found.group(1).split("."))), "" if found.group(2) == BY_HAND else found.group(2), whole, _known(text))
 
 
 def routers_in(text: str) -> Dict[str, str]:
@@ -73,7 +73,9 @@ def _known(text: str) -> Known:
     try:
         points, neutral, refusals = json.loads(text.partition(f"\n{KNOWN}")[2].partition("\n")[0])
         return Known(
-            tuple(EntryPoint(*map(_frozen, one)) for one in points), tuple(neutral), tuple(Refusal(*map(_frozen, one)) for one in refusals)
+            tuple(EntryPoint(*map(_frozen, entry_point)) for entry_point in points),
+            tuple(neutral),
+            tuple(Refusal(*map(_frozen, refusal)) for refusal in refusals),
         )
     except (ValueError, TypeError, RecursionError):
         return Known()
@@ -95,19 +97,22 @@ EVERYBODY = ("0.0.0.0/0", "::/0")
 def view_of(entry_points: Any, everything: Any) -> Optional[View]:
     """From the answers at /api/entrypoints and /api/rawdata; None when one is missing or has another shape."""
     try:
-        points = tuple(_entry_point(one) for one in entry_points if not one["address"].endswith("/udp"))
+        points = tuple(_entry_point(entry_point) for entry_point in entry_points if not entry_point["address"].endswith("/udp"))
         routers, middlewares = (_theirs(everything.get(kind, {})) for kind in ("routers", "middlewares"))
-        refused = {name: " ".join(one.get("error", ())) for name, one in routers.items() if one.get("status") == "disabled"}
-        everywhere = {one["name"]: one.get("http", {}).get("middlewares", ()) for one in entry_points}
-        table = {name: dict(_options({key: one[key] for key in one if key not in REPORTED})) for name, one in middlewares.items()}
-        enabled = {name: one for name, one in routers.items() if name not in refused}
+        refused = {name: " ".join(router.get("error", ())) for name, router in routers.items() if router.get("status") == "disabled"}
+        everywhere = {entry_point["name"]: entry_point.get("http", {}).get("middlewares", ()) for entry_point in entry_points}
+        table = {
+            name: dict(_options({key: middleware[key] for key in middleware if key not in REPORTED}))
+            for name, middleware in middlewares.items()
+        }
+        enabled = {name: router for name, router in routers.items() if name not in refused}
         return View(points, table, tuple(_routers(enabled, everything.get("services", {}), everywhere)), refused)
     except (AttributeError, LookupError, TypeError, ValueError):
         return None
 
 
 def _theirs(entries: Mapping[str, Any]) -> Dict[str, Any]:
-    return {name: one for name, one in sorted(entries.items()) if not _is_ours(name) and not name.endswith("@internal")}
+    return {name: entry for name, entry in sorted(entries.items()) if not _is_ours(name) and not name.endswith("@internal")}
 
 
 def _is_ours(name: str) -> bool:
@@ -115,15 +120,19 @@ def _is_ours(name: str) -> bool:
     return name.endswith("@file") and "-osvc-" in f"-{name}"
 
 
-def _entry_point(told: Mapping[str, Any]) -> EntryPoint:
-    port, http, proxy = told["address"].partition("/")[0].rpartition(":")[2], told.get("http", {}), told.get("proxyProtocol", {})
+def _entry_point(reported: Mapping[str, Any]) -> EntryPoint:
+    port, http, proxy = (
+        reported["address"].partition("/")[0].rpartition(":")[2],
+        reported.get("http", {}),
+        reported.get("proxyProtocol", {}),
+    )
     trusted = EVERYBODY if proxy.get("insecure") else tuple(proxy.get("trustedIPs", ()))
-    return EntryPoint(told["name"], int(port) if is_whole(port) else 0, "tls" in http, "redirections" in http, trusted)
+    return EntryPoint(reported["name"], int(port) if is_whole(port) else 0, "tls" in http, "redirections" in http, trusted)
 
 
-def _options(told: Mapping[str, Any], above: str = "") -> Iterator[Tuple[str, str]]:
+def _options(reported: Mapping[str, Any], above: str = "") -> Iterator[Tuple[str, str]]:
     """As labels spell them."""
-    for key, value in told.items():
+    for key, value in reported.items():
         option = f"{above}{key.lower()}"
         if isinstance(value, dict) and value:
             yield from _options(value, f"{option}.")
@@ -134,25 +143,25 @@ def _options(told: Mapping[str, Any], above: str = "") -> Iterator[Tuple[str, st
 def _routers(routers: Mapping[str, Any], services: Mapping[str, Any], everywhere: Mapping[str, List[str]]) -> Iterator[Router]:
     """everywhere: entry point -> its own middlewares, which the client meets at whichever node it enters."""
     children: Dict[str, List[str]] = {}
-    for name, one in routers.items():
-        for parent in one.get("parentRefs", ()):
+    for name, router in routers.items():
+        for parent in router.get("parentRefs", ()):
             children.setdefault(qualified(parent, name.rpartition("@")[2]), []).append(name)
-    for name, one in routers.items():
-        if not one.get("parentRefs"):
+    for name, router in routers.items():
+        if not router.get("parentRefs"):
             family = [name]
             for member in family:
                 family.extend(child for child in children.get(member, ()) if child not in family)
-            points, rule = tuple(one.get("entryPoints", ())), one.get("rule", "")
+            points, rule = tuple(router.get("entryPoints", ())), router.get("rule", "")
             common = everywhere.get(points[0], ()) if len(points) == 1 else ()
             steps = tuple(step for member in family for step in _steps(member, routers[member], services) if step not in common)
             by_address = any(reads_address(routers[member].get("rule", "")) for member in family)
-            priority = one.get("priority") or len(rule.encode())
-            yield Router(name, rule, priority, points, "tls" in one, one.get("ruleSyntax") == "v2", steps, by_address)
+            priority = router.get("priority") or len(rule.encode())
+            yield Router(name, rule, priority, points, "tls" in router, router.get("ruleSyntax") == "v2", steps, by_address)
 
 
 def _steps(name: str, router: Mapping[str, Any], services: Mapping[str, Any]) -> Iterator[str]:
     """The middlewares of a router, and those of its service."""
     provider = name.rpartition("@")[2]
     service = qualified(router.get("service", ""), provider)
-    yield from (qualified(one, provider) for one in router.get("middlewares", ()))
-    yield from (qualified(one, service.rpartition("@")[2]) for one in services.get(service, {}).get("middlewares", ()))
+    yield from (qualified(middleware, provider) for middleware in router.get("middlewares", ()))
+    yield from (qualified(other, service.rpartition("@")[2]) for other in services.get(service, {}).get("middlewares", ()))

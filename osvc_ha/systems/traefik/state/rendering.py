@@ -70,8 +70,10 @@ def line(name: str, entry: Entry) -> str:
 
 def remark(route: Route) -> str:
     """The route as a comment, for ``reading``; without what is as usual, and without the placement, which changes."""
-    told = {one.name: value for one in fields(Route) if (value := getattr(route, one.name)) != one.default and one.name not in PLACED}
-    return f"    # {as_json(told)}\n"
+    reported = {
+        field.name: value for field in fields(Route) if (value := getattr(route, field.name)) != field.default and field.name not in PLACED
+    }
+    return f"    # {as_json(reported)}\n"
 
 
 def as_json(value: Any) -> str:
@@ -397,7 +399,7 @@ class _File:
                 through, own = helpers(node, self._addresses), name_for(node, self._settings)
                 self.services[f"{THROUGH}{node}{kind}"] = self._balancer(through, route.grpc, own, self._settings.port, True, own)
         way = f"{THROUGH}{'+'.join(nodes)}{kind}"
-        self.services.setdefault(way, {"weighted": {"services": [{"name": f"{THROUGH}{one}{kind}"} for one in nodes], "healthCheck": {}}})
+        self.services.setdefault(way, {"weighted": {"services": [{"name": f"{THROUGH}{node}{kind}"} for node in nodes], "healthCheck": {}}})
         if direct == NOBODY:
             return way
         both = f"osvc-or-{short(direct + way)}"

@@ -60,7 +60,7 @@ def mentioned_in(rule: str) -> FrozenSet[str]:
 
 def names_of(rule: str, depth: int = 0) -> FrozenSet[str]:
     """The only hosts that a rule can match; none when it can match others, too."""
-    alternatives = [[_names_of_term(term.strip(), depth) for term in _split(one, "&&")] for one in _split(rule, "||")]
+    alternatives = [[_names_of_term(term.strip(), depth) for term in _split(part, "&&")] for part in _split(rule, "||")]
     found = [next(filter(None, terms), _ANY_HOST) for terms in alternatives]
     return _ANY_HOST.union(*found) if all(found) else _ANY_HOST
 

@@ -113,11 +113,11 @@ def main(argument: str) -> None:
             found.extend(of_process(pid, asked["place"], bound))
     if asked["device"]:
         found.extend(of_namespaces(asked["device"], pids))
-    told = [
+    reported = [
         [pid, " ".join(text(f"/proc/{pid}/cmdline").split("\0")).strip() or text(f"/proc/{pid}/comm").strip(), *rest]
         for pid, *rest in found
     ]
-    sys.stdout.write(json.dumps(told))
+    sys.stdout.write(json.dumps(reported))
 
 
 if __name__ == "__main__":

@@ -168,9 +168,9 @@ def in_child(work: Callable[[], Dict[str, Any]], lock: str, seconds: float) -> D
         os._exit(0)
     os.close(writing)
     if select.select([reading], [], [], seconds)[0]:
-        told = os.read(reading, 65536)
+        reported = os.read(reading, 65536)
         os.waitpid(child, 0)
-        return dict(json.loads(told)) if told else {"error": "EIO", "words": "the process that checked ended without an answer"}
+        return dict(json.loads(reported)) if reported else {"error": "EIO", "words": "the process that checked ended without an answer"}
     os.kill(child, signal.SIGKILL)
     give_up = time.monotonic() + LEFT_BEHIND_SECONDS
     while os.waitpid(child, os.WNOHANG)[0] == 0:

@@ -85,7 +85,7 @@ def in_the_way(config: Config, place: str, host: Host) -> Tuple[str, ...]:
     if not config.kills:
         return ()
     try:
-        return tuple(named(tuple(one for one in holders(host, place) if one.pid not in _ours() and one.pid)))
+        return tuple(named(tuple(holder for holder in holders(host, place) if holder.pid not in _ours() and holder.pid)))
     except ApplyError:
         return ()
 
@@ -110,7 +110,7 @@ def _end(found: Tuple[Holder, ...], config: Config, place: str, host: Host) -> N
     """SIGTERM, and SIGKILL for those that stay."""
     pids = sorted({holder.pid for holder in found if holder.pid} - _ours())
     if pids:
-        LOG.warning("volumes %s: kill_holders ends %s", place, "; ".join(named(tuple(one for one in found if one.pid in pids))))
+        LOG.warning("volumes %s: kill_holders ends %s", place, "; ".join(named(tuple(holder for holder in found if holder.pid in pids))))
     for sign, seconds in ((signal.SIGTERM, float(config.kill_seconds)), (signal.SIGKILL, KILLED_SECONDS)):
         for pid in pids:
             host.kill(pid, sign)

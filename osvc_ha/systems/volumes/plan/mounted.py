@@ -40,7 +40,7 @@ def _same_volume(source: str, config: Config) -> bool:
         return source == config.device
     server, _, rest = source.rpartition(":")
     # Any of its servers may have been the first once; another cluster may have a volume of that name.
-    return "/" + rest.lstrip("/") == config.folder and any(same_host(server, one) for one in config.servers)
+    return "/" + rest.lstrip("/") == config.folder and any(same_host(server, peer) for peer in config.servers)
 
 
 def _same_cephfs(source: str, config: Config) -> bool:

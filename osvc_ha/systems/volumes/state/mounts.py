@@ -151,28 +151,28 @@ class Touched:
 def parse_touched(text: str) -> Touched:
     """The program's JSON. ObserveError when it is not JSON, or incomplete."""
     try:
-        told = json.loads(text)
-        client = Client(int(told["client"]["pid"]), tuple(str(word) for word in told["client"]["argv"]))
-        return Touched(_place(told["place"]), _device(told["device"]), _answer(told["answer"]), client)
+        reported = json.loads(text)
+        client = Client(int(reported["client"]["pid"]), tuple(str(word) for word in reported["client"]["argv"]))
+        return Touched(_place(reported["place"]), _device(reported["device"]), _answer(reported["answer"]), client)
     except (ValueError, KeyError, TypeError, AttributeError, RecursionError) as error:
         raise ObserveError(f"looking at the mount point: unreadable answer {text[:200]!r} ({type(error).__name__}: {error})") from error
 
 
-def _place(told: Mapping[str, Any]) -> Place:
-    return Place(str(told["path"]), str(told["link"]), str(told["kind"]), tuple(str(entry) for entry in told["entries"]))
+def _place(reported: Mapping[str, Any]) -> Place:
+    return Place(str(reported["path"]), str(reported["link"]), str(reported["kind"]), tuple(str(entry) for entry in reported["entries"]))
 
 
-def _device(told: Mapping[str, Any]) -> Device:
-    return Device(str(told["number"]), str(told["trouble"]), str(told.get("real", "")), str(told.get("superblock", "")))
+def _device(reported: Mapping[str, Any]) -> Device:
+    return Device(str(reported["number"]), str(reported["trouble"]), str(reported.get("real", "")), str(reported.get("superblock", "")))
 
 
-def _answer(told: Mapping[str, Any]) -> Answer:
+def _answer(reported: Mapping[str, Any]) -> Answer:
     return Answer(
-        bool(told["hung"]),
-        str(told["error"]),
-        str(told["words"]),
-        bool(told["same"]),
-        int(told["used"]),
-        int(told["stuck"]),
-        told.get("alone") is True,
+        bool(reported["hung"]),
+        str(reported["error"]),
+        str(reported["words"]),
+        bool(reported["same"]),
+        int(reported["used"]),
+        int(reported["stuck"]),
+        reported.get("alone") is True,
     )

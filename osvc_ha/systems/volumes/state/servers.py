@@ -32,9 +32,9 @@ class CephFs:
 def parse_fs_status(text: str, name: str) -> CephFs:
     """The filesystem of that name; "" takes the only one. ObserveError when there is none."""
     try:
-        told = json.loads(text)
-        found = {str(one["fs"]): int(one["clients"]) for one in told["clients"]}
-        servers = [(str(one.get("name") or ""), str(one["state"]), one.get("rank")) for one in told["mdsmap"]]
+        reported = json.loads(text)
+        found = {str(client["fs"]): int(client["clients"]) for client in reported["clients"]}
+        servers = [(str(daemon.get("name") or ""), str(daemon["state"]), daemon.get("rank")) for daemon in reported["mdsmap"]]
     except (ValueError, KeyError, TypeError, AttributeError, RecursionError) as error:
         raise ObserveError(f"ceph fs status: unreadable answer {text[:200]!r} ({type(error).__name__}: {error})") from error
     chosen = name or next(iter(found), "")
@@ -118,11 +118,11 @@ def _number(element: Xml.Element, path: str) -> int:
 def parse_info(text: str, name: str) -> Volume:
     """`volume info NAME --xml`. ObserveError when there is no such volume."""
     root = _parsed(text)
-    found = next((one for one in root.iter("volume") if _text(one, "name") == name), None)
+    found = next((element for element in root.iter("volume") if _text(element, "name") == name), None)
     if found is None:
         raise ObserveError(f"gluster: there is no volume {name}")
-    options = {_text(one, "name"): _text(one, "value") for one in found.iter("option")}
-    bricks = tuple(_text(one, "name") for one in found.iter("brick"))
+    options = {_text(element, "name"): _text(element, "value") for element in found.iter("option")}
+    bricks = tuple(_text(element, "name") for element in found.iter("brick"))
     replicas, coded = _number(found, "replicaCount"), _number(found, "disperseCount")
     size = max(1, coded or replicas)
     quorum = options.get("cluster.quorum-type") or ("auto" if replicas > 2 else "none")
@@ -152,8 +152,8 @@ def parse_heal(text: str) -> Tuple[Optional[int], Optional[int]]:
     bricks = [brick for brick in _parsed(text).iter("brick") if _text(brick, "status") == "Connected"]
     if not bricks:
         return None, None
-    return max(_number(one, "numberOfEntriesInHealPending") for one in bricks), max(
-        _number(one, "numberOfEntriesInSplitBrain") for one in bricks
+    return max(_number(element, "numberOfEntriesInHealPending") for element in bricks), max(
+        _number(element, "numberOfEntriesInSplitBrain") for element in bricks
     )
 
 

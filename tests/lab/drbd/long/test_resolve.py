@@ -93,7 +93,7 @@ def test_a_copy_is_thrown_away_only_while_a_good_one_is_connected(lab: DrbdLab, 
     assert typed("n2", "invalidate r0 --yes").code == 0
     assert typed("n2", "verify r0").code == 0
     lab.nodes["n1"].must("umount /srv/data; drbdadm secondary r0; drbdadm detach r0")
-    lab.await_told("n2", "dstate", "UpToDate/Diskless")
+    lab.await_state("n2", "dstate", "UpToDate/Diskless")
     refused = typed("n2", "invalidate r0 --yes")
     assert (refused.code, "may be the only one" in refused.err) == (4, True)
     assert lab.drbd("n2", "dstate") == "UpToDate/Diskless"

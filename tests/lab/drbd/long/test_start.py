@@ -106,7 +106,7 @@ def test_the_last_node_is_promoted_by_hand_and_then_started(lab: DrbdLab, resour
     for name in ("n1", "n3"):
         lab.nodes[name].kill()
     lab.await_alive("n2", "n2")
-    lab.await_told("n2", "cstate", "WFConnection")
+    lab.await_state("n2", "cstate", "WFConnection")
     assert "no majority" in resource("n2", "start").err
     refused = resource("n2", "start", "--set allow_promote_alone=true")
     assert "drbdadm disk-options --fencing=dont-care r0 && drbdadm primary r0" in refused.err

@@ -41,7 +41,7 @@ def test_a_promotion_waits_for_a_slow_witness(writing: DrbdLab, evidence) -> Non
     lab, second = writing, writing.nodes["n2"]
     lab.nodes["n1"].kill()
     # Without the driver, nothing else waits until DRBD has noticed the loss.
-    lab.await_told("n2", "cstate", "WFConnection")
+    lab.await_state("n2", "cstate", "WFConnection")
     lab.await_alive("n2", "n2", "n3")
     (second.shared / "login").write_text('sleep 25; exec remote "$@"\n')
     second.must("""sed -i "/fence-peer/s|--remote 'remote|--seconds 100 --remote 'sh /ctl/login|" /etc/drbd.d/global_common.conf""")
