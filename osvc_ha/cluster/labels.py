@@ -211,7 +211,8 @@ def _plain_redis(cluster: Cluster, listeners: Sequence[Listener]) -> Iterator[Pr
         owner = cluster.objects.get(candidate.path) if candidate.check is DEFAULT else None
         if owner is not None and ((candidate.path, candidate.target_port) in checked or str(candidate.target_port) in _redis_ports(owner)):
             message = (
-                f"service {shown(candidate.path)}: port {candidate.port} leads to a Redis group by the check tcp, so replicas get writes, too; "
+                f"service {shown(candidate.path)}: port {candidate.port} leads to a Redis group by the check tcp, "
+                "so replicas get writes, too; "
                 f"set {PREFIX}check=redis, or redis-replica for a port that is only read from"
             )
             yield Problem(shown(candidate.path), f"{PREFIX}check", message, candidate.key, closes=False)

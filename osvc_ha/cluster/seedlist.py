@@ -114,5 +114,5 @@ def parse_seedlist(text: Optional[str], name: str = "") -> Optional[Seedlist]:
         found = json.loads(text or "")
         members = tuple((str(host), int(number)) for host, number in found["members"])
         return Seedlist(name, str(found["replica_set"]), str(found["auth_source"]), members, tls=found.get("tls") is True)
-    except (ValueError, TypeError, KeyError, AttributeError):
+    except (ValueError, TypeError, KeyError, AttributeError, OverflowError, RecursionError):
         return None

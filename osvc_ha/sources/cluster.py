@@ -29,7 +29,7 @@ class Source:
 
     problems: errors of the container engines at the last reading. Unchanged configs are cached, and addresses are cached for a minute.
     taken: the time in the snapshot that was read last.
-    shared_status: reads the agent's status; also used by the thread that follows the agent. feed: reads the agent, if no plain Feed will do.
+    shared_status: reads the agent's status, also for the thread that follows the agent. feed: reads the agent, if no plain Feed will do.
     """
 
     def __init__(self, snapshot: Optional[Path], node: str, host: Host, feed: Optional[Feed] = None) -> None:

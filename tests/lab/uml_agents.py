@@ -1,6 +1,6 @@
 """A cluster of one of OpenSVC's agents on nodes that have a kernel of their own, and so real DRBD.
 
-The nodes are those of osvc_ha/drill/uml, with two differences: what is written to a node's root is on a disk, as is DRBD's data, and is
+The nodes are those of osvc_ha/lab/uml, with two differences: what is written to a node's root is on a disk, as is DRBD's data, and is
 there again after a power cut; and the agent itself runs, with osvc_ha put there by ``osvc-ha install``. In place of sshd stands remote.py.
 """
 

@@ -188,12 +188,12 @@ class Lab:
         """Heartbeat and remote shell; returns when the heartbeat has written its first snapshot."""
         node = self.nodes[name]
         self.start_heart(name)
-        node.must(f"{guest.python('drill.uml.remote', 'setsid')} >/run/remote.log 2>&1 & echo $! >/run/remote.pid")
+        node.must(f"{guest.python('lab.uml.remote', 'setsid')} >/run/remote.log 2>&1 & echo $! >/run/remote.pid")
 
     def start_heart(self, name: str) -> None:
         """The cluster's stand-in on one node."""
         known = " ".join(f"{node}={address}" for node, address in guest.addresses(self.names).items())
-        argv = f"{guest.python('drill.uml.heartbeat', 'setsid')} {SNAPSHOT} {name} {self._beat_seconds:g} {known}"
+        argv = f"{guest.python('lab.uml.heartbeat', 'setsid')} {SNAPSHOT} {name} {self._beat_seconds:g} {known}"
         start = f"{argv} >/run/heart.log 2>&1 & echo $! >/run/heart.pid"
         node = self.nodes[name]
         node.must(f"rm -f {SNAPSHOT}; {start}")

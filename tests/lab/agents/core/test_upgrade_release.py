@@ -1,4 +1,4 @@
-"""Services that were made from the templates of the first release run with this version."""
+"""Services that were made from the templates of a release run with this version."""
 
 import json
 import sys
@@ -8,7 +8,7 @@ import mongo_outsider
 import pytest
 from agreement import agree
 from ha_lab import INGRESS, REDIS, SERVICES, HaLab
-from released import FIRST_RELEASE, unpack
+from released import RELEASES, unpack
 
 from osvc_ha.host import Host
 from osvc_ha.lab.mongo_program import find_mongod, why_no_mongod
@@ -17,10 +17,11 @@ pytestmark = [pytest.mark.timeout(900), pytest.mark.skipif(bool(why_no_mongod())
 MONGO = "prod/svc/mongo"
 
 
-def test_its_services_are_started_followed_and_stopped(agent, bench, tmp_path):
+@pytest.mark.parametrize("release", RELEASES)
+def test_its_services_are_started_followed_and_stopped(agent, bench, tmp_path, release):
     """The listeners follow when the instances with Redis' master and MongoDB's primary stop."""
-    unpack("service_templates", tmp_path)
-    lab = bench.take(f"{FIRST_RELEASE} {agent.version}", lambda: HaLab(agent))
+    unpack("service_templates", tmp_path, release)
+    lab = bench.take(f"{release} {agent.version}", lambda: HaLab(agent))
     small = f"--env allow_addresses=true --env mongod={find_mongod()} --env cache_mb=256 --env oplog_mb=990"
     for path, (template, values) in {**SERVICES, MONGO: ("mongodb-replicaset", small)}.items():
         lab.file("n1", "/root/old.conf").write_text((tmp_path / "service_templates" / agent.version / f"{template}.conf").read_text())
