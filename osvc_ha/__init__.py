@@ -14,7 +14,7 @@ TYPE_CHECKING = False
 if not TYPE_CHECKING:
 
     def __getattr__(name: str) -> str:
-        """The version of a source tree. It takes a call of git, so it is found only when it is read."""
+        """Return the version of a source tree. It takes a call of git, so it is found only when it is read."""
         if name != "__version__":
             raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
         from osvc_ha.version import of_source

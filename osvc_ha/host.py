@@ -75,7 +75,10 @@ class Host:
         return launched(argv, log, env, user)
 
     def read(self, path: Path, lossy: bool = False) -> Optional[str]:
-        """The text of a file, None when there is none. ObserveError when it is there and cannot be read as text; ``lossy``: a log."""
+        """Return the text of a file, None when there is none.
+
+        ObserveError when it is there and cannot be read as text; ``lossy``: a log.
+        """
         try:
             return read_text(path, lossy)
         except (FileNotFoundError, ProcessLookupError):
@@ -121,7 +124,7 @@ class Host:
             raise ApplyError(f"{path}: is written, but may not be on the disk: {error.strerror}; check the disk") from error
 
     def names(self, path: Path) -> Tuple[str, ...]:
-        """The entries of a directory, sorted; none when there is no such directory. ObserveError when it cannot be read."""
+        """Return the entries of a directory, sorted; none when there is no such directory. ObserveError when it cannot be read."""
         try:
             return tuple(sorted(os.listdir(path)))
         except FileNotFoundError:
@@ -130,7 +133,7 @@ class Host:
             raise ObserveError(f"{path}: cannot be read: {error.strerror}") from error
 
     def mode(self, path: Path) -> int:
-        """What a file is and who may use it: its st_mode. ObserveError with the system's words when that cannot be told."""
+        """Return what a file is and who may use it: its st_mode. ObserveError with the system's words when that cannot be told."""
         try:
             return path.stat().st_mode
         except OSError as error:
@@ -225,7 +228,7 @@ class Host:
             raise ApplyError(f"process {pid}: {error.strerror}") from error
 
     def file_limit(self) -> int:
-        """The hard limit on open files that a child inherits."""
+        """Return the hard limit on open files that a child inherits."""
         return resource.getrlimit(resource.RLIMIT_NOFILE)[1]
 
     def listening(self) -> frozenset[Tuple[str, int]]:
@@ -249,11 +252,11 @@ class Host:
         return True
 
     def now(self) -> float:
-        """Seconds since the epoch. For what is told; a clock that is set makes no deadline."""
+        """Return the seconds since the epoch. For what is told; a clock that is set makes no deadline."""
         return time.time()
 
     def monotonic(self) -> float:
-        """Seconds that no setting of the clock moves. For deadlines."""
+        """Return the seconds that no setting of the clock moves. For deadlines."""
         return time.monotonic()
 
     def sleep(self, seconds: float) -> None:

@@ -17,7 +17,7 @@ SETTINGS = Path("/etc/osvc_ha/settings.yaml")
 
 
 def find_systems(part: str = "__init__") -> Tuple[str, ...]:
-    """The names of all systems whose folder has this part, sorted. None of them is imported."""
+    """Return the names of all systems whose folder has this part, sorted. None of them is imported."""
     folders = (folder for root in osvc_ha.systems.__path__ for folder in os.scandir(root))
     files = f"{part}.py", f"{part}/__init__.py"
     return tuple(sorted(folder.name for folder in folders if any(os.path.isfile(os.path.join(folder.path, file)) for file in files)))
@@ -27,7 +27,7 @@ SYSTEMS = find_systems()
 
 
 def load_system(name: str) -> System[Any, Any, Any]:
-    """The record of that system. ConfigError lists those that there are."""
+    """Return the record of that system. ConfigError lists those that there are."""
     if name not in SYSTEMS:
         raise ConfigError(f"{name}: no such system; there are {', '.join(SYSTEMS)}")
     found: System[Any, Any, Any] = importlib.import_module(f"osvc_ha.systems.{name}").SYSTEM

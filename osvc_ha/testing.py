@@ -57,7 +57,7 @@ class FakeHost(Host):
         self._next_pid = 1000
 
     def run(self, argv: Sequence[str], seconds: float = RUN_SECONDS, text: str = "", env: Optional[Mapping[str, str]] = None) -> Completed:
-        """What ``programs`` says; ApplyError for a program that is not there."""
+        """Return what ``programs`` says; ApplyError for a program that is not there."""
         self.ran.append(tuple(argv))
         program = self.programs.get(argv[0])
         if program is None:
@@ -72,7 +72,7 @@ class FakeHost(Host):
         return self._next_pid
 
     def read(self, path: Path, lossy: bool = False) -> Optional[str]:
-        """The text, None when there is none."""
+        """Return the text, None when there is none."""
         if str(path) in self.broken:
             raise ObserveError(f"{path}: cannot be read: it is broken")
         return self.files.get(str(path))
@@ -84,12 +84,12 @@ class FakeHost(Host):
         self.files[str(path)], self.modes[str(path)] = text, mode
 
     def names(self, path: Path) -> Tuple[str, ...]:
-        """The first parts of the paths below."""
+        """Return the first parts of the paths below."""
         below = (Path(file).parts for file in self.files if Path(file).is_relative_to(path))
         return tuple(sorted({parts[len(path.parts)] for parts in below if len(parts) > len(path.parts)}))
 
     def mode(self, path: Path) -> int:
-        """A regular file for its owner alone, unless ``modes`` says otherwise; ObserveError when it is not there."""
+        """Return a regular file for its owner alone, unless ``modes`` says otherwise; ObserveError when it is not there."""
         if str(path) not in self.files:
             raise ObserveError(f"{path}: No such file or directory")
         return stat.S_IFREG | self.modes.get(str(path), 0o600)
@@ -117,7 +117,7 @@ class FakeHost(Host):
         self.files = {file: text for file, text in self.files.items() if not Path(file).is_relative_to(path)}
 
     def exchange(self, address: str, text: str, seconds: float = SOCKET_SECONDS, end: str = "") -> str:
-        """What ``sockets`` says; ObserveError when nobody listens, or answers nothing."""
+        """Return what ``sockets`` says; ObserveError when nobody listens, or answers nothing."""
         self.sent.append((address, text))
         if address not in self.sockets:
             raise ObserveError(f"{address}: No such file or directory")
@@ -127,7 +127,7 @@ class FakeHost(Host):
         return answer
 
     def request(self, path: str, method: str, route: str, seconds: float = SOCKET_SECONDS) -> Tuple[int, str]:
-        """What ``sockets`` says to ``GET /route``, always with HTTP 200; ObserveError when nobody listens, or answers nothing."""
+        """Return what ``sockets`` says to ``GET /route``, always with HTTP 200; ObserveError when nobody listens, or answers nothing."""
         return 200, self.exchange(path, f"{method} {route}", seconds)
 
     def alive(self, pid: int) -> bool:
@@ -153,11 +153,11 @@ class FakeHost(Host):
         return not self.ports & {(address, port), ("*", port)}
 
     def now(self) -> float:
-        """The clock."""
+        """Return the clock."""
         return self.clock
 
     def monotonic(self) -> float:
-        """The clock, which nobody sets."""
+        """Return the clock, which nobody sets."""
         return self.clock
 
     def sleep(self, seconds: float) -> None:
@@ -197,7 +197,7 @@ class Case:
 
 
 def load_cases(folder: Path) -> Tuple[Case, ...]:
-    """Every case of ``folder/*.json``, in the order of files: an object is one case, a list several, each with its ``name``.
+    """Return every case of ``folder/*.json``, in the order of files: an object is one case, a list several, each with its ``name``.
 
     For ``pytest.mark.parametrize("case", load_cases(...), ids=str)``. ValueError naming the file for one that is no JSON,
     a case without a name, a name that comes twice, and a folder without cases: a test that runs none proves nothing.

@@ -28,7 +28,7 @@ Rank = Tuple[int, int]
 
 @lru_cache(maxsize=1)
 def of_source() -> str:
-    """The version of the tree that this file is in. Raises nothing."""
+    """Return the version of the tree that this file is in. Raises nothing."""
     found = _archived() or _checked_out()
     if found is None:
         return f"{UNKNOWN}.{_digest()}"

@@ -44,7 +44,7 @@ class ConfigMemory:
         self._kept: Dict[str, str] = {}
 
     def recall(self, agent: str, cluster: str, marks: Mapping[str, str]) -> Dict[str, Tuple[str, Sections]]:
-        """The cached configs whose marks are still the same. Reads the file only once per cluster, and returns nothing after that.
+        """Return the cached configs whose marks are still the same. Reads the file only once per cluster, and returns nothing after that.
 
         cluster: its id, or its name if it has no id; "" disables the cache. An empty mark matches nothing.
         """
@@ -97,7 +97,10 @@ class ConfigMemory:
 
 @lru_cache(maxsize=1)
 def _code() -> str:
-    """The version of an installed package. For a source tree, the time of the last change to the parsers: a driver does not call git."""
+    """Return the version of an installed package.
+
+    For a source tree, the time of the last change to the parsers: a driver does not call git.
+    """
     built: str = vars(osvc_ha).get("__version__", "")
     if built:
         return built

@@ -52,7 +52,7 @@ class SharedStatus:
         return rest.status(self._host, agent_socket.socket)
 
     def marks(self, agent_socket: AgentSocket, status: Document) -> Mapping[str, str]:
-        """Path -> a mark that changes with the config. For 2.1 it is the same object as long as no config changes."""
+        """Map each path to a mark that changes with the config. For 2.1 it is the same object as long as no config changes."""
         if agent_socket.agent != "2.1":
             return rest.marks(status, local_name())
         reported = raw.reported_configs(status)
@@ -67,7 +67,7 @@ class SharedStatus:
             self._left = time.monotonic(), agent_socket, status
 
     def take(self, agent_socket: AgentSocket) -> Optional[Document]:
-        """The document that was left a moment ago. It can be taken once."""
+        """Return the document that was left a moment ago. It can be taken once."""
         with self._lock:
             found, self._left = self._left, None
         if found is None or found[1] != agent_socket or time.monotonic() - found[0] > FRESH:
@@ -103,7 +103,7 @@ class Feed:
         self._by_om = False
 
     def read(self) -> Cluster:
-        """The cluster as this node's agent sees it. ConfigError without an agent, ObserveError when the agent does not answer."""
+        """Return the cluster as this node's agent sees it. ConfigError without an agent, ObserveError when the agent does not answer."""
         try:
             cluster = self._through(find_agent())
         except HaError as error:
@@ -114,7 +114,10 @@ class Feed:
         return cluster
 
     def evaluated(self, path: str, section: str) -> Mapping[str, str]:
-        """A section of an object's config, with references resolved for this node. Lists become words. HaError when it cannot be read."""
+        """Return a section of an object's config, with references resolved for this node.
+
+        Lists become words. HaError when it cannot be read.
+        """
         local = local_name()
         try:
             agent_socket = find_agent()
@@ -200,7 +203,7 @@ class StatusReader:
         self._status: Mapping[str, Any] = {}
 
     def read(self, agent_socket: AgentSocket) -> Reading:
-        """The cluster without its configs, and the configs' checksums. ObserveError when the agent does not answer."""
+        """Return the cluster without its configs, and the configs' checksums. ObserveError when the agent does not answer."""
         self._agent_socket, self._status = agent_socket, self._shared_status.status(agent_socket)
         return _parsed(agent_socket.agent, self._status, {}, self._objects), self._shared_status.marks(agent_socket, self._status)
 
@@ -221,7 +224,7 @@ def _words(keywords: Mapping[str, Any]) -> Dict[str, Any]:
 
 
 def _both(first: HaError, second: HaError) -> HaError:
-    """One error from two. Its kind is the first one's, which says what to do. Without root rights, om's error adds nothing."""
+    """Return one error from two. Its kind is the first one's, which says what to do. Without root rights, om's error adds nothing."""
     if ONLY_ROOT in str(first):
         return first
     return (ConfigError if isinstance(first, ConfigError) else ObserveError)(f"{first}; om failed too: {second}")

@@ -177,12 +177,12 @@ class Calls:
                 raw.wake(self._host, self._socket, peers)
 
     def left(self, now: float) -> float:
-        """Seconds until the next call."""
+        """Return the seconds until the next call."""
         return max(0.0, self._due[0] - now) if self._due else SLOWEST
 
 
 def pause(cost: float, close: bool) -> float:
-    """Seconds until the next question, if one question costs the daemon ``cost`` seconds."""
+    """Return the seconds until the next question, if one question costs the daemon ``cost`` seconds."""
     least, share = (CLOSE, CLOSE_SHARE) if close else (CALM, CALM_SHARE)
     return min(SLOWEST, max(least, cost / share))
 
@@ -237,7 +237,10 @@ class Events:
         return bool(self._rest.strip())
 
     def take(self, chunk: bytes) -> int:
-        """The number of events that end in this chunk. ObserveError when an event before them is missing, or an event is too large."""
+        """Return the number of events that end in this chunk.
+
+        ObserveError when an event before them is missing, or an event is too large.
+        """
         *whole, self._rest = (self._rest + chunk).replace(b"\r\n", b"\n").split(b"\n\n")
         if len(self._rest) > LARGEST_EVENT:
             raise ObserveError(f"agent 3 events: an event is larger than {LARGEST_EVENT} bytes")
@@ -352,7 +355,7 @@ class _Ear:
 
 
 def _opened(agent_socket: AgentSocket) -> Stream:
-    """A stream whose subscription is active, so that it contains every change from now on."""
+    """Return a stream whose subscription is active, so that it contains every change from now on."""
     from osvc_ha.machine.unix_http import Stream
 
     for kinds in (KINDS, ()):
@@ -424,6 +427,6 @@ class _Follower:
         self._agent = agent_socket.agent
 
     def _back_off(self) -> float:
-        """Seconds until the next attempt, with jitter: all nodes may have lost their daemons at the same time."""
+        """Return the seconds until the next attempt, with jitter: all nodes may have lost their daemons at the same time."""
         longest = min(LONGEST_BACK_OFF, FIRST_BACK_OFF * 2.0 ** min(self._detector.failures - 1, 10))
         return longest * random.uniform(0.5, 1.0)

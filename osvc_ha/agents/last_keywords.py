@@ -35,7 +35,7 @@ class Memory(NamedTuple):
         return DIRECTORY / quote(self.service, safe="")
 
     def in_force(self, given: Mapping[str, str]) -> Tuple[Mapping[str, str], str]:
-        """The given keywords if they are valid, else the last valid ones and a warning. ConfigError without valid ones."""
+        """Return the given keywords if they are valid, else the last valid ones and a warning. ConfigError without valid ones."""
         try:
             self.system.parse(given)
             return given, ""
@@ -94,7 +94,7 @@ def forget_service(service: str, host: Host) -> None:
 
 
 def without_mistakes(system: AnySystem, given: Mapping[str, str]) -> Mapping[str, str]:
-    """The keywords without the invalid ones, which get their defaults. ConfigError when that is not valid either."""
+    """Return the keywords without the invalid ones, which get their defaults. ConfigError when that is not valid either."""
     left = dict(given)
     while True:
         try:

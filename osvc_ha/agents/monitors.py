@@ -13,7 +13,7 @@ Entry = Mapping[str, Any]
 
 
 def reports_in(agent: str, document: Entry, origin: str) -> Dict[str, Report]:
-    """Node -> its report. origin: the node whose agent has made the document. What a node has not told is left empty."""
+    """Map node to its report. origin: the node whose agent has made the document. What a node has not told is left empty."""
     entries = at(document, "monitor", "nodes") if agent == "2.1" else at(document, "cluster", "node")
     if agent != "2.1":
         return {name: _of_3(at(entries, name)) for name in entries}
@@ -22,7 +22,7 @@ def reports_in(agent: str, document: Entry, origin: str) -> Dict[str, Report]:
 
 
 def at(document: Any, *keys: str) -> Entry:
-    """The JSON object below these keys; empty where there is none."""
+    """Return the JSON object below these keys; empty where there is none."""
     for key in keys:
         document = document.get(key) if isinstance(document, Mapping) else None
     return document if isinstance(document, Mapping) else {}

@@ -14,10 +14,11 @@ from pathlib import Path
 from typing import Any, Dict, List, Optional, Tuple
 
 from osvc_ha.agents import raw, rest
-from osvc_ha.cluster.agent_words import WORDS
+from osvc_ha.cluster.agent_words import DAEMON_PIDS, WORDS
 from osvc_ha.cluster.reading import parse_json, strings
 from osvc_ha.cluster.types import Sections
 from osvc_ha.host import Host
+from osvc_ha.machine import processes
 from osvc_ha.planner.errors import ApplyError, ConfigError, ObserveError
 
 READ_SECONDS = 15.0
@@ -32,7 +33,7 @@ SECRET = re.compile(r"secret|password", re.IGNORECASE)
 
 
 def find_om(host: Host, root: Path) -> Optional[Om]:
-    """This node's ``om``; None without an agent. root: the directory of agent 2.1 (OSVC_ROOT_PATH).
+    """Return this node's ``om``; None without an agent. root: the directory of agent 2.1 (OSVC_ROOT_PATH).
 
     ConfigError when it belongs to neither agent, ObserveError when it does not answer.
     """
@@ -64,7 +65,10 @@ class Om:
         self._words = WORDS[version]
 
     def status(self, server: str = "") -> Mapping[str, Any]:
-        """The cluster's status document, in this agent's format (cluster/v2.py, cluster/v3.py). server: a peer of 2.1 to ask instead."""
+        """Return the cluster's status document, in this agent's format (cluster/v2.py, cluster/v3.py).
+
+        server: a peer of 2.1 to ask instead.
+        """
         return parse_json(self._ask("status", *(("--server", server) if server else ())), f"agent {self.version} status")
 
     def cluster_config(self) -> Dict[str, Dict[str, str]]:
@@ -74,7 +78,7 @@ class Om:
         return {section: {key: value for key, value in keys.items() if not SECRET.search(key)} for section, keys in found.items()}
 
     def node_value(self, keyword: str, evaluated: bool = False) -> str:
-        """A keyword of this node's config; "" if it is not set. evaluated: include defaults, in the agent's own notation."""
+        """Return a keyword of this node's config; "" if it is not set. evaluated: include defaults, in the agent's own notation."""
         # 2.1 prints None for a missing keyword, and exits with 0.
         value = self._ask("node_eval" if evaluated else "node_get", keyword).strip()
         return "" if value == "None" else value
@@ -134,7 +138,7 @@ def _from_json(text: str) -> Dict[str, Dict[str, str]]:
 
 
 def sections_in(text: str, what: str) -> Dict[str, Dict[str, str]]:
-    """A config file of the agents. ObserveError names ``what`` it is."""
+    """Return a config file of the agents. ObserveError names ``what`` it is."""
     # Treat DEFAULT as a normal section that the others do not inherit from.
     parser = configparser.RawConfigParser(default_section="", strict=False, delimiters=("=",), inline_comment_prefixes=None)
     parser.optionxform = str  # type: ignore[assignment,method-assign]
@@ -166,7 +170,7 @@ def reading(host: Host) -> Tuple[str, Mapping[str, Any], Configs]:
 
 
 def evaluated(host: Host, path: str, section: str, local: str) -> Mapping[str, Any]:
-    """A section of an object's config, with references resolved for this node. ObserveError when it cannot be read."""
+    """Return a section of an object's config, with references resolved for this node. ObserveError when it cannot be read."""
     try:
         found: Mapping[str, Mapping[str, Any]] = rest.sections(
             rest.keywords_in(_said(host, ("om", path, "config", "eval", "-o", "json", "--impersonate", local)), "om config"), "evaluated"
@@ -196,7 +200,7 @@ class _Refused(ObserveError):
 
 
 def _said(host: Host, argv: Sequence[str]) -> Mapping[str, Any]:
-    """A command's output as JSON. ObserveError names the command if it is missing, hangs, fails, or prints something else."""
+    """Return a command's output as JSON. ObserveError names the command if it is missing, hangs, fails, or prints something else."""
     what = " ".join(argv)
     try:
         done = host.run(argv, seconds=SECONDS)
@@ -205,3 +209,9 @@ def _said(host: Host, argv: Sequence[str]) -> Mapping[str, Any]:
     if done.code != 0 or not done.out.strip():
         raise _Refused(f"{what}: {done.words}")
     return parse_json(done.out, what)
+
+
+def daemon_pid(host: Host) -> int:
+    """Return the process of the agent's daemon; 0 when none runs."""
+    noted = (processes.pid_in(Path(file), host) for file in DAEMON_PIDS)
+    return max(processes.confirm(pid, lambda process: "daemon" in " ".join(process.argv), host) for pid in noted)

@@ -22,7 +22,7 @@ PAUSE = 10.0
 
 
 def peer_marks(reported: Iterable[Tuple[str, Any]], local: str) -> Dict[str, str]:
-    """Path -> mark, from (path, what a node says about its config). Any of them may answer, so the mark has every node's checksum."""
+    """Map path to mark, from (path, what a node says about its config). Any of them may answer, so the mark has every node's checksum."""
     sums: Dict[str, Set[str]] = {}
     for path, about in reported:
         scope = about.get("scope") if isinstance(about, Mapping) else None

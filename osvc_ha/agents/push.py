@@ -57,7 +57,7 @@ def merged(first: str, second: str) -> str:
 
 
 def standby(word: str, is_standby: bool) -> str:
-    """The agent's name for the status of a standby resource."""
+    """Return the agent's name for the status of a standby resource."""
     return {UP: STDBY_UP, DOWN: STDBY_DOWN}.get(word, word) if is_standby else word
 
 
@@ -97,7 +97,7 @@ def _counted(instance: Mapping[str, Any]) -> Iterable[Tuple[str, Mapping[str, An
 
 
 def _nested(instance: Mapping[str, Any]) -> Iterable[Mapping[str, Any]]:
-    """The instances in its containers, as they report themselves."""
+    """Return the instances in its containers, as they report themselves."""
     found = instance.get("encap")
     return [resource for resource in found.values() if isinstance(resource, Mapping)] if isinstance(found, Mapping) else ()
 
@@ -162,7 +162,7 @@ def _tell(host: Host, agent_socket: AgentSocket, path: str, resources: Resources
 
 
 def with_healths(instance: Mapping[str, Any], resources: Resources) -> Optional[Dict[str, Any]]:
-    """An instance's status of agent 2.1 with these resources in it; None when only facts have changed.
+    """Return an instance's status of agent 2.1 with these resources in it; None when only facts have changed.
 
     Facts change constantly (for example a replica's lag), and each report wakes every node.
     """
@@ -185,7 +185,7 @@ def _verdict(reported: Mapping[str, Any]) -> Tuple[object, ...]:
 
 
 def _resource(reported: Mapping[str, Any], health: Health) -> Mapping[str, Any]:
-    """The resource's status in the agent's form, as our driver (v2.py) produces it."""
+    """Return the resource's status in the agent's form, as our driver (v2.py) produces it."""
     if reported.get("disable") or "nostatus" in (reported.get("tags") or ()):
         return reported
     log = [f"info: {name}: {value}" for name, value in health.facts] + [f"warn: {line}" for line in health.lines]
@@ -255,7 +255,7 @@ class _Pusher:
                 self._evaluate(path)
 
     def _left(self) -> Optional[float]:
-        """Seconds until the next evaluation is due; None if there is none."""
+        """Return the seconds until the next evaluation is due; None if there is none."""
         return max(0.0, min(self._due.values()) - time.monotonic()) if self._due else None
 
     def _evaluate(self, path: str) -> None:

@@ -26,13 +26,14 @@ NO_OBJECTS = {"namespace": "-"}
 
 
 def status(host: Host, raw: Path) -> Mapping[str, Any]:
-    """The cluster's status document. ObserveError when the agent does not answer."""
+    """Return the cluster's status document. ObserveError when the agent does not answer."""
     return ask(host, raw, "daemon_status", {})
 
 
 def mark(host: Host, raw: Path) -> Tuple[object, ...]:
-    """A value that stays the same as long as nothing has changed, apart from heartbeats and resource usage. The cheapest such question.
+    """Return a value that stays the same as long as nothing has changed, apart from heartbeats and resource usage.
 
+    The cheapest such question.
     Each node stamps its dataset with ``updated`` and a generation when it publishes a change (monitor.py, update_hb_data), and its peers
     store both with the change. Which nodes are heard is not part of the dataset, so it is added here. A node without peers stamps nothing
     (shared.py, journal_condition): its value never changes, and ``tells_nothing`` recognises it.
@@ -50,7 +51,7 @@ def tells_nothing(found: Tuple[object, ...]) -> bool:
 
 
 def _heard(document: Mapping[str, Any]) -> list[Tuple[object, ...]]:
-    """The heartbeat receivers, their states, and the nodes they hear."""
+    """Return the heartbeat receivers, their states, and the nodes they hear."""
     return [
         (key, thread.get("state"), *((peer, seen.get("beating")) for peer, seen in peers.items() if isinstance(seen, dict)))
         for key, thread in document.items()
@@ -59,12 +60,12 @@ def _heard(document: Mapping[str, Any]) -> list[Tuple[object, ...]]:
 
 
 def marks(document: Mapping[str, Any], local: str) -> Dict[str, str]:
-    """Path -> a mark that changes with the config, for services and volumes."""
+    """Map each path to a mark that changes with the config, for services and volumes."""
     return marks_of(reported_configs(document), local)
 
 
 def reported_configs(document: Mapping[str, Any]) -> Mapping[str, Mapping[str, Any]]:
-    """Node -> the part of the status about its configs. ObserveError when it has an unexpected form."""
+    """Map each node to the part of the status about its configs. ObserveError when it has an unexpected form."""
     where = "agent 2.1 status: monitor.nodes"
     nodes = some(some(document, "agent 2.1 status: ", "monitor"), "agent 2.1 status: monitor", "nodes")
     return {
@@ -73,7 +74,7 @@ def reported_configs(document: Mapping[str, Any]) -> Mapping[str, Mapping[str, A
 
 
 def marks_of(reported: Mapping[str, Mapping[str, Any]], local: str) -> Dict[str, str]:
-    """The marks from ``reported_configs``: checksum and file time. The time also changes when a config is edited and restored."""
+    """Return the marks from ``reported_configs``: checksum and file time. The time also changes when a config is edited and restored."""
     own = {
         path: f"{about['csum']} {about.get('updated')}" if about.get("csum") else ""
         for path, about in sorted(reported.get(local, {}).items())
@@ -86,7 +87,7 @@ def marks_of(reported: Mapping[str, Mapping[str, Any]], local: str) -> Dict[str,
 
 
 def peer_config(host: Host, raw: Path, path: str) -> Sections:
-    """The config of an object from a node that has it, unevaluated. ObserveError when none answers."""
+    """Return the config of an object from a node that has it, unevaluated. ObserveError when none answers."""
     found = ask(host, raw, "object_config", {"path": short(path), "format": "json"}, nodes="ANY", seconds=peer_configs.SECONDS)
     for answer in some(found, "agent 2.1 object_config: ", "nodes").values():
         if isinstance(answer, Mapping) and "DEFAULT" in answer:
@@ -95,17 +96,17 @@ def peer_config(host: Host, raw: Path, path: str) -> Sections:
 
 
 def config(host: Host, raw: Path, path: str) -> Sections:
-    """The config of an object, unevaluated. ObserveError when the agent does not answer."""
+    """Return the config of an object, unevaluated. ObserveError when the agent does not answer."""
     return sections(ask(host, raw, "object_config", {"path": short(path), "format": "json"}))
 
 
 def evaluated(host: Host, raw: Path, path: str, local: str) -> Sections:
-    """The config with references and scopes resolved for this node."""
+    """Return the config with references and scopes resolved for this node."""
     return sections(ask(host, raw, "object_config", {"path": short(path), "format": "json", "evaluate": True, "impersonate": local}))
 
 
 def sections(found: Mapping[str, Any]) -> Sections:
-    """The sections in an answer. "metadata" describes the object and is not a section."""
+    """Return the sections in an answer. "metadata" describes the object and is not a section."""
     return {str(name): keys for name, keys in found.items() if isinstance(keys, Mapping) and name != "metadata"}
 
 
@@ -115,7 +116,7 @@ def wake(host: Host, raw: Path, nodes: Sequence[str]) -> None:
 
 
 def short(path: str) -> str:
-    """A path in 2.1's notation: without the root namespace, and there without ``svc``."""
+    """Return a path in 2.1's notation: without the root namespace, and there without ``svc``."""
     parts = full_path(path).split("/")
     if parts[0] != "root":
         return path

@@ -51,7 +51,7 @@ class LastStart(NamedTuple):
             self.host.remove_tree(self._folder)
 
     def error(self) -> str:
-        """Why it has failed; "" if it has not."""
+        """Return why it has failed; "" if it has not."""
         return self._text().partition("\n")[2]
 
     def is_of_this_action(self) -> bool:
@@ -87,7 +87,10 @@ class Resource:
     rid: str = ""
 
     def config(self) -> Any:
-        """The parsed keywords. The keyword ``path``, if the system has it, defaults to this service. ConfigError names the keyword."""
+        """Return the parsed keywords.
+
+        The keyword ``path``, if the system has it, defaults to this service. ConfigError names the keyword.
+        """
         return self.system.parse(self._said())
 
     def _said(self) -> Dict[str, str]:
@@ -140,11 +143,11 @@ class Resource:
             self._memory.keep(self._said())
 
     def steps(self, verb: Verb) -> Plan:
-        """The steps that ``do`` would take now. HaError when they would be refused, or the state cannot be read."""
+        """Return the steps that ``do`` would take now. HaError when they would be refused, or the state cannot be read."""
         return look(self.system, self._in_force(verb)[0], self._cluster(verb), verb, self.host).steps
 
     def _in_force(self, verb: Verb) -> Tuple[Any, str]:
-        """The config to use for a verb, and a message about a mistake in the keywords, if there is one.
+        """Return the config to use for a verb, and a message about a mistake in the keywords, if there is one.
 
         If the keywords were never valid, the resource was never started here. A mistake then does not prevent a stop without steps, so a
         purge can proceed. If there would be steps, the error stays: what runs with the default keywords may belong to somebody else.
@@ -162,7 +165,7 @@ class Resource:
             return config, f"{error}; nothing to {verb.value}"
 
     def _cluster(self, verb: Verb) -> Cluster:
-        """The cluster. While no agent answers, a STOP that needs no other node gets a cluster of this node alone."""
+        """Return the cluster. While no agent answers, a STOP that needs no other node gets a cluster of this node alone."""
         try:
             return self.read()
         except HaError as error:
@@ -175,7 +178,7 @@ class Resource:
         return _alone()
 
     def refusal(self) -> str:
-        """Why a start would certainly be refused (a mistake in the keywords, or an unsafe plan); "" otherwise.
+        """Return why a start would certainly be refused (a mistake in the keywords, or an unsafe plan); "" otherwise.
 
         An unknown state is no reason: it may be known when the start gets to this resource.
         """
@@ -196,7 +199,10 @@ class Resource:
             return None
 
     def health(self) -> Health:
-        """The status; never raises an HaError. undef with the reason when it cannot be read, n/a when this node is not in the scope."""
+        """Return the status; never raises an HaError.
+
+        undef with the reason when it cannot be read, n/a when this node is not in the scope.
+        """
         health = self._health()
         error = "" if health.status is Status.UP else self.last_start.error()
         return (replace(health, facts=(*health.facts, (FAILED_START, error))) if error else health).through(clean)
@@ -219,7 +225,7 @@ class Resource:
             return Health(Status.UNDEF, (str(error),))
 
     def _observe_if_stopped(self, config: Any, cluster: Cluster) -> Any:
-        """The state of a member that is down, without waiting for dead nodes; None for any other resource.
+        """Return the state of a member that is down, without waiting for dead nodes; None for any other resource.
 
         Agent 3 asks five times between a boot and the start, and a dead node would cost its time-out each time.
         """

@@ -23,12 +23,12 @@ FREE_FORM = ("env", "data")
 
 
 def status(host: Host, socket: Path) -> Mapping[str, Any]:
-    """The cluster's status document. ObserveError when the agent does not answer."""
+    """Return the cluster's status document. ObserveError when the agent does not answer."""
     return get(host, socket, "/api/cluster/status")
 
 
 def config(host: Host, socket: Path, path: str) -> Sections:
-    """The config of an object, unevaluated. The path may be short or full. ObserveError when the agent does not answer."""
+    """Return the config of an object, unevaluated. The path may be short or full. ObserveError when the agent does not answer."""
     return sections(_config(host, socket, path, ""))
 
 
@@ -56,7 +56,7 @@ def _config(host: Host, socket: Path, path: str, query: str, seconds: float = 0.
 
 
 def keywords_in(found: Mapping[str, Any], what: str) -> Iterable[Mapping[str, Any]]:
-    """The items of a config for ``sections``. ObserveError, starting with ``what``, when they have another form."""
+    """Return the items of a config for ``sections``. ObserveError, starting with ``what``, when they have another form."""
     items = found.get("items")
     if not isinstance(items, list) or not all(isinstance(item, Mapping) and "keyword" in item for item in items):
         raise ObserveError(f"{what}: items is not a list of keywords")
@@ -69,7 +69,7 @@ def refresh(host: Host, socket: Path, path: str) -> None:
 
 
 def instance_resources(host: Host, socket: Path, path: str, node: str) -> Mapping[str, Mapping[str, Any]]:
-    """rid -> resource status, from the agent's status of an instance; empty if the instance or its status does not exist yet."""
+    """Map rid to resource status, from the agent's status of an instance; empty if the instance or its status does not exist yet."""
     found = get(host, socket, "/api/instance?" + urlencode({"path": full_path(path), "node": node})).get("items")
     entries = [item for item in found if isinstance(item, Mapping)] if isinstance(found, list) else []
     where = f"agent 3 status of {path}: data"
@@ -99,7 +99,7 @@ def sections(items: Iterable[Mapping[str, Any]], what: str = "value") -> Dict[st
 
 
 def marks(document: Mapping[str, Any], local: str) -> Dict[str, str]:
-    """Path -> a mark that changes with the config (as in raw.py), for services and volumes."""
+    """Map each path to a mark that changes with the config (as in raw.py), for services and volumes."""
     where = "agent 3 status: cluster"
     nodes = some(some(document, "agent 3 status: ", "cluster"), where, "node")
     entry = some(nodes, f"{where}.node", local)

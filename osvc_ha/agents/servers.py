@@ -59,7 +59,7 @@ def forget_service(service: str, host: Host) -> None:
 
 
 def named(host: Host) -> Tuple[Server, ...]:
-    """All processes that are named now, whether or not they run."""
+    """Return all processes that are named now, whether or not they run."""
     found = []
     for name in host.names(DIRECTORY):
         service, _, rid = name.partition("@")

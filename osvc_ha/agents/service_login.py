@@ -47,7 +47,7 @@ class Sec:
         self._agent_socket = find_agent()
 
     def read(self, key: str) -> str:
-        """The value of a key; "" if the key or the object does not exist."""
+        """Return the value of a key; "" if the key or the object does not exist."""
         value = self._read(key)
         note(value)
         return value
@@ -88,7 +88,7 @@ class Sec:
         return self._ask("GET", key="-").get("error") != repr(raw.short(self.path))
 
     def cluster_secret(self) -> str:
-        """The key with which the agents encrypt; the same on every node."""
+        """Return the key with which the agents encrypt; the same on every node."""
         secret = self.config_of(CLUSTER[self._agent_socket.agent]).get("cluster", {}).get("secret", "")
         if not secret:
             raise ObserveError(
@@ -98,7 +98,7 @@ class Sec:
         return secret
 
     def config_of(self, path: str) -> Sections:
-        """The config of an object, unevaluated."""
+        """Return the config of an object, unevaluated."""
         read = raw.config if self._agent_socket.agent == "2.1" else rest.config
         return read(self._host, self._agent_socket.socket, path)
 
@@ -130,13 +130,13 @@ OPEN = "password_file is empty, so everybody who reaches the server may read and
 
 
 def kept_at(service: str) -> str:
-    """prod/svc/redis -> prod/sec/redis-osvc-ha, the object that the agents store."""
+    """Convert prod/svc/redis to prod/sec/redis-osvc-ha, the object that the agents store."""
     namespace, _, name = full_path(service).split("/")
     return f"{namespace}/sec/{name}-osvc-ha"
 
 
 def files_of(service: str) -> Dict[str, Tuple[str, str]]:
-    """File -> (the key of its content, the text before it in the file)."""
+    """Map each file to (the key of its content, the text before it in the file)."""
     namespace, _, name = full_path(service).split("/")
     own, proxy = f"{SECRETS}/{namespace}.{name}", f"{PROXY}/{namespace}.{name}"
     return {
@@ -150,7 +150,7 @@ def files_of(service: str) -> Dict[str, Tuple[str, str]]:
 
 
 def wanted(service: str, env: Mapping[str, str]) -> Dict[str, Tuple[str, str]]:
-    """The files that the service names in its [env]."""
+    """Return the files that the service names in its [env]."""
     namespace, _, name = full_path(service).split("/")
     named = {value.replace("{namespace}", namespace).replace("{name}", name) for value in env.values()}
     # HAProxy expects the Sentinels' file next to the one that is named.
@@ -158,7 +158,7 @@ def wanted(service: str, env: Mapping[str, str]) -> Dict[str, Tuple[str, str]]:
 
 
 def pem_of(service: str) -> str:
-    """The file with the certificate that HAProxy's checks show to servers that speak TLS."""
+    """Return the file with the certificate that HAProxy's checks show to servers that speak TLS."""
     namespace, _, name = full_path(service).split("/")
     return f"{PROXY}/{namespace}.{name}.pem"
 
@@ -207,7 +207,7 @@ def _texts(service: str, host: Host, allowed: bool) -> Dict[str, str]:
 
 
 def show(service: str, host: Host) -> str:
-    """The password. ConfigError when none was generated."""
+    """Return the password. ConfigError when none was generated."""
     found = Sec(kept_at(service), host).read(PASSWORD)
     if not found:
         why = "osvc_ha generates one before the first start if the service's template names the generated file"
@@ -234,12 +234,12 @@ def release(service: str, host: Host) -> None:
 
 
 def computed(key: str, service: str, identity: str, secret: str) -> str:
-    """The first password: 160 bits that can only be computed with the cluster's secret."""
+    """Return the first password: 160 bits that can only be computed with the cluster's secret."""
     return hmac.new(secret.encode(), f"osvc_ha {key} {full_path(service)} {identity}".encode(), hashlib.sha256).hexdigest()[:40]
 
 
 def _value(key: str, service: str, sec: Sec, host: Host) -> str:
-    """The value stored by the agents, else the one in this node's files, else a new one."""
+    """Return the value stored by the agents, else the one in this node's files, else a new one."""
     kept = sec.read(key)
     if kept:
         try:

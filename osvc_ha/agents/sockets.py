@@ -28,7 +28,7 @@ class AgentSocket(NamedTuple):
 
 
 def find_agent() -> AgentSocket:
-    """This node's agent. ConfigError without an agent, ObserveError when its daemon does not run.
+    """Return this node's agent. ConfigError without an agent, ObserveError when its daemon does not run.
 
     Agent 3 has precedence, because a replaced 2.1 leaves its socket behind. A killed agent 3 leaves its socket too. If both sockets exist,
     the one without a listener is ignored.
@@ -54,12 +54,12 @@ def moved(agent_socket: AgentSocket) -> bool:
 
 
 def local_name() -> str:
-    """This node's name in both agents: the host name in lower case, with its domain if it has one."""
+    """Return this node's name in both agents: the host name in lower case, with its domain if it has one."""
     return socket.gethostname().lower()
 
 
 def _directory() -> Path:
-    """The directory of the sockets. Agent 3 removes its sockets when it stops, 2.1 leaves them.
+    """Return the directory of the sockets. Agent 3 removes its sockets when it stops, 2.1 leaves them.
 
     OSVC_ROOT_PATH has precedence. On 2.1 it names the code's directory, and the sockets are below it only in a non-standard installation.
     """

@@ -48,7 +48,7 @@ class Thaw:
         self._waits = ""
 
     def look(self) -> Look:
-        """HaError when the agent does not answer."""
+        """Raise HaError when the agent does not answer."""
         cluster = self._feed.read()
         reports = reports_in(cluster.agent, self._feed.status, cluster.local)
         here, node = reports.get(cluster.local, Report()), cluster.node(cluster.local)
@@ -107,7 +107,7 @@ class Thaw:
         return why or ("the agent has not joined yet" if look.here.state in JOINING else "")
 
     def _ask(self, node: str) -> Report:
-        """A peer of agent 2.1. One that does not answer hears nobody."""
+        """Return a peer of agent 2.1. One that does not answer hears nobody."""
         try:
             return reports_in("2.1", self._om.status(node), node).get(node, Report())
         except HaError:
@@ -136,7 +136,7 @@ class Thaw:
 
 
 def _frozen_at(key: str) -> float:
-    """The time of a flag file; 0 without one. Both agents keep them in the same places."""
+    """Return the time of a flag file; 0 without one. Both agents keep them in the same places."""
     folder = "node" if key == NODE else key.removeprefix("root/") if key.startswith("root/") else f"namespaces/{key}"
     try:
         return Path(find_agent().socket.parents[1], folder, "frozen").stat().st_mtime

@@ -42,7 +42,7 @@ TIMEOUTS = {"start": "10m", "stop": "3m", "check": "30s", "info": "30s"}
 
 
 def section(system: str, program: str) -> Mapping[str, str]:
-    """How agent 3 is told to call us, in every section of every template: all but the keywords, and what is one service's own."""
+    """Return how agent 3 is told to call us, in every section of every template: all but the keywords, and what is one service's own."""
     called = {verb: f"{program} resource {system} {'status' if verb == 'check' else verb}" for verb in TIMEOUTS}
     codes = [*((code, status.value) for status, code in EXIT.items()), *((code, Status.UNDEF.value) for code in NO_PROGRAM)]
     return {
@@ -56,7 +56,7 @@ def section(system: str, program: str) -> Mapping[str, str]:
 
 
 def keywords_from(environ: Mapping[str, str], system: System[Any, Any, Any]) -> Tuple[dict[str, str], Tuple[str, ...]]:
-    """The system's keywords in the environment, and a sentence for each variable of ours that is none.
+    """Return the system's keywords in the environment, and a sentence for each variable of ours that is none.
 
     Not refused: a template of tomorrow on a node of yesterday must not take the service down.
     """
@@ -67,13 +67,13 @@ def keywords_from(environ: Mapping[str, str], system: System[Any, Any, Any]) -> 
 
 
 def path_from(environ: Mapping[str, str]) -> str:
-    """The service that the agent is running us for, in full; "" when it is not the agent who does."""
+    """Return the service that the agent is running us for, in full; "" when it is not the agent who does."""
     names = PATHS[1:] if ONLY_ON_2 in environ else PATHS
     return next((full_path(environ[name]) for name in names if environ.get(name)), "")
 
 
 def health(resource: Resource) -> Health:
-    """The resource's status, also when we are at fault: Python ends with 1 then, and that would be down."""
+    """Return the resource's status, also when we are at fault: Python ends with 1 then, and that would be down."""
     try:
         return resource.health()
     except ModuleNotFoundError as error:
@@ -85,13 +85,13 @@ def health(resource: Resource) -> Health:
 
 
 def line(text: str, environ: Mapping[str, str]) -> str:
-    """One line of output. Agent 3 takes what a check prints for a format (om3, drivers/resapp: StatusLog().Info(s))."""
+    """Return one line of output. Agent 3 takes what a check prints for a format (om3, drivers/resapp: StatusLog().Info(s))."""
     words = " ".join(without_secrets(clean(text)).split())
     return words.replace("%", "%%") if "OPENSVC_RID" in environ else words
 
 
 def fact(name: str, value: str, environ: Mapping[str, str]) -> str:
-    """One line for `info`.
+    """Return one line for `info`.
 
     Agent 3 skips a line that has more than one colon (om3, drivers/resapp: Info), so there a URI is left out and said to be elsewhere.
     """

@@ -24,7 +24,7 @@ TIME = "%Y%m%dT%H%M%S"
 
 
 def by_look(system: System[Any, Any, Any], choose: Callable[[Any, Any], str]) -> Callable[[Any, Cluster, Host], str]:
-    """A ``Backup.source``. choose: (actual, desired) -> the node."""
+    """Return a ``Backup.source``. choose: (actual, desired) -> the node."""
 
     def source(config: Any, cluster: Cluster, host: Host) -> str:
         wanted = system.desired(config, cluster, Verb.START)
@@ -65,7 +65,7 @@ def in_files(
 
 
 def take_cold(system: System[Any, Any, Any], config: Any, cluster: Cluster, to: Path, host: Host) -> Path:
-    """The keyword `directory` of a stopped instance, as a tar file. It is not among the numbered backups, and is never removed."""
+    """Return the keyword `directory` of a stopped instance, as a tar file. It is not among the numbered backups, and is never removed."""
     folder, name = Path(config.directory), short_name(config.path)
     if system.failover.servers and any(system.failover.servers(system.observe(config, cluster, host))):
         stop = spelled(cluster.agent, "stop_instance", path=config.path)

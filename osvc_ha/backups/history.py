@@ -73,7 +73,7 @@ def forget(system: AnySystem, config: Any, host: Host) -> None:
 
 
 def verdict(system: AnySystem, config: Any, cluster: Cluster, actual: Any, host: Host) -> Optional[Verdict]:
-    """None for a system without backups. actual: None without a look; then a node that has never had one misses none."""
+    """Return None for a system without backups. actual: None without a look; then a node that has never had one misses none."""
     if not has_backups(system.name):
         return None
     path = full_path(config.path)
@@ -84,6 +84,6 @@ def verdict(system: AnySystem, config: Any, cluster: Cluster, actual: Any, host:
 
 
 def with_backups(health: Health, system: AnySystem, config: Any, cluster: Cluster, actual: Any, host: Host) -> Health:
-    """The status of a resource that runs, with its backups. They never change the status itself: no restart would help."""
+    """Return the status of a resource that runs, with its backups. They never change the status itself: no restart would help."""
     found = verdict(system, config, cluster, actual, host) if health.status in (Status.UP, Status.WARN) else None
     return replace(health, lines=(*health.lines, *found.warnings()), facts=(*health.facts, *found.facts())) if found else health

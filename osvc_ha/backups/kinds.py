@@ -45,6 +45,6 @@ class Backup(NamedTuple):
 
 
 def backup_of(system: str) -> Backup:
-    """The record of a system that has one."""
+    """Return the record of a system that has one."""
     found: Backup = load_part(system, PART).BACKUP
     return found

@@ -51,18 +51,18 @@ class Recovery(NamedTuple):
 
 
 def recovery_of(system: str) -> Recovery:
-    """The record of a system that has one."""
+    """Return the record of a system that has one."""
     found: Recovery = load_part(system, PART).RECOVERY
     return found
 
 
 def by_om(what: str, path: str, cluster: Cluster, nodes: Sequence[str], may_fail: bool = False) -> Iterator[Order]:
-    """A command of cluster/agent_words.py for the instance on each of these nodes."""
+    """Yield a command of cluster/agent_words.py for the instance on each of these nodes."""
     return (Order(node, spelled(cluster.agent, what, path=path), may_fail) for node in nodes)
 
 
 def by_us(node: str, *words: str, patience: float = 0.0) -> Order:
-    """A command of osvc-ha."""
+    """Return a command of osvc-ha."""
     return Order(node, shlex.join((PROGRAM, *words)), patience=patience)
 
 

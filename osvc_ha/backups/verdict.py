@@ -56,7 +56,7 @@ class Verdict(NamedTuple):
     now: float
 
     def facts(self) -> Facts:
-        """The last good ones, and what runs."""
+        """Return the last good ones, and what runs."""
         found = []
         for word, task in self._tasks():
             if task.ended:
@@ -68,7 +68,7 @@ class Verdict(NamedTuple):
         return tuple(found)
 
     def warnings(self) -> Tuple[str, ...]:
-        """One sentence for each that has failed, hangs or is missed."""
+        """Return one sentence for each that has failed, hangs or is missed."""
         found = []
         for word, task in self._tasks():
             last = f"the last good one was {self._ago(task.ended)}" if task.ended else "no good one is recorded on this node"
@@ -107,7 +107,7 @@ class Verdict(NamedTuple):
 
 
 def max_age(service: Optional[Object]) -> float:
-    """The seconds after which the service misses a backup; 0 when it expects none. A value that is no number counts as none."""
+    """Return the seconds after which the service misses a backup; 0 when it expects none. A value that is no number counts as none."""
     if service is None:
         return 0.0
     hours = service.env.get(MAX_AGE, "").strip()

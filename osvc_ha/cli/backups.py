@@ -40,7 +40,7 @@ class Interrupted(BaseException):
 
 
 def backup_command(system: str) -> click.Command:
-    """The command ``SYSTEM backup``."""
+    """Return the command ``SYSTEM backup``."""
     usual = Storage()
 
     @click.command(help=HELP.format(system=system), hidden=True)
@@ -60,12 +60,12 @@ def backup_command(system: str) -> click.Command:
 
 
 def left_to(node: str, path: str) -> str:
-    """What a node says when it is another one's turn."""
+    """Return what a node says when it is another one's turn."""
     return f"{node} takes the backups, so none was taken here; `osvc-ha backup {full_path(path)}` takes one from any node"
 
 
 def take_here(asked: options.Asked, take: Callable[[], str], seconds: int = SECONDS) -> Tuple[str, Optional[str]]:
-    """The node whose turn it is, and the name of the backup if that is this node."""
+    """Return the node whose turn it is, and the name of the backup if that is this node."""
     config, host, node = asked.config, asked.host, ""
 
     def work() -> Optional[str]:

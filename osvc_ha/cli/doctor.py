@@ -143,7 +143,7 @@ def command(
 
 
 def _planned(templates: Sequence[str], host: Host) -> Used:
-    """The resources that services from these templates would have here. Both agents' templates have the same."""
+    """Return the resources that services from these templates would have here. Both agents' templates have the same."""
     folder, local, objects = find_places().share / "service_templates" / "3", local_name(), {}
     for number, name in enumerate(templates):
         text = host.read(Path(name) if "/" in name else folder / f"{name.removesuffix('.conf')}.conf")

@@ -76,7 +76,7 @@ def _lines(node: install.Node, answer: install.Answer, check: bool, gone: bool) 
 
 
 def _extras() -> list[str]:
-    """A hint about systems with missing packages. It is given now because a service that needs them may come later."""
+    """Return a hint about systems with missing packages. It is given now because a service that needs them may come later."""
     lacking = [
         system for system in SYSTEMS if any(importlib.util.find_spec(package) is None for package in load_system(system).requires.packages)
     ]

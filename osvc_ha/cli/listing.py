@@ -39,7 +39,7 @@ class Table:
         self._rows.append(tuple(map(clean, cells)) + ("",) * (len(self._titles) - len(cells)))
 
     def lines(self, width: int) -> Iterator[str]:
-        """The lines for a width in columns."""
+        """Yield the lines for a width in columns."""
         *fixed, last = (max(map(_widest, column)) for column in zip(self._titles, *self._rows))
         left = width - 1 - sum(fixed) - len(GAP) * len(fixed)
         if last > left and not self._fits(left):
@@ -69,7 +69,7 @@ class Table:
         return (" " + GAP.join((*padded, cells[-1]))).rstrip()
 
     def _stacked(self, width: int) -> Iterator[str]:
-        """Each row as its first cell, followed by the others with their titles, several per line if they fit."""
+        """Yield each row as its first cell, followed by the others with their titles, several per line if they fit."""
         yield ""
         yield f"{self._titles[0]}:"
         for row in self._rows:
@@ -106,7 +106,7 @@ class Sheet:
         self._lines.extend(what.lines(self._width) if isinstance(what, Table) else [str(what)])
 
     def text(self) -> str:
-        """The whole page."""
+        """Return the whole page."""
         lines = [line.rstrip() for line in self._lines]
         # Tables have an empty line before and after; adjacent tables share one.
         return "\n".join(line for line, before in zip(lines, ["", *lines]) if line or before).rstrip("\n")
@@ -142,7 +142,7 @@ def _width(text: str) -> int:
 
 
 def listener_rows(found: Discovery) -> list[dict[str, Any]]:
-    """One row per listener, as in `--format json`."""
+    """Return one row per listener, as in `--format json`."""
     return [
         {
             "listener": listener.key,
@@ -158,12 +158,12 @@ def listener_rows(found: Discovery) -> list[dict[str, Any]]:
 
 
 def problem_rows(problems: Sequence[Problem]) -> list[dict[str, str]]:
-    """One row per problem."""
+    """Return one row per problem."""
     return [{"path": problem.path, "label": problem.label, "message": problem.message} for problem in problems]
 
 
 def listener_table(rows: Sequence[dict[str, Any]]) -> Table:
-    """The rows as a table. A node in parentheses gets no new clients."""
+    """Return the rows as a table. A node in parentheses gets no new clients."""
     table = new_table(("listener", "port", "to", "check", "nodes", "from"))
     for row in rows:
         where = " ".join(name if state == "ready" else f"({name} {state})" for name, state in row["nodes"].items())
@@ -174,7 +174,7 @@ def listener_table(rows: Sequence[dict[str, Any]]) -> Table:
 
 
 def new_table(titles: Sequence[str]) -> Table:
-    """An empty table in the common style."""
+    """Return an empty table in the common style."""
     return Table(titles)
 
 

@@ -148,7 +148,7 @@ def verb(function: F) -> F:
 
 
 def verb_of(said: Optional[str], option: Optional[str]) -> Verb:
-    """The verb from the argument or the option."""
+    """Return the verb from the argument or the option."""
     if said and option and said != option:
         raise ConfigError(f"--verb {option}: conflicts with {said}; give only one verb")
     return Verb(said or option or Verb.FOLLOW.value)
@@ -233,7 +233,7 @@ class Wanted:
                     raise
 
     def of(self, cluster: Cluster, reader: Source) -> list[Tuple[System[Any, Any, Any], Any]]:
-        """Each system with its Config. HaError when something is wrong."""
+        """Return each system with its Config. HaError when something is wrong."""
         return [(system, system.parse(self._given(system, cluster, reader))) for system in self._systems]
 
     def _is_complete(self, name: str) -> bool:
@@ -276,7 +276,7 @@ class Wanted:
 def systems_of(
     names: Tuple[str, ...], settings: Optional[Path], pairs: Sequence[str], host: Host
 ) -> list[Tuple[System[Any, Any, Any], Any]]:
-    """Each named system with its Config, from the settings file and --set."""
+    """Return each named system with its Config, from the settings file and --set."""
     systems = [load_system(name) for name in dict.fromkeys(names)]
     given = settings_in(settings, host) if systems else {}
     said = pairs_of(tuple(system.name for system in systems), pairs)
@@ -284,7 +284,7 @@ def systems_of(
 
 
 def pairs_of(names: Sequence[str], pairs: Sequence[str]) -> dict[str, dict[str, str]]:
-    """The keywords of --set, by system. ConfigError for anything but KEYWORD=VALUE, and for an unknown system."""
+    """Return the keywords of --set, by system. ConfigError for anything but KEYWORD=VALUE, and for an unknown system."""
     given: dict[str, dict[str, str]] = {name: {} for name in names}
     for pair in pairs:
         name, equals, value = pair.partition("=")
@@ -307,7 +307,7 @@ def settings_in(path: Optional[Path], host: Host) -> Settings:
 
 
 def document_in(output: str) -> Optional[dict[str, Any]]:
-    """What `--format json` has printed on another node; None without a document. ssh and login scripts print lines, too."""
+    """Return what `--format json` has printed on another node; None without a document. ssh and login scripts print lines, too."""
     try:
         found: dict[str, Any] = json.loads(output[f"\n{output}".rindex("\n{") :])
     except ValueError:

@@ -39,7 +39,7 @@ def ages_in(agent: str, document: Mapping[str, Any], now: float) -> Ages:
 
 
 def written(seconds: float) -> str:
-    """A time for people, to the minute."""
+    """Return a time for people, to the minute."""
     return datetime.fromtimestamp(seconds, timezone.utc).strftime("%Y-%m-%d %H:%M UTC")
 
 
@@ -81,7 +81,7 @@ def cluster_rows(cluster: Cluster, ages: Optional[Ages] = None, said: Sequence[s
 
 
 def group_rows(cluster: Cluster, evaluated: Evaluated, credentials: Path, host: Host) -> list[dict[str, Any]]:
-    """The Redis groups behind listeners, as their servers and Sentinels report them. master: "" if no majority names one.
+    """Return the Redis groups behind listeners, as their servers and Sentinels report them. master: "" if no majority names one.
 
     The login comes from the group's resource on this node, else from the labels.
     """
@@ -103,7 +103,7 @@ def _group_row(name: str, view: View) -> dict[str, Any]:
 
 
 def warnings(cluster: Cluster, evaluated: Evaluated, host: Host) -> list[str]:
-    """This node's data services that accept unauthenticated clients or whose backups fail, and unused values in [env]."""
+    """Return this node's data services that accept unauthenticated clients or whose backups fail, and unused values in [env]."""
     from osvc_ha.doctor.backups import verdicts
     from osvc_ha.doctor.exposed import SYSTEMS, open_to_strangers
     from osvc_ha.doctor.unused import unused_values
@@ -115,7 +115,7 @@ def warnings(cluster: Cluster, evaluated: Evaluated, host: Host) -> list[str]:
 
 
 def set_rows(cluster: Cluster, host: Host, directory: Path = SEEDLISTS) -> list[dict[str, Any]]:
-    """Each MongoDB replica set that a follower on this node has reported, with its connection string."""
+    """Return each MongoDB replica set that a follower on this node has reported, with its connection string."""
     try:
         there = set(host.names(directory))
     except ObserveError:
@@ -127,7 +127,7 @@ def set_rows(cluster: Cluster, host: Host, directory: Path = SEEDLISTS) -> list[
 
 
 def only(document: dict[str, Any], paths: Sequence[str]) -> dict[str, Any]:
-    """The part that is about these services."""
+    """Return the part that is about these services."""
     groups = tuple(f"{path.replace('/', ':')}:" for path in paths)
     return {
         **document,
@@ -170,7 +170,7 @@ def fill_page(console: Any, document: dict[str, Any], taken: str = "") -> None:
 
 
 def _when(document: dict[str, Any], taken: str) -> str:
-    """The age of the data."""
+    """Return the age of the data."""
     if taken:
         return f", from a snapshot of {taken}"
     known = [age for service in document["services"].values() for age in service.get("ages", {}).values()]
@@ -187,7 +187,7 @@ def _links(document: dict[str, Any]) -> Iterator[str]:
 
 
 def _losses(document: dict[str, Any]) -> list[str]:
-    """What the loss of nodes means for the others."""
+    """Return what the loss of nodes means for the others."""
     gone = sorted(name for name, node in document["nodes"].items() if not node["alive"])
     who = f"{' '.join(gone)} {'is' if len(gone) == 1 else 'are'} down: " if gone else ""
     every = len(document["nodes"])
@@ -204,7 +204,7 @@ def _losses(document: dict[str, Any]) -> list[str]:
 
 
 def _instance(service: dict[str, Any], node: str) -> str:
-    """An instance's state, with its age if it was not evaluated for long."""
+    """Return an instance's state, with its age if it was not evaluated for long."""
     state = service["instances"].get(node, "?" if node in service["scope"] else "")
     age = service.get("ages", {}).get(node, 0)
     return f"{state} ({spoken(age)} ago)" if state and age >= OLD else str(state)

@@ -24,7 +24,7 @@ Evaluated = Callable[[str, str], Mapping[str, str]]
 
 
 def groups_of(cluster: Cluster, evaluated: Evaluated, credentials: Path, host: Host) -> List[Group]:
-    """Each group behind a listener. Without a redis resource for it on this node, the listener's labels have the logins.
+    """Return each group behind a listener. Without a redis resource for it on this node, the listener's labels have the logins.
 
     ObserveError when a file of ``credentials`` that a label names cannot be read.
     """
@@ -33,7 +33,7 @@ def groups_of(cluster: Cluster, evaluated: Evaluated, credentials: Path, host: H
 
 
 def own_keywords(cluster: Cluster, evaluated: Evaluated) -> Dict[str, Config]:
-    """HAProxy's id of a group -> the keywords of its redis resource, for the services with this node in their scope.
+    """Map HAProxy's id of a group to the keywords of its redis resource, for the services with this node in their scope.
 
     A resource with a mistake, or one that cannot be evaluated, is left out.
     """

@@ -23,7 +23,7 @@ DEEPEST = 5
 
 
 def keywords_in_service(system: System[Any, Any, Any], path: str, rid: str, evaluated: Evaluated, host: Optional[Host]) -> Keywords:
-    """The keywords in use. host: for reading the last valid keywords; None for a snapshot.
+    """Return the keywords in use. host: for reading the last valid keywords; None for a snapshot.
 
     HaError when the keywords are wrong or cannot be read. A mistake in newer keywords is printed on standard error.
     """
@@ -40,7 +40,7 @@ def keywords_in_service(system: System[Any, Any, Any], path: str, rid: str, eval
 
 
 def named(system: str, service: str, cluster: Cluster) -> Tuple[str, str]:
-    """The system's resource in the service of --service. ConfigError lists the services that have one."""
+    """Return the system's resource in the service of --service. ConfigError lists the services that have one."""
     path = full_path(service)
     found = resources_of(system, cluster, path)
     if len(found) == 1:
@@ -87,7 +87,7 @@ def is_disabled(section: Keywords) -> bool:
 
 
 def _filled(section: Keywords, key: str, owner: Object, local: str) -> Tuple[str, int]:
-    """A value with its references resolved, and the characters that they add. References that only an agent can resolve stay."""
+    """Return a value with its references resolved, and the characters that they add. References that only an agent can resolve stay."""
     namespace, kind, name = owner.path.split("/")
     words = {"name": name, "svcname": name, "namespace": namespace, "kind": kind, "nodename": local, "path": owner.path}
     default = owner.config.get("DEFAULT", {})

@@ -35,7 +35,7 @@ Row = Mapping[str, Any]
 def judge(
     cluster: Cluster, paths: Collection[str], reports: Reports, stores: Sequence[Row], closed: Mapping[str, str]
 ) -> Tuple[Dict[str, str], List[Reason]]:
-    """Service -> its state, and the reasons. closed: as ``stores.listeners_here`` has them."""
+    """Map each service to its state, and the reasons. closed: as ``stores.listeners_here`` has them."""
     states, reasons = {}, list(of_nodes(cluster, reports))
     for path in sorted(paths):
         state = state_of(cluster.object(path), cluster, reports)
@@ -66,7 +66,7 @@ def exit_code(states: Mapping[str, str]) -> int:
 
 
 def store_table(rows: Sequence[Row]) -> Any:
-    """The table of the data services."""
+    """Return the table of the data services."""
     table = listing.new_table(("data service", "leader", "in sync", "lag", "last backup", "clients"))
     for row in rows:
         known = row["members"] is not None
@@ -82,7 +82,7 @@ def store_table(rows: Sequence[Row]) -> Any:
 
 
 def reason_lines(reasons: Sequence[Row]) -> Iterator[str]:
-    """Each reason, and below it the next command."""
+    """Yield each reason, and below it the next command."""
     paths: Dict[Tuple[str, str, str], List[str]] = {}
     for reason in reasons:
         paths.setdefault((reason["node"], reason["why"], reason["command"]), []).append(reason["path"])
@@ -133,7 +133,7 @@ def store_rows(
 def _ask(
     system: System[Any, Any, Any], path: str, rid: str, cluster: Cluster, evaluated: Evaluated, host: Host
 ) -> Tuple[Optional[Group], Tuple[int, ...], str]:
-    """The group, the age of this node's last backup, and why the group is unknown."""
+    """Return the group, the age of this node's last backup, and why the group is unknown."""
     service = cluster.object(path)
     if system.reporting.group is None:
         placed = service.placed()
@@ -167,7 +167,7 @@ def _url(path: str, listeners: Sequence[Listener], cluster: Cluster) -> str:
 
 
 def listeners_here(cluster: Cluster, evaluated: Evaluated, host: Host) -> Dict[str, str]:
-    """Listener -> why this node's HAProxy refuses its clients, in the words of the metric listener_closed; "" for an open one."""
+    """Map listener to why this node's HAProxy refuses its clients, in the words of the metric listener_closed; "" for an open one."""
     system, found = load_system("haproxy"), {}
     for path, rid in resources_of(system.name, cluster):
         # The resource's own status says what cannot be read.

@@ -35,7 +35,7 @@ def man() -> None:
 
 
 def _commands(names: Tuple[str, ...], group: click.Group, context: click.Context) -> Iterator[Tuple[Tuple[str, ...], click.Command]]:
-    """Every command, including those in groups."""
+    """Yield every command, including those in groups."""
     for name in group.list_commands(context):
         command = group.get_command(context, name)
         if isinstance(command, click.Group):

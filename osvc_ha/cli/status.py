@@ -94,7 +94,7 @@ def command(
 
 
 def _credentials(cluster: Cluster, systems: Systems, haproxy: options.Wanted, reader: options.Source) -> Path:
-    """The directory of the logins that labels name. It is a keyword of haproxy, which may be one of the requested systems."""
+    """Return the directory of the logins that labels name. It is a keyword of haproxy, which may be one of the requested systems."""
     named = [config for system, config in systems if system.name == "haproxy"]
     try:
         return Path((named or [config for _, config in haproxy.of(cluster, reader)])[0].credentials_dir)
@@ -104,7 +104,7 @@ def _credentials(cluster: Cluster, systems: Systems, haproxy: options.Wanted, re
 
 
 def _service(name: str, cluster: Cluster) -> str:
-    """Its path. A bare name will do where only one service has it."""
+    """Return its path. A bare name will do where only one service has it."""
     if full_path(name) in cluster.objects:
         return full_path(name)
     same = [path for path, service in cluster.objects.items() if service.name == name]
@@ -157,7 +157,7 @@ def _with_systems(document: dict[str, Any], wanted: Systems, cluster: Cluster, h
 
 
 def _health(system: System[Any, Any, Any], config: Any, cluster: Cluster, host: Host) -> Health:
-    """The system's health. An error in it does not prevent the rest of the page."""
+    """Return the system's health. An error in it does not prevent the rest of the page."""
     try:
         actual = system.observe(config, cluster, host)
         return with_backups(judge(system, config, cluster, actual), system, config, cluster, actual, host)
@@ -169,6 +169,9 @@ def _health(system: System[Any, Any, Any], config: Any, cluster: Cluster, host: 
 
 @lru_cache(maxsize=1)
 def _taken(taken: str, host: Host) -> str:
-    """The time and age of a snapshot; "" without a time. Computed once for each snapshot, or --watch would print a page every second."""
+    """Return the time and age of a snapshot; "" without a time.
+
+    Computed once for each snapshot, or --watch would print a page every second.
+    """
     moment = moments.moment(taken) if taken else None
     return "" if moment is None else f"{page.written(moment)}, {spoken(max(0.0, host.now() - moment))} old"

@@ -102,8 +102,10 @@ def command(
 def _takeovers(
     source: options.Source, snapshot: Optional[Path], host: Host, wake: Callable[[], None], meter: Meter
 ) -> tuple[Takeovers, Listener, Elections]:
-    """What acts when a server dies, and when a node falls silent; and what learns whose. With a source of its own, since the loop may be
-    reading then."""
+    """Return what acts when a server dies, and when a node falls silent; and what learns whose.
+
+    With a source of its own, since the loop may be reading then.
+    """
     from osvc_ha.follower.elections import Elections
     from osvc_ha.follower.silence import Listener
     from osvc_ha.follower.takeover import Takeovers

@@ -16,7 +16,7 @@ LABEL = "osvc_ha_address"
 
 
 def address_of(node: Node, resolved: Mapping[str, str]) -> str:
-    """The address at which other nodes reach it: the label ``osvc_ha_address``, else ``resolved[name]``.
+    """Return the address at which other nodes reach it: the label ``osvc_ha_address``, else ``resolved[name]``.
 
     ConfigError when neither is known, or when the label is no address.
     """
@@ -34,7 +34,7 @@ def address_of(node: Node, resolved: Mapping[str, str]) -> str:
 
 
 def addresses_of(cluster: Cluster, nodes: Iterable[str]) -> Dict[str, str]:
-    """Node -> address, for members of a group. ConfigError when this node has none; another node without one is left out."""
+    """Map node to address, for members of a group. ConfigError when this node has none; another node without one is left out."""
     known = (node for node in cluster.nodes.values() if node.name == cluster.local or node.address or cluster.resolved.get(node.name))
     found = {node.name: address_of(node, cluster.resolved) for node in known}
     refuse_loopback(found)
@@ -53,12 +53,12 @@ def _is_host(text: str) -> bool:
 
 
 def unlabelled(cluster: Cluster) -> Tuple[str, ...]:
-    """The nodes whose address has to be resolved, sorted."""
+    """Return the nodes whose address has to be resolved, sorted."""
     return tuple(sorted(name for name, node in cluster.nodes.items() if not node.address))
 
 
 def refuse_loopback(addresses: Mapping[str, str]) -> None:
-    """ConfigError when nodes cannot reach each other at these addresses. They must hold every node of the cluster.
+    """Raise ConfigError when nodes cannot reach each other at these addresses. They must hold every node of the cluster.
 
     A loopback address leads every peer to itself: a Sentinel that is given 127.0.0.1 monitors the wrong server. It is right only
     where every node has a loopback address of its own, as in a demo on one machine. 0.0.0.0 and :: are for listening only.
@@ -95,7 +95,7 @@ def is_loopback(address: str) -> bool:
 
 
 def remembering(cluster: Cluster, before: Mapping[str, Mapping[str, str]]) -> Cluster:
-    """The cluster, where silent nodes keep the labels that they had before (node -> labels), and so their addresses.
+    """Return the cluster, where silent nodes keep the labels that they had before (node -> labels), and so their addresses.
 
     Both agents drop a dead peer's labels with its status. Without its address the configs that list every node could not be
     rendered, and would change at each failure.

@@ -60,12 +60,15 @@ WORDS: Mapping[str, Mapping[str, Tuple[str, ...]]] = {
 
 
 def spelled(version: str, what: str, *values: str, path: str = "") -> str:
-    """A command for the operator to type: ``spelled("3", "cluster_set", "cluster.quorum=true")``. path: the service that it is for."""
+    """Return a command for the operator to type: ``spelled("3", "cluster_set", "cluster.quorum=true")``.
+
+    path: the service that it is for.
+    """
     option = ("--kw" if version == "2.1" else "--set") if what.endswith("_set") else ""
     words = [word for value in values for word in ((option, value) if option else (value,))]
     return shlex.join(["om", *filter(None, (path.removeprefix("root/"),)), *WORDS.get(version, WORDS["3"])[what], *words])
 
 
 def without_secrets(text: str) -> str:
-    """A message without secret values. Somebody may have written a password where a file name belongs."""
+    """Return a message without secret values. Somebody may have written a password where a file name belongs."""
     return SECRET.sub(r"\1=<not shown>", text)

@@ -26,6 +26,6 @@ def is_of(alphabet: frozenset[str], value: str, longest: int = LONGEST_VALUE) ->
 
 
 def shown(value: str) -> str:
-    """A value for a message: control characters escaped, cut when it is long."""
+    """Return a value for a message: control characters escaped, cut when it is long."""
     text = value if value.isprintable() else value.encode("unicode_escape").decode("ascii")
     return text if len(text) <= 60 else f"{text[:57]}..."

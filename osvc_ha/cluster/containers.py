@@ -38,7 +38,7 @@ class Container:
 
 
 def container_of(entry: object) -> Optional[Container]:
-    """A Container from one entry of the list; None when the entry has another shape."""
+    """Return a Container from one entry of the list; None when the entry has another shape."""
     if not isinstance(entry, Mapping):
         return None
     names, labels = entry.get("Names"), entry.get("Labels")
@@ -54,7 +54,7 @@ def container_of(entry: object) -> Optional[Container]:
 
 
 def arguments(run_args: str) -> List[str]:
-    """The words of a resource's run_args. ValueError where a quote is not closed, or it is too long.
+    """Return the words of a resource's run_args. ValueError where a quote is not closed, or it is too long.
 
     Agent 3 removes quotes around the whole value, as many people write it.
     """
@@ -70,7 +70,7 @@ def is_running(entry: Mapping[str, Any]) -> bool:
 
 
 def ports_bound(inspected: object) -> List[Mapping[str, Any]]:
-    """The ports that a container publishes while it runs, from ``GET /containers/<id>/json``, in the shape of the list."""
+    """Return the ports that a container publishes while it runs, from ``GET /containers/<id>/json``, in the shape of the list."""
     config = inspected.get("HostConfig") if isinstance(inspected, Mapping) else None
     bindings = config.get("PortBindings") if isinstance(config, Mapping) else None
     found: List[Mapping[str, Any]] = []
@@ -90,8 +90,10 @@ def _published(ports: object) -> Iterator[Tuple[str, int]]:
 
 
 def containers_in(entries: Iterable[Any]) -> Tuple[Container, ...]:
-    """Every well-formed entry, sorted by name, so that the order of the list does not matter. Of several with one name, those that do
-    not run are left out: another engine may have the container now."""
+    """Return every well-formed entry, sorted by name, so that the order of the list does not matter.
+
+    Of several with one name, those that do not run are left out: another engine may have the container now.
+    """
     read = (container_of(entry) for entry in entries)
     found = sorted(
         (container for container in read if container is not None),
@@ -102,7 +104,7 @@ def containers_in(entries: Iterable[Any]) -> Tuple[Container, ...]:
 
 
 def names_of_resources(cluster: Cluster) -> Dict[str, str]:
-    """Container name -> object path, for every container resource. Both agents form the names like this."""
+    """Map container name to object path, for every container resource. Both agents form the names like this."""
     names: Dict[str, str] = {}
     for path, found in cluster.objects.items():
         namespace, _, name = path.split("/")
@@ -114,7 +116,7 @@ def names_of_resources(cluster: Cluster) -> Dict[str, str]:
 
 
 def owner_of(container: Container, resources: Mapping[str, str]) -> str:
-    """The path of the object that started it, empty when OpenSVC did not start it.
+    """Return the path of the object that started it, empty when OpenSVC did not start it.
 
     Agents 2.1 and 3 label their containers with com.opensvc.path; older ones are recognised by the container's name.
     """

@@ -37,7 +37,7 @@ class Asked:
 
 
 def names_asked(cluster: Cluster) -> Tuple[Tuple[Asked, ...], Tuple[Problem, ...]]:
-    """Every name that a service asks for, in the order of paths, and every mistake."""
+    """Return every name that a service asks for, in the order of paths, and every mistake."""
     found: List[Asked] = []
     problems: List[Problem] = []
     for path in sorted(cluster.objects):
@@ -76,5 +76,5 @@ def _asked(source: Labelled, problems: List[Problem]) -> List[Asked]:
 
 
 def tcp_services(cluster: Cluster) -> Set[str]:
-    """Paths of the services with a listener for another protocol than HTTP, which no HTTP proxy can serve."""
+    """Return paths of the services with a listener for another protocol than HTTP, which no HTTP proxy can serve."""
     return {listener.path for listener in discover(cluster, ()).listeners if not listener.check.takes_path}

@@ -50,7 +50,7 @@ Reports = Mapping[str, Report]
 
 
 def by_the_agent(cluster: Cluster, reports: Reports, node: str) -> FrozenSet[str]:
-    """The flags of a node that its agent has made at a rejoin, and that no order has confirmed since."""
+    """Return the flags of a node that its agent has made at a rejoin, and that no order has confirmed since."""
     report, marks = reports.get(node, Report()), cluster.node(node).labels.get(LABEL, "").split("_")
 
     def is_own(flag: Flag) -> bool:
@@ -61,12 +61,12 @@ def by_the_agent(cluster: Cluster, reports: Reports, node: str) -> FrozenSet[str
 
 
 def label_of(report: Report, own: FrozenSet[str]) -> str:
-    """The label's value for these flags."""
+    """Return the label's value for these flags."""
     return "_".join(sorted(report.flags[key].mark for key in own))
 
 
 def hindrance(cluster: Cluster, reports: Reports) -> str:
-    """Why this node may undo no freeze now; "" when a majority sees each other, and nobody else."""
+    """Return why this node may undo no freeze now; "" when a majority sees each other, and nobody else."""
     if not cluster.quorum_enabled:
         return "cluster.quorum is off, so a missing node may still run services"
     alive, (up, arbitrators) = cluster.alive(), reports.get(cluster.local, Report()).votes

@@ -30,7 +30,7 @@ def port(text: str) -> int:
 
 
 def check(text: str) -> Tuple[Check, str]:
-    """The check and, for ``http:/path``, the path."""
+    """Return the check and, for ``http:/path``, the path."""
     name, colon, path = text.partition(":")
     found = CHECKS.get(name)
     if found is None or found.takes_path != bool(colon):
@@ -59,14 +59,14 @@ def number(least: int, most: int, what: str) -> Callable[[str], int]:
 
 
 def name(text: str) -> str:
-    """A host name that a check asks for."""
+    """Return a host name that a check asks for."""
     if is_address(text):
         raise ConfigError("is an address; write the name that clients use")
     return host(text)
 
 
 def sni(text: str) -> str:
-    """A host name, or ``*.`` and a host name."""
+    """Return a host name, or ``*.`` and a host name."""
     try:
         name = host(text, wildcard=True)
     except ConfigError:
@@ -77,21 +77,21 @@ def sni(text: str) -> str:
 
 
 def group(text: str) -> str:
-    """A Sentinel master name."""
+    """Return a Sentinel master name."""
     if not is_of(GROUP, text, LONGEST_NAME):
         raise ConfigError(f"is not a Sentinel group name (letters, digits, dot, dash, underscore; up to {LONGEST_NAME})")
     return text
 
 
 def auth(text: str) -> str:
-    """The absolute path of a credentials file. A label never holds the credentials themselves."""
+    """Return the absolute path of a credentials file. A label never holds the credentials themselves."""
     if not text.startswith("/") or not is_of(FILE_PATH, text):
         raise ConfigError("is not the absolute path of a credentials file")
     return text
 
 
 def certificate(text: str) -> str:
-    """The absolute path of a PEM file that holds a certificate and its key."""
+    """Return the absolute path of a PEM file that holds a certificate and its key."""
     if not text.startswith("/") or not is_of(FILE_PATH, text):
         raise ConfigError("is not the absolute path of a PEM file with a certificate and its key")
     return text
@@ -116,7 +116,7 @@ def networks(text: str) -> Tuple[str, ...]:
 
 
 def places(text: str) -> Tuple[str, ...]:
-    """Where to listen: IP addresses, and names of node labels that hold one."""
+    """Return where to listen: IP addresses, and names of node labels that hold one."""
     return words(text, _place)
 
 
@@ -175,7 +175,7 @@ def names(text: str) -> Tuple[str, ...]:
 
 
 def target(text: str) -> str:
-    """What the names lead to."""
+    """Return what the names lead to."""
     if text not in (INSTANCE, INGRESS):
         raise ConfigError(f"is neither {INSTANCE} nor {INGRESS}")
     return text

@@ -96,7 +96,7 @@ class Reader:
                     others["port"] = values["port"] = None
 
     def misnamed(self, label: str, option: str) -> str:
-        """The mistake in a label's own name, empty when there is none."""
+        """Return the mistake in a label's own name, empty when there is none."""
         name = label[len(PREFIX) :].rpartition(".")[0]
         if "@" in label:
             return "is for one node only, but all nodes have the same listeners; write it without @"
@@ -107,7 +107,7 @@ class Reader:
         return ""
 
     def value(self, label: str, option: str, text: str, listener: str = "") -> Any:
-        """The parsed value. None, and a problem, when it has a mistake."""
+        """Return the parsed value. None, and a problem, when it has a mistake."""
         try:
             if not text.isprintable():
                 raise ConfigError("contains a control character; remove it")
@@ -132,7 +132,7 @@ def is_closed(source: Labelled) -> bool:
 
 
 def listeners_of(source: Labelled, placed: Placed, problems: List[Problem]) -> List[Listener]:
-    """The listeners of one source, the unnamed one first; problems are appended."""
+    """Return the listeners of one source, the unnamed one first; problems are appended."""
     listeners, wrong = _remembered(source, placed)
     problems.extend(wrong)
     return list(listeners)

@@ -43,7 +43,7 @@ def is_near(word: str, other: str) -> bool:
 
 @lru_cache(maxsize=10_000)
 def meant(key: str, prefix: str, options: Tuple[str, ...]) -> str:
-    """The label that was probably meant by ``key``; empty when ``key`` is right, or no label of ours."""
+    """Return the label that was probably meant by ``key``; empty when ``key`` is right, or no label of ours."""
     if key.startswith(prefix):
         return ""
     bare = key.partition("@")[0]
@@ -67,7 +67,7 @@ def may_hold(text: str, prefix: str, options: Tuple[str, ...]) -> bool:
 
 
 def _option(rest: str, options: Tuple[str, ...]) -> str:
-    """``_read_check`` -> ``read.check``; empty when it does not end with an option, perhaps misspelt."""
+    """Convert ``_read_check`` to ``read.check``; empty when it does not end with an option, perhaps misspelt."""
     words = [word for word in _BETWEEN.split(rest) if word]
     for number in range(len(words)):
         last = "_".join(words[number:]).lower()
@@ -107,7 +107,7 @@ class Labelled(NamedTuple):
         return hash((self.path, self.source))
 
     def correction(self, label: str) -> str:
-        """The message about a misspelt one."""
+        """Return the message about a misspelt one."""
         right = self.misspelt[label]
         if label.startswith("[") and right not in self.labels:
             return f"{shown(label)} is ignored there; write {right} in [env]"
@@ -125,14 +125,14 @@ class Family(NamedTuple):
     options: Tuple[str, ...]
 
     def sort(self, labels: Mapping[str, str]) -> Tuple[Dict[str, str], Dict[str, str]]:
-        """Its labels, and the misspelt ones -> the right one."""
+        """Return its labels, and the misspelt ones -> the right one."""
         misspelt = {label: meant(label, self.prefix, self.options) for label in labels}
         return {key: value for key, value in labels.items() if key.startswith(self.prefix)}, {
             key: is_ for key, is_ in misspelt.items() if is_
         }
 
     def misplaced(self, owner: Object) -> Iterator[Tuple[str, str]]:
-        """Labels in other sections than [env] -> the right one."""
+        """Map labels in other sections than [env] to the right one."""
         for section, key in owner.misplaced_labels:
             is_ = key if key.startswith(self.prefix) else meant(key, self.prefix, self.options)
             if is_:
@@ -152,7 +152,7 @@ def is_ours(text: str) -> bool:
 
 
 def sources_of(owner: Object, prefix: str = PREFIX) -> Tuple[List[Labelled], List[Problem]]:
-    """Every source of one object with a label of that prefix, or a misspelt one: [env] first, then resources by name."""
+    """Return every source of one object with a label of that prefix, or a misspelt one: [env] first, then resources by name."""
     family = FAMILIES[prefix]
     sources: List[Labelled] = []
     problems: List[Problem] = []
@@ -190,7 +190,7 @@ def _labels_in(keyword: str, args: str, family: Family) -> Dict[str, str]:
 
 
 def source_of_container(container: Container) -> Optional[Labelled]:
-    """The labels of a container that OpenSVC did not start; None when it has none of ours."""
+    """Return the labels of a container that OpenSVC did not start; None when it has none of ours."""
     labels, misspelt = FAMILIES[PREFIX].sort(container.labels)
     who = f"container {container.name}"
     return Labelled(container.path, who, "container", MAIN, container.name, labels, misspelt) if labels or misspelt else None
@@ -221,7 +221,7 @@ def unquoted(value: str) -> str:
 
 
 def listener_of(rid: str) -> str:
-    """The name of a resource's listener whose labels name none: ``container-1``."""
+    """Return the name of a resource's listener whose labels name none: ``container-1``."""
     return "".join(character if character in NAME else "-" for character in rid)[:LONGEST_NAME]
 
 
@@ -231,7 +231,7 @@ def _is_referred_to(key: str, owner: Object) -> bool:
 
 
 def label_args(words: List[str], prefix: str = "") -> Iterator[Tuple[str, str]]:
-    """The labels with that prefix among a container's arguments: --label k=v, --label=k=v, -l k=v, -lk=v."""
+    """Yield the labels with that prefix among a container's arguments: --label k=v, --label=k=v, -l k=v, -lk=v."""
     following = iter(words)
     for word in following:
         if word in ("--label", "-l"):

@@ -37,7 +37,7 @@ class Claims:
         self._names.update({(listener.port, name): listener for name in _names(listener)})
 
     def rival(self, listener: Listener) -> Tuple[Optional[Listener], str]:
-        """The listener that has a part of the claim already, and which part that is. None when there is none."""
+        """Return the listener that has a part of the claim already, and which part that is. None when there is none."""
         first = self._ports.get(listener.port)
         if first is not None and not (listener.shares and listener.sharing == first.sharing):
             return first, f"port {listener.port}"
@@ -48,7 +48,7 @@ class Claims:
 
 
 def _names(listener: Listener) -> Iterator[str]:
-    """The TLS names that lead to it, "" for all others."""
+    """Yield the TLS names that lead to it, "" for all others."""
     if listener.sni:
         yield listener.sni
     if listener.sni_default:
@@ -66,7 +66,7 @@ Placed = Tuple[Tuple[str, Placement], ...]
 
 
 def discover(cluster: Cluster, containers: Iterable[Mapping[str, Any]] = (), held: Iterable[str] = ()) -> Discovery:
-    """Every listener that services and the containers of this node ask for, and every mistake.
+    """Return every listener that services and the containers of this node ask for, and every mistake.
 
     containers: entries of the Docker API's container list on ``cluster.local``. When two ask for one port, the first path gets it, and
     services come before containers, because only this node knows the containers. held: the listeners that HAProxy has already,
@@ -100,12 +100,15 @@ def discover(cluster: Cluster, containers: Iterable[Mapping[str, Any]] = (), hel
 
 
 def closed_services(cluster: Cluster) -> Tuple[str, ...]:
-    """The services whose listeners somebody closed on purpose. So a cluster without any listener may be right, and no failed reading."""
+    """Return the services whose listeners somebody closed on purpose.
+
+    So a cluster without any listener may be right, and no failed reading.
+    """
     return tuple(path for path, owner in sorted(cluster.objects.items()) if any(map(is_closed, sources_of(owner)[0])))
 
 
 def placement_of(owner: Object, node: Node) -> Placement:
-    """Whether a load balancer may use the instance on one node.
+    """Return whether a load balancer may use the instance on one node.
 
     The agent's report counts as long as there is one, even without a heartbeat: during a clean restart of a peer's daemon the agent
     keeps its report, and the service keeps running. Without a report, the health check decides on a living node. A dead node gets no
@@ -140,7 +143,7 @@ def _placed(owner: Object, usable: Mapping[str, Node], cluster: Cluster) -> Tupl
 
 
 def _of_container(container: Container, owner: str, labelled: Set[str], local: str, problems: List[Problem]) -> List[Listener]:
-    """The listeners of a container's own labels. One that OpenSVC started has those of its service, which all nodes see."""
+    """Return the listeners of a container's own labels. One that OpenSVC started has those of its service, which all nodes see."""
     source = source_of_container(container)
     if source is None:
         return []
@@ -165,7 +168,7 @@ def _of_container(container: Container, owner: str, labelled: Set[str], local: s
 def _without_clashes(
     found: Iterable[Listener], problems: List[Problem], stopped: Mapping[str, int], held: frozenset[str]
 ) -> List[Listener]:
-    """One listener for each port, or for each TLS name on it, and for each key: the first one.
+    """Return one listener for each port, or for each TLS name on it, and for each key: the first one.
 
     A second that is equal, of the same service, is no mistake.
 
@@ -191,7 +194,7 @@ def _without_clashes(
 
 
 def _way_to_share(listener: Listener, other: Listener) -> str:
-    """What else would do for two listeners on one port, where one of them has a TLS name."""
+    """Return what else would do for two listeners on one port, where one of them has a TLS name."""
     if listener.port != other.port or not (listener.shares or other.shares) or listener.sharing == other.sharing:
         return ""
     return (
@@ -202,7 +205,7 @@ def _way_to_share(listener: Listener, other: Listener) -> str:
 
 
 def _plain_redis(cluster: Cluster, listeners: Sequence[Listener]) -> Iterator[Problem]:
-    """A warning for each listener with the check tcp in front of a Redis group, which would send writes to replicas.
+    """Yield a warning for each listener with the check tcp in front of a Redis group, which would send writes to replicas.
 
     The service's own resources say where its Redis listens, or another of its listeners does.
     """

@@ -105,7 +105,7 @@ class Listener:
         return self.shares, self.bind, self.accept_proxy
 
     def placement(self, node: str) -> Optional[Placement]:
-        """The placement on one node, None when the node is not in scope."""
+        """Return the placement on one node, None when the node is not in scope."""
         return dict(self.nodes).get(node)
 
 
@@ -157,7 +157,7 @@ class RedisGroup(NamedTuple):
 
 
 def binds_of(listener: Listener, node: Node, resolved: Mapping[str, str]) -> Binds:
-    """The addresses on that node, none when the listener has no such label. ConfigError when the node does not say."""
+    """Return the addresses on that node, none when the listener has no such label. ConfigError when the node does not say."""
     return tuple(dict.fromkeys(bind if is_address(bind) else _labelled(bind, node, resolved) for bind in listener.bind))
 
 
@@ -175,7 +175,7 @@ def _labelled(label: str, node: Node, resolved: Mapping[str, str]) -> str:
 
 
 def unbound(cluster: Cluster, listeners: Iterable[Listener]) -> Iterator[Problem]:
-    """A problem for each listener that has no address to listen on, on some living nodes with HAProxy."""
+    """Yield a problem for each listener that has no address to listen on, on some living nodes with HAProxy."""
     wanted = [listener for listener in listeners if listener.bind]
     fronts = {*fronts_of(cluster), cluster.local} if wanted else set()
     for listener in wanted:

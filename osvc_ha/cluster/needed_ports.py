@@ -32,7 +32,7 @@ MOST = 1000
 
 
 def clashes(cluster: Cluster, listeners: Iterable[Listener], bind: Optional[Binds] = None) -> Tuple[Problem, ...]:
-    """A problem for each listener whose port its own service needs on ``Problem.nodes``, and one if Traefik needs the port. Also one
+    """Return a problem for each listener whose port its own service needs on ``Problem.nodes``, and one if Traefik needs the port. Also one
     for a target port that is published where HAProxy does not ask.
 
     bind: the addresses of HAProxy. Without it, those in the cluster's haproxy services, or every address if there are none.
@@ -124,7 +124,7 @@ def _beside_traefik(
 
 
 def _needs(listener: Listener, published: Iterable[Published]) -> Iterator[Published]:
-    """Each (address, port) that has to be free where the service should run. An empty address is the node's own."""
+    """Yield each (address, port) that has to be free where the service should run. An empty address is the node's own."""
     if not listener.target_host:
         yield "", listener.target_port
         yield "", listener.check_port
@@ -134,7 +134,7 @@ def _needs(listener: Listener, published: Iterable[Published]) -> Iterator[Publi
 
 
 def _binds(cluster: Cluster, listener: Listener, node: str, front: Binds) -> Binds:
-    """Where HAProxy has this listener on that node. front: its usual addresses there, none where it does not run."""
+    """Return where HAProxy has this listener on that node. front: its usual addresses there, none where it does not run."""
     if not listener.bind or not front:
         return front
     try:
@@ -156,7 +156,7 @@ def _meet(cluster: Cluster, node: str, binds: Binds, at: str) -> bool:
 
 
 def published_by(owner: Object) -> Tuple[Published, ...]:
-    """The ports of the node that the containers of one service take: ``-p 8080:80`` in their run_args."""
+    """Return the ports of the node that the containers of one service take: ``-p 8080:80`` in their run_args."""
     args = (keys.get("run_args", "") for rid, keys in owner.config.items() if rid.startswith(RESOURCE_PREFIX))
     return tuple(mapping for text in args if "-p" in text for mapping in _published(filled(text, owner)))
 
@@ -171,7 +171,7 @@ def _published(run_args: str) -> Tuple[Published, ...]:
 
 
 def publish_args(words: Sequence[str]) -> Iterator[str]:
-    """The values of -p among a container's arguments: -p 80:80, --publish=80:80."""
+    """Yield the values of -p among a container's arguments: -p 80:80, --publish=80:80."""
     for number, word in enumerate(words):
         if word in OPTIONS:
             yield from words[number + 1 : number + 2]

@@ -31,14 +31,14 @@ def is_of(system: str, keys: Mapping[str, str]) -> bool:
 
 
 def values_of(owner: Object, system: str, keyword: str, node: str = "") -> Iterator[str]:
-    """The value of a keyword in each resource of that system, empty where it is not set."""
+    """Yield the value of a keyword in each resource of that system, empty where it is not set."""
     for keys in owner.config.values():
         if is_of(system, keys):
             yield filled(_value(keys, keyword, node), owner)
 
 
 def down_after_of(owner: Optional[Object], node: str) -> int:
-    """Milliseconds for which a service's Sentinels wait for their master: by its redis resource, else by its [env]. 0: not known."""
+    """Return milliseconds for which a service's Sentinels wait for their master: by its redis resource, else by its [env]. 0: not known."""
     if owner is None:
         return 0
     said = next(
@@ -48,7 +48,7 @@ def down_after_of(owner: Optional[Object], node: str) -> int:
 
 
 def shown_of(keys: Mapping[str, str]) -> Dict[str, str]:
-    """The part of a section that a snapshot shows: those keywords, and what tells that the resource is ours."""
+    """Return the part of a section that a snapshot shows: those keywords, and what tells that the resource is ours."""
     found: Dict[str, str] = {}
     for system, keywords in SHOWN.items():
         if is_of(system, keys):
@@ -69,7 +69,7 @@ def _value(keys: Mapping[str, str], keyword: str, node: str) -> str:
 
 
 def fronts_of(cluster: Cluster, bind: Optional[Binds] = None) -> Mapping[str, Binds]:
-    """Node -> the addresses on which HAProxy listens there. Without any haproxy resource in the cluster, every node may have one.
+    """Map node to the addresses on which HAProxy listens there. Without any haproxy resource in the cluster, every node may have one.
 
     bind: take these addresses instead, for every node that has HAProxy and for this one.
     """

@@ -43,7 +43,7 @@ def is_public(key: str, value: str) -> bool:
 
 
 def public_env(env: Mapping[str, str], shown: Iterable[str]) -> Dict[str, str]:
-    """The part of [env] that anyone may see. shown: the values of the other sections that are shown.
+    """Return the part of [env] that anyone may see. shown: the values of the other sections that are shown.
 
     Plans read labels and servers' settings, whose keys have a dot, and what these refer to. Any other value has to be plain, and no
     part of a value that is left out.
@@ -64,7 +64,7 @@ def public_env(env: Mapping[str, str], shown: Iterable[str]) -> Dict[str, str]:
 
 
 def public_labels(labels: Iterable[Tuple[str, str]]) -> Iterator[Tuple[str, str]]:
-    """Those that osvc_ha reads and anyone may see. Of Traefik's other middlewares only the kind, without any value."""
+    """Yield those that osvc_ha reads and anyone may see. Of Traefik's other middlewares only the kind, without any value."""
     for key, value in labels:
         if is_read(key) and is_public(key, value):
             yield key, value

@@ -20,19 +20,19 @@ Known = Dict[Tuple[Any, ...], Instance]
 
 
 def refuse_large(size: int, what: str) -> None:
-    """ObserveError for more than LARGEST bytes: parsing takes up to twelve times as much memory."""
+    """Raise ObserveError for more than LARGEST bytes: parsing takes up to twelve times as much memory."""
     if size > LARGEST:
         raise ObserveError(f"{what}: {size // 1_000_000} MB are too many, the limit is {LARGEST // 1_000_000} MB; is it a snapshot?")
 
 
 def refuse_heavy(text: str, what: str) -> None:
-    """ObserveError for JSON with so many small values that parsing it would take most of a gigabyte."""
+    """Raise ObserveError for JSON with so many small values that parsing it would take most of a gigabyte."""
     if (text.count("{") + text.count("[")) * PER_CONTAINER + text.count(",") * PER_VALUE > HEAVIEST:
         raise ObserveError(f"{what}: has so many values that they need more than {HEAVIEST // 1_000_000} MB of memory; is it a snapshot?")
 
 
 def parse_json(text: Union[str, bytes], what: str) -> Dict[str, Any]:
-    """A JSON object from text or bytes. ObserveError with ``what`` it is and the mistake."""
+    """Return a JSON object from text or bytes. ObserveError with ``what`` it is and the mistake."""
     if not text.strip():
         raise ObserveError(f"{what}: empty; was the writer interrupted?")
     try:
@@ -60,7 +60,7 @@ def kind_of(value: object) -> str:
 
 
 def section(document: Mapping[str, Any], where: str, key: str) -> Mapping[str, Any]:
-    """The JSON object at ``key``. ObserveError when it is missing or of another type. where: the path of ``document``."""
+    """Return the JSON object at ``key``. ObserveError when it is missing or of another type. where: the path of ``document``."""
     if key not in document:
         raise ObserveError(f"{_at(where, key)} is missing")
     value = document[key]
@@ -75,7 +75,7 @@ def some(document: Mapping[str, Any], where: str, key: str) -> Mapping[str, Any]
 
 
 def text_at(document: Mapping[str, Any], where: str, key: str) -> str:
-    """The string at ``key``; ObserveError when it is missing or of another type."""
+    """Return the string at ``key``; ObserveError when it is missing or of another type."""
     if key not in document:
         raise ObserveError(f"{_at(where, key)} is missing")
     value = document[key]
@@ -85,7 +85,7 @@ def text_at(document: Mapping[str, Any], where: str, key: str) -> str:
 
 
 def names_at(document: Mapping[str, Any], where: str, key: str) -> Tuple[str, ...]:
-    """The list of strings at ``key``; ObserveError when it is missing or of another type."""
+    """Return the list of strings at ``key``; ObserveError when it is missing or of another type."""
     if key not in document:
         raise ObserveError(f"{_at(where, key)} is missing")
     value = document[key]
@@ -95,7 +95,7 @@ def names_at(document: Mapping[str, Any], where: str, key: str) -> Tuple[str, ..
 
 
 def strings(values: Mapping[str, Any]) -> Dict[str, str]:
-    """A section or label set as strings; null is empty. Both agents answer some values as numbers or booleans."""
+    """Return a section or label set as strings; null is empty. Both agents answer some values as numbers or booleans."""
     return {str(key): value if type(value) is str else _text(value) for key, value in values.items()}
 
 
@@ -114,13 +114,13 @@ def sections_by_path(configs: Mapping[str, Sections]) -> Dict[str, Dict[str, Dic
 
 
 def actor_path(path: str) -> str:
-    """The full path of a service or volume, empty for any other object, such as the cluster's own config."""
+    """Return the full path of a service or volume, empty for any other object, such as the cluster's own config."""
     full = full_path(path)
     return full if path != "cluster" and full.split("/")[1] in ACTORS else ""
 
 
 def preferred(scope: Iterable[str], config: Sections, cluster_nodes: Tuple[str, ...]) -> Tuple[str, ...]:
-    """The scope in the order of the object's own ``nodes``, the placement preference.
+    """Return the scope in the order of the object's own ``nodes``, the placement preference.
 
     Agent 2.1 reports the scope sorted by name (monitor.py, update_services_config), and so without the preference. Nodes that the
     config names in another way (a selector, drpnodes) follow in the agent's order.
@@ -132,14 +132,17 @@ def preferred(scope: Iterable[str], config: Sections, cluster_nodes: Tuple[str, 
 
 
 def is_provisioned(value: object) -> Optional[bool]:
-    """The agents' values: true, "true" and "n/a" (nothing to provision) are True, "mixed" and "part provisioned" None."""
+    """Return the agents' values: true, "true" and "n/a" (nothing to provision) are True, "mixed" and "part provisioned" None."""
     if isinstance(value, str):
         return None if value.startswith(("mix", "part")) else not value.startswith("false")
     return value is not False
 
 
 def instance_of(known: Known, where: str, node: str, avail: Any, overall: Any, frozen: bool, provisioned: Any, state: Any) -> Instance:
-    """One report as an Instance. Equal ones share it: a thousand services on ten nodes have ten thousand reports, nearly all equal."""
+    """Return one report as an Instance.
+
+    Equal ones share it: a thousand services on ten nodes have ten thousand reports, nearly all equal.
+    """
     key = (node, avail, overall, frozen, provisioned, state)
     try:
         found = known.get(key)

@@ -52,7 +52,7 @@ def _wanted(service: Object) -> int:
 
 
 def of_nodes(cluster: Cluster, reports: Reports) -> Iterator[Reason]:
-    """The living nodes on which the agent starts nothing."""
+    """Yield the living nodes on which the agent starts nothing."""
     for name in cluster.alive():
         unfreeze = _on(name, spelled(cluster.agent, "thaw_node"))
         if reports.get(name, Report()).state in ("init", "rejoin"):
@@ -67,7 +67,7 @@ def of_nodes(cluster: Cluster, reports: Reports) -> Iterator[Reason]:
 
 
 def of_instances(service: Object, cluster: Cluster, reports: Reports) -> Iterator[Reason]:
-    """Each instance that is not up, unless the service is complete without it; and each that is frozen."""
+    """Yield each instance that is not up, unless the service is complete without it; and each that is frozen."""
     state = state_of(service, cluster, reports)
     for node in service.scope:
         instance = service.instances.get(node)

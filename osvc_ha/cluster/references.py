@@ -17,7 +17,7 @@ _NO_WORDS: Mapping[str, str] = MappingProxyType({})
 
 
 def referred(value: str, env: Mapping[str, str], words: Mapping[str, str] = _NO_WORDS) -> str:
-    """A value with its references to the [env] section, and to these words, filled in. Unchanged if it would grow too long."""
+    """Return a value with its references to the [env] section, and to these words, filled in. Unchanged if it would grow too long."""
     return expanded(value, lambda word: env.get(word[len("env.") :]) if word.startswith("env.") else words.get(word))[0]
 
 
@@ -44,7 +44,7 @@ def expanded(value: str, look_up: Callable[[str], Optional[str]], deepest: int =
 
 
 def referable(config: Mapping[str, Mapping[str, str]]) -> Mapping[str, str]:
-    """The [env] section for filling in references; empty if they would add more than MOST_ADDED_IN_ALL to this config."""
+    """Return the [env] section for filling in references; empty if they would add more than MOST_ADDED_IN_ALL to this config."""
     env, left = config.get("env", _NO_WORDS), MOST_ADDED_IN_ALL
     values = [value for keys in config.values() for value in keys.values() if "{env." in value]
     # An upper bound first. It is quicker, and nearly every service is far below the limit.
@@ -60,5 +60,5 @@ def referable(config: Mapping[str, Mapping[str, str]]) -> Mapping[str, str]:
 
 
 def keys_named(value: str) -> list[str]:
-    """The keys of [env] that a value refers to."""
+    """Return the keys of [env] that a value refers to."""
     return [word[len("env.") :] for word in _REFERENCE.findall(value) if word.startswith("env.")]

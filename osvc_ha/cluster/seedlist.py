@@ -90,17 +90,17 @@ def _member(text: str, word: str) -> Tuple[str, int]:
 
 
 def parent_of(host: str) -> str:
-    """The domain of the members of the list at ``host``: one label less, or the host itself if it has fewer than three."""
+    """Return the domain of the members of the list at ``host``: one label less, or the host itself if it has fewer than three."""
     return host.partition(".")[2] if host.count(".") >= 2 else host
 
 
 def seedlist_file(directory: Path, service: str) -> Path:
-    """The file with a service's members, on each node where it runs."""
+    """Return the file with a service's members, on each node where it runs."""
     return directory / f"{full_path(service).replace('/', '.')}.json"
 
 
 def render_seedlist(seeds: Seedlist) -> str:
-    """The text of that file. Hosts are absolute names."""
+    """Return the text of that file. Hosts are absolute names."""
     members = [[host, number] for host, number in seeds.members]
     return (
         json.dumps({"replica_set": seeds.replica_set, "auth_source": seeds.auth_source, "tls": seeds.tls, "members": members}, indent=1)
@@ -109,7 +109,7 @@ def render_seedlist(seeds: Seedlist) -> str:
 
 
 def parse_seedlist(text: Optional[str], name: str = "") -> Optional[Seedlist]:
-    """The seed list in the text of that file, as ``name``; None when there is no file, or it is damaged."""
+    """Return the seed list in the text of that file, as ``name``; None when there is no file, or it is damaged."""
     try:
         found = json.loads(text or "")
         members = tuple((str(host), int(number)) for host, number in found["members"])

@@ -27,7 +27,7 @@ DEFAULT_KEYS = frozenset({"nodes", "topology", "orchestrate", "placement", "flex
 
 
 def snapshot_of(cluster: Cluster, containers: Iterable[Mapping[str, Any]] = (), taken: str = "") -> Dict[str, Any]:
-    """The document: plain JSON values, without secrets.
+    """Return the document: plain JSON values, without secrets.
 
     containers: those of ``cluster.local``; by default those in ``cluster``. taken: the time, as in RFC 3339.
     """
@@ -47,7 +47,7 @@ def snapshot_of(cluster: Cluster, containers: Iterable[Mapping[str, Any]] = (), 
 
 
 def cluster_from_snapshot(document: Mapping[str, Any], local: str = "") -> Cluster:
-    """The Cluster that a document describes, seen from ``local`` (default: where it was taken).
+    """Return the Cluster that a document describes, seen from ``local`` (default: where it was taken).
 
     Unknown fields are ignored. ObserveError for another format, a newer version, or a field that is missing or wrong.
     """
@@ -75,7 +75,7 @@ def cluster_from_snapshot(document: Mapping[str, Any], local: str = "") -> Clust
 
 
 def containers_from_snapshot(document: Mapping[str, Any]) -> Tuple[Mapping[str, Any], ...]:
-    """The containers seen on the node where it was taken, for ``labels.discover``."""
+    """Return the containers seen on the node where it was taken, for ``labels.discover``."""
     found = document.get("containers") or []
     if not isinstance(found, list):
         raise ObserveError(f"{WHAT}containers should be a list, not {kind_of(found)}")
@@ -148,7 +148,7 @@ def _object_out(found: Object) -> Dict[str, Any]:
 
 
 def public_config(config: Sections) -> Dict[str, Dict[str, str]]:
-    """The part of an object's config that anyone may see, without empty sections."""
+    """Return the part of an object's config that anyone may see, without empty sections."""
     env = referable(config)
     kept = {name: _public_section(name, keys, env) for name, keys in config.items() if name != "env"}
     kept["env"] = public_env(config.get("env", {}), [value for keys in kept.values() for value in keys.values()])

@@ -51,7 +51,7 @@ class Node:
 
 
 def _spelled(label: str) -> Optional[str]:
-    """An IP address in the spelling that servers use in their answers, a name unchanged, None for an empty label."""
+    """Return an IP address in the spelling that servers use in their answers, a name unchanged, None for an empty label."""
     text = label.strip()
     return (address(text) if is_address(text) else text) or None
 
@@ -126,7 +126,7 @@ class Object:
         return tuple((name, key) for name, keys in self.config.items() if name != "env" for key in keys if key[:5].lower() == "osvc.")
 
     def placed(self) -> Tuple[str, ...]:
-        """Nodes that run it now, in scope order."""
+        """Return the nodes that run it now, in scope order."""
         return tuple(node for node in self.scope if node in self.instances and self.instances[node].up)
 
 
@@ -149,26 +149,26 @@ class Cluster:
     resolved: Mapping[str, str] = field(default_factory=lambda: _NONE)
 
     def node(self, name: str) -> Node:
-        """A node by name; ConfigError when the cluster has none of that name."""
+        """Return a node by name; ConfigError when the cluster has none of that name."""
         if name not in self.nodes:
             raise ConfigError(f"node {name}: not in this cluster ({', '.join(sorted(self.nodes))})")
         return self.nodes[name]
 
     def object(self, path: str) -> Object:
-        """An object by full or short path; ConfigError when there is none."""
+        """Return an object by full or short path; ConfigError when there is none."""
         found = self.objects.get(full_path(path))
         if found is None:
             raise ConfigError(f"service {full_path(path)}: not in this cluster; {self.services_in_words()}")
         return found
 
     def services_in_words(self) -> str:
-        """The names that exist, as the end of a message."""
+        """Return the names that exist, as the end of a message."""
         names = sorted(self.objects)
         more = f", and {len(names) - MOST_NAMED} more that `om ls` lists" if len(names) > MOST_NAMED else ""
         return f"its services are {', '.join(names[:MOST_NAMED])}{more}" if names else "it has no service"
 
     def alive(self) -> Tuple[str, ...]:
-        """Nodes whose heartbeat is heard here, this one included, sorted."""
+        """Return the nodes whose heartbeat is heard here, this one included, sorted."""
         return tuple(sorted(name for name, node in self.nodes.items() if node.alive))
 
     def has_majority(self) -> bool:
@@ -180,7 +180,7 @@ class Cluster:
         return (node or self.local) in self.object(path).placed()
 
     def objects_here(self) -> Mapping[str, Object]:
-        """The objects that may run on this node."""
+        """Return the objects that may run on this node."""
         return {path: service for path, service in self.objects.items() if not service.scope or self.local in service.scope}
 
     def runs(self, path: str, node: str) -> bool:
@@ -189,18 +189,18 @@ class Cluster:
         return instance is not None and self.node(node).alive and not instance.leaving and (instance.up or instance.starting)
 
     def own_scope(self, path: str) -> Tuple[str, ...]:
-        """The scope of an object that this node is one of; ConfigError when it is not."""
+        """Return the scope of an object that this node is one of; ConfigError when it is not."""
         scope = self.object(path).scope
         if self.local not in scope:
             raise ConfigError(f"service {path}: {self.local} is not in its scope ({' '.join(scope)})")
         return scope
 
     def members(self, path: str, starting: bool = False) -> Tuple[str, ...]:
-        """Nodes where an instance runs or is being started, in scope order. starting: this node counts, too."""
+        """Return the nodes where an instance runs or is being started, in scope order. starting: this node counts, too."""
         return tuple(node for node in self.object(path).scope if self.runs(path, node) or (starting and node == self.local))
 
     def staying(self, path: str) -> Tuple[str, ...]:
-        """The other members, which OpenSVC is not stopping, in scope order."""
+        """Return the other members, which OpenSVC is not stopping, in scope order."""
         return tuple(node for node in self.members(path) if node != self.local)
 
     def untold(self, path: str) -> Tuple[str, ...]:
@@ -248,13 +248,13 @@ def full_path(path: str) -> str:
 
 
 def short_name(path: str) -> str:
-    """``prod/svc/pg`` -> ``prod.pg``, for names of files and of groups."""
+    """Convert ``prod/svc/pg`` to ``prod.pg``, for names of files and of groups."""
     namespace, *_, name = full_path(path).split("/")
     return f"{namespace}.{name}"
 
 
 def filled(value: str, owner: Object) -> str:
-    """A value with its references filled in.
+    """Return a value with its references filled in.
 
     {env.x}, {name}, {svcname} and {namespace} are the same on every node. Any other reference stays, and no option accepts its braces.
     """
@@ -263,6 +263,6 @@ def filled(value: str, owner: Object) -> str:
 
 
 def settings_of(owner: Object, prefix: str) -> dict[str, str]:
-    """The keys of [env] with this prefix, without it and in lower case -> their values."""
+    """Return the keys of [env] with this prefix, without it and in lower case -> their values."""
     own = ((key, value) for key, value in owner.env.items() if key.startswith(prefix))
     return {key.removeprefix(prefix).lower(): filled(value, owner).strip("\"'") for key, value in own}

@@ -23,7 +23,7 @@ Entries = Mapping[str, Report]
 
 
 def cluster_from_v2(status: Mapping[str, Any], configs: Mapping[str, Sections], local: str, objects: Optional[Objects] = None) -> Cluster:
-    """The cluster as the agent on ``local`` sees it.
+    """Return the cluster as the agent on ``local`` sees it.
 
     status: the answer to ``daemon_status``. configs: object path (any form) -> section -> key -> value, unevaluated.
     objects: keeps them from call to call.
@@ -52,7 +52,7 @@ def cluster_from_v2(status: Mapping[str, Any], configs: Mapping[str, Sections], 
 
 
 def _entries(nodes: Mapping[str, Any], local: str) -> Entries:
-    """Each node's own report. The local one has to be there: without it nothing is known."""
+    """Return each node's own report. The local one has to be there: without it nothing is known."""
     for name, entry in nodes.items():
         if not isinstance(entry, Mapping):
             raise ObserveError(f"{STATUS}monitor.nodes.{name} should be an object")
@@ -62,7 +62,7 @@ def _entries(nodes: Mapping[str, Any], local: str) -> Entries:
 
 
 def _beating(status: Mapping[str, Any]) -> FrozenSet[str]:
-    """Peers that any running heartbeat receiver hears. A stopped receiver still shows its last state, which is old."""
+    """Return the peers that any running heartbeat receiver hears. A stopped receiver still shows its last state, which is old."""
     return frozenset(
         peer
         for key, thread in status.items()
@@ -97,7 +97,7 @@ class Objects:
     def of(
         self, entries: Mapping[str, Report], configs: Mapping[str, Sections], names: Tuple[str, ...], local: str, where: str
     ) -> Dict[str, Object]:
-        """Full path -> Object. ObserveError names a field, below ``where``, that is missing or of a wrong type."""
+        """Map full path to Object. ObserveError names a field, below ``where``, that is missing or of a wrong type."""
         now = _Look(names, tuple(_reports(entries, local, where)), configs)
         changed = _changed(self._before, now)
         if changed is None:
@@ -117,7 +117,7 @@ def _reports(entries: Mapping[str, Report], local: str, where: str) -> Iterator[
 
 
 def _changed(before: _Look, now: _Look) -> Optional[Set[str]]:
-    """The short paths of the objects that changed; None when there are other objects or nodes than before."""
+    """Return the short paths of the objects that changed; None when there are other objects or nodes than before."""
     if before.names != now.names or [node[0] for node in before.nodes] != [node[0] for node in now.nodes]:
         return None
     sections = [(old, new) for was, is_now in zip(before.nodes, now.nodes) for old, new in zip(was[1:], is_now[1:])]
@@ -135,7 +135,7 @@ def _changed(before: _Look, now: _Look) -> Optional[Set[str]]:
 
 
 def _made(look: _Look, only: Optional[Set[str]], where: str) -> Dict[str, Object]:
-    """All objects, or those of these paths."""
+    """Return all objects, or those of these paths."""
     instances: Dict[str, Dict[str, Instance]] = {}
     traits: Dict[str, Tuple[str, str]] = {}
     scopes: Dict[str, Tuple[str, ...]] = {}

@@ -21,7 +21,7 @@ ZERO_TIME = "0001-01-01"
 
 
 def cluster_from_v3(status: Mapping[str, Any], configs: Mapping[str, Sections], local: str) -> Cluster:
-    """The cluster as the agent on ``local`` sees it.
+    """Return the cluster as the agent on ``local`` sees it.
 
     status: the cluster status document. configs: object path (any form) -> section -> key -> value, unevaluated.
     ObserveError names a field that is missing or of a wrong type.
@@ -50,7 +50,7 @@ def cluster_from_v3(status: Mapping[str, Any], configs: Mapping[str, Sections], 
 
 
 def _beating(own: Mapping[str, Any], where: str) -> FrozenSet[str]:
-    """Peers that any running heartbeat receiver of this node hears."""
+    """Return the peers that any running heartbeat receiver of this node hears."""
     heartbeat = section(section(own, where, "daemon"), f"{where}.daemon", "heartbeat")
     streams = heartbeat.get("streams") or []
     if not isinstance(streams, list) or not all(isinstance(stream, Mapping) for stream in streams):

@@ -46,7 +46,7 @@ Report = Callable[[Verdict], None]
 
 
 def find_cases(names: Sequence[str]) -> Tuple[Case, ...]:
-    """The cases with these names, or all of them. ConfigError lists the names that exist."""
+    """Return the cases with these names, or all of them. ConfigError lists the names that exist."""
     known = {name_of(case): case for case in CASES}
     for name in names:
         if name not in known:

@@ -68,7 +68,7 @@ class Runner(Protocol):
         """Evaluate the status now. Failed when there is no answer in time."""
 
     def complaint(self, ended: Ended) -> str:
-        """How this end of a run breaks the contract; "" when it does not."""
+        """Return how this end of a run breaks the contract; "" when it does not."""
 
     def close(self) -> None:
         """Remove everything that the runner has made."""
@@ -169,11 +169,11 @@ class Bench:
         return self.running()
 
     def running(self) -> Tuple[str, ...]:
-        """What runs now (bodies.py), without what comes and goes by itself."""
+        """Return what runs now (bodies.py), without what comes and goes by itself."""
         return self.subject.body.lasting(self.home)
 
     def parts(self) -> Tuple[str, ...]:
-        """All that runs now."""
+        """Return all that runs now."""
         return self.subject.body.parts(self.home)
 
     def end(self) -> None:
@@ -199,7 +199,7 @@ class Bench:
             raise Failed(f"{len(usual)} processes or mounts {when}", self.describe(found))
 
     def files(self, without: Tuple[str, ...] = ()) -> dict[str, str]:
-        """Path below home -> a mark that changes with the file. without: patterns of names, or of paths below home, to leave out."""
+        """Map path below home to a mark that changes with the file. without: patterns of names, or of paths below home, to leave out."""
         found = {}
         for path in sorted(self.home.rglob("*")):
             name = str(path.relative_to(self.home))
@@ -225,7 +225,7 @@ class Bench:
 
 
 def changes(before: Mapping[str, str], after: Mapping[str, str]) -> str:
-    """Which files are new, gone or changed; "" when none is."""
+    """Return which files are new, gone or changed; "" when none is."""
     came = [f"new: {name}" for name in after if name not in before]
     went = [f"gone: {name}" for name in before if name not in after]
     changed = [f"changed: {name}" for name in before if name in after and before[name] != after[name]]

@@ -25,10 +25,10 @@ class Body(Protocol):
     """home: the resource's directory. beside: the directory of a server that it talks to."""
 
     def parts(self, home: Path) -> Tuple[str, ...]:
-        """One word for each part. The word stays the same as long as the part does."""
+        """Return one word for each part. The word stays the same as long as the part does."""
 
     def lasting(self, home: Path) -> Tuple[str, ...]:
-        """The parts that stay as long as the resource runs."""
+        """Return the parts that stay as long as the resource runs."""
 
     def describe(self, part: str) -> str:
         """Name a part for a report."""
@@ -47,16 +47,16 @@ class Processes:
     passing: Tuple[str, ...] = ()
 
     def parts(self, home: Path) -> Tuple[str, ...]:
-        """The pids."""
+        """Return the pids."""
         return tuple(map(str, residents(home)))
 
     def lasting(self, home: Path) -> Tuple[str, ...]:
-        """The pids of those that stay."""
+        """Return the pids of those that stay."""
         found = {part: _command_line(part) for part in self.parts(home)}
         return tuple(part for part, words in found.items() if not any(fnmatch.fnmatch(words, pattern) for pattern in self.passing))
 
     def describe(self, part: str) -> str:
-        """The pid and the command line."""
+        """Return the pid and the command line."""
         return f"{part} {_command_line(part)}"
 
     def end(self, home: Path) -> None:
@@ -78,7 +78,7 @@ class Mounts:
     """All mounts below home."""
 
     def parts(self, home: Path) -> Tuple[str, ...]:
-        """The kernel's number of each mount, which is unique, and the mount point."""
+        """Return the kernel's number of each mount, which is unique, and the mount point."""
         rows = (line.split() for line in Path("/proc/self/mountinfo").read_text(encoding="utf-8", errors="replace").splitlines())
         return tuple(f"{row[0]} {row[4]}" for row in rows if row[4].startswith(f"{home}/"))
 
@@ -87,7 +87,7 @@ class Mounts:
         return self.parts(home)
 
     def describe(self, part: str) -> str:
-        """The mount point."""
+        """Return the mount point."""
         return f"the mount {part.partition(' ')[2]}"
 
     def end(self, home: Path) -> None:
@@ -107,7 +107,7 @@ class Mark:
     file: str
 
     def parts(self, home: Path) -> Tuple[str, ...]:
-        """The file and its inode, which changes when the file is replaced."""
+        """Return the file and its inode, which changes when the file is replaced."""
         with contextlib.suppress(FileNotFoundError):
             return (f"{(home / self.file).stat().st_ino} {self.file}",)
         return ()
@@ -117,7 +117,7 @@ class Mark:
         return self.parts(home)
 
     def describe(self, part: str) -> str:
-        """The name of the file."""
+        """Return the name of the file."""
         return f"the file {part.partition(' ')[2]}"
 
     def end(self, home: Path) -> None:

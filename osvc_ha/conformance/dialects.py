@@ -37,7 +37,7 @@ class Dialect:
 
 
 def render_service(dialect: Dialect, node: str, options: Mapping[str, str]) -> str:
-    """The service's configuration file."""
+    """Return the service's configuration file."""
     section = "".join(f"{name} = {value}\n" for name, value in options.items())
     return f"[DEFAULT]\nnodes = {node}\norchestrate = no\n\n[{dialect.rid}]\n{section}{dialect.tail}"
 

@@ -84,7 +84,7 @@ class Executed:
 
 
 def _cluster(place: Place) -> dict[str, object]:
-    """One node and one service with one listener. No server listens behind it."""
+    """Return one node and one service with one listener. No server listens behind it."""
     labels = {"osvc.l4.enable": "true", "osvc.l4.port": str(place.ports[2]), "osvc.l4.target_port": str(place.ports[3])}
     # DRBD requires the real name of this node.
     node = local_name()

@@ -33,13 +33,13 @@ MALFORMED = (ValueError, KeyError, IndexError, TypeError, AttributeError)
 
 
 def own_address() -> str:
-    """This node's address in its cluster. HaError when there is no agent, or no address."""
+    """Return this node's address in its cluster. HaError when there is no agent, or no address."""
     cluster = Source(None, "", Host()).read()
     return address_of(cluster.node(cluster.local), cluster.resolved)
 
 
 def _group_of(system: str) -> str:
-    """The driver group of a system on agent 2.1: the folder of its driver."""
+    """Return the driver group of a system on agent 2.1: the folder of its driver."""
     drivers = map(PurePath, site_drivers(Path(osvc_ha.__file__).parent))
     return next(file.parent.name for file in drivers if file.stem == f"ha{system}")
 
@@ -157,7 +157,7 @@ class Inside:
         return Command(word, ("om", self._place.path, *words), env)
 
     def _drivers(self) -> Iterator[int]:
-        """Processes that drive the service: `om`, known by its command line, and `osvc-ha resource`, by its environment."""
+        """Yield the processes that drive the service: `om`, known by its command line, and `osvc-ha resource`, by its environment."""
         for pid in map(int, filter(str.isdecimal, os.listdir("/proc"))):
             with contextlib.suppress(OSError):
                 words = Path(f"/proc/{pid}/cmdline").read_bytes().decode(errors="replace").split("\0")

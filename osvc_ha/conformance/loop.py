@@ -14,12 +14,12 @@ SECONDS = 60.0
 
 
 def needs_root(given: Keywords) -> str:
-    """Why this process cannot mount; "" when it can."""
+    """Return why this process cannot mount; "" when it can."""
     return "" if os.geteuid() == 0 else "mounting needs root: run this as root"
 
 
 def lacks_loop(**programs: str) -> str:
-    """Why this machine has no loop devices, and what to do; "" when it has. programs: others that are needed -> Debian's package."""
+    """Return why this machine has no loop devices, and what to do; "" when it has. programs: others that are needed -> Debian's package."""
     absent = sorted({package for name, package in {"losetup": "mount", **programs}.items() if shutil.which(name) is None})
     if absent:
         return f"not installed: {', '.join(absent)}; apt-get install {' '.join(absent)}"
@@ -30,7 +30,7 @@ def lacks_loop(**programs: str) -> str:
 
 
 def attach(place: Place) -> str:
-    """The loop device. The first call creates it."""
+    """Return the loop device. The first call creates it."""
     noted = place.beside / "device"
     if not noted.exists():
         place.beside.mkdir(exist_ok=True)

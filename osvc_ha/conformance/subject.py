@@ -51,7 +51,7 @@ def nothing(place: Place) -> None:
 
 
 def never_lacking(given: Keywords) -> str:
-    """The default: the programs of the system's record are all that it needs."""
+    """Return the default: the programs of the system's record are all that it needs."""
     return ""
 
 
@@ -60,7 +60,7 @@ def as_it_is(place: Place, keywords: Keywords) -> None:
 
 
 def ready_at_once(place: Place, keywords: Keywords) -> ContextManager[Keywords]:
-    """The default: the system has no program that could be kept from becoming ready. ``never`` says why."""
+    """Return the default: the system has no program that could be kept from becoming ready. ``never`` says why."""
     return contextlib.nullcontext({})
 
 

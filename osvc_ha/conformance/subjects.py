@@ -12,12 +12,12 @@ PART = "conformance"
 
 
 def find_subjects() -> Dict[str, Subject]:
-    """All of them, by name: the system's, followed by a dash and the variant where there are several."""
+    """Return all of them, by name: the system's, followed by a dash and the variant where there are several."""
     return {name: subject for system in find_systems(PART) for name, subject in _subjects_of(system).items()}
 
 
 def find_subject(name: str) -> Subject:
-    """The one of that name; no other system is imported. ConfigError lists those that there are."""
+    """Return the one of that name; no other system is imported. ConfigError lists those that there are."""
     system = name.partition("-")[0]
     found = _subjects_of(system) if system in find_systems(PART) else {}
     if name not in found:

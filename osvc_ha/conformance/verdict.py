@@ -23,7 +23,7 @@ class Verdict:
     why: str = ""
 
     def public(self) -> dict[str, object]:
-        """What ``--format json`` prints."""
+        """Return what ``--format json`` prints."""
         return {
             "case": self.case,
             "text": self.text,

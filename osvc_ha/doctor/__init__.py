@@ -57,7 +57,7 @@ FAILED, WARNED = 1, 6
 
 
 def find_checks() -> Tuple[Check, ...]:
-    """Every check, in the order of the table."""
+    """Return every check, in the order of the table."""
     return (*FIRST, *_of_systems(), *LAST)
 
 
@@ -71,7 +71,7 @@ def _of_systems() -> Iterator[Check]:
 
 
 def examine(facts: Facts, programs_only: bool = False) -> Tuple[Tuple[str, Finding], ...]:
-    """Every check's name and finding, in the order of the table. programs_only: only whether programs and packages are there."""
+    """Return every check's name and finding, in the order of the table. programs_only: only whether programs and packages are there."""
     names = {"packages", "other programs", *(check.name for check in _of_systems())}
     return tuple((check.name, check.judge(facts)) for check in find_checks() if check.name in names or not programs_only)
 

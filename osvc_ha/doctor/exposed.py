@@ -35,7 +35,7 @@ class ServerPort:
 
 
 def server_ports(system: str, service: str, keywords: Keywords) -> Iterator[ServerPort]:
-    """The ports of one resource."""
+    """Yield the ports of one resource."""
     for port in load_system(system).requires.ports:
         number = keywords.get(port.keyword, "")
         if port.login and number.isascii() and number.isdigit():
@@ -43,7 +43,7 @@ def server_ports(system: str, service: str, keywords: Keywords) -> Iterator[Serv
 
 
 def open_to_strangers(cluster: Cluster, found: Mapping[str, Mapping[str, Tuple[Keywords, ...]]], host: Host) -> Tuple[str, ...]:
-    """A sentence for each open server. found: system -> service -> the keywords of its resources here."""
+    """Return a sentence for each open server. found: system -> service -> the keywords of its resources here."""
     address = _own_address(cluster, host)
     if not address or is_loopback(address):
         return ()

@@ -258,7 +258,7 @@ def warn(found: str, fix: str, *changes: Change) -> Finding:
 
 
 def advise(found: str, *changes: Change) -> Finding:
-    """A warning whose fix is these changes."""
+    """Return a warning whose fix is these changes."""
     return warn(found, " && ".join(map(str, changes)), *changes)
 
 

@@ -9,10 +9,10 @@ from pathlib import Path
 from typing import List, NamedTuple, Set, Tuple
 
 from osvc_ha.agents.feed import Feed
-from osvc_ha.cluster.agent_words import DAEMON_PIDS, spelled
+from osvc_ha.agents.om import daemon_pid
+from osvc_ha.cluster.agent_words import spelled
 from osvc_ha.doctor.facts import Change, Finding
 from osvc_ha.host import Host
-from osvc_ha.machine.processes import pid_in
 from osvc_ha.planner.errors import ApplyError, HaError
 
 SECONDS = 120.0
@@ -39,7 +39,7 @@ def make(fix: Fix, host: Host, say: Callable[[Change], None]) -> Fix:
 
     def is_back(nodes: Set[str], former: int) -> bool:
         with suppress(HaError):
-            return (not former or _daemon(host) not in (0, former)) and nodes <= set(feed.read().alive())
+            return (not former or daemon_pid(host) not in (0, former)) and nodes <= set(feed.read().alive())
         return False
 
     try:
@@ -47,17 +47,13 @@ def make(fix: Fix, host: Host, say: Callable[[Change], None]) -> Fix:
         for change in fix.changes:
             say(change)
             # Under systemd, agent 3 only schedules its restart, and the old daemon answers for some seconds more.
-            former = _daemon(host) if change.command == spelled("3", "restart") else 0
+            former = daemon_pid(host) if change.command == spelled("3", "restart") else 0
             _make(change, host)
             if not host.wait(partial(is_back, before, former), SECONDS, 0.5):
                 raise ApplyError(f"the agent does not hear {' '.join(sorted(before))} after `{change.command}`; see `om mon`")
     except HaError as error:
         return fix._replace(error=str(error))
     return fix
-
-
-def _daemon(host: Host) -> int:
-    return max(pid_in(Path(file), host) for file in DAEMON_PIDS)
 
 
 def _make(change: Change, host: Host) -> None:

@@ -131,7 +131,7 @@ def _agent(facts: Facts, om: Om, settings: Settings, host: Host) -> Tuple[Facts,
 
 
 def _clocks(facts: AgentFacts, host: Host) -> Dict[str, Bounds]:
-    """The clocks of the peers that answer."""
+    """Return the clocks of the peers that answer."""
     peers = [name for name in facts.nodes if name != facts.local]
     found: Dict[str, Optional[Bounds]] = {}
     if facts.kind == "3":
@@ -170,7 +170,7 @@ def _programs(used: Used, host: Host) -> Dict[str, Tuple[Program, ...]]:
 
 
 def _own(agent: AgentFacts, used: Used, host: Host) -> Dict[str, Finding]:
-    """The findings of the own doctor.py of each system in use."""
+    """Return the findings of the own doctor.py of each system in use."""
     found: Dict[str, Finding] = {}
     for name in set(agent.systems) & set(find_systems(PART)):
         finding = load_part(name, PART).examine(used.resources.get(name, ()), agent.kind, host)
@@ -188,7 +188,7 @@ def _version(program: str, option: str, host: Host) -> str:
 
 
 def _kept(folders: Sequence[Path], named: Sequence[str]) -> Iterator[Kept]:
-    """Files with secrets. folders: directories with HAProxy's credentials."""
+    """Yield files with secrets. folders: directories with HAProxy's credentials."""
     files = [str(path) for folder in folders for path in sorted(folder.glob("*")) if path.is_file()]
     for path, secret in [(str(SETTINGS), False), *((path, True) for path in dict.fromkeys((*files, *named)))]:
         with contextlib.suppress(OSError):

@@ -42,7 +42,7 @@ def read_links(cluster: Cluster, host: Host) -> Links:
 
 
 def _too_large(address: str, host: Host) -> int:
-    """The route's MTU, if small packets arrive and those of that size vanish; else 0. Also 0 without ping."""
+    """Return the route's MTU, if small packets arrive and those of that size vanish; else 0. Also 0 without ping."""
     with suppress(OSError, HaError):
         family, where = resolve(address, 9)
         level, option, headers = MTU[family]

@@ -54,7 +54,8 @@ def launches(keywords: Keywords) -> bool:
 
 
 def own_name(host: Host, address: str) -> Tuple[str, str]:
-    """The line of /etc/hosts that maps this node's name to a loopback address, and the command that changes it; "" and "" without one.
+    """Return the line of /etc/hosts that maps this node's name to a loopback address, and the command that changes it; "" and "" without
+    one.
 
     address: the node's address for the other nodes, "" if unknown.
     """
@@ -98,7 +99,7 @@ def lists(host: Host) -> bool:
 
 
 def datagrams(host: Host) -> FrozenSet[int]:
-    """The UDP ports in use. ObserveError when they cannot be read."""
+    """Return the UDP ports in use. ObserveError when they cannot be read."""
     tables = [host.read(path) for path in UDP]
     if tables[0] is None:
         raise ObserveError(f"{UDP[0]}: missing, so the UDP ports in use are unknown")
@@ -113,7 +114,7 @@ SECONDS = 15.0
 
 
 def read_boot(agent: AgentFacts, host: Host) -> Boot:
-    """What cannot be read stays unknown."""
+    """Return what cannot be read stays unknown."""
     peers = [name for name in agent.nodes if name != agent.local]
     refusals = of_each(lambda name: _refusal(name, host), peers)
     shown = _said(("systemctl", "show", "--property=LoadState,After,ExecStartPre", UNITS[agent.kind]), host)
@@ -148,7 +149,7 @@ def _served(host: Host) -> str:
 
 
 def _said(argv: Sequence[str], host: Host) -> str:
-    """The output; "" when the program fails or is missing."""
+    """Return the output; "" when the program fails or is missing."""
     try:
         done = host.run(argv, SECONDS)
     except HaError:

@@ -36,7 +36,10 @@ def seconds(text: str) -> Optional[float]:
 
 
 def from_cluster(cluster: Cluster, config: Sections, found: Discovery, types: Collection[str]) -> AgentFacts:
-    """The part that is the same for both agents. config: the cluster's. found: the L4 listeners. types: those of our drivers for 2.1."""
+    """Return the part that is the same for both agents.
+
+    config: the cluster's. found: the L4 listeners. types: those of our drivers for 2.1.
+    """
     nodes = {name: NodeFacts(label=node.labels.get(LABEL, ""), frozen=node.frozen) for name, node in cluster.nodes.items() if node.alive}
     beats = {name: _beat(keys, cluster.local) for name, keys in config.items() if name.startswith("hb#")}
     votes = {name.partition("#")[2]: keys for name, keys in config.items() if name.startswith("arbitrator#")}
@@ -72,12 +75,12 @@ def from_cluster(cluster: Cluster, config: Sections, found: Discovery, types: Co
 
 
 def longest_timeout(config: Sections, local: str) -> float:
-    """The seconds after which a silent peer counts as dead. config: the cluster's."""
+    """Return the seconds after which a silent peer counts as dead. config: the cluster's."""
     return max((_beat(keys, local).timeout for name, keys in config.items() if name.startswith("hb#")), default=Heartbeat().timeout)
 
 
 def _other_flex_min(service: Object) -> int:
-    """The majority, for a service of ours that runs on all its nodes and has another flex_min; else 0."""
+    """Return the majority, for a service of ours that runs on all its nodes and has another flex_min; else 0."""
     keys, majority = service.config.get("DEFAULT", {}), len(service.scope) // 2 + 1
     least = keys.get("flex_min", "")
     if keys.get("flex_target", least) != "{#nodes}" or len(service.scope) < 3 or not any(_systems_in(service.config)):
@@ -109,7 +112,7 @@ def _is_podman(owner: Object, keys: Mapping[str, str]) -> bool:
 
 
 def _native(config: Sections, types: Collection[str]) -> Dict[str, str]:
-    """Resource -> type, without resources that run inside a container or virtual machine of the service."""
+    """Map each resource to type, without resources that run inside a container or virtual machine of the service."""
     return {
         rid: keys["type"]
         for rid, keys in config.items()
@@ -120,7 +123,7 @@ def _native(config: Sections, types: Collection[str]) -> Dict[str, str]:
 
 
 def _secret_files(cluster: Cluster) -> Iterator[str]:
-    """The password and key files that services name, in a driver's keywords or in [env]."""
+    """Yield the password and key files that services name, in a driver's keywords or in [env]."""
     for service in cluster.objects_here().values():
         for keys in service.config.values():
             yield from (value for key, value in keys.items() if key.partition("@")[0].endswith(SECRET_KEYS) and value.startswith("/"))
@@ -133,7 +136,7 @@ def _beat(keys: Mapping[str, str], local: str) -> Heartbeat:
 
 
 def _systems(cluster: Cluster) -> Iterator[str]:
-    """The osvc_ha systems in services with a config on this node."""
+    """Yield the osvc_ha systems in services with a config on this node."""
     for service in cluster.objects_here().values():
         yield from _systems_in(service.config)
 
@@ -237,7 +240,7 @@ def with_clocks(facts: AgentFacts, clocks: Mapping[str, Bounds]) -> AgentFacts:
 
 
 def hard_limit(limits: str) -> Optional[int]:
-    """The hard limit of open files, from the text of /proc/<pid>/limits."""
+    """Return the hard limit of open files, from the text of /proc/<pid>/limits."""
     for line in limits.splitlines():
         if line.startswith("Max open files"):
             value: Tuple[str, ...] = tuple(line.split())

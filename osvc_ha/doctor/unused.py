@@ -22,7 +22,7 @@ REFERENCE = re.compile(r"\{(?:#)?env\.([^{}@]+)(?:@[^{}]*)?\}")
 
 
 def unused_values(cluster: Cluster) -> Tuple[str, ...]:
-    """A sentence for each unused value, only in services with an osvc_ha resource: other services may have readers of their own."""
+    """Return a sentence for each unused value, only in services with an osvc_ha resource: other services may have readers of their own."""
     return tuple(
         sentence for _, service in sorted(cluster.objects.items()) if resources_in(service.config) for sentence in _unused(service)
     )
@@ -42,6 +42,6 @@ def _unused(owner: Object) -> Iterator[str]:
 
 
 def _shown(name: str, value: str) -> str:
-    """The value, shortened; never a secret."""
+    """Return the value, shortened; never a secret."""
     secret = any(word in name.lower() for word in ("pass", "pwd", "secret", "token", "key", "credential", "auth", "private"))
     return "…" if secret or len(value) > 40 or ("://" in value and "@" in value) else value

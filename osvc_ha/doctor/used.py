@@ -33,15 +33,15 @@ class Used:
     services: Mapping[str, Mapping[str, Tuple[Keywords, ...]]] = field(default_factory=dict)
 
     def by_command(self, system: str) -> Keywords:
-        """The keywords that a command would use for this system."""
+        """Return the keywords that a command would use for this system."""
         return _with_defaults(system, self.settings.get(system, {}))
 
     def all_of(self, system: str) -> Tuple[Keywords, ...]:
-        """The keywords of each resource of this system, or those of a command if there is none."""
+        """Return the keywords of each resource of this system, or those of a command if there is none."""
         return self.resources.get(system) or (self.by_command(system),)
 
     def secret_files(self) -> Tuple[str, ...]:
-        """The password and key files in all of these keywords."""
+        """Return the password and key files in all of these keywords."""
         every = (*self.settings.values(), *(keywords for found in self.resources.values() for keywords in found))
         return tuple(value for keywords in every for key, value in keywords.items() if value and key.endswith(SECRET_KEYS))
 

@@ -77,7 +77,7 @@ Say = Callable[[str], None]
 
 
 def run(target: Target, order: Order, load: Load, rate: float, say: Say) -> Verdict:
-    """HaError when no fault was made."""
+    """Raise HaError when no fault was made."""
     host = target.host
     _refuse_second(target, load)
     words = ["drill", target.path, "--hold", f"--fault={order.kind}", f"--on={order.node}", f"--seconds={order.seconds}"]

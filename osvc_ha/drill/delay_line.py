@@ -28,7 +28,7 @@ Way = Tuple[int, int]
 
 
 def open_device(name: str) -> int:
-    """A new TUN device, which lasts until this descriptor is closed."""
+    """Return a new TUN device, which lasts until this descriptor is closed."""
     end = os.open(DEVICE, os.O_RDWR | os.O_NONBLOCK)
     fcntl.ioctl(end, SET_INTERFACE, struct.pack("16sH22x", name.encode(), FLAGS))
     return end

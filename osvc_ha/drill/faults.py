@@ -13,15 +13,14 @@ from collections import deque
 from collections.abc import Callable, Collection
 from contextlib import ExitStack, suppress
 from functools import partial
-from pathlib import Path
 from typing import Deque, NamedTuple, Tuple
 
+from osvc_ha.agents.om import daemon_pid
 from osvc_ha.cluster.addresses import address_of
 from osvc_ha.cluster.agent_words import DAEMON_PIDS
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.drill.delay_line import open_device
 from osvc_ha.host import Host
-from osvc_ha.machine import processes
 from osvc_ha.operations.rolling import stop_instance
 from osvc_ha.operations.switchover import switch
 from osvc_ha.operations.target import Resource, Target
@@ -142,7 +141,7 @@ class Fault(NamedTuple):
 
 
 def refuse_harmful(target: Target, order: Order) -> None:
-    """HaError for a fault that is not what the drill's user can have meant."""
+    """Raise HaError for a fault that is not what the drill's user can have meant."""
     cluster, fault = target.read(), FAULTS[order.kind]
     if order.node not in cluster.object(target.path).placed():
         raise ConfigError(f"--on {order.node}: {target.path} does not run there; name a node where it does")
@@ -159,7 +158,7 @@ def refuse_harmful(target: Target, order: Order) -> None:
 
 
 def _taken_for_dead(order: Order, cluster: Cluster) -> set[str]:
-    """The nodes whose services go on while another node's daemon misses them. A node that loses its quorum ends its own."""
+    """Return the nodes whose services go on while another node's daemon misses them. A node that loses its quorum ends its own."""
     if order.kind == "partition" and not (cluster.quorum_enabled and len(set(order.peers)) == len(cluster.nodes) - 1):
         return {order.node, *order.peers}
     return {order.node} if order.kind == "daemon" else set()
@@ -196,8 +195,7 @@ def _signal(number: int, target: Target, resource: Resource, undo: ExitStack) ->
 
 def _daemon(target: Target, order: Order, undo: ExitStack) -> None:
     host = target.host
-    noted = (processes.pid_in(Path(file), host) for file in DAEMON_PIDS)
-    pid = max(processes.confirm(number, lambda found: "daemon" in " ".join(found.argv), host) for number in noted)
+    pid = daemon_pid(host)
     if not pid:
         raise ApplyError(f"{DAEMON_PIDS[0]} names no daemon; choose --fault manual")
     # With LOGNAME, agent 2.1 asks systemd, even one that does not run.

@@ -60,12 +60,12 @@ class Op:
         return self.outcome is Outcome.OK
 
     def line(self) -> str:
-        """One line of a client's file."""
+        """Return one line of a client's file."""
         return f"{self.number} {self.at:.6f} {self.latency:.6f} {self.outcome.value} {int(self.unknown)} {self.role or '-'}\n"
 
 
 def parse_ops(text: str) -> Tuple[Op, ...]:
-    """The operations of a client's file. A last line still being written is left for the next reading."""
+    """Return the operations of a client's file. A last line still being written is left for the next reading."""
     return tuple(_parse(line) for line in text.splitlines(keepends=True) if line.endswith("\n"))
 
 
@@ -90,13 +90,13 @@ class Ledger:
 
     @classmethod
     def of(cls, client: str, ops: Iterable[Op], writes: bool = True, persistent: bool = False) -> Ledger:
-        """A whole run: it begins with its first operation and ends with its last."""
+        """Return a whole run: it begins with its first operation and ends with its last."""
         ordered = tuple(sorted(ops, key=lambda op: (op.at, op.number)))
         since = ordered[0].at if ordered else 0.0
         return cls(client, ordered, since, max((op.end for op in ordered), default=since), writes, persistent)
 
     def window(self, since: float, until: float) -> Ledger:
-        """The operations that began in [since, until): windows side by side share none and drop none."""
+        """Return the operations that began in [since, until): windows side by side share none and drop none."""
         return replace(self, ops=tuple(op for op in self.ops if since <= op.at < until), since=since, until=until)
 
     @property

@@ -116,7 +116,7 @@ class _File:
 
 
 def serve(mount: Path, questions: TextIO) -> Iterator[str]:
-    """The answers for _File, on the volume's node. The file is open only for a moment, so that OpenSVC can unmount."""
+    """Yield the answers for _File, on the volume's node. The file is open only for a moment, so that OpenSVC can unmount."""
     file = mount / SCRATCH
     for word, number in map(str.split, questions):
         text = b""

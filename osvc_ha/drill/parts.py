@@ -25,7 +25,7 @@ class Store(Protocol):
         """Return when the server has acknowledged it."""
 
     def newest(self, count: int) -> Iterable[int]:
-        """The last numbers that the server has."""
+        """Return the last numbers that the server has."""
 
     def drop(self) -> None:
         """Remove the place, if it is there."""

@@ -70,7 +70,7 @@ def _of_follower(node: str, at: float, logger: str, text: str) -> Iterator[Event
 
 
 def all_events(target: Target) -> Tuple[List[Event], List[str]]:
-    """Those of the service's nodes, in order; and a sentence for each node that is missing or has another time."""
+    """Return those of the service's nodes, in order; and a sentence for each node that is missing or has another time."""
     notes = []
 
     def ask(node: str) -> List[Event]:
@@ -88,7 +88,7 @@ def all_events(target: Target) -> Tuple[List[Event], List[str]]:
 
 
 def last_failover(events: Sequence[Event]) -> List[Event]:
-    """The events around the last promotion."""
+    """Return the events around the last promotion."""
     times = [event.at for event in events if event.stage == "promoted"]
     if not times:
         return []

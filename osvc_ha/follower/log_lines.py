@@ -20,7 +20,7 @@ PRIORITIES = {"debug": 7, "info": 6, "warning": 4}
 
 
 def placement_id(cluster: Cluster) -> str:
-    """A name for what runs where. Nodes that see the same placement compute the same one, so it needs no messages between them."""
+    """Return a name for what runs where. Nodes that see the same placement compute the same one, so it needs no messages between them."""
     placed = sorted(
         (path, node) for path, service in cluster.objects.items() for node, instance in service.instances.items() if instance.up
     )
@@ -45,13 +45,13 @@ class Fields(logging.Formatter):
         return noted
 
     def of(self, record: logging.LogRecord) -> Dict[str, Any]:
-        """The fields that are known."""
+        """Return the fields that are known."""
         found = {"at": round(record.created, 3), "from": record.name, "level": record.levelname.lower(), "message": record.getMessage()}
         where = {"node": self._cluster.local, "placement": placement_id(self._cluster)} if self._cluster else {}
         return {**found, **where, **({"service": self._service} if self._service else {})}
 
     def format(self, record: logging.LogRecord) -> str:
-        """One line of JSON."""
+        """Return one line of JSON."""
         return json.dumps(self.of(record))
 
 

@@ -204,7 +204,7 @@ class Watch:
         return not trouble
 
     def _judge(self, resource: Followed, cluster: Cluster, actual: Any, trouble: str, began: float) -> Health:
-        """The system's health: from the reconcile's last look, or from a new look if there was none. Adds why it is not followed."""
+        """Return the system's health: from the reconcile's last look, or from a new look if there was none. Adds why it is not followed."""
         system, config = resource.system, resource.config
         try:
             if actual is None:
@@ -227,7 +227,7 @@ class Watch:
                 pass
 
     def _pause(self) -> float:
-        """Seconds until the next look without a wake-up: ``resync``, or less after a failure, increasing with each failure."""
+        """Return the seconds until the next look without a wake-up: ``resync``, or less after a failure, increasing with each failure."""
         if not self._failures:
             active = time.monotonic() < self._active_until or any(health.lines for health in self._health.values())
             return min(self._resync, UNWELL) if active else self._resync
@@ -252,5 +252,5 @@ def _log_step(name: str) -> Report:
 
 
 def _one_line(text: str) -> str:
-    """A program's message as one line."""
+    """Return a program's message as one line."""
     return " ".join(text.split())

@@ -68,7 +68,7 @@ class Meter:
             self.lost(name, time.monotonic() - seconds)
 
     def page(self) -> str:
-        """All metrics, as text."""
+        """Return all metrics, as text."""
         found = {name: [Measure(*pair) for pair in counts.items()] for name, counts in self._counts.copy().items()}
         for name, seen in self._looks.copy().items():
             found.setdefault(name, []).extend(_measures(*seen))

@@ -68,7 +68,7 @@ class Probe:
             self._open[now] = request(self._address)
 
     def answered(self) -> Optional[float]:
-        """The time of the latest request that was answered since the last call; None without one."""
+        """Return the time of the latest request that was answered since the last call; None without one."""
         latest = None
         for at, sent in list(self._open.items()):
             # Asked a second time, connect says how the first ended, or that it has not.
@@ -97,7 +97,7 @@ Places = Mapping[str, Tuple[str, int]]
 
 
 def places_of(cluster: Cluster) -> Places:
-    """Node -> where to probe it, for the nodes on other machines."""
+    """Map each node to where to probe it, for the nodes on other machines."""
     found = {}
     for name, node in cluster.nodes.items():
         with contextlib.suppress(ConfigError):
@@ -108,7 +108,7 @@ def places_of(cluster: Cluster) -> Places:
 
 
 def probe(places: Places, count: int) -> Dict[str, List[float]]:
-    """Node -> the round trips, in seconds, of those of ``count`` requests that were answered."""
+    """Map each node to the round trips, in seconds, of those of ``count`` requests that were answered."""
     found: Dict[str, List[float]] = {node: [] for node in places}
     waiting: Dict[int, Tuple[str, socket.socket, float]] = {}
     watch = select.poll()
@@ -141,7 +141,7 @@ def _round_trip(sent: socket.socket, at_least: float) -> List[float]:
 
 
 def links_of(cluster: Cluster) -> Tuple[Link, ...]:
-    """The links from this node, measured now."""
+    """Return the links from this node, measured now."""
     found = probe(places_of(cluster), PROBES).items()
     return tuple(Link(node, 1000 * sorted(trips)[len(trips) // 2] if trips else None, PROBES, PROBES - len(trips)) for node, trips in found)
 

@@ -22,7 +22,7 @@ Evaluated = Callable[[str, str], Mapping[str, str]]
 
 
 def resources_in(config: Sections) -> dict[str, str]:
-    """Resource -> system, for the osvc_ha resources of a service: recognised by driver on 2.1, by command on 3."""
+    """Map each resource to system, for the osvc_ha resources of a service: recognised by driver on 2.1, by command on 3."""
     found = {}
     for rid, section in config.items():
         for name in SYSTEMS:
@@ -32,7 +32,7 @@ def resources_in(config: Sections) -> dict[str, str]:
 
 
 def keywords_of(system: System[Any, Any, Any], section: Mapping[str, str]) -> Tuple[dict[str, str], Tuple[str, ...]]:
-    """The keywords with a value in an evaluated section, and a warning for each unknown variable of osvc_ha."""
+    """Return the keywords with a value in an evaluated section, and a warning for each unknown variable of osvc_ha."""
     if "environment" in section:
         given, unknown = keywords_from(_variables(section["environment"]), system)
     else:
@@ -53,7 +53,7 @@ class Siblings:
         self._followed: Tuple[Followed, ...] = ()
 
     def __call__(self, cluster: Cluster) -> Tuple[Followed, ...]:
-        """The systems with their configs. HaError when a keyword is wrong or cannot be read; the previous ones then stay in use."""
+        """Return the systems with their configs. HaError when a keyword is wrong or cannot be read; the previous ones then stay in use."""
         if self._rids:
             config = cluster.object(self._service).config
             if config != self._config:

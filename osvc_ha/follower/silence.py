@@ -215,7 +215,7 @@ class Listener:
         self._needed.set()
 
     def _node(self, resource: Followed, neighbours: Neighbours[Any, Any], name: str, cluster: Cluster) -> _Node:
-        """The one that is listened to already, if it is still the same."""
+        """Return the one that is listened to already, if it is still the same."""
         known, place = self._nodes.get((resource.system.name, name)), neighbours.place(resource.config, cluster, name)
         if known is None or (known.one, known.place) != (resource, place) or known.is_over:
             return _Node(resource, neighbours, name, place, cluster)

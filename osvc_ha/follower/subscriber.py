@@ -135,7 +135,7 @@ class Attendant(threading.Thread):
         return True
 
     def ask(self, only: Collection[Peer] = (), suspects: Collection[Peer] = ()) -> Mapping[Peer, Answer]:
-        """One look, at ``only`` these members or at all.
+        """Return one look, at ``only`` these members or at all.
 
         A server that hangs costs LOOK_SECONDS, so it is left out of the looks at all for a while, and longer each time.
         suspects: if all of these hang, they are left out for the longest time at once.
@@ -208,7 +208,7 @@ class Attendants(Generic[AttendantT]):
             thread.look()
 
     def get(self, key: str) -> Optional[AttendantT]:
-        """The thread of one group, if it runs."""
+        """Return the thread of one group, if it runs."""
         return self._running.get(key)
 
     def stop(self) -> None:

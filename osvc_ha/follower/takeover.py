@@ -125,7 +125,7 @@ class Takeovers:
             self._wake()
 
     def _now(self, lost: Collection[str]) -> Cluster:
-        """The cluster now. While the agent does not answer, the one of the loop's last look."""
+        """Return the cluster now. While the agent does not answer, the one of the loop's last look."""
         last = self._cluster
         assert last is not None, "the loop has not checked yet"
         try:

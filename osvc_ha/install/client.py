@@ -18,7 +18,7 @@ from osvc_ha.planner.types import Step
 
 
 def observe(places: Places, om: Optional[Om], host: Host) -> Actual:
-    """The present state. ObserveError when a path cannot be read. An agent that does not answer is no error."""
+    """Return the present state. ObserveError when a path cannot be read. An agent that does not answer is no error."""
     paths = {*map(Path, wanted_links(places)), *_links_of_ours(places)}
     entries = {str(path): look(path) for path in sorted(paths)}
     files = [places.share / name for name in places.files]
@@ -30,7 +30,7 @@ def observe(places: Places, om: Optional[Om], host: Host) -> Actual:
 
 
 def look(path: Path) -> Found:
-    """What exists at a path. Links are not followed."""
+    """Return what exists at a path. Links are not followed."""
     try:
         mode = path.lstat().st_mode
         if stat.S_ISLNK(mode):
@@ -43,7 +43,7 @@ def look(path: Path) -> Found:
 
 
 def _links_of_ours(places: Places) -> Tuple[Path, ...]:
-    """Every link in directories that only osvc_ha uses, and every link to one of its drivers, also from other versions."""
+    """Return every link in directories that only osvc_ha uses, and every link to one of its drivers, also from other versions."""
     folders = [places.stable / "bin", places.stable / "hooks", *(places.stable / "service_templates" / version for version in ("2.1", "3"))]
     found = [path for folder in folders for path in _entries(folder) if path.is_symlink()]
     for group in _entries(places.site / "resource") if places.site else ():

@@ -54,7 +54,7 @@ def import_errors(python: AgentPython, drivers: Iterable[str], host: Host) -> Di
 
 
 def types_of(drivers: Iterable[str]) -> Tuple[str, ...]:
-    """The values of ``type =`` for these drivers."""
+    """Return the values of ``type =`` for these drivers."""
     return tuple(PurePath(name).stem for name in drivers)
 
 
@@ -69,7 +69,7 @@ def users_of(cluster: Cluster, drivers: Iterable[str]) -> Tuple[str, ...]:
 
 
 def known_before(users: Iterable[str], changed: float, edited: Mapping[str, float], var: Path, host: Host) -> Tuple[str, ...]:
-    """The objects that the agent knew before the drivers ``changed``. Its daemon still has their older drivers.
+    """Return the objects that the agent knew before the drivers ``changed``. Its daemon still has their older drivers.
 
     edited: path -> time of the last change of its config. var: the agent's directory for objects. Times in seconds since the epoch.
     """

@@ -31,7 +31,7 @@ class AgentPython:
 
 
 def agent_python(host: Host) -> AgentPython:
-    """What ``om`` of 2.1 would use, installed or not. A shell reads the agent's defaults file, because that is a shell script.
+    """Return what ``om`` of 2.1 would use, installed or not. A shell reads the agent's defaults file, because that is a shell script.
 
     ObserveError when that fails.
     """
@@ -46,7 +46,7 @@ def agent_python(host: Host) -> AgentPython:
 
 
 def find_places() -> Places:
-    """The distribution's files for a node. ConfigError when a part is missing."""
+    """Return the distribution's files for a node. ConfigError when a part is missing."""
     package = Path(osvc_ha.__file__).resolve().parent
     share = next((place for place in _shares(package) if (place / "hooks" / "placement").is_file()), None)
     if share is None:
@@ -63,7 +63,10 @@ def find_places() -> Places:
 
 
 def site_drivers(package: Path) -> Dict[str, str]:
-    """The drivers for agent 2.1: ``resource/app/haredis.py`` -> its file below ``package``. A system without one has the common driver."""
+    """Return the drivers for agent 2.1: ``resource/app/haredis.py`` -> its file below ``package``.
+
+    A system without one has the common driver.
+    """
     top = package / "site_opensvc" / "drivers"
     own = {str(file.relative_to(top)): str(file.relative_to(package)) for file in top.rglob("*.py")}
     having = {Path(name).stem for name in own}
@@ -85,7 +88,7 @@ def _programs() -> Tuple[Path, ...]:
 
 
 def _command() -> Optional[Path]:
-    """The path of a link for shells, because a virtualenv is not on PATH. None if a program of that name exists there."""
+    """Return the path of a link for shells, because a virtualenv is not on PATH. None if a program of that name exists there."""
     ours = COMMAND.is_symlink() and Path(os.readlink(COMMAND)).is_relative_to(STABLE)
     return COMMAND if ours or not os.path.lexists(COMMAND) else None
 

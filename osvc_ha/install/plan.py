@@ -18,7 +18,7 @@ ABSENT = Found("absent")
 
 
 def wanted_links(places: Places) -> Dict[str, str]:
-    """Path -> target of every link that a node needs."""
+    """Map each path to target of every link that a node needs."""
     links = {places.stable / "bin" / "osvc-ha": places.program}
     links.update({places.stable / name: places.share / name for name in places.files})
     if places.command is not None:
@@ -31,7 +31,7 @@ def wanted_links(places: Places) -> Dict[str, str]:
 
 
 def desired(places: Places, agent: str, version: str) -> Desired:
-    """Everything installed. agent: 2.1, 3, or "" for none."""
+    """Return everything installed. agent: 2.1, 3, or "" for none."""
     links = wanted_links(places)
     # Hooks without a suffix are programs. The others are modules that these import.
     programs = tuple(str(places.share / name) for name in places.files if name.startswith("hooks/") and "." not in PurePath(name).name)
@@ -39,7 +39,7 @@ def desired(places: Places, agent: str, version: str) -> Desired:
 
 
 def desired_gone(places: Places) -> Desired:
-    """Everything removed."""
+    """Return everything removed."""
     return Desired({}, tuple(wanted_links(places)), gone=True)
 
 
@@ -56,14 +56,14 @@ def is_ours(path: str, found: Found, places: Places) -> bool:
 
 
 def plan(actual: Actual, wanted: Desired, places: Places) -> Plan:
-    """The steps in order. Files come first, so that the agent is never pointed to a missing one."""
+    """Return the steps in order. Files come first, so that the agent is never pointed to a missing one."""
     links = (*_make(actual, wanted, places), *_executable(actual, wanted), *_unmake(actual, wanted, places))
     reported = tuple(_tell(actual, wanted))
     return (*reported, *links) if wanted.gone else (*links, *reported)
 
 
 def foreign(actual: Actual, wanted: Desired, places: Places) -> Tuple[str, ...]:
-    """A sentence for each foreign file that is in the way, or that an uninstall leaves."""
+    """Return a sentence for each foreign file that is in the way, or that an uninstall leaves."""
     reported = []
     for path in wanted.kept:
         found = actual.entries.get(path, ABSENT)
@@ -157,7 +157,7 @@ TOLD: Dict[str, str] = {
 
 
 def summary(steps: Plan, places: Places) -> Tuple[str, ...]:
-    """One sentence per kind of step, in the order of the steps."""
+    """Return one sentence per kind of step, in the order of the steps."""
     counted = Counter(_of(step, places) for step in steps)
     return tuple(words.format(count=count, s="" if count == 1 else "s") for words, count in counted.items())
 

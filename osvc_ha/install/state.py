@@ -28,7 +28,7 @@ REJOIN_EVENTS: Mapping[str, str] = {"2.1": "hb_beating monitor_started node_free
 
 
 def rejoin_section(agent: str, hooks: Path = STABLE / "hooks") -> Tuple[Tuple[str, str], ...]:
-    """Its keywords."""
+    """Return its keywords."""
     return ("events", REJOIN_EVENTS[agent]), ("command", str(hooks / "rejoin"))
 
 

@@ -21,7 +21,7 @@ ALONE = ("unshare", "--net") if os.geteuid() == 0 else ("unshare", "--user", "--
 
 
 def why_not() -> str:
-    """Why that cannot be done here; empty when it can."""
+    """Return why that cannot be done here; empty when it can."""
     if missing := [name for name in ("unshare", "nsenter", "ip") if shutil.which(name) is None]:
         return f"{' and '.join(missing)} missing"
     return "no network namespaces for this user" if Host().run([*ALONE, "true"]).code else ""

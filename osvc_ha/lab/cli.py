@@ -69,7 +69,7 @@ class Show:
         return not self.keep_going and any(not result.passed for result in self.results)
 
     def chosen(self, scenes: Sequence[Any], first: int) -> list[tuple[int, Any]]:
-        """The chosen ones of these scenes, with their numbers."""
+        """Return the chosen ones of these scenes, with their numbers."""
         numbered = enumerate(scenes, first)
         return [] if self.over else [(number, scene) for number, scene in numbered if not self.only or number in self.only]
 

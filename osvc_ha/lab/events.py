@@ -88,11 +88,11 @@ class Logs:
 
 
 def follower(what: str, system: str, words: str) -> Event:
-    """A takeover in the log of a system's follower, with these words."""
+    """Return a takeover in the log of a system's follower, with these words."""
     takeover = rf"{system}: process \d+ has ended"
     return Event(what, f"*-watch-{system}.log", f"{takeover}.*{words}", f"{takeover}.*")
 
 
 def stop_step(what: str, system: str, step: str) -> Event:
-    """A step in the output of a system's STOP."""
+    """Return a step in the output of a system's STOP."""
     return Event(what, f"*-{system}-stop.log", f"(?m)^{step} ")

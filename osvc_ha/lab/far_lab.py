@@ -35,12 +35,12 @@ TEMPLATES = {"haproxy": {"leader_wait": "10"}, "patroni": {"node_silence": "auto
 
 
 def why_not() -> str:
-    """Why no such lab can be made here; empty when it can."""
+    """Return why no such lab can be made here; empty when it can."""
     return apart.why_not() or ("" if os.access(delay_line.DEVICE, os.R_OK | os.W_OK) else f"{delay_line.DEVICE} cannot be used")
 
 
 def trips_of(profile: str) -> Tuple[Dict[Tuple[str, str], float], float]:
-    """The seconds of each direction's round trip, and the share of packets that it loses.
+    """Return the seconds of each direction's round trip, and the share of packets that it loses.
 
     100: milliseconds between all nodes. 100+1: with 1 % loss. far3: n3 is 150 ms from the others.
     """
@@ -70,7 +70,7 @@ class Network:
         self.heal()
 
     def inside(self, node: str) -> list[str]:
-        """What stands before a command of that node."""
+        """Return what stands before a command of that node."""
         return ["nsenter", "--net", f"--target={self._homes[node]}", "--"]
 
     def heal(self) -> None:
@@ -147,7 +147,7 @@ class FarLab(Lab):
         return start_module(self.run, name, "osvc_ha.lab.client", words, self.inside(node))
 
     def written(self, client: Client) -> frozenset[int]:
-        """The writer's numbers that the leader has."""
+        """Return the writer's numbers that the leader has."""
         return survivors([client], self.addresses[self.await_master()], self.redis_port)[client.name]
 
     def kill(self, node: str) -> None:
@@ -161,7 +161,7 @@ class FarMongoLab(FarLab, MongoLab):
     most_connections = 4.0
 
     def labels(self) -> Mapping[str, str]:
-        """The primary, on each node's write port."""
+        """Return the primary, on each node's write port."""
         ports = {"osvc.l4.port": str(self.write_port), "osvc.l4.target_port": str(self.port)}
         return {"osvc.l4.enable": "true", "osvc.l4.check": "mongo-primary", **ports}
 
@@ -176,7 +176,7 @@ class FarMongoLab(FarLab, MongoLab):
         return start_module(self.run, name, "osvc_ha.lab.mongo_client", words, self.inside(node))
 
     def written(self, client: Client) -> frozenset[int]:
-        """The writer's numbers that a majority has."""
+        """Return the writer's numbers that a majority has."""
         return self.kept(client)
 
 
@@ -213,7 +213,7 @@ class FarPatroniLab(FarLab, PatroniLab):
         return self.client(name, node, rate, 0, "each" if reconnects else "")
 
     def written(self, client: Client) -> frozenset[int]:
-        """The writer's numbers that the leader has."""
+        """Return the writer's numbers that the leader has."""
         return self.kept(client)
 
 

@@ -43,7 +43,7 @@ class Played(NamedTuple):
 
 
 def play(system: str, profile: str, faults: Sequence[str], say: Callable[[str], None], followers: bool = True) -> List[Played]:
-    """One group through these faults: the keys of FAULTS, or a number of idle seconds. profile: as ``far_lab.trips_of`` reads it."""
+    """Return one group through these faults: the keys of FAULTS, or a number of idle seconds. profile: as ``far_lab.trips_of`` reads it."""
     rows = apart("-m", [__name__, system, profile, "followers" if followers else "alone", *faults], say)
     return [Played(fault, Summary(**seen), *rest) for fault, seen, *rest in rows]
 

@@ -33,7 +33,7 @@ class Visitor:
         self._free: List[HTTPConnection] = []
 
     def operate(self, number: int) -> Op:
-        """One request, with the number as its query. The time includes connecting."""
+        """Return one request, with the number as its query. The time includes connecting."""
         at, began = time.time(), time.perf_counter()
         try:
             status = self._ask(number)

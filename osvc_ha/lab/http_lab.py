@@ -39,7 +39,7 @@ class HttpLab(Lab):
         self._journal = self.run.directory / "journal"
 
     def sections(self) -> Mapping[str, Mapping[str, str]]:
-        """A container with Traefik's labels."""
+        """Return a container with Traefik's labels."""
         return {"container#1": {"type": "docker", "run_args": f'-l "traefik.http.routers.shop.rule={RULE}"'}}
 
     def _settings(self, node: str, redis: Mapping[str, str], haproxy: Mapping[str, str]) -> dict[str, dict[str, str]]:
@@ -120,6 +120,6 @@ class HttpLab(Lab):
         return start_module(self.run, name, "osvc_ha.lab.http_client", words)
 
     def kept(self, client: Client) -> frozenset[int]:
-        """The client's numbers that an instance has handled."""
+        """Return the client's numbers that an instance has handled."""
         posts = (line.partition("?") for line in (self.host.read(self._journal) or "").splitlines())
         return frozenset(int(number) for path, _, number in posts if path == f"/{client.key}")

@@ -14,12 +14,12 @@ DOMAIN = "ha.example.com"
 
 
 def find_traefik() -> str:
-    """The program's path; "" if there is none."""
+    """Return the program's path; "" if there is none."""
     return find_program("traefik")
 
 
 def why_no_traefik() -> str:
-    """Why no Traefik can run here; "" if one can."""
+    """Return why no Traefik can run here; "" if one can."""
     return why_missing("traefik")
 
 

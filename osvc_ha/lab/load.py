@@ -38,7 +38,7 @@ class Client:
     process: Process
 
     def ledger(self) -> Ledger:
-        """What it saw so far; may be asked while it runs."""
+        """Return what it saw so far; may be asked while it runs."""
         return Ledger.of(self.name, parse_ops(self.records.read_text(encoding="ascii")), self.writes, self.persistent)
 
     def flows(self, since: float) -> bool:
@@ -138,7 +138,7 @@ def survivors(
 
 
 def importable() -> dict[str, str]:
-    """An environment: the child finds this very package, also when it was not installed."""
+    """Return an environment: the child finds this very package, also when it was not installed."""
     here = str(Path(__file__).resolve().parents[2])
     rest = os.environ.get("PYTHONPATH")
     return {"PYTHONPATH": here + (os.pathsep + rest if rest else "")}

@@ -51,11 +51,11 @@ class MongoLab(Lab):
         return {"mongo": keywords}
 
     def server(self, node: str) -> Process:
-        """The mongod of one node."""
+        """Return the mongod of one node."""
         return self.run.adopt(f"mongod {node}", self.directory(node) / "mongo" / "mongod.pid")
 
     def roles(self) -> dict[str, str]:
-        """node -> PRIMARY, SECONDARY …; "" for a node that does not answer."""
+        """Map each node to PRIMARY, SECONDARY …; "" for a node that does not answer."""
         from osvc_ha.systems.mongo.client.link import Peer, Trouble, session
 
         found = dict.fromkeys(self.nodes, "")
@@ -69,11 +69,11 @@ class MongoLab(Lab):
         return found
 
     def leaders(self) -> list[str]:
-        """The nodes that say they are primary."""
+        """Return the nodes that say they are primary."""
         return [node for node, role in self.roles().items() if role == "PRIMARY"]
 
     def named_master(self) -> str:
-        """The one node that says it is primary, or ""."""
+        """Return the one node that says it is primary, or ""."""
         found = self.leaders()
         return found[0] if len(found) == 1 else ""
 
@@ -99,7 +99,7 @@ class MongoLab(Lab):
         return bool((status["date"] - began).total_seconds() > YOUNG_SECONDS + 1)
 
     def client(self, name: str, rate: float) -> Client:
-        """A client that writes like an application: with the set's names, majority writes, and the driver's retries."""
+        """Return a client that writes like an application: with the set's names, majority writes, and the driver's retries."""
         return start_module(self.run, name, "osvc_ha.lab.mongo_client", (self.uri, name, str(rate)))
 
     @property
@@ -109,7 +109,7 @@ class MongoLab(Lab):
         return f"mongodb://{hosts}/?replicaSet={SET}&w=majority&retryWrites=true&connectTimeoutMS=2000"
 
     def kept(self, client: Client) -> frozenset[int]:
-        """The writer's numbers that a majority of the set has. ApplyError when they cannot be read."""
+        """Return the writer's numbers that a majority of the set has. ApplyError when they cannot be read."""
         from pymongo.errors import PyMongoError
 
         from osvc_ha.drill.collection import Collection

@@ -10,12 +10,12 @@ from .programs import find_program, why_missing
 
 
 def find_mongod() -> str:
-    """The program's path; "" if there is none."""
+    """Return the program's path; "" if there is none."""
     return find_program("mongod")
 
 
 def why_no_mongod() -> str:
-    """Why no replica set can run here; "" if one can."""
+    """Return why no replica set can run here; "" if one can."""
     try:
         importlib.import_module("pymongo")
     except ModuleNotFoundError as error:

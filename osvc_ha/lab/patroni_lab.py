@@ -44,11 +44,11 @@ class PatroniLab(Lab):
         return self.run.directory / "password"
 
     def data(self, node: str) -> Path:
-        """A node's data directory."""
+        """Return a node's data directory."""
         return self.directory(node) / "pg/postgres/data"
 
     def labels(self) -> Mapping[str, str]:
-        """The leader on the write port, the replicas on the read port."""
+        """Return the leader on the write port, the replicas on the read port."""
         found = {"osvc.l4.enable": "true"}
         for prefix, port, check in (("osvc.l4", self.write_port, "patroni"), ("osvc.l4.read", self.read_port, "patroni-replica")):
             values = {"port": port, "check": check, "target_port": self.ports["postgres"], "check_port": self.ports["rest"]}
@@ -103,7 +103,7 @@ class PatroniLab(Lab):
                     known.discard(os.waitpid(pid, os.WNOHANG)[0])
 
     def postmaster(self, node: str) -> int:
-        """The pid in a node's postmaster.pid; 0 without one."""
+        """Return the pid in a node's postmaster.pid; 0 without one."""
         return pid_in(self.data(node) / "postmaster.pid", self.host)
 
     def kill_both(self, node: str) -> None:
@@ -129,7 +129,7 @@ class PatroniLab(Lab):
         self.await_listeners()
 
     def sql(self, node: str, statement: str, port: int = 0) -> str:
-        """The rows. port: of a listener; by default the node's own server is asked. ApplyError with the server's words."""
+        """Return the rows. port: of a listener; by default the node's own server is asked. ApplyError with the server's words."""
         login = Login(str(find_programs() / "psql"), "postgres", self.password_file.read_text("utf-8"))
         return login.ask(self.addresses[node], port or self.ports["postgres"], statement, self.host, SECONDS)
 
@@ -144,7 +144,7 @@ class PatroniLab(Lab):
         return ""
 
     def named_master(self) -> str:
-        """The node that holds the leader key and takes writes; "" without one."""
+        """Return the node that holds the leader key and takes writes; "" without one."""
         return next((node for node in self.nodes if self.says(node, "/primary") and self.role(node) == "master"), "")
 
     def await_complete(self) -> None:
@@ -160,10 +160,10 @@ class PatroniLab(Lab):
         wait_until("a leader with all its standbys", complete, SECONDS, 0.2)
 
     def client(self, name: str, node: str, rate: float, port: int = 0, *flags: str) -> Client:
-        """A writer on a node, at its listener or at another of its ports."""
+        """Return a writer on a node, at its listener or at another of its ports."""
         words = (self.addresses[node], port or self.write_port, name, rate, self.password_file, *flags)
         return start_module(self.run, name, "osvc_ha.lab.postgres_client", tuple(map(str, words)), self.inside(node))
 
     def kept(self, client: Client) -> frozenset[int]:
-        """The writer's numbers that the leader has."""
+        """Return the writer's numbers that the leader has."""
         return frozenset(map(int, self.sql(self.await_master(), f"SELECT number FROM drill WHERE client = '{client.name}'").split()))

@@ -19,18 +19,18 @@ VERSIONS = Path("/usr/lib/postgresql")
 
 
 def find_programs() -> Path:
-    """The directory of the newest version's programs."""
+    """Return the directory of the newest version's programs."""
     found = sorted(VERSIONS.glob("*/bin/postgres"), key=lambda file: float(file.parts[-3]) if file.parts[-3].isdecimal() else 0.0)
     return found[-1].parent if found else VERSIONS / "15" / "bin"
 
 
 def server_account() -> str:
-    """The account that runs the server: PostgreSQL refuses to run as root."""
+    """Return the account that runs the server: PostgreSQL refuses to run as root."""
     return "postgres" if os.geteuid() == 0 else pwd.getpwuid(os.geteuid()).pw_name
 
 
 def why_no_postgres(given: Mapping[str, str]) -> str:
-    """Why it cannot run here with these keywords; "" if it can."""
+    """Return why it cannot run here with these keywords; "" if it can."""
     programs, user = Path(given.get("programs", str(find_programs()))), given.get("user", server_account())
     if not (programs / "postgres").exists():
         return f"there is no {programs}/postgres; install PostgreSQL (Debian: apt-get install postgresql), or --set programs=<directory>"

@@ -52,7 +52,7 @@ class Process:
 
     @classmethod
     def of_pidfile(cls, name: str, pidfile: Path) -> Optional[Process]:
-        """The living process in a pid file; None if there is none."""
+        """Return the living process in a pid file; None if there is none."""
         try:
             found = cls(name, int(pidfile.read_text().split()[0]))
         except (OSError, ValueError, IndexError):
@@ -99,7 +99,7 @@ class Process:
         return self
 
     def words(self) -> str:
-        """The end of its log, as one line."""
+        """Return the end of its log, as one line."""
         try:
             text = self.log.read_text(errors="replace") if self.log else ""
         except OSError:
@@ -182,8 +182,9 @@ def _thread_states(pid: int) -> List[str]:
 
 
 def residents(directory: Path) -> List[int]:
-    """Processes that belong to a directory: started in it, or with its name in their command line. For root, also those of other accounts.
+    """Return the processes that belong to a directory: started in it, or with its name in their command line.
 
+    For root, also those of other accounts.
     Processes with a terminal are left out: a person may be reading the logs there.
     """
     return sorted(pid for pid in map(int, filter(str.isdigit, os.listdir("/proc"))) if pid != os.getpid() and _lives(pid, str(directory)))

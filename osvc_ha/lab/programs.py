@@ -8,10 +8,10 @@ import sys
 
 
 def find_program(name: str) -> str:
-    """The program's path; "" if there is none."""
+    """Return the program's path; "" if there is none."""
     return shutil.which(name) or shutil.which(name, path=os.path.dirname(sys.executable)) or ""
 
 
 def why_missing(name: str) -> str:
-    """Where it was looked for; "" when it is there."""
+    """Return where it was looked for; "" when it is there."""
     return "" if find_program(name) else f"{name} is neither on PATH nor in {os.path.dirname(sys.executable)}"

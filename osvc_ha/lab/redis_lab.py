@@ -59,11 +59,11 @@ class Lab:
         self.publish()
 
     def directory(self, node: str) -> Path:
-        """A node's directory."""
+        """Return a node's directory."""
         return self.run.directory / node
 
     def runtime_socket(self, node: str) -> Path:
-        """The runtime API of a node's HAProxy."""
+        """Return the runtime API of a node's HAProxy."""
         return self.directory(node) / "run" / "haproxy.sock"
 
     def _settings(self, node: str, redis: Mapping[str, str], haproxy: Mapping[str, str]) -> dict[str, dict[str, str]]:
@@ -94,7 +94,7 @@ class Lab:
         }
 
     def labels(self) -> Mapping[str, str]:
-        """The [env] section of the service."""
+        """Return the [env] section of the service."""
         labels = {
             "osvc.l4.enable": "true",
             "osvc.l4.port": str(self.write_port),
@@ -109,7 +109,7 @@ class Lab:
         return labels
 
     def sections(self) -> Mapping[str, Mapping[str, str]]:
-        """The config of the service."""
+        """Return the config of the service."""
         return {"env": self.labels()}
 
     def publish(self) -> None:
@@ -131,11 +131,11 @@ class Lab:
         return {node: {"overall": reported["avail"], "frozen": False, "provisioned": True, **reported} for node, reported in own.items()}
 
     def program(self, node: str) -> list[str]:
-        """The command line of ``osvc-ha`` on a node."""
+        """Return the command line of ``osvc-ha`` on a node."""
         return [*self.inside(node), sys.executable, "-m", "osvc_ha.cli"]
 
     def inside(self, node: str) -> list[str]:
-        """What stands before a command of a node, in labs with a network per node."""
+        """Return what stands before a command of a node, in labs with a network per node."""
         return []
 
     def driver(self, node: str, system: str, verb: str) -> Process:
@@ -212,15 +212,15 @@ class Lab:
         return self.run.start(f"{self._ran}-{node}-watch-{system}", argv)
 
     def source(self, node: str) -> list[str]:
-        """The options by which a command is on this node."""
+        """Return the options by which a command is on this node."""
         return ["--snapshot", str(self.snapshot), "--node", node, "--settings", str(self.directory(node) / "settings.yaml")]
 
     def server(self, node: str) -> Process:
-        """The redis-server process of one node."""
+        """Return the redis-server process of one node."""
         return self.run.adopt(f"redis {node}", self.directory(node) / "redis" / "server" / "redis.pid")
 
     def named_master(self) -> str:
-        """The node that a majority of the Sentinels names and that calls itself master; "" without one."""
+        """Return the node that a majority of the Sentinels names and that calls itself master; "" without one."""
         names = [self._named(node) for node in self.nodes]
         for node in self.nodes:
             if 2 * names.count(self.addresses[node]) > len(names) and self.role(node) == "master":
@@ -228,7 +228,7 @@ class Lab:
         return ""
 
     def leaders(self) -> list[str]:
-        """The nodes whose server says that it takes writes."""
+        """Return the nodes whose server says that it takes writes."""
         return [node for node in self.nodes if self.role(node) == "master"]
 
     def _named(self, node: str) -> str:

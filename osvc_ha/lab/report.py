@@ -66,7 +66,7 @@ def print_scenes(rows: Sequence[SceneResult], out: TextIO, form: str = "text", s
 
 
 def scene_table(rows: Sequence[SceneResult]) -> Iterator[str]:
-    """The lines of the table and of its legend. Below a row stand the reason of its failure, and its remarks."""
+    """Yield the lines of the table and of its legend. Below a row stand the reason of its failure, and its remarks."""
     if not rows:
         return
     yield from ("", ROW.format("#", "scene", "outage", "errors", "acked", "lost", "result"), "-" * WIDTH)
@@ -146,7 +146,7 @@ class Entry:
 
 
 def entries(cases: Iterable[Case]) -> Dict[str, Entry]:
-    """Each case as ``<name>`` (the median) and, after more than one run, ``<name>, worst``.
+    """Return each case as ``<name>`` (the median) and, after more than one run, ``<name>, worst``.
 
     The worst has no baseline: a ratio of two worst runs is a ratio of noise.
     ConfigError for a case without runs, a name used twice, a figure that is no number, or a baseline

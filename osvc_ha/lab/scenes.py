@@ -71,7 +71,7 @@ def perform(lab: LabT, scene: Scene[LabT], clients: Sequence[Client]) -> Tuple[l
 
 
 def one_leader(lab: Lab, seconds: float = SETTLE_SECONDS) -> Findings:
-    """A fault when several servers go on calling themselves the leader.
+    """Return a fault when several servers go on calling themselves the leader.
 
     A replaced leader may do so for a moment. Any write that it acknowledges meanwhile counts as lost.
     """

@@ -10,7 +10,7 @@ from .redis_lab import Lab
 
 
 def via(lab: Lab) -> str:
-    """The option that leads to each node's osvc-ha. That finds its followers' logs, and an `om` for its instance."""
+    """Return the option that leads to each node's osvc-ha. That finds its followers' logs, and an `om` for its instance."""
     for node in lab.nodes:
         home = lab.directory(node)
         for name, followers in (("ingress", lab.watchers), (short_name(lab.path), lab.member_watchers)):

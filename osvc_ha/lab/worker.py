@@ -49,7 +49,7 @@ class Worker:
 
 
 def outcome_of(error: Exception) -> Outcome:
-    """What an error of a connection means for its operation."""
+    """Return what an error of a connection means for its operation."""
     # Python 3.9: socket.timeout is not yet a TimeoutError.
     if isinstance(error, (TimeoutError, socket.timeout)):
         return Outcome.TIMEOUT

@@ -14,7 +14,7 @@ PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
 
 def account(user: str) -> pwd.struct_passwd:
-    """The account of that name. ApplyError when there is none."""
+    """Return the account of that name. ApplyError when there is none."""
     try:
         return pwd.getpwnam(user)
     except KeyError:
@@ -22,7 +22,7 @@ def account(user: str) -> pwd.struct_passwd:
 
 
 def as_user(user: str) -> Dict[str, Any]:
-    """What subprocess.Popen takes to run a program as that account; nothing when we are it already."""
+    """Return what subprocess.Popen takes to run a program as that account; nothing when we are it already."""
     found = account(user)
     if found.pw_uid == os.geteuid():
         return {}
@@ -30,7 +30,7 @@ def as_user(user: str) -> Dict[str, Any]:
 
 
 def run_as(user: str) -> Tuple[str, ...]:
-    """What goes in front of a command. Its directory is one that the account may enter, or PostgreSQL would not find itself."""
+    """Return what goes in front of a command. Its directory is one that the account may enter, or PostgreSQL would not find itself."""
     moved = ("/usr/bin/env", "-C", "/")
     if os.geteuid() != 0 or not user:
         return moved

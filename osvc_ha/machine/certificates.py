@@ -32,7 +32,7 @@ ROUND_TRIPS, SECONDS = 3, 1.0
 
 
 def refuse_unfit(chain: str, key: str, name: str, ca: str = "") -> None:
-    """Unfit when these PEM texts do not belong together, are not valid now, or not for this name. ca: a file; "" for any signer."""
+    """Raise Unfit when these PEM texts do not belong together, are not valid now, or not for this name. ca: a file; "" for any signer."""
     _names(chain, key, name, ca, False)
 
 
@@ -80,7 +80,7 @@ def _extension(pem: str, kind: Any) -> Any:
 
 
 def ca_trouble(keyword: str, file: str) -> str:
-    """Why no certificate can be verified by this file, as a sentence; "" when one can."""
+    """Return why no certificate can be verified by this file, as a sentence; "" when one can."""
     try:
         client_context(file)
     except NoCa as error:
@@ -91,7 +91,7 @@ def ca_trouble(keyword: str, file: str) -> str:
 
 
 def renewed(server: str, at: Tuple[str, int], files: Tls, mutual: bool, host: Host) -> Iterator[Renewal]:
-    """Nothing while the server shows the certificate of the files, or cannot be asked.
+    """Yield nothing while the server shows the certificate of the files, or cannot be asked.
 
     mutual: the server shows that certificate as a client, too.
     """
@@ -125,7 +125,7 @@ def _shown(at: Tuple[str, int], files: Tls, mutual: bool) -> Tuple[bytes, set[st
 
 
 def _names(chain: str, key: str, name: str, ca: str, mutual: bool) -> set[str]:
-    """The names that a client sees in it, by a handshake in memory."""
+    """Return the names that a client sees in it, by a handshake in memory."""
     import ssl
 
     server, client = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER), ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
@@ -169,7 +169,7 @@ def _names_in(reported: Any) -> set[str]:
 
 
 def _refuse_disorder(chain: str, key: str) -> None:
-    """Unfit when the key belongs to another certificate of the chain than its first."""
+    """Raise Unfit when the key belongs to another certificate of the chain than its first."""
     import ssl
 
     for place, certificate in enumerate(CERTIFICATE.findall(chain), 1):

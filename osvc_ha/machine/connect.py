@@ -23,7 +23,7 @@ def connect(address: str, seconds: float) -> socket.socket:
 
 
 def reach(host: str, port: int, seconds: float) -> socket.socket:
-    """A TCP connection, which also measures the host's distance."""
+    """Return a TCP connection, which also measures the host's distance."""
     made = socket.create_connection((host, port), timeout=seconds)
     distance.note(host, distance.of_connection(made))
     return made

@@ -64,14 +64,14 @@ class Start:
             self._host.sleep(every)
 
     def ended(self) -> Ended:
-        """The error for a process that has ended: its signal or exit code, where we have started it, and its own reason."""
+        """Return the error for a process that has ended: its signal or exit code, where we have started it, and its own reason."""
         code = exit_code(self.pid)
         how = "" if code is None else f"{how_it_ended(code, self._host)}: "
         return Ended(f"{self._program} ended during its start: {how}{self.logs.last_words()}")
 
 
 def how_it_ended(code: int, host: Host) -> str:
-    """An exit code in words, negative for a signal. A process that is killed cannot say why, so the usual cause is named."""
+    """Return an exit code in words, negative for a signal. A process that is killed cannot say why, so the usual cause is named."""
     try:
         killer = signal.Signals(-code if code < 0 else code - BY_SHELL)
     except ValueError:

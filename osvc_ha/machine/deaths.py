@@ -72,7 +72,7 @@ class Handle:
 
 
 def open_pidfd(pid: int) -> Optional[int]:
-    """None when the process has ended, and where there is no pidfd."""
+    """Return None when the process has ended, and where there is no pidfd."""
     try:
         return os.pidfd_open(pid)
     except (AttributeError, OSError):

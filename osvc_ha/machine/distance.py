@@ -29,7 +29,7 @@ _needed: Dict[int, Tuple[float, float]] = {}
 
 
 def of_connection(connection: socket.socket) -> float:
-    """Seconds, as the kernel has measured them; 0 where it has not."""
+    """Return the seconds, as the kernel has measured them; 0 where it has not."""
     with contextlib.suppress(OSError, struct.error):
         return int(TCP_INFO.unpack(connection.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, TCP_INFO.size))[0]) / 1e6
     return 0.0
@@ -47,19 +47,19 @@ def note_silence(host: str) -> None:
 
 
 def round_trip(host: str) -> float:
-    """Seconds: the longest of the last measurements. host: an address, a name, or the path of a socket."""
+    """Return the seconds: the longest of the last measurements. host: an address, a name, or the path of a socket."""
     if host in _samples:
         return max(_samples[host])
     return 0.0 if host.startswith("/") or is_loopback(host) else UNKNOWN
 
 
 def measured(hosts: Mapping[str, str]) -> Dict[str, int]:
-    """Node -> milliseconds, of the nodes that have been measured. hosts: node -> host."""
+    """Map each node to milliseconds, of the nodes that have been measured. hosts: node -> host."""
     return {node: round(1000 * min(_samples[host])) for node, host in hosts.items() if host in _samples}
 
 
 def allow(seconds: float, trips: float, *hosts: str) -> float:
-    """A deadline: these seconds for the server, and so many round trips to the farthest of the hosts."""
+    """Return a deadline: these seconds for the server, and so many round trips to the farthest of the hosts."""
     return seconds + trips * max(map(round_trip, hosts), default=0.0)
 
 
@@ -74,7 +74,10 @@ def surveyed(hosts: Iterable[str]) -> bool:
 
 
 def planned(noted: int) -> int:
-    """The milliseconds that a proxy's configuration allows for a round trip. noted: those in its file, which stay without a survey."""
+    """Return the milliseconds that a proxy's configuration allows for a round trip.
+
+    noted: those in its file, which stay without a survey.
+    """
     now, known = time.monotonic(), dict(_needed)
     recent = [step for step, (_, last) in known.items() if now - last < HOLD_SECONDS]
     return steady(noted, max(recent), now - min(first for first, _ in known.values())) if recent else noted

@@ -19,13 +19,13 @@ CPUS = {"aarch64": "arm64", "armv7l": "arm", "i686": "386", "riscv64": "riscv64"
 
 
 def server_environment(user: str) -> Dict[str, str]:
-    """The variables that etcd is started with."""
+    """Return the variables that etcd is started with."""
     cpu = CPUS.get(os.uname().machine)
     return {**plain_environment(user), **({"ETCD_UNSUPPORTED_ARCH": cpu} if cpu else {})}
 
 
 def call(member: Api, route: str, **body: Any) -> Dict[str, Any]:
-    """One call to one member. ObserveError with etcd's words."""
+    """Return one call to one member. ObserveError with etcd's words."""
     status, answer = member.call("POST", f"/v3/{route}", body, None if route == "maintenance/status" else WITH_LEADER)
     if status != 200:
         raise ObserveError(f"{member.url}: {answer.get('message', status)}")
@@ -39,7 +39,7 @@ class Keys:
         self.members, self._prefix = list(members), prefix
 
     def read(self) -> Dict[str, str]:
-        """All of them, without the prefix, as a majority has them."""
+        """Return all of them, without the prefix, as a majority has them."""
         found = self._call("kv/range", **self._all()).get("kvs", ())
         return {_text(pair["key"])[len(self._prefix) :]: _text(pair.get("value", "")) for pair in found}
 
@@ -61,7 +61,7 @@ class Keys:
         self._call("kv/deleterange", **self._all(below))
 
     def after(self, key: str, known: str, seconds: float) -> str:
-        """The value of one, as soon as it is not the known one, or after these seconds. "" when it does not exist."""
+        """Return the value of one, as soon as it is not the known one, or after these seconds. "" when it does not exist."""
         now = self._call("kv/range", key=self._key(key))
         if _value(now) != known:
             return _value(now)

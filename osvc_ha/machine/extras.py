@@ -17,7 +17,7 @@ ALWAYS = ("yaml",)
 
 
 def missing(error: ImportError) -> str:
-    """One sentence for a package that is not there: its name, the extra that has it, and the command."""
+    """Return one sentence for a package that is not there: its name, the extra that has it, and the command."""
     package = (error.name or str(error)).partition(".")[0]
     # An extra has the name of the system that needs it. A package that no system names is always needed.
     extra = next((name for name in SYSTEMS if package in load_system(name).requires.packages and package not in ALWAYS), "")
@@ -26,7 +26,7 @@ def missing(error: ImportError) -> str:
 
 
 def command(*extras: str) -> str:
-    """The command that adds these extras to the Python that runs this program."""
+    """Return the command that adds these extras to the Python that runs this program."""
     python = shlex.quote(sys.executable or "python3")
     pip = f"{python} -m pip install" if importlib.util.find_spec("pip") else f"uv pip install --python {python}"
     return f"{pip} {_requirement(','.join(sorted(filter(None, set(extras)))))}"
@@ -49,7 +49,7 @@ def _requirement(extras: str) -> str:
 
 
 def _origin() -> dict[str, object]:
-    """What pip noted; of a checkout that was never installed, the same as if it had been, in place."""
+    """Return what pip noted; of a checkout that was never installed, the same as if it had been, in place."""
     # Not at the top: every check of a resource imports this module, and importlib.metadata brings 30 others.
     import importlib.metadata
 

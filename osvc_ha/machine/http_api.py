@@ -31,7 +31,7 @@ class Api(NamedTuple):
     seconds: float = SECONDS
 
     def call(self, method: str, route: str, body: object = None, headers: Optional[Mapping[str, str]] = None) -> Tuple[int, Dict[str, Any]]:
-        """The status and the object in the answer. ObserveError when there is none."""
+        """Return the status and the object in the answer. ObserveError when there is none."""
         with self.stream(method, route, body, headers) as (status, answer):
             text = answer.read(LARGEST)
         with contextlib.suppress(ValueError, RecursionError):

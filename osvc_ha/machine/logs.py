@@ -32,11 +32,11 @@ class Logs:
         self._earlier = True
 
     def lines(self) -> List[str]:
-        """All that was written."""
+        """Return all that was written."""
         return _lines(self._sizes) or (_lines(dict.fromkeys(self._sizes, 0)) if self._earlier else [])
 
     def last_words(self) -> str:
-        """The last lines that matter, else the last lines at all; and who has the port, where that is the reason."""
+        """Return the last lines that matter, else the last lines at all; and who has the port, where that is the reason."""
         found = [(line, self._matters(line)) for line in map(str.strip, self.lines()) if line]
         reported = [words for _, words in found if words] or [line for line, words in found if words is not None]
         words = clean(" / ".join(dict.fromkeys(reported[-MOST_LINES:])))[-MOST_LETTERS:]
@@ -51,18 +51,21 @@ class Logs:
 
 
 def last_of(log: Path, matters: Matters) -> str:
-    """What to quote of the last line that matters, near the end of a log; "" when there is none."""
+    """Return what to quote of the last line that matters, near the end of a log; "" when there is none."""
     return clean(next(filter(None, map(matters, reversed(_written_since(log, 0).splitlines()))), ""))[:MOST_LETTERS]
 
 
 def last_since(log: Path, matters: Matters, over: Callable[[str], object]) -> Tuple[str, ...]:
-    """What to quote of the last lines that matter, each once. over: after such a line, earlier ones are of a trouble that has passed."""
+    """Return what to quote of the last lines that matter, each once.
+
+    over: after such a line, earlier ones are of a trouble that has passed.
+    """
     recent = takewhile(lambda line: not over(line), reversed(_written_since(log, 0).splitlines()))
     return tuple(dict.fromkeys(words[:MOST_LETTERS] for words in map(matters, recent) if words))[:MOST_LINES][::-1]
 
 
 def last_lines(log: Path) -> List[str]:
-    """Those of its last megabytes. The first may be cut."""
+    """Return those of its last megabytes. The first may be cut."""
     return _written_since(log, 0, LONG).splitlines()
 
 
@@ -93,7 +96,7 @@ def _size_of(log: Path) -> int:
 
 
 def _written_since(log: Path, size: int, most: int = MOST_BYTES) -> str:
-    """The end of what a log got since it had that size. One that is shorter now was begun anew."""
+    """Return the end of what a log got since it had that size. One that is shorter now was begun anew."""
     try:
         with open(log, "rb") as source:
             now = source.seek(0, os.SEEK_END)

@@ -10,7 +10,7 @@ ESCAPED = re.compile(r"\\([0-7]{3})")
 
 
 def plain(word: str) -> str:
-    """A path without the octal codes that the table has for spaces and the like."""
+    """Return a path without the octal codes that the table has for spaces and the like."""
     return ESCAPED.sub(lambda found: chr(int(found.group(1), 8)), word)
 
 

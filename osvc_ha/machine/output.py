@@ -34,7 +34,7 @@ def forget() -> None:
 
 
 def clean(text: str) -> str:
-    """The text without the noted secrets."""
+    """Return the text without the noted secrets."""
     return _filter(tuple(_noted), _names)(text) if _noted else text
 
 

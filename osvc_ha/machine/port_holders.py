@@ -33,7 +33,7 @@ class Holder(NamedTuple):
 
 
 def who_listens(port: int, host: Host, address: str = "") -> str:
-    """One sentence: the program that listens on this port, its process and unit, and the command that frees the port.
+    """Return one sentence: the program that listens on this port, its process and unit, and the command that frees the port.
 
     "" when the port is free, and where the machine does not say. For a listener that is not the caller's own.
     address: the caller's own. Others may have the same port on other addresses.
@@ -117,7 +117,7 @@ def _unit(who: str, group: str) -> Holder:
 
 
 def _group(text: str) -> str:
-    """/proc/<pid>/cgroup -> the path that systemd gave the process."""
+    """Convert /proc/<pid>/cgroup to the path that systemd gave the process."""
     lines = [line.split(":", 2) for line in text.splitlines() if line.count(":") >= 2]
     paths = {names: path for _, names, path in lines}
     # With cgroup v1 systemd has a hierarchy of its own; engines that do not use systemd leave it at "/".
@@ -146,7 +146,7 @@ _FOUND: Dict[Tuple[str, int], Tuple[int, str]] = {}
 
 
 def pid_at(address: str, port: int, host: Host) -> int:
-    """The process that listens on this address and port, by its pid on the node. 0 when there is none, or not as root."""
+    """Return the process that listens on this address and port, by its pid on the node. 0 when there is none, or not as root."""
     pid, was = _FOUND.get((address, port), (0, ""))
     if not was or identity(pid, host) != was:
         pid = listener(address, port, host)

@@ -18,7 +18,7 @@ PLACES = ("/usr/lib/postgresql/{}/bin", "/usr/pgsql-{}/bin", "/usr/lib/postgresq
 
 
 def programs_for(said: str, data: Path) -> str:
-    """The directory that the keyword names. For `auto`: that of the data's version, without data the newest, else the one on PATH.
+    """Return the directory that the keyword names. For `auto`: that of the data's version, without data the newest, else the one on PATH.
 
     Where none is installed, the result is a directory that does not exist, for the caller's message.
     """
@@ -36,7 +36,7 @@ def programs_for(said: str, data: Path) -> str:
 
 
 def major_of(programs: str, host: Host) -> int:
-    """The major version in that directory; 0 when it has no server."""
+    """Return the major version in that directory; 0 when it has no server."""
     with suppress(HaError):
         found = re.search(r"\) (\d+)", host.run([f"{programs}/postgres", "--version"]).out)
         return int(found[1]) if found else 0

@@ -45,20 +45,20 @@ Ours = Callable[[Process], bool]
 
 
 def search(ours: Ours, host: Host, names: Collection[str] = ()) -> Tuple[Process, ...]:
-    """Every running process that is ours, by pid. names: only programs of these names are looked at."""
+    """Return every running process that is ours, by pid. names: only programs of these names are looked at."""
     pids = sorted(int(name) for name in host.names(PROC) if name.isdecimal())
     named = (pid for pid in pids if not names or text_of(pid, "comm", host).strip() in names)
     return tuple(process for process in (Process(pid, command_line(pid, host)) for pid in named) if process.argv and ours(process))
 
 
 def confirm(pid: int, ours: Ours, host: Host) -> int:
-    """The pid if that process runs and is ours, else 0. A pid file outlives its process, and the kernel uses pids again."""
+    """Return the pid if that process runs and is ours, else 0. A pid file outlives its process, and the kernel uses pids again."""
     argv = command_line(pid, host) if pid > 0 else ()
     return pid if argv and ours(Process(pid, argv)) else 0
 
 
 def pid_in(file: Path, host: Host) -> int:
-    """The pid in a pid file; 0 when the file is missing or holds none."""
+    """Return the pid in a pid file; 0 when the file is missing or holds none."""
     words = (host.read(file, lossy=True) or "").split()
     return int(words[0]) if words and words[0].isascii() and words[0].isdecimal() else 0
 
@@ -81,13 +81,13 @@ def _has_program(pid: int, host: Host) -> bool:
 
 
 def age_of(pid: int, host: Host) -> float:
-    """Seconds since the process was started, independent of the clock's setting; 0 when it has ended."""
+    """Return the seconds since the process was started, independent of the clock's setting; 0 when it has ended."""
     fields, up = _stat(pid, host), (host.read(PROC / "uptime", lossy=True) or "").split()
     return max(0.0, float(up[0]) - int(fields[BEGUN]) / os.sysconf("SC_CLK_TCK")) if fields and up else 0.0
 
 
 def identity(pid: int, host: Host) -> str:
-    """What tells a process from a later one with the same pid; "" when it has ended, reaped or not."""
+    """Return what tells a process from a later one with the same pid; "" when it has ended, reaped or not."""
     fields = _stat(pid, host)
     return fields[BEGUN] if fields and fields[STATE] not in ("Z", "X") else ""
 
@@ -151,7 +151,7 @@ def shares(pid: int, namespace: str) -> bool:
 
 
 def text_of(pid: int, file: str, host: Host) -> str:
-    """A file below /proc/<pid>; "" when the process has ended, or the file is not ours to read."""
+    """Return a file below /proc/<pid>; "" when the process has ended, or the file is not ours to read."""
     with contextlib.suppress(ObserveError):
         return host.read(PROC / str(pid) / file, lossy=True) or ""
     return ""

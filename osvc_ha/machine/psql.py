@@ -26,7 +26,7 @@ class Login:
     ca: str = ""
 
     def ask(self, address: str, port: int, statement: str, host: Host, seconds: float = SECONDS) -> str:
-        """The rows, with | between the columns. ApplyError with the server's words."""
+        """Return the rows, with | between the columns. ApplyError with the server's words."""
         where = {"PGHOST": address, "PGPORT": str(port), "PGDATABASE": self.database, "PGAPPNAME": "osvc_ha"}
         variables = {**plain_environment(""), **where, "PGUSER": self.role, "PGPASSWORD": self.password}
         with readable(self.ca) as ca:

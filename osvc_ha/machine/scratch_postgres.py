@@ -45,7 +45,7 @@ class Scratch(NamedTuple):
             give(str(folder), self.user)
 
     def run(self, program: str, *words: str) -> str:
-        """What one of PostgreSQL's programs prints."""
+        """Return what one of PostgreSQL's programs prints."""
         variables = {**plain_environment(self.user), "PGHOST": str(self.home), "PGUSER": self.role, "PGDATABASE": "template1"}
         done = self.host.run([*run_as(self.user), f"{self.programs}/{program}", *words], scratch.SECONDS, env=variables)
         if done.code:

@@ -21,7 +21,7 @@ def is_open(mode: int) -> bool:
 
 
 def one_line(text: str) -> str:
-    """The secret in a file of one: its only line, without the spaces around it. ConfigError with the end of a sentence."""
+    """Return the secret in a file of one: its only line, without the spaces around it. ConfigError with the end of a sentence."""
     secret = _only_line(text)
     note(secret)
     return secret
@@ -46,7 +46,7 @@ def _only_line(text: str) -> str:
 
 
 def read_password(file: str, host: Host) -> str:
-    """The password in a file; "" for no file. ConfigError when it holds no password, ObserveError when it is missing.
+    """Return the password in a file; "" for no file. ConfigError when it holds no password, ObserveError when it is missing.
 
     Who else can use the file is ``trouble``'s to say: a server that runs has to be asked with its password all the same.
     """
@@ -62,7 +62,7 @@ def read_password(file: str, host: Host) -> str:
 
 
 def trouble(keyword: str, file: str, host: Host, lines: bool = False) -> str:
-    """Why a server should not be given what is in this file, as a sentence; "" when nothing is wrong, or no file is named.
+    """Return why a server should not be given what is in this file, as a sentence; "" when nothing is wrong, or no file is named.
 
     It has to be a regular file that its owner alone can use, and hold one line. lines: it may hold several (a key, a keyring).
     """
@@ -87,7 +87,7 @@ def trouble(keyword: str, file: str, host: Host, lines: bool = False) -> str:
 
 
 def read_secret(keyword: str, path: Path, host: Host, want: str) -> str:
-    """The text of a file, of one line or several. ConfigError when it is not there, empty, or open to others; ObserveError when it
+    """Return the text of a file, of one line or several. ConfigError when it is not there, empty, or open to others; ObserveError when it
     cannot be read.
 
     want: what should be in it, for the message.

@@ -11,7 +11,7 @@ KEYS = ("opensvc", "id_ed25519", "id_ecdsa", "id_rsa")
 
 
 def ssh_to(node: str, *options: str) -> Tuple[str, ...]:
-    """The words before a remote command. ssh asks no question."""
+    """Return the words before a remote command. ssh asks no question."""
     files = [file for name in KEYS if os.path.exists(file := os.path.expanduser(f"~/.ssh/{name}"))]
     keys = [word for file in files for word in ("-i", file)] if files and files[0].endswith(KEYS[0]) else []
     return ("ssh", *OPTIONS, *keys, *options, node)

@@ -54,7 +54,7 @@ def is_utf16(file: str) -> bool:
 
 
 def utf16_trouble(keyword: str, file: str) -> str:
-    """A sentence for such a file that a server reads by itself; "" for any other file."""
+    """Return a sentence for such a file that a server reads by itself; "" for any other file."""
     return f"{keyword}={file}: is UTF-16, which the server cannot read; save it as UTF-8" if is_utf16(file) else ""
 
 

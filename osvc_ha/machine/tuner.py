@@ -28,7 +28,7 @@ class Tuner:
         self.by_keywords: Dict[str, str] = {}
 
     def read(self, names: Collection[str]) -> Tuple[str, Mapping[str, str]]:
-        """The id of its process, and the values of those that it knows. HaError when it does not answer."""
+        """Return the id of its process, and the values of those that it knows. HaError when it does not answer."""
         raise NotImplementedError
 
     def write(self, name: str, value: str) -> str:

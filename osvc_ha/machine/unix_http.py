@@ -19,7 +19,7 @@ LARGEST_CHUNK = 262144
 
 
 def ask(path: str, method: str, route: str, seconds: float) -> Tuple[int, str]:
-    """The status and the body of an answer. ObserveError when the whole answer does not arrive within ``seconds``."""
+    """Return the status and the body of an answer. ObserveError when the whole answer does not arrive within ``seconds``."""
     with _connected(path, seconds) as peer, _sent(peer, method, route, "application/json") as response:
         return response.status, _body(response)
 

@@ -15,7 +15,7 @@ MARKS = (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)
 
 
 def decoded(raw: Union[bytes, bytearray], lossy: bool = False) -> str:
-    """The text, with newlines as Python has them. UnicodeDecodeError when the bytes are no text; lossy: those bytes are replaced."""
+    """Return the text, with newlines as Python has them. UnicodeDecodeError when the bytes are no text; lossy: those bytes are replaced."""
     coding = "utf-16" if raw.startswith(MARKS) else "utf-8-sig"
     return raw.decode(coding, "replace" if lossy else "strict").replace("\r\n", "\n").replace("\r", "\n")
 

@@ -41,7 +41,7 @@ class Remote:
         self._child = subprocess.Popen(argv, 0, stdin=pipe, stdout=pipe, stderr=subprocess.STDOUT, start_new_session=True)
 
     def ask(self, line: str, seconds: float) -> str:
-        """ApplyError with what it says instead of an answer."""
+        """Raise ApplyError with what it says instead of an answer."""
         assert self._child.stdin and self._child.stdout
         with suppress(BrokenPipeError):
             self._child.stdin.write(f"{line}\n".encode())

@@ -108,7 +108,7 @@ def _proxy_files(target: Target) -> set[Path]:
 
 
 def _proxy_logins(target: Target) -> Dict[Path, str]:
-    """The files of the service's listeners that hold its password -> the text before it. A user of their own keeps its password."""
+    """Map the files of the service's listeners that hold its password to the text before it. A user of their own keeps its password."""
     said = {file: (target.host.read(file) or "").strip().partition(":") for file in _proxy_files(target)}
     password = read_password(target.config.password_file, target.host)
     return {file: user + colon for file, (user, colon, secret) in said.items() if secret == password}

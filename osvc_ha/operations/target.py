@@ -41,7 +41,7 @@ class Target:
     host: Host
 
     def ask(self, node: str, words: Sequence[str], text: str = "", seconds: float = STEP_SECONDS) -> str:
-        """The last line of osvc-ha on that node, with this input. ApplyError with its words."""
+        """Return the last line of osvc-ha on that node, with this input. ApplyError with its words."""
         done = self.host.run(self.command(node, words), seconds, text)
         if done.code:
             raise ApplyError(done.words.removeprefix("osvc-ha: "))
@@ -65,14 +65,14 @@ class Target:
         )
 
     def leader(self) -> str:
-        """Its node. UnsafePlan when one more fault might be too many."""
+        """Return its node. UnsafePlan when one more fault might be too many."""
         leader, lacks = self.state()
         if lacks:
             raise UnsafePlan(f"{self.path} is degraded: {lacks}; fix that first")
         return leader
 
     def state(self) -> Tuple[str, str]:
-        """The leader's node, else the first that runs the service; and why it might not survive a fault now, "" when it would."""
+        """Return the leader's node, else the first that runs the service; and why it might not survive a fault now, "" when it would."""
         try:
             cluster = self.read()
             if not (self.system and self.system.failover.neighbours):
@@ -118,7 +118,7 @@ class Target:
             yield "; ".join(health.lines) or health.status.value
 
     def listener(self, node: str) -> Endpoint:
-        """The listener for writers, on that node."""
+        """Return the listener for writers, on that node."""
         cluster, group = self.read(), self.system and self.system.failover.neighbours
         for listener in discover(cluster).listeners:
             if listener.path == self.path and (listener.check.single_writer or not group) and not listener.check.replicas:

@@ -23,7 +23,7 @@ class Diff(Generic[KeyT, ValueT]):
 
 
 def diff(actual: Mapping[KeyT, ValueT], desired: Mapping[KeyT, ValueT]) -> Diff[KeyT, ValueT]:
-    """What has to change so that ``actual`` becomes ``desired``.
+    """Return what has to change so that ``actual`` becomes ``desired``.
 
     The caller must write equal values in the same way. Otherwise a TTL of ``auto`` against ``300`` is updated for ever
     (octodns/octodns#1146).

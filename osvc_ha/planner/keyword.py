@@ -38,7 +38,7 @@ AUTO = "auto"
 
 
 def keywords_of(config: Any) -> Tuple[Keyword, ...]:
-    """The table of keywords that a Config declares, in its order."""
+    """Return the table of keywords that a Config declares, in its order."""
     return tuple(keyword for _, keyword in declared(config))
 
 
@@ -62,7 +62,7 @@ def value(text: str, read: Callable[[str], ValueT], default: str = "", empty: An
 
 
 def dependent(text: str, read: Callable[[str, Mapping[str, Any]], ValueT], empty: Any = "", type: str = "text", **more: Any) -> ValueT:
-    """What is read in the light of the keywords before it, which ``read`` gets by their fields."""
+    """Return what is read in the light of the keywords before it, which ``read`` gets by their fields."""
     about = Keyword(more.pop("name", ""), text, type=type, read=read, **more)
     made: Any = field(default=empty, metadata={"keyword": about})
     found: ValueT = made
@@ -70,7 +70,7 @@ def dependent(text: str, read: Callable[[str, Mapping[str, Any]], ValueT], empty
 
 
 def text(text: str, shape: re.Pattern[str], right: str, default: str = "", **more: Any) -> str:
-    """A text of that shape. right: what it should be, for the refusal."""
+    """Return a text of that shape. right: what it should be, for the refusal."""
     return value(text, shaped(shape, right), default, **more)
 
 
@@ -86,18 +86,18 @@ def shaped(shape: re.Pattern[str], right: str) -> Callable[[str], str]:
 
 
 def number(text: str, default: int, least: int, most: int, **more: Any) -> int:
-    """A whole number within these."""
+    """Return a whole number within these."""
     return value(text, lambda written: whole(written, least, most), str(default), type="number", least=least, most=most, **more)
 
 
 def seconds(text: str, default: int, least: int, most: int, **more: Any) -> float:
-    """A time."""
+    """Return a time."""
     read = lambda written: float(whole(written, least, most))  # noqa: E731
     return value(text, read, str(default), type="number", least=least, most=most, unit="s", **more)
 
 
 def number_or_auto(text: str, least: int, most: int, **more: Any) -> Optional[int]:
-    """A whole number within these, or ``auto``, the default, which is None."""
+    """Return a whole number within these, or ``auto``, the default, which is None."""
 
     def read(written: str) -> Optional[int]:
         return None if written == AUTO else whole(written, least, most)
@@ -122,12 +122,12 @@ def choice(text: str, *choices: str, **more: Any) -> str:
 
 
 def file(text: str, default: str = "", **more: Any) -> str:
-    """A path."""
+    """Return a path."""
     return value(text, shaped(FILE, A_FILE), default, type="file", **more)
 
 
 def folder(text: str, default: str = "", **more: Any) -> str:
-    """A path, which loses a slash at its end."""
+    """Return a path, which loses a slash at its end."""
     read = shaped(FILE, A_FILE)
     return value(text, lambda written: read(written).rstrip("/"), default, type="file", **more)
 
@@ -149,33 +149,33 @@ def many(text: str, read: Callable[[str], ValueT], default: str = "", by: Option
 
 
 def program(text: str, default: str) -> str:
-    """A program by name or path."""
+    """Return a program by name or path."""
     return value(text, shaped(PROGRAM, "a program name or path"), default, type="program")
 
 
 def command(text: str) -> Tuple[str, ...]:
-    """A command with its arguments, quoted as in a shell."""
+    """Return a command with its arguments, quoted as in a shell."""
     return value(text, lambda written: tuple(shlex.split(written)), empty=(), type="command")
 
 
 def user(text: str, **more: Any) -> str:
-    """Whom to log in as; empty for nobody."""
+    """Return whom to log in as; empty for nobody."""
     return value(text, shaped(USER, "a user name"), type="user", **more)
 
 
 def account(text: str, default: str = "", **more: Any) -> str:
-    """An account of the operating system."""
+    """Return an account of the operating system."""
     return value(text, shaped(ACCOUNT, "the name of an account"), default, type="user", **more)
 
 
 def service(text: str, default: str = "", required: bool = True) -> str:
-    """The path of the service that a resource is in, which the agents give. default: in words."""
+    """Return the path of the service that a resource is in, which the agents give. default: in words."""
     read = shaped(SERVICE, "a service path, such as prod/svc/db")
     return value(text, read, default, type="service", required=required, derived=bool(default))
 
 
 def whole(written: str, least: int, most: int) -> int:
-    """The number."""
+    """Return the number."""
     if not (is_whole(written) and least <= int(written) <= most):
         raise Unfit(f"is not a whole number from {least} to {most}")
     return int(written)

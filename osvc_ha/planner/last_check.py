@@ -24,13 +24,13 @@ class Seen(NamedTuple):
 
 
 def troubles(seen: Seen) -> Tuple[str, ...]:
-    """The problems that the follower cannot solve, one sentence each."""
+    """Return the problems that the follower cannot solve, one sentence each."""
     problem = (f"the follower cannot read the cluster: {seen.problem}",) if seen.problem else ()
     return (*problem, *(f"{name}: {line}" for name, health in sorted(seen.systems.items()) for line in health.lines))
 
 
 def render_seen(seen: Seen) -> str:
-    """The file."""
+    """Return the file."""
     systems = {
         name: {"status": health.status.value, "lines": list(health.lines), "facts": [list(fact) for fact in health.facts]}
         for name, health in seen.systems.items()

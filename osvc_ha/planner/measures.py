@@ -73,7 +73,7 @@ def spoken(seconds: float) -> str:
 
 
 def render(measures: Iterable[Measure]) -> str:
-    """The page that Prometheus reads."""
+    """Return the page that Prometheus reads."""
     lines: Dict[str, List[str]] = {}
     for name, value, labels in measures:
         head = [f"# HELP {PREFIX}{name} {MEANINGS[name]}", f"# TYPE {PREFIX}{name} {'counter' if name.endswith('_total') else 'gauge'}"]

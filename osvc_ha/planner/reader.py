@@ -13,7 +13,7 @@ ConfigT = TypeVar("ConfigT")
 
 
 def read(config: Type[ConfigT], given: Mapping[str, str], who: str = "") -> ConfigT:
-    """What an operator wrote -> the Config that declares these keywords. What is empty has its default.
+    """Convert what an operator wrote to the Config that declares these keywords. What is empty has its default.
 
     ConfigError names keyword and value, and what would be right. who: the beginning of its sentence; by default the service.
     """

@@ -125,7 +125,7 @@ def _ours(plan: Plan) -> Plan:
 
 
 def look(system: System[Any, Any, Any], config: Any, cluster: Cluster, verb: Verb, host: Host) -> Outcome:
-    """What ``reconcile`` would do now. Changes nothing."""
+    """Return what ``reconcile`` would do now. Changes nothing."""
     if (verb is Verb.FOLLOW and system.follows is Follows.NOTHING) or (verb is Verb.TAKEOVER and not system.failover.takes_over):
         return Outcome(verb, ())
     actual = system.observe(config, cluster, host)
@@ -162,7 +162,7 @@ def _together(system: System[Any, Any, Any], config: Any, plan: Plan, host: Host
 
 
 def status(system: System[Any, Any, Any], config: Any, cluster: Cluster, host: Host) -> Health:
-    """The status now. A state that cannot be read is undef, not down: for "down" an agent skips the stop, and so the demotion."""
+    """Return the status now. A state that cannot be read is undef, not down: for "down" an agent skips the stop, and so the demotion."""
     try:
         return judge(system, config, cluster, system.observe(config, cluster, host))
     except ObserveError as error:

@@ -23,7 +23,7 @@ def renewal_steps(renewals: Iterable[Renewal], context: object) -> Plan:
 
 
 def renewal_notes(renewals: Iterable[Renewal]) -> Tuple[str, ...]:
-    """Why each has not."""
+    """Return why each has not."""
     return tuple(
         f"{renewal.server} shows an older certificate: {renewal.file} {renewal.unfit or 'waits for the follower'}" for renewal in renewals
     )

@@ -20,29 +20,33 @@ _REMARK = re.compile("\n" + REMARK.format(r"(\d{1,3})"))
 
 
 def step_for(seconds: float) -> int:
-    """The lowest step that covers a round trip; 0 for a near node."""
+    """Return the lowest step that covers a round trip; 0 for a near node."""
     return 0 if seconds <= NEAR else next((step for step in STEPS if step >= 1000 * seconds), STEPS[-1])
 
 
 def steady(noted: int, needed: int, watched: float) -> int:
-    """The next value. needed: the highest step of the last HOLD_SECONDS. watched: for how many seconds the nodes have been probed."""
+    """Return the next value.
+
+    needed: the highest step of the last HOLD_SECONDS. watched: for how many seconds the nodes have been probed.
+    """
     return needed if needed > noted or (2 * needed < noted and watched >= HOLD_SECONDS) else noted
 
 
 def remark(step: int) -> str:
-    """The line by which a file remembers its step."""
+    """Return the line by which a file remembers its step."""
     return REMARK.format(step) if step else ""
 
 
 def noted_in(text: Optional[str]) -> int:
-    """The step of a file."""
+    """Return the step of a file."""
     found = _REMARK.search(text or "", 0, 1000)
     return int(found.group(1)) if found else 0
 
 
 def far_ones(nodes: Iterable[str], round_trips: Mapping[str, int]) -> FrozenSet[str]:
-    """Those of these nodes that are clearly farther away than the nearest of them. round_trips: milliseconds from the old leader's node.
+    """Return those of these nodes that are clearly farther away than the nearest of them.
 
+    round_trips: milliseconds from the old leader's node.
     Of three nodes, the one that is nearer to the old leader is never farther from a majority than the other one.
     """
     known = {node: round_trips[node] for node in nodes if node in round_trips}

@@ -34,7 +34,7 @@ _PRIVATE_KEY = r"PRIVATE KEY-----([A-Za-z0-9+/=\s]+)"
 
 
 def embedded(text: str) -> Iterator[str]:
-    """The secrets in a command line, a URL or a configuration. A path and a shell's variable only say where a secret is."""
+    """Yield the secrets in a command line, a URL or a configuration. A path and a shell's variable only say where a secret is."""
     for found in re.finditer(_EMBEDDED, text):
         value = found[found.lastindex or 0]
         if not value.startswith(("/", "$")):
@@ -42,7 +42,7 @@ def embedded(text: str) -> Iterator[str]:
 
 
 def in_key_file(text: str) -> Iterator[str]:
-    """The secrets in a file of keys or variables: each line that is one word, and each value with the name of a secret."""
+    """Yield the secrets in a file of keys or variables: each line that is one word, and each value with the name of a secret."""
     if "-----BEGIN " in text:
         yield from private_keys(text)
         return
@@ -51,7 +51,7 @@ def in_key_file(text: str) -> Iterator[str]:
 
 
 def private_keys(text: str) -> Iterator[str]:
-    """The lines of the private keys in a PEM text."""
+    """Yield the lines of the private keys in a PEM text."""
     return (line for body in re.findall(_PRIVATE_KEY, text) for line in body.split() if len(line) >= LONG)
 
 
@@ -78,7 +78,7 @@ class Filter:
         self._words = sorted(words, key=lambda word: (-len(word), word))
 
     def __call__(self, text: str) -> str:
-        """The text without the secrets. JSON stays valid, and keeps its layout and its numbers."""
+        """Return the text without the secrets. JSON stays valid, and keeps its layout and its numbers."""
         plain = self._plain(text)
         if (plain != text or "\\" in text) and _is_json(text):
             return re.sub(_JSON_STRING, self._json_string, text)
@@ -105,7 +105,7 @@ def _is_ordinary(secret: str) -> bool:
 
 
 def _forms(secret: str) -> set[str]:
-    """A secret as Python, JSON, URLs, SQL, shells, HAProxy's checks and HTTP's logins write it."""
+    """Return a secret as Python, JSON, URLs, SQL, shells, HAProxy's checks and HTTP's logins write it."""
     raw = secret.encode(errors="replace")
     escaped = {repr(secret)[1:-1], repr(secret + '"')[1:-2], repr(raw)[2:-1], repr(raw + b'"')[2:-2]}
     escaped |= {json.dumps(secret)[1:-1], json.dumps(secret, ensure_ascii=False)[1:-1]}

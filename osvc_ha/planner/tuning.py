@@ -43,7 +43,7 @@ class Tuning(NamedTuple):
         return tuple(Step(do, key, why, payload=value, needs=Follows.MEMBERSHIP, context=context) for do, key, why, value in found)
 
     def notes(self) -> Iterator[str]:
-        """Each setting that is not in force."""
+        """Yield each setting that is not in force."""
         for key in sorted(self.reserved):
             yield f"{key} is ignored, because osvc_ha sets it; use the resource's keyword"
         for key, value in self.asked.items():
@@ -68,7 +68,7 @@ class InForce(NamedTuple):
 
 
 def differences(members: Mapping[str, InForce], prefix: str, reported: Collection[str]) -> Iterator[str]:
-    """A sentence for each setting with several values. Members of different versions have different defaults, and are not compared.
+    """Yield a sentence for each setting with several values. Members of different versions have different defaults, and are not compared.
 
     prefix: of these settings in a service's [env]. reported: the keys that are there; each node compares those with its own server.
     """

@@ -86,11 +86,11 @@ class Step:
         return f"{self.do} {self.on}: {self.why}"
 
     def arg(self, name: str) -> str:
-        """The value of one named argument; KeyError when the planner did not set it."""
+        """Return the value of one named argument; KeyError when the planner did not set it."""
         return dict(self.args)[name]
 
     def public(self) -> dict[str, object]:
-        """What ``--format json`` prints; the payload stays out."""
+        """Return what ``--format json`` prints; the payload stays out."""
         return {"do": self.do, "on": self.on, "why": self.why, "args": dict(self.args)}
 
 
@@ -138,17 +138,17 @@ def no_guard(actual: object, desired: object, plan: Plan) -> None:
 
 
 def no_notes(actual: object, desired: object) -> Tuple[str, ...]:
-    """A system with nothing to add to its status."""
+    """Return a system with nothing to add to its status."""
     return ()
 
 
 def no_facts(actual: object, desired: object) -> Facts:
-    """A system whose status says it all."""
+    """Return a system whose status says it all."""
     return ()
 
 
 def ten_seconds(config: object) -> float:
-    """The usual ``takeover_pause``."""
+    """Return the usual ``takeover_pause``."""
     return 10.0
 
 

@@ -33,7 +33,7 @@ def truth(text: str) -> bool:
 
 
 def host(text: str, wildcard: bool = False) -> str:
-    """A host name in lower case without its final dot, or an IP address in its shortest spelling, without brackets.
+    """Return a host name in lower case without its final dot, or an IP address in its shortest spelling, without brackets.
 
     wildcard: ``*.`` may stand in front of a name.
     """
@@ -53,7 +53,7 @@ def host(text: str, wildcard: bool = False) -> str:
 
 
 def domain_of(written: str) -> str:
-    """A domain, as people write it."""
+    """Return a domain, as people write it."""
     found = host(written)
     if is_address(found):
         raise Unfit("is an address; name the domain that the services' names end with")
@@ -61,7 +61,7 @@ def domain_of(written: str) -> str:
 
 
 def address(text: str) -> str:
-    """An IP address in its shortest spelling, without brackets; an IPv4 address inside an IPv6 one is that IPv4 address."""
+    """Return an IP address in its shortest spelling, without brackets; an IPv4 address inside an IPv6 one is that IPv4 address."""
     word = text.strip()
     try:
         found: Union[IPv4Address, IPv6Address] = ip_address(word[1:-1] if word.startswith("[") and word.endswith("]") else word)
@@ -71,7 +71,7 @@ def address(text: str) -> str:
 
 
 def network(text: str) -> str:
-    """An IP network, ``10.0.0.0/8``, or one address, in its shortest spelling."""
+    """Return an IP network, ``10.0.0.0/8``, or one address, in its shortest spelling."""
     word, slash, mask = text.strip().partition("/")
     try:
         first = address(word)
@@ -133,7 +133,7 @@ def hba_range(who: str) -> str:
 
 
 def at(document: object, path: str, absent: object = None) -> Any:
-    """The value at a dotted path of a JSON or YAML document."""
+    """Return the value at a dotted path of a JSON or YAML document."""
     for key in path.split("."):
         document = document.get(key, absent) if isinstance(document, dict) else absent
     return document

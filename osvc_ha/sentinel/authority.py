@@ -87,7 +87,7 @@ class Grant:
 
 
 def authority(view: View) -> Optional[Grant]:
-    """The one node that may take writes, or None when that is not certain. The module's text has the rules."""
+    """Return the one node that may take writes, or None when that is not certain. The module's text has the rules."""
     entitled = {claim.node: why for claim in view.claims if claim.role == "master" for why in (_entitled(claim.node, view),) if why}
     if len(entitled) != 1:
         return None
@@ -98,7 +98,7 @@ def authority(view: View) -> Optional[Grant]:
 
 
 def named(view: View) -> str:
-    """The node, or unknown address, that a majority of the configured Sentinels names, unless another is named under a higher config
+    """Return the node, or unknown address, that a majority of the configured Sentinels names, unless another is named under a higher config
     epoch; "" when there is none."""
     counted = Counter(vote.master for vote in _answered(view) if vote.master)
     for node, count in counted.items():

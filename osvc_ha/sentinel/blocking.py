@@ -1,4 +1,4 @@
-"""A connection of redis-py, for drills and the demo. It never repeats a command."""
+"""A connection of redis-py, for commands that people run. It never repeats a command."""
 
 from __future__ import annotations
 

@@ -123,7 +123,7 @@ class Link:
             self._fail_with(error)
 
     def fileno(self) -> int:
-        """The socket's number, for poll."""
+        """Return the socket's number, for poll."""
         assert self._socket is not None
         return self._socket.fileno()
 
@@ -195,7 +195,7 @@ class Link:
         self._silence = Silence(words, refused, closed, self.connected)
 
     def answer(self) -> Answer:
-        """The replies to the commands. When the login was refused, that is the reply to each."""
+        """Return the replies to the commands. When the login was refused, that is the reply to each."""
         if self._silence is not None:
             return self._silence
         login, replies = self._replies[: self._skip], self._replies[self._skip :]
@@ -246,7 +246,7 @@ class Links:
         return Link(peer) if known is None else known
 
     def call(self, peer: Peer, *command: str, seconds: float) -> Reply:
-        """One command to one peer. ObserveError when it does not answer; an error reply is returned as a Refusal."""
+        """Return one command to one peer. ObserveError when it does not answer; an error reply is returned as a Refusal."""
         answer = self.ask({peer: [command]}, seconds)[peer]
         if isinstance(answer, Silence):
             raise ObserveError(f"{peer}: {answer.words}")
@@ -307,7 +307,7 @@ _mine = threading.local()
 
 
 def links() -> Links:
-    """This thread's connections."""
+    """Return this thread's connections."""
     if not hasattr(_mine, "links"):
         _mine.links = Links()
     found: Links = _mine.links

@@ -57,12 +57,12 @@ def _context(tls: Tls, changed: Tuple[int, ...]) -> ssl.SSLContext:
 
 
 def secured(raw: socket.socket, tls: Tls, host: str) -> ssl.SSLSocket:
-    """The connection with TLS, before the handshake."""
+    """Return the connection with TLS, before the handshake."""
     return context(tls).wrap_socket(raw, do_handshake_on_connect=False, server_hostname=host)
 
 
 def waits_to(error: OSError, tls: Optional[Tls]) -> str:
-    """What a socket that does not block waits to do, "read" or "write"; "" when the connection has failed."""
+    """Return what a socket that does not block waits to do, "read" or "write"; "" when the connection has failed."""
     if isinstance(error, BlockingIOError):
         return "read"
     if tls is None:

@@ -56,7 +56,7 @@ class Subscription:
         return not self._connected and self._tls is None
 
     def fileno(self) -> int:
-        """The socket's number, for poll; -1 while there is none."""
+        """Return the socket's number, for poll; -1 while there is none."""
         return self._socket.fileno() if self._socket is not None else -1
 
     def tend(self) -> None:

@@ -34,7 +34,7 @@ class Group:
 
 
 def questions(group: Group) -> Dict[Peer, Tuple[Command, ...]]:
-    """What every Sentinel and every server is asked. The epoch is read before the name; authority.py says why."""
+    """Return what every Sentinel and every server is asked. The epoch is read before the name; authority.py says why."""
     master = ("SENTINEL", "MASTER", group.master)
     name = ("SENTINEL", "GET-MASTER-ADDR-BY-NAME", group.master)
     asked: Dict[Peer, Tuple[Command, ...]] = {peer: (master, name) for _, peer in group.sentinels}
@@ -71,7 +71,7 @@ def login(name: str, credentials: Path, host: Host) -> Tuple[str, str]:
 
 
 def view_of(group: Group, answers: Mapping[Peer, Answer]) -> View:
-    """Answers -> View. A server that was not asked, refused or gave another answer counts as not answering."""
+    """Convert answers to View. A server that was not asked, refused or gave another answer counts as not answering."""
     spots = {(spelled(peer.host), str(peer.port)): node for node, peer in group.servers}
     votes = tuple(_vote(node, answers.get(peer), spots) for node, peer in group.sentinels)
     return View(votes, tuple(_claim(node, answers.get(peer), spots) for node, peer in group.servers))

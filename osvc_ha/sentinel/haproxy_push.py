@@ -25,7 +25,7 @@ def group_id(path: str, group: str) -> str:
 
 
 def backends_of(host: Host, socket: str, group: str) -> Dict[str, Tuple[str, ...]]:
-    """Backend -> its servers, for the group's single-writer listeners. ObserveError when the socket does not answer."""
+    """Map each backend to its servers, for the group's single-writer listeners. ObserveError when the socket does not answer."""
     text = host.exchange(socket, "show servers state\n", SOCKET_SECONDS)
     lines = text.splitlines()
     if not lines or lines[0].strip() != "1":
@@ -53,7 +53,7 @@ def grant(
 
 
 def commands(group: str, node: str, others: Sequence[str], backends: Sequence[str]) -> Tuple[str, ...]:
-    """The runtime commands of one grant, in order."""
+    """Return the runtime commands of one grant, in order."""
     words = [f"set table lease key {group}:{other} data.gpt0 {REVOKED}" for other in others]
     words.append(f"set table lease key {group}:{node} data.gpt0 {GRANTED}")
     words += [f"set server {backend}/{node} health up" for backend in backends]

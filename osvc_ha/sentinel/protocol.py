@@ -31,13 +31,13 @@ class Incomplete(Exception):
 
 
 def encode(command: Sequence[str]) -> bytes:
-    """An array of bulk strings, so that no value needs quoting."""
+    """Return an array of bulk strings, so that no value needs quoting."""
     words = [word.encode() for word in command]
     return b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(word), word) for word in words)
 
 
 def parse(buffer: bytearray, position: int, depth: int = 0) -> Tuple[Reply, int]:
-    """One reply at ``position`` and where the next one starts. Incomplete, or ValueError when it is not RESP."""
+    """Return one reply at ``position`` and where the next one starts. Incomplete, or ValueError when it is not RESP."""
     end = buffer.find(b"\r\n", position)
     if end < 0:
         if len(buffer) - position > LONGEST:
@@ -80,7 +80,7 @@ def _array(buffer: bytearray, position: int, size: int, depth: int) -> Tuple[Rep
 
 
 def spelled(host: str) -> str:
-    """A host in the one spelling by which two can be compared."""
+    """Return a host in the one spelling by which two can be compared."""
     try:
         return one_spelling(host)
     except ConfigError:

@@ -49,7 +49,7 @@ class Source:
         self._resolve_at = 0.0
 
     def read(self) -> Cluster:
-        """The current Cluster. HaError when it cannot be read."""
+        """Return the current Cluster. HaError when it cannot be read."""
         cluster = self._read()
         note_names((*cluster.nodes, *cluster.objects))
         return cluster
@@ -91,5 +91,5 @@ class Source:
         return self._feed.status
 
     def evaluated(self, path: str, section: str) -> Mapping[str, str]:
-        """The keywords of a service's section, evaluated by the agent for this node."""
+        """Return the keywords of a service's section, evaluated by the agent for this node."""
         return self._feed.evaluated(path, section)

@@ -36,7 +36,7 @@ class Engines:
         self._bound: Dict[str, List[Mapping[str, Any]]] = {}
 
     def containers(self) -> Tuple[Containers, Tuple[Problem, ...]]:
-        """Every container of this node once: the running ones, and stopped ones with osvc_ha labels.
+        """Return every container of this node once: the running ones, and stopped ones with osvc_ha labels.
 
         A missing socket is not a problem: that engine is not installed. An engine that refuses, hangs or sends an unexpected answer gives a
         Problem with the socket as its path. The other engines are still asked.
@@ -77,7 +77,7 @@ class Engines:
         return {**entry, "Ports": self._bound[key]}
 
     def _asked(self, socket: str, route: str) -> Any:
-        """The parsed answer. Tries the API version that worked last, then one that the engine supports."""
+        """Return the parsed answer. Tries the API version that worked last, then one that the engine supports."""
         status, body = self._get(socket, f"/v{self._versions.get(socket, _text(USUAL))}{route}")
         if status in REFUSED:
             version = self._spoken(socket)
@@ -90,7 +90,7 @@ class Engines:
         return parse_json(f'{{"answer": {body}}}', _named(socket))["answer"]
 
     def _spoken(self, socket: str) -> str:
-        """The usual API version, or the nearest one that the engine supports; "" when it does not say."""
+        """Return the usual API version, or the nearest one that the engine supports; "" when it does not say."""
         try:
             status, body = self._get(socket, "/version")
             reported = parse_json(body, _named(socket)) if status == 200 else {}

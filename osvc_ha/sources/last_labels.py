@@ -28,7 +28,7 @@ Containers = Tuple[Mapping[str, Any], ...]
 
 
 def recalled(cluster: Cluster, host: Host, directory: Path = DIRECTORY) -> Cluster:
-    """The cluster, with the last known labels of silent nodes. Each cluster has a file of its own, because a host may run two.
+    """Return the cluster, with the last known labels of silent nodes. Each cluster has a file of its own, because a host may run two.
 
     A file that is broken or cannot be written is no error: the labels of living nodes are still correct.
     """
@@ -42,7 +42,7 @@ def recalled(cluster: Cluster, host: Host, directory: Path = DIRECTORY) -> Clust
 
 
 def containers_recalled(cluster: Cluster, containers: Containers, sure: bool, host: Host, directory: Path = DIRECTORY) -> Containers:
-    """This node's containers, with the last known ones of an engine that does not answer. sure: all engines have answered.
+    """Return this node's containers, with the last known ones of an engine that does not answer. sure: all engines have answered.
 
     Only containers with osvc_ha labels are stored, with the fields that a snapshot may contain.
     """
@@ -60,7 +60,7 @@ def containers_recalled(cluster: Cluster, containers: Containers, sure: bool, ho
 def addresses_recalled(
     cluster: Cluster, found: Mapping[str, str], names: Sequence[str], host: Host, directory: Path = DIRECTORY
 ) -> Mapping[str, str]:
-    """Node -> address: as resolved now, else as resolved earlier.
+    """Map each node to address: as resolved now, else as resolved earlier.
 
     A resolver that is down or does not know a name removes no address. A loopback address replaces no earlier one either: /etc/hosts gives
     one until Tailscale is up.
@@ -86,7 +86,7 @@ def _write(file: Path, document: Mapping[str, Any], host: Host) -> None:
 
 
 def _read(file: Path, what: str, host: Host) -> Mapping[str, Mapping[str, Any]]:
-    """The stored values under ``what``, by name."""
+    """Return the stored values under ``what``, by name."""
     try:
         found = json.loads(host.read(file) or "{}")
         return {str(name): dict(reported) for name, reported in found[what].items()} if found else {}

@@ -19,12 +19,12 @@ MOST_RESOLVING_SECONDS = 5.0
 
 
 def containers_on(host: Host, sockets: Sequence[str] = SOCKETS, seconds: float = SECONDS) -> Tuple[Containers, Tuple[Problem, ...]]:
-    """This node's containers, read once."""
+    """Return this node's containers, read once."""
     return Engines(host, sockets, seconds).containers()
 
 
 def resolve_addresses(names: Iterable[str], host: Host) -> Dict[str, str]:
-    """Node name -> address, for names that resolve: from Tailscale, else from the system's resolver."""
+    """Map node name to address, for names that resolve: from Tailscale, else from the system's resolver."""
     wanted = sorted(set(names))
     if not wanted:
         return {}
@@ -83,7 +83,7 @@ def _best(addresses: Iterable[Any]) -> str:
 
 
 def load_cluster(path: Path, host: Host, local: str = "") -> Tuple[Cluster, Containers]:
-    """A snapshot file: the cluster, and the containers of the node where it was taken.
+    """Return a snapshot file: the cluster, and the containers of the node where it was taken.
 
     ObserveError when the file is missing, or is not a snapshot of a supported version.
     """
@@ -106,7 +106,10 @@ def load_snapshot(path: Path, host: Host, local: str = "") -> Tuple[Cluster, Con
 
 
 def load_json(path: Path, host: Host) -> Optional[Dict[str, Any]]:
-    """The JSON object in a file from outside; None without the file. ObserveError for a file that is too large, before it is read."""
+    """Return the JSON object in a file from outside; None without the file.
+
+    ObserveError for a file that is too large, before it is read.
+    """
     # A pipe has no size. Host.read stops at the same limit.
     refuse_large(path.stat().st_size if path.exists() else 0, str(path))
     try:

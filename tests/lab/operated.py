@@ -75,7 +75,7 @@ class Operated(Lab):
 
     def outside(self, words, *more):
         """Run a command on a node of the cluster that is none of the service's."""
-        cluster = json.loads(self.must("n1", "snapshot"))
+        cluster = json.loads(self.snapshot.read_text())
         cluster["nodes"]["n9"] = cluster["nodes"]["n1"]
         file = self.write("outside.json", json.dumps(cluster))
         return self.host.run([*self.program("n1"), *words.split(), *map(str, more), self.via(), f"--snapshot={file}", "--node=n9"], 300)

@@ -14,10 +14,10 @@ CASES: Tuple[Case, ...] = (*lifecycle.CASES, *trouble.CASES, *killed.CASES)
 
 
 def name_of(case: Case) -> str:
-    """Its name in a report, such as start_twice."""
+    """Return its name in a report, such as start_twice."""
     return case.__name__
 
 
 def text_of(case: Case) -> str:
-    """What it checks, in a sentence."""
+    """Return what it checks, in a sentence."""
     return " ".join((case.__doc__ or "").split())

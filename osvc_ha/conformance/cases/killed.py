@@ -58,7 +58,7 @@ def stop_killed_then_start(bench: Bench) -> None:
 
 
 def _usual_start(bench: Bench) -> tuple[tuple[str, ...], float]:
-    """What runs after a start, and how long the start takes."""
+    """Return what runs after a start, and how long the start takes."""
     seconds = bench.succeed("start").seconds
     usual = bench.running()
     bench.succeed("stop")
@@ -71,7 +71,10 @@ def _usual_stop(bench: Bench) -> float:
 
 
 def _moments(bench: Bench, seconds: float) -> Iterator[float]:
-    """Seconds after which to kill, spread over the usual time. -1: as soon as the first process or mount appears or disappears."""
+    """Yield the seconds after which to kill, spread over the usual time.
+
+    -1: as soon as the first process or mount appears or disappears.
+    """
     yield -1.0
     for number in range(bench.kills):
         yield seconds * (number + random.random()) / bench.kills

@@ -150,7 +150,7 @@ def program_dies(bench: Bench) -> None:
 
 
 def _ways(bench: Bench, file: Path) -> Iterator[str]:
-    """The ways to damage a file. A slow runner tries one: the driver's code is the same."""
+    """Yield the ways to damage a file. A slow runner tries one: the driver's code is the same."""
     if not bench.runner.slow:
         yield "emptied"
         if file.exists() and file.stat().st_size >= LEAST_TO_HALVE:

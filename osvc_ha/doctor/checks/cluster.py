@@ -86,7 +86,7 @@ def _arbitrators(agent: AgentFacts) -> Finding:
 
 
 def _add(agent: AgentFacts, name: str = "1") -> str:
-    """The fix that adds an arbitrator: on 2.1 a machine with an agent and its secret, on 3 any address that accepts connections."""
+    """Return the fix that adds an arbitrator: on 2.1 a machine with an agent and its secret, on 3 any address that accepts connections."""
     if agent.kind != "2.1":
         return spelled(agent.kind, "cluster_set", f"arbitrator#{name}.uri=<host:port of a third place>")
     words = (f"arbitrator#{name}.name=<a third place with an agent>", f"arbitrator#{name}.secret=<its own cluster.secret>")
@@ -134,7 +134,7 @@ def split_action(facts: Facts) -> Finding:
 
 
 def stonith(facts: Facts) -> Finding:
-    """Both agents start the service even if the fencing command fails (2.1: measured; om3: orchestration_started.go)."""
+    """Return both agents start the service even if the fencing command fails (2.1: measured; om3: orchestration_started.go)."""
     agent = facts.agent
     if agent is None:
         return unknown(facts.silence)

@@ -18,7 +18,7 @@ WORSE = (Verdict.OK, Verdict.UNKNOWN, Verdict.WARN, Verdict.FAIL)
 
 
 def of_program(system: str, program: ProgramKeyword) -> Check:
-    """The row of a program. If its version is right, the row shows the finding of the system with the same name."""
+    """Return the row of a program. If its version is right, the row shows the finding of the system with the same name."""
 
     def judge(facts: Facts) -> Finding:
         found = _versions(facts, system, program)
@@ -28,7 +28,7 @@ def of_program(system: str, program: ProgramKeyword) -> Check:
 
 
 def of_system(system: str) -> Check:
-    """The row of a system without a program of the same name."""
+    """Return the row of a system without a program of the same name."""
 
     def judge(facts: Facts) -> Finding:
         if facts.agent is None:
@@ -39,7 +39,7 @@ def of_system(system: str) -> Check:
 
 
 def others(facts: Facts) -> Finding:
-    """The programs without a row of their own. Any version will do."""
+    """Return the programs without a row of their own. Any version will do."""
     missing = sorted(
         {program.name for usual in facts.rowless for program in facts.programs.get(usual, ()) if program.launched and not program.said}
     )
@@ -49,7 +49,7 @@ def others(facts: Facts) -> Finding:
 
 
 def _versions(facts: Facts, system: str, program: ProgramKeyword) -> Finding:
-    """The worst finding of the programs in use, or their versions if all are right."""
+    """Return the worst finding of the programs in use, or their versions if all are right."""
     if system in facts.untold:
         return unknown(facts.untold[system])
     found = [_version(other, program) for other in facts.programs.get(program.usual, ())]

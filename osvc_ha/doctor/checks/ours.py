@@ -60,7 +60,7 @@ def _missing(agent: AgentFacts) -> Tuple[Tuple[str, str, str, Tuple[str, ...]], 
 
 
 def _left_by_2(agent: AgentFacts) -> Finding:
-    """A service created for 2.1, on a node that now has agent 3: it silently runs without these resources."""
+    """Return a service created for 2.1, on a node that now has agent 3: it silently runs without these resources."""
     left = [f"{rid} of {path}" for path, rids in agent.native.items() for rid in rids]
     if left:
         said = f"agent 3 ignores {', '.join(left)}: the type is a driver for agent 2.1"
@@ -102,12 +102,12 @@ def everywhere(facts: Facts) -> Finding:
 
 
 def _code(version: str) -> str:
-    """The part of a version that names the code. The numbers in front may differ between an archive and a clone of one commit."""
+    """Return the part of a version that names the code. The numbers in front may differ between an archive and a clone of one commit."""
     return version.rpartition("+")[2]
 
 
 def hook(facts: Facts) -> Finding:
-    """The daemons wake the followers with it. Both agents separate events by spaces; with a comma an event never matches."""
+    """Return the daemons wake the followers with it. Both agents separate events by spaces; with a comma an event never matches."""
     if facts.agent is None:
         return unknown(facts.silence)
     wanted = {"events": EVENTS[facts.agent.kind], "command": str(STABLE / "hooks" / "placement")}

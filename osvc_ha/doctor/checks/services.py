@@ -35,7 +35,7 @@ def strangers(facts: Facts) -> Finding:
 
 
 def labels(facts: Facts) -> Finding:
-    """The mistakes from `osvc-ha labels` that prevent a listener, or take a service's port."""
+    """Return the mistakes from `osvc-ha labels` that prevent a listener, or take a service's port."""
     if facts.agent is None:
         return unknown(facts.silence)
     if facts.labels:
@@ -50,7 +50,7 @@ def labels(facts: Facts) -> Finding:
 
 
 def env(facts: Facts) -> Finding:
-    """Both agents accept any name with --env."""
+    """Return both agents accept any name with --env."""
     if facts.agent is None:
         return unknown(facts.silence)
     if facts.unused:

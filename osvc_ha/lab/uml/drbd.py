@@ -31,7 +31,7 @@ GONE = "for i in $(seq 50); do drbdadm dstate {res} | grep -qvE '^(Diskless|Unco
 
 
 def unmounted(folder: str) -> str:
-    """The shell command that unmounts it, once who was killed is gone."""
+    """Return the shell command that unmounts it, once who was killed is gone."""
     return f"for i in $(seq 100); do umount {folder} && break; sleep 0.1; done"
 
 
@@ -49,7 +49,7 @@ def stand_down(node: Node, res: str, folder: str) -> None:
 
 
 def said(node: Node, what: str, res: str) -> str:
-    """What ``drbdadm cstate|dstate|role`` says there, "" when it fails."""
+    """Return what ``drbdadm cstate|dstate|role`` says there, "" when it fails."""
     done = node.run(f"drbdadm {what} {res}")
     return done.out.strip() if done.code == 0 else ""
 
@@ -148,19 +148,19 @@ class DrbdLab(Lab):
         self.until(f"{name}: connected again", role, lambda found: found not in ("", "Primary/Unknown", "Secondary/Unknown"), seconds)
 
     def acknowledged(self, name: str) -> frozenset[int]:
-        """The numbers that were acknowledged to the writer there, also while the node is off."""
+        """Return the numbers that were acknowledged to the writer there, also while the node is off."""
         return writing.acknowledged(self.nodes[name])
 
     def held(self, name: str) -> frozenset[int]:
-        """The numbers that the filesystem mounted there has."""
+        """Return the numbers that the filesystem mounted there has."""
         return writing.held(self.nodes[name], FOLDER)
 
     def drbd(self, name: str, what: str) -> str:
-        """What ``drbdadm cstate|dstate|role r0`` says there, "" when it fails."""
+        """Return what ``drbdadm cstate|dstate|role r0`` says there, "" when it fails."""
         return said(self.nodes[name], what, RESOURCE)
 
     def await_state(self, name: str, what: str, *wanted: str, seconds: float = 20.0) -> float:
-        """Until it says one of these; the seconds it took. ApplyError with what it said instead."""
+        """Wait until it says one of these; the seconds it took. ApplyError with what it said instead."""
 
         def reported() -> str:
             found = re.search(rf"^ *0:.* {IN_PROC[what]}:(\S+)", self.nodes[name].read("/proc/drbd"), re.MULTILINE)
@@ -169,7 +169,7 @@ class DrbdLab(Lab):
         return self.until(f"{name}: {what} {' or '.join(wanted)}", reported, lambda found: found in wanted, seconds)
 
     def await_parted(self, seconds: float = 30.0) -> float:
-        """Until one side has given up the other: which of the two depends on who sees first that both are Primary."""
+        """Wait until one side has given up the other: which of the two depends on who sees first that both are Primary."""
 
         def states() -> list[str]:
             return [self.drbd(name, "cstate") for name in self.names[:2]]
@@ -177,5 +177,5 @@ class DrbdLab(Lab):
         return self.until("one side StandAlone", states, lambda found: "StandAlone" in str(found), seconds)
 
     def await_good(self, seconds: float = 30.0) -> float:
-        """Until both sides say so: one alone may still hold the other for Inconsistent, and a cut then makes no new generation."""
+        """Wait until both sides say so: one alone may still hold the other for Inconsistent, and a cut then makes no new generation."""
         return sum(self.await_state(name, "dstate", BOTH_GOOD, seconds=seconds) for name in self.names[:2])

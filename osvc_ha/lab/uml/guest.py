@@ -101,17 +101,17 @@ exit "$code"
 
 
 def addresses(nodes: tuple[str, ...]) -> dict[str, str]:
-    """Each node's own, by name."""
+    """Return each node's own, by name."""
     return {node: f"{NETWORK}.{number}" for number, node in enumerate(nodes, 1)}
 
 
 def python(module: str, before: str = "exec") -> str:
-    """The shell command that runs a module of ours on a node. It skips Python's `site`, because each system call is costly there."""
+    """Return the shell command that runs a module of ours on a node. It skips Python's `site`, because each system call is costly there."""
     return f"PYTHONPATH={TREE}:{sysconfig.get_path('purelib')} PYTHONDONTWRITEBYTECODE=1 {before} {sys.executable} -S -m osvc_ha.{module}"
 
 
 def files(nodes: tuple[str, ...], handlers: Mapping[str, str], fencing: str) -> dict[str, str]:
-    """The files by name.
+    """Return the files by name.
 
     The resource r0 is of the first two nodes; a third is a witness without a disk. handlers: event -> command line. fencing:
     dont-care, resource-only or resource-and-stonith. The times are short, so that a lost link is noticed within 1.7 s.

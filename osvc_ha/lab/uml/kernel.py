@@ -51,7 +51,7 @@ def environment(directory: Path) -> dict[str, str]:
 
 
 def why_not(directory: Path, seconds: float = SECONDS) -> str:
-    """Why no kernel boots on this machine; "" if one does. Takes a second, because the test kernel only powers off."""
+    """Return why no kernel boots on this machine; "" if one does. Takes a second, because the test kernel only powers off."""
     more = ("mem=64M", f"uml_dir={directory}/uml", "con=null", "con0=null,fd:2", "quiet", "init=/bin/busybox", "--", "poweroff", "-f")
     console = directory / "console"
     try:
@@ -73,5 +73,5 @@ def why_not(directory: Path, seconds: float = SECONDS) -> str:
 
 
 def last_words(console: str) -> str:
-    """The reason of a kernel's panic, on one line."""
+    """Return the reason of a kernel's panic, on one line."""
     return " | ".join((console.rpartition("\nCPU: ")[0] or console).strip().splitlines()[-2:])[-500:]

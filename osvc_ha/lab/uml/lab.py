@@ -46,13 +46,13 @@ def missing() -> tuple[str, ...]:
 
 
 def why_no_boot() -> str:
-    """Why no node boots on this machine although nothing is missing; "" if one does."""
+    """Return why no node boots on this machine although nothing is missing; "" if one does."""
     with tempfile.TemporaryDirectory(prefix="osvc_ha-uml-", dir=roomy()) as directory:
         return kernel.why_not(Path(directory))
 
 
 def roomy() -> Path:
-    """Where memory and disks of the nodes go: memory if it is large enough and lets programs run, else the temporary directory."""
+    """Return where memory and disks of the nodes go: memory if it is large enough and lets programs run, else the temporary directory."""
     try:
         found = os.statvfs(MEMORY)
     except OSError:
@@ -143,7 +143,7 @@ class Lab:
         self._await_hub("ready")
 
     def files(self, name: str) -> dict[str, str]:
-        """What a node finds in its /ctl/etc."""
+        """Return what a node finds in its /ctl/etc."""
         return guest.files(self.names, self._handlers, self._fencing)
 
     def more(self, name: str) -> list[str]:
@@ -203,12 +203,12 @@ class Lab:
             raise ApplyError(f"{error}: {node.read('/run/heart.log')}") from error
 
     def alive_to(self, name: str) -> list[str]:
-        """The nodes that the cluster's stand-in on this one takes for alive."""
+        """Return the nodes that the cluster's stand-in on this one takes for alive."""
         nodes = json.loads(self.nodes[name].read(SNAPSHOT) or "{}").get("nodes", {})
         return sorted(node for node, reported in nodes.items() if reported["alive"])
 
     def await_alive(self, name: str, *wanted: str, seconds: float = 15.0) -> float:
-        """Until the cluster's stand-in there holds these, and no others, for alive."""
+        """Wait until the cluster's stand-in there holds these, and no others, for alive."""
         return self.until(f"{name}: alive {' '.join(wanted)}", lambda: self.alive_to(name), lambda found: found == sorted(wanted), seconds)
 
     def until(self, what: str, ask: Callable[[], object], fits: Callable[[object], bool], seconds: float) -> float:

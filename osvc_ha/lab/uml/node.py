@@ -73,7 +73,7 @@ class Node:
         threading.Thread(target=self._listen, args=(self._child,), daemon=True).start()
 
     def await_ready(self, seconds: float = BOOT_SECONDS) -> None:
-        """Until it takes commands. ApplyError with the kernel's last words when it does not."""
+        """Wait until it takes commands. ApplyError with the kernel's last words when it does not."""
         give_up = time.monotonic() + seconds
         while not self._ready.wait(0.05):
             if not self.alive or time.monotonic() > give_up:
@@ -99,7 +99,7 @@ class Node:
         return self._ask(command, seconds)
 
     def read(self, file: str) -> str:
-        """The text of a file, "" when it is missing. It starts no shell, so it suits a question that is repeated."""
+        """Return the text of a file, "" when it is missing. It starts no shell, so it suits a question that is repeated."""
         return self._ask(f"cat {file}", RUN_SECONDS, file).out
 
     def _ask(self, command: str, seconds: float, file: str = "") -> Completed:
@@ -127,7 +127,7 @@ class Node:
         return Completed(code, out, err)
 
     def must(self, command: str, seconds: float = RUN_SECONDS) -> str:
-        """What it printed. ApplyError unless it succeeds."""
+        """Return what it printed. ApplyError unless it succeeds."""
         done = self.run(command, seconds)
         if done.code:
             raise ApplyError(f"{self.name}: {command!r}: exit code {done.code}: {done.words}")

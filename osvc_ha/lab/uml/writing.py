@@ -15,7 +15,7 @@ def begin(node: Node, folder: str, first: int, pause: float = 0.0) -> None:
 
 
 def acknowledged(node: Node) -> frozenset[int]:
-    """The numbers that were acknowledged to the writer there, also while the node is off."""
+    """Return the numbers that were acknowledged to the writer there, also while the node is off."""
     try:
         text = (node.shared / "acknowledged").read_text()
     except FileNotFoundError:
@@ -25,5 +25,5 @@ def acknowledged(node: Node) -> frozenset[int]:
 
 
 def held(node: Node, folder: str) -> frozenset[int]:
-    """The numbers that the file system mounted there has."""
+    """Return the numbers that the file system mounted there has."""
     return frozenset(map(int, filter(str.isdigit, node.must(f"cat {folder}/numbers").split("\n"))))

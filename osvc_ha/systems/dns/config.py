@@ -49,7 +49,7 @@ def _domain(text: str) -> str:
 
 
 def _ttl(text: str, default: int) -> int:
-    """A keyword for seconds, or auto, which Cloudflare's API writes as 1."""
+    """Return a keyword for seconds, or auto, which Cloudflare's API writes as 1."""
 
     def read(written: str) -> int:
         return 1 if written == AUTO else whole(written, SHORTEST_TTL, LONGEST_TTL)
@@ -221,7 +221,7 @@ class Config:
 
     @classmethod
     def parse(cls, keywords: Mapping[str, str]) -> Config:
-        """Keywords as strings -> Config. Raises ConfigError naming the keyword, its value and what would do."""
+        """Convert keywords as strings to Config. Raises ConfigError naming the keyword, its value and what would do."""
         given = read(cls, keywords, "dns")
         found = replace(given, zone=given.zone or given.domain, runtime_dir=given.runtime_dir or _runtime_dir(given.path))
         for refusal in _refusals(found):
@@ -238,7 +238,7 @@ def _runtime_dir(path: str) -> Path:
 
 
 def _refusals(found: Config) -> list[str]:
-    """What cannot go together, one sentence each."""
+    """Return what cannot go together, one sentence each."""
     modes = {name.mode for name in found.global_names}
     names = {name.name for name in found.global_names}
     cloudflare = found.provider == "cloudflare"

@@ -72,7 +72,7 @@ def _keywords(place: Place) -> Keywords:
 
 
 def _knotd() -> str:
-    """The path of knotd. Debian installs it in /usr/sbin, which may be missing in PATH."""
+    """Return the path of knotd. Debian installs it in /usr/sbin, which may be missing in PATH."""
     return shutil.which("knotd", path=f"{os.environ.get('PATH', os.defpath)}:/usr/sbin") or ""
 
 

@@ -25,7 +25,10 @@ OWN, GUARD = "own", "guard"
 
 
 def node_name(text: str) -> str:
-    """A node as OpenSVC spells it, which takes `uname -n` in lower case. drbdadm keeps that as it is. What is no host name stays, too."""
+    """Return a node as OpenSVC spells it, which takes `uname -n` in lower case.
+
+    drbdadm keeps that as it is. What is no host name stays, too.
+    """
     try:
         return host(text)
     except ConfigError:
@@ -114,7 +117,7 @@ class Config:
         return f"{self.config_dir}/{self.res}.res"
 
     def disk_of(self, node: str) -> str:
-        """The backing device on a node."""
+        """Return the backing device on a node."""
         return dict(self.disks).get(node, self.disk)
 
 
@@ -122,7 +125,7 @@ KEYWORDS = keyword.keywords_of(Config)
 
 
 def parse(keywords: Mapping[str, str]) -> Config:
-    """Keywords as strings -> Config. ConfigError names the service, the keyword and the value."""
+    """Convert keywords as strings to Config. ConfigError names the service, the keyword and the value."""
     config = read(Config, keywords)
     _refuse(config)
     return config

@@ -35,7 +35,7 @@ class Role:
     """The role Primary, which exists in the kernel alone."""
 
     def parts(self, home: Path) -> Tuple[str, ...]:
-        """The role, if it is Primary."""
+        """Return the role, if it is Primary."""
         text = PROC.read_text(encoding="utf-8")
         line = re.search(rf"^ *{MINOR}: .*\bro:(\w+)", text, re.MULTILINE)
         if not text.startswith("version: 8"):
@@ -63,7 +63,7 @@ class Role:
 
 
 def _drbdadm(home: Path) -> str:
-    """A drbdadm that reads this resource's file and none of the node's."""
+    """Return a drbdadm that reads this resource's file and none of the node's."""
     return str(home.with_name("beside") / "drbdadm")
 
 

@@ -21,7 +21,7 @@ def verify(config: Config, file: Path, folder: Path, host: Host) -> str:
 
 
 def _source(actual: Actual, desired: Desired) -> str:
-    """The leader; without a majority, the survivor with the highest revision."""
+    """Return the leader; without a majority, the survivor with the highest revision."""
     return actual.leader or max(actual.answers, key=lambda node: actual.answers[node].revision, default="")
 
 

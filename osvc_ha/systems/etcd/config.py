@@ -47,7 +47,7 @@ class Config:
         return Path(self.directory, name)
 
     def member(self, node: str) -> str:
-        """The name of a node's member. The service is in it, so that another etcd on the same port is not taken for ours."""
+        """Return the name of a node's member. The service is in it, so that another etcd on the same port is not taken for ours."""
         return f"{short_name(self.path)}@{node}"
 
     def url(self, address: str, port: int) -> str:
@@ -71,7 +71,7 @@ KEYWORDS = keyword.keywords_of(Config)
 
 
 def parse(keywords: Mapping[str, str]) -> Config:
-    """Keywords as strings -> Config. ConfigError names the service, the keyword and the value."""
+    """Convert keywords as strings to Config. ConfigError names the service, the keyword and the value."""
     config = read(Config, keywords)
     if config.port == config.peer_port:
         raise ConfigError(f"service {config.path}: peer_port={config.port} is the port for clients; choose another")

@@ -41,7 +41,7 @@ def step(do: str, on: str, why: str, desired: Desired, patience: float = 0.0, **
 
 
 def resolve(why: str, desired: Desired) -> Step:
-    """A refusal."""
+    """Return a refusal."""
     return step("resolve", desired.local, why, desired)
 
 
@@ -58,7 +58,7 @@ def change(do: str, member: Member, why: str, actual: Actual, desired: Desired) 
 
 
 def own_member(actual: Actual, desired: Desired) -> Optional[Member]:
-    """This node's entry in the member list."""
+    """Return this node's entry in the member list."""
     name = desired.config.member(desired.local)
     return next((member for member in actual.members if member.name == name or member.peer == desired.peer(desired.local)), None)
 
@@ -69,7 +69,7 @@ def is_ours(member: Member, desired: Desired) -> bool:
 
 
 def stranger(actual: Actual, desired: Desired) -> str:
-    """A sentence when what answers is not the cluster of this node's data, or not this service's."""
+    """Return a sentence when what answers is not the cluster of this node's data, or not this service's."""
     if actual.members and not any(is_ours(member, desired) for member in actual.members):
         return f"another etcd answers at {desired.url(actual.leader)}; stop it, or set other values for port and peer_port"
     ids = {node: answer.cluster for node, answer in actual.answers.items()}
@@ -88,7 +88,7 @@ MAJORITY_SECONDS = 10.0
 
 
 def start(actual: Actual, desired: Desired) -> Optional[Step]:
-    """The next step."""
+    """Return the next step."""
     refusal = stranger(actual, desired) or ("" if actual.pid else _refusal(actual, desired))
     if refusal:
         return resolve(refusal, desired)
@@ -169,7 +169,7 @@ def _is_dead(member: Member, actual: Actual, desired: Desired) -> bool:
 
 
 def stop(actual: Actual, desired: Desired) -> Optional[Step]:
-    """A leader that gets SIGTERM hands over by itself."""
+    """Return a leader that gets SIGTERM hands over by itself."""
     return step("end", "etcd", "OpenSVC stops etcd on this node", desired) if actual.pid else None
 
 
@@ -197,7 +197,7 @@ FULL, WASTE = 0.7, 0.05
 
 
 def follow(actual: Actual, desired: Desired) -> Optional[Step]:
-    """The next step."""
+    """Return the next step."""
     if actual.long_log:
         return step("shorten", LOG, f"{desired.config.file(LOG)} is long", desired)
     own = own_member(actual, desired)
@@ -251,7 +251,7 @@ def _reclaim(actual: Actual, desired: Desired) -> Optional[Step]:
 
 
 def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
-    """Warnings of a member that runs."""
+    """Return warnings of a member that runs."""
     if not actual.pid or not desired.scope:
         return ()
     quota = desired.config.quota_mb
@@ -283,13 +283,13 @@ def facts(actual: Actual, desired: Desired) -> Facts:
 
 
 def group(actual: Actual, desired: Desired) -> Group:
-    """Who leads, and who follows."""
+    """Return who leads, and who follows."""
     healthy = sum(bool(answer.leader) for answer in actual.answers.values())
     return Group(actual.leader, bool(actual.leader), len(desired.scope), healthy, url=",".join(map(desired.url, desired.addresses)))
 
 
 def measures(actual: Actual, desired: Desired) -> Measures:
-    """The group in numbers."""
+    """Return the group in numbers."""
     return group(actual, desired).measures(desired.local)
 
 
@@ -299,7 +299,7 @@ PLANS = {Verb.START: start, Verb.STOP: stop, Verb.FOLLOW: follow, Verb.UNPROVISI
 
 
 def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
-    """The members by placement. A stop needs none, so it works while no agent answers."""
+    """Return the members by placement. A stop needs none, so it works while no agent answers."""
     path = config.path
     if verb is not Verb.START and full_path(path) not in cluster.objects:
         return Desired(verb, config, cluster.local, last=True)
@@ -319,11 +319,11 @@ def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
 
 
 def plan(actual: Actual, desired: Desired) -> Plan:
-    """The next step. There is nothing to provision: a start makes what it needs."""
+    """Return the next step. There is nothing to provision: a start makes what it needs."""
     step = PLANS[desired.verb](actual, desired) if desired.verb in PLANS else None
     return (step,) if step else ()
 
 
 def guard(actual: Actual, desired: Desired, plan: Plan) -> None:
-    """UnsafePlan for what a person has to decide."""
+    """Raise UnsafePlan for what a person has to decide."""
     refuse_unresolved("etcd", plan)

@@ -22,7 +22,7 @@ def refusal(config: Config, cluster: Cluster, host: Host) -> str:
 
 
 def holding(config: Config, cluster: Cluster, host: Host) -> Holding:
-    """The revision of its database."""
+    """Return the revision of its database."""
     if not snapshots.own_database(config).exists():
         return Holding("no data")
     revision = snapshots.own_revision(config, host)

@@ -118,11 +118,11 @@ class Desired:
     last: bool = False
 
     def url(self, node: str) -> str:
-        """Where clients reach a node's member."""
+        """Return where clients reach a node's member."""
         return self.config.url(self.addresses[node], self.config.port)
 
     def peer(self, node: str) -> str:
-        """Where members do."""
+        """Return where members do."""
         return self.config.url(self.addresses[node], self.config.peer_port)
 
     @property

@@ -23,7 +23,7 @@ END_SECONDS = 15.0
 
 
 def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
-    """The process, and its last look."""
+    """Return the process, and its last look."""
     seen = parse_seen(host.read(config.seen_file))
     pid = _find(config, host)
     command = _command(processes.command_line(pid, host)) if pid else ()

@@ -99,7 +99,7 @@ KEYWORDS = keyword.keywords_of(Config)
 
 
 def parse(keywords: Mapping[str, str]) -> Config:
-    """Keywords as strings -> Config. ConfigError names the keyword, its value and what would do."""
+    """Convert keywords as strings to Config. ConfigError names the keyword, its value and what would do."""
     config = read(Config, keywords, "follow")
     if not config.path:
         raise ConfigError("follow: path is missing; it is the service that the follower is in, such as prod/svc/ingress")

@@ -26,7 +26,7 @@ RUNNING = {Verb.START: True, Verb.STOP: False, Verb.UNPROVISION: False}
 
 
 def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
-    """The command, and whether it should run. To be provisioned it needs nothing."""
+    """Return the command, and whether it should run. To be provisioned it needs nothing."""
     return Desired(RUNNING.get(verb), config.argv, 2 * config.resync + PATIENCE, verb is Verb.UNPROVISION)
 
 
@@ -50,12 +50,12 @@ def plan(actual: Actual, desired: Desired) -> Plan:
 
 
 def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
-    """What the follower cannot put right."""
+    """Return what the follower cannot put right."""
     return troubles(actual.seen)
 
 
 def facts(actual: Actual, desired: Desired) -> Facts:
-    """How each system is that it follows, while it does."""
+    """Return how each system is that it follows, while it does."""
     if not actual.pid:
         return ()
     reported = tuple((name, health.status.value) for name, health in sorted(actual.seen.systems.items()))

@@ -26,7 +26,10 @@ def _binds(written: str) -> Tuple[str, ...]:
 
 
 def _bind(text: str) -> str:
-    """An address to listen on, in its shortest spelling. HAProxy's own words for other families and its environment stay as they are."""
+    """Return an address to listen on, in its shortest spelling.
+
+    HAProxy's own words for other families and its environment stay as they are.
+    """
     if text == "*" or "@" in text or "$" in text:
         return text
     try:
@@ -225,7 +228,7 @@ class Config:
 
     @classmethod
     def parse(cls, keywords: Mapping[str, str]) -> Config:
-        """Keywords as strings -> Config. Raises ConfigError naming the keyword, its value and what would do."""
+        """Convert keywords as strings to Config. Raises ConfigError naming the keyword, its value and what would do."""
         config = read(cls, keywords, "haproxy")
         if config.start_command and not (config.stop_command and config.reload_command):
             raise ConfigError("haproxy: start_command is set, so stop_command and reload_command are needed too")

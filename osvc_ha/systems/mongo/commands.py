@@ -249,7 +249,7 @@ def ask(config: Config, at: str, host: Host) -> Report:
 
 
 def _optime(found: Any) -> tuple[int, int, int]:
-    """A {"ts": Timestamp, "t": term}. An arbiter has none."""
+    """Return a {"ts": Timestamp, "t": term}. An arbiter has none."""
     if not found:
         return -1, 0, 0
     return int(found["t"]), int(found["ts"].time), int(found["ts"].inc)

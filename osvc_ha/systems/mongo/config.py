@@ -145,7 +145,9 @@ class Config:
         return f"{self.directory}/mongod.log"
 
     def named(self, keyword: str) -> str:
-        """The path of a file of that keyword as mongod has it: a copy where it runs as a user who cannot read root's; "" for none."""
+        """Return the path of a file of that keyword as mongod has it: a copy where it runs as a user who cannot read root's;
+        "" for none.
+        """
         file = str(getattr(self, keyword))
         return f"{self.directory}/{keyword}.copy" if file and self.user else file
 
@@ -164,7 +166,7 @@ KEYWORDS = keyword.keywords_of(Config)
 
 
 def parse(keywords: Mapping[str, str]) -> Config:
-    """Keywords as strings -> Config. ConfigError names the service, the keyword and the value."""
+    """Convert keywords as strings to Config. ConfigError names the service, the keyword and the value."""
     config = read(Config, keywords)
     replica_set = config.replica_set or config.path.rsplit("/", 1)[-1]
     if not NAME.match(replica_set):

@@ -24,7 +24,7 @@ from .state.rendering import pgbackrest
 
 
 def source(config: Config, cluster: Cluster, host: Host) -> str:
-    """The leader."""
+    """Return the leader."""
     actual = observe(config, cluster, host)
     if actual.no_etcd:
         cold = f"stop this instance, and pack its files: `osvc-ha backup {config.path} --cold`"

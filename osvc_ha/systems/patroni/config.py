@@ -102,7 +102,7 @@ class Config:
         return Path(self.directory, name)
 
     def patronictl(self, words: str) -> str:
-        """A command for a message."""
+        """Return a command for a message."""
         return f"`patronictl -c {self.file(YML)} {words}`" if self.launch else f"`patronictl {words}`"
 
 
@@ -110,7 +110,7 @@ KEYWORDS = keyword.keywords_of(Config)
 
 
 def parse(keywords: Mapping[str, str]) -> Config:
-    """Keywords as strings -> Config. ConfigError names the service, the keyword and the value."""
+    """Convert keywords as strings to Config. ConfigError names the service, the keyword and the value."""
     config = read(Config, keywords)
     who, name, least = f"service {config.path}", short_name(config.path), config.loop_wait + 2 * config.retry_timeout
     if config.ttl < least:

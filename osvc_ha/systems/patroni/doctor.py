@@ -21,7 +21,7 @@ NEEDED = ("patroni", "user", "launch", "password_file", "programs")
 
 
 def examine(resources: Iterable[Mapping[str, str]], agent: str, host: Host) -> Optional[Finding]:
-    """The first finding that needs a fix, else the version."""
+    """Return the first finding that needs a fix, else the version."""
     found = []
     for keywords in resources:
         # The resource's own status reports a wrong keyword.

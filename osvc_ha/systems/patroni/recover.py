@@ -26,7 +26,7 @@ def refusal(config: Config, cluster: Cluster, host: Host) -> str:
 
 
 def holding(config: Config, cluster: Cluster, host: Host) -> Holding:
-    """The end of its WAL."""
+    """Return the end of its WAL."""
     position = read_position(config, True, host)
     return Holding(str(position), (position.timeline, position.lsn) if position.system else ())
 

@@ -30,7 +30,7 @@ VERSION_SECONDS = 3.0
 
 
 def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
-    """The process, our files, its console, and the listener behind it."""
+    """Return the process, our files, its console, and the listener behind it."""
     pid, unfit = _find(config, host), trouble("password_file", config.password_file, host)
     files = {name: text for name in (USERS, INI) if (text := host.read(config.file(name), lossy=True)) is not None}
     password, wanted = "" if unfit else read_password(config.password_file, host), desired(config, cluster, Verb.FOLLOW)
@@ -64,7 +64,7 @@ def _silent(wanted: Desired, host: Host) -> str:
 
 
 def _ask(wanted: Desired, port: int, database: str, statement: str, host: Host) -> Tuple[str, str]:
-    """The rows, and why there are none."""
+    """Return the rows, and why there are none."""
     config = wanted.config
     try:
         login = Login(config.psql, config.role, read_password(config.password_file, host), database)

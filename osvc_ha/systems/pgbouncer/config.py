@@ -51,6 +51,6 @@ KEYWORDS = keyword.keywords_of(Config)
 
 
 def parse(keywords: Mapping[str, str]) -> Config:
-    """Keywords as strings -> Config."""
+    """Convert keywords as strings to Config."""
     config = read(Config, keywords)
     return replace(config, directory=config.directory or f"/var/lib/osvc_ha/pgbouncer/{short_name(config.path)}")

@@ -20,7 +20,7 @@ def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
 
 
 def plan(actual: Actual, desired: Desired) -> Plan:
-    """The steps of each verb."""
+    """Return the steps of each verb."""
     if desired.verb is Verb.START or (desired.verb is Verb.FOLLOW and actual.pid):
         return tuple(_run(actual, desired))
     if desired.verb not in (Verb.STOP, Verb.UNPROVISION):
@@ -46,7 +46,7 @@ def _run(actual: Actual, desired: Desired) -> Iterator[Step]:
 
 
 def guard(actual: Actual, desired: Desired, plan: Plan) -> None:
-    """UnsafePlan without a password, or over files of somebody else."""
+    """Raise UnsafePlan without a password, or over files of somebody else."""
     refuse_unresolved("pgbouncer", plan)
 
 

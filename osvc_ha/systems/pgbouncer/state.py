@@ -47,7 +47,7 @@ class Desired:
 
 
 def pooling(version: Tuple[int, ...], config: Config) -> Dict[str, object]:
-    """The settings that depend on the version, and the keyword `options` over them."""
+    """Return the settings that depend on the version, and the keyword `options` over them."""
     found: Dict[str, object] = {"pool_mode": "session" if config.pool_mode == "session" else "transaction", PREPARED: 200}
     if config.pool_mode == "auto" and version < PREPARES:
         # Each client then holds a server. With the default of 20, the next client would wait although PostgreSQL has room.
@@ -58,7 +58,7 @@ def pooling(version: Tuple[int, ...], config: Config) -> Dict[str, object]:
 
 
 def files(actual: Actual, desired: Desired) -> Dict[str, str]:
-    """Name -> text."""
+    """Map each name to text."""
     config = desired.config
     settings = {
         "listen_addr": desired.address,

@@ -21,7 +21,7 @@ LONGEST_WAIT = 540.0
 
 
 def _listen(written: str) -> str:
-    """An address in one spelling; names and * as they are."""
+    """Return an address in one spelling; names and * as they are."""
     return address(written) if is_address(written) else shaped(LISTEN, "addresses, separated by commas")(written)
 
 
@@ -82,7 +82,7 @@ KEYWORDS = keyword.keywords_of(Config)
 
 
 def parse(keywords: Mapping[str, str]) -> Config:
-    """Keywords as strings -> Config. ConfigError names the service, the keyword and the value."""
+    """Convert keywords as strings to Config. ConfigError names the service, the keyword and the value."""
     config = read(Config, keywords)
     log = config.log or f"/var/log/osvc_ha/postgres/{_short(config.path)}.log"
     config = replace(config, role=config.role or config.user, log=log)
@@ -91,7 +91,7 @@ def parse(keywords: Mapping[str, str]) -> Config:
 
 
 def _short(path: str) -> str:
-    """``prod/svc/pg`` -> ``prod.pg``."""
+    """Convert ``prod/svc/pg`` to ``prod.pg``."""
     parts = path.split("/")
     return f"{parts[0]}.{parts[-1]}" if len(parts) > 1 else path
 

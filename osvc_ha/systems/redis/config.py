@@ -123,7 +123,7 @@ KEYWORDS = keyword.keywords_of(Config)
 
 
 def parse(keywords: Mapping[str, str]) -> Config:
-    """Keywords as strings -> Config. ConfigError names the service, the keyword and the value."""
+    """Convert keywords as strings to Config. ConfigError names the service, the keyword and the value."""
     config = read(Config, keywords)
     group = config.group or config.path.rsplit("/", 1)[-1]
     who = f"service {config.path}"

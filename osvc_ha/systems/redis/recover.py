@@ -35,7 +35,7 @@ def holding(config: Config, cluster: Cluster, host: Host) -> Holding:
 
 
 def orders(config: Config, cluster: Cluster, survivors: Sequence[str]) -> Iterator[Order]:
-    """The other survivors copy the data anew."""
+    """Yield the other survivors copy the data anew."""
     yield from by_om("stop_instance", config.path, cluster, survivors)
     yield from (set_aside(node, sentinel_directory(config)) for node in survivors)
     yield from (set_aside(node, server_directory(config)) for node in survivors[1:])

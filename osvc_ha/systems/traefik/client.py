@@ -32,7 +32,7 @@ MODE = 0o644
 
 
 def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
-    """The file, and what Traefik says about it. ObserveError when the file cannot be read."""
+    """Return the file, and what Traefik says about it. ObserveError when the file cannot be read."""
     if config.target.parent.is_file():
         return Actual(in_directory=False)
     text = host.read(config.target)
@@ -70,7 +70,7 @@ def apply(config: Config, step: Step, host: Host) -> None:
 
 
 def _awaited(config: Config, step: Step, host: Host) -> str:
-    """The text for the version of a Traefik that is just starting."""
+    """Return the text for the version of a Traefik that is just starting."""
     host.wait(lambda: _version(config, host) is not None, ANSWER_SECONDS, every=0.1)
     text = candidate(Actual(version=_version(config, host)), step.context)
     if text is None:
@@ -82,7 +82,7 @@ def _awaited(config: Config, step: Step, host: Host) -> str:
 
 
 def _sources(config: Config, cluster: Cluster) -> Iterator[Tuple[str, str]]:
-    """Each node with the address from which the kernel connects to it. No packet is sent for that."""
+    """Yield each node with the address from which the kernel connects to it. No packet is sent for that."""
     for node, address in addresses_of(cluster)[0].items():
         if is_address(address):
             with suppress(OSError), socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET, socket.SOCK_DGRAM) as unsent:
@@ -97,7 +97,7 @@ def _is_settled(path: Path, host: Host) -> bool:
 
 
 def _version(config: Config, host: Host) -> Optional[Version]:
-    """None when Traefik's API does not answer, or answers something else."""
+    """Return None when Traefik's API does not answer, or answers something else."""
     found = get_json(config.api, "/api/version", host) if config.api else None
     with suppress(ConfigError):
         return version_of(str(found.get("Version"))) if isinstance(found, dict) else None
@@ -105,12 +105,12 @@ def _version(config: Config, host: Host) -> Optional[Version]:
 
 
 def _loaded(config: Config, host: Host) -> str:
-    """The digest of the file that is in force, "" for none."""
+    """Return the digest of the file that is in force, "" for none."""
     return next((digest_of(_name(middleware)) for middleware in _listed(config, host, f"http/middlewares?search={SIGN}")), "")
 
 
 def _checked(config: Config, host: Host, prefix: str) -> Iterator[Tuple[str, bool]]:
-    """The nodes of the services whose names begin so, and whether each has passed its check."""
+    """Yield the nodes of the services whose names begin so, and whether each has passed its check."""
     for service in _listed(config, host, f"http/services?search={prefix}&per_page=1000"):
         status: Dict[str, str] = service.get("serverStatus") or {}
         if status:

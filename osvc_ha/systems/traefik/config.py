@@ -28,7 +28,7 @@ Version = Tuple[int, ...]
 
 
 def version_of(text: str) -> Version:
-    """The numbers of ``v3.7.15``. Unfit when it is no version, or one that osvc_ha does not write for."""
+    """Return the numbers of ``v3.7.15``. Unfit when it is no version, or one that osvc_ha does not write for."""
     found = NUMBERS.match(text.strip())
     if not found:
         raise Unfit("is no version, such as 3.7.6")
@@ -124,7 +124,7 @@ class Config:
 
     @classmethod
     def parse(cls, keywords: Mapping[str, str]) -> Config:
-        """Keywords as strings -> Config. Raises ConfigError naming the keyword, its value and what would do."""
+        """Convert keywords as strings to Config. Raises ConfigError naming the keyword, its value and what would do."""
         config = read(cls, keywords, "traefik")
         if not config.api and config.version == AUTO_VERSION:
             raise ConfigError("traefik: api=none, so version is needed: write the version of Traefik that runs here, such as 3.7.6")

@@ -44,7 +44,7 @@ VARIABLE = re.compile(r"""(?:export\s+)?([A-Za-z_]\w*)\s*=\s*(["']?)(.*?)\2(?:\s
 
 
 def certificate(config: Config, host: Host) -> Given:
-    """The operator's certificate, if the other nodes would take it."""
+    """Return the operator's certificate, if the other nodes would take it."""
     if not config.tls_cert or not config.domain:
         return Given()
     try:
@@ -61,7 +61,7 @@ def certificate(config: Config, host: Host) -> Given:
 
 
 def environment(config: Config, host: Host) -> Given:
-    """The operator's variables, in the form of Docker's --env-file, which would keep quotes."""
+    """Return the operator's variables, in the form of Docker's --env-file, which would keep quotes."""
     if not config.environment_file:
         return Given()
     try:
@@ -86,7 +86,7 @@ def variables_in(text: str) -> Dict[str, str]:
 
 
 def unissued(config: Config, host: Host) -> Optional[float]:
-    """Seconds since the last order; None when ACME's store has the domain's certificate, or the running Traefik orders none."""
+    """Return the seconds since the last order; None when ACME's store has the domain's certificate, or the running Traefik orders none."""
     if not config.acme_provider or '"certificatesResolvers"' not in (host.read(config.file(SETTINGS), lossy=True) or ""):
         return None
     with suppress(ValueError, LookupError, TypeError):
@@ -103,7 +103,7 @@ END_SECONDS = 12.0
 
 
 def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
-    """The process, our files, and those of the operator."""
+    """Return the process, our files, and those of the operator."""
     pid = _find(config, host)
     files = {name: text for name in WRITTEN if (text := host.read(config.file(name), lossy=True)) is not None}
     given = {ENVIRONMENT: environment(config, host), CERTIFICATE: certificate(config, host)}

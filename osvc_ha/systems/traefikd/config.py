@@ -84,5 +84,5 @@ KEYWORDS = keyword.keywords_of(Config)
 
 
 def parse(keywords: Mapping[str, str]) -> Config:
-    """Keywords as strings -> Config. ConfigError names the keyword, its value and what would do."""
+    """Convert keywords as strings to Config. ConfigError names the keyword, its value and what would do."""
     return read(Config, keywords, "traefikd")

@@ -27,7 +27,7 @@ ORDER_PAUSE, ORDER_STAGGER = 240.0, 150.0
 
 
 def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
-    """The settings of this node. A stop needs none."""
+    """Return the settings of this node. A stop needs none."""
     if verb in (Verb.STOP, Verb.UNPROVISION):
         return Desired(verb, config)
     addresses = {node.address or cluster.resolved.get(name, "") for name, node in cluster.nodes.items()}
@@ -36,7 +36,7 @@ def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
 
 
 def plan(actual: Actual, desired: Desired) -> Plan:
-    """The steps of each verb."""
+    """Return the steps of each verb."""
     if desired.verb in (Verb.STOP, Verb.UNPROVISION):
         return tuple(_stop(actual, desired))
     if desired.verb is Verb.FOLLOW:
@@ -95,12 +95,12 @@ def _stop(actual: Actual, desired: Desired) -> Iterator[Step]:
 
 
 def guard(actual: Actual, desired: Desired, plan: Plan) -> None:
-    """UnsafePlan for a start without a certificate, or over files of somebody else."""
+    """Raise UnsafePlan for a start without a certificate, or over files of somebody else."""
     refuse_unresolved("traefikd", plan)
 
 
 def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
-    """What is wrong with a Traefik that runs."""
+    """Return what is wrong with a Traefik that runs."""
     config = desired.config
     if not actual.pid or not desired.settings:
         return ()
@@ -116,5 +116,5 @@ def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
 
 
 def facts(actual: Actual, desired: Desired) -> Facts:
-    """Its process."""
+    """Return its process."""
     return (("pid", str(actual.pid)),) if actual.pid else ()

@@ -115,13 +115,16 @@ def _entry_points(config: Config) -> List[str]:
 
 
 def certificate_text(certificate: str, key: str) -> str:
-    """The dynamic configuration with a copy of both. Traefik would read named files at each reload, also in the middle of a renewal."""
+    """Return the dynamic configuration with a copy of both.
+
+    Traefik would read named files at each reload, also in the middle of a renewal.
+    """
     pair = {"certFile": certificate, "keyFile": key}
     return _text({"tls": {"certificates": [pair], "stores": {"default": {"defaultCertificate": pair}}}})
 
 
 def order_text(now: float) -> str:
-    """A dynamic configuration that differs from the last one, and changes nothing."""
+    """Return a dynamic configuration that differs from the last one, and changes nothing."""
     return _text({"http": {"middlewares": {f"osvc-ordered-{now:.0f}": {"compress": {}}}}})
 
 

@@ -205,14 +205,14 @@ KEYWORDS = keyword.keywords_of(Config)
 
 
 def parse(keywords: Mapping[str, str]) -> Config:
-    """Keywords as strings -> Config. ConfigError names the service, the keyword and the value."""
+    """Convert keywords as strings to Config. ConfigError names the service, the keyword and the value."""
     config = read(Config, keywords)
     named = CEPH_NAME.match(config.device) if config.kind.is_ceph else None
     return _checked(replace(config, ceph_user=named.group(1), ceph_filesystem=named.group(3)) if named else config)
 
 
 def _checked(config: Config) -> Config:
-    """What no single keyword shows."""
+    """Return what no single keyword shows."""
     who = f"service {config.path or '?'}"
     if {"", ".", ".."} & set(config.mount[1:].split("/")):
         raise ConfigError(f"{who}: mount={config.mount!r} is not a plain path: it has a //, a ., a .. or a / at its end")

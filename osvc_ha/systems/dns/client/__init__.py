@@ -52,7 +52,7 @@ def recall(config: Config, host: Host) -> Mapping[str, Turn]:
 
 
 def written(config: Config, host: Host) -> str:
-    """The write counter. All processes of this node share it, because the follower and a START may run at the same time."""
+    """Return the write counter. All processes of this node share it, because the follower and a START may run at the same time."""
     return (host.read(_written_file(config), lossy=True) or "").strip()
 
 
@@ -63,7 +63,7 @@ def count(config: Config, host: Host) -> None:
 
 
 def lock_file(config: Config) -> Path:
-    """The lock that is held during a write."""
+    """Return the lock that is held during a write."""
     return config.runtime_dir / "write.lock"
 
 
@@ -118,7 +118,7 @@ def default_interfaces(routes_4: str, routes_6: str) -> Tuple[str, ...]:
 
 
 def unstable_addresses(table: str) -> frozenset[str]:
-    """The IPv6 addresses in /proc/net/if_inet6 that must not be published."""
+    """Return the IPv6 addresses in /proc/net/if_inet6 that must not be published."""
     rows = [line.split() for line in table.splitlines()]
     return frozenset(str(IPv6Address(int(row[0], 16))) for row in rows if len(row) > 5 and int(row[4], 16) & UNSTABLE)
 
@@ -137,8 +137,9 @@ _PROVIDERS: WeakKeyDictionary[Host, Dict[Tuple[Config, str], Provider]] = WeakKe
 
 
 def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
-    """The mark file and, on the node that writes, the zone. Other nodes contact no provider. ObserveError when the mark cannot be read.
+    """Return the mark file and, on the node that writes, the zone.
 
+    Other nodes contact no provider. ObserveError when the mark cannot be read.
     A provider that does not answer is reported as ``trouble`` and is not an error, because STOP needs no provider. Without a service
     (a command by hand) there is no STOP, so then it is an error.
     """
@@ -163,7 +164,7 @@ def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
 
 
 def _seedlists(config: Config, host: Host) -> Dict[str, Seedlist]:
-    """The members of replica sets, as their services report them on this node."""
+    """Return the members of replica sets, as their services report them on this node."""
     files = {seed.service: seedlist_file(config.seedlists, seed.service) for seed in config.mongo if seed.service}
     found = {service: parse_seedlist(host.read(file, lossy=True)) for service, file in files.items()}
     return {service: seeds for service, seeds in found.items() if seeds is not None}
@@ -232,7 +233,7 @@ def _write(config: Config, steps: List[Step], host: Host) -> None:
 
 
 def provider_of(config: Config, cluster: str, host: Host) -> Provider:
-    """The provider of this zone, created on first use. ConfigError or ObserveError when that fails."""
+    """Return the provider of this zone, created on first use. ConfigError or ObserveError when that fails."""
     known = _PROVIDERS.setdefault(host, {})
     if (config, cluster) not in known:
         known[config, cluster] = _make(config, cluster, host)

@@ -41,7 +41,7 @@ class Cloudflare:
         self._fresh_until = 0.0
 
     def listing(self, wanted: Wanted = nothing) -> Listing:
-        """The whole zone. ObserveError contains the question, the answer, and what to do."""
+        """Return the whole zone. ObserveError contains the question, the answer, and what to do."""
         fresh, self._fresh_until = self._fresh_until, 0.0
         if self._seen is not None and self.host.now() <= fresh:
             return self._seen
@@ -88,7 +88,7 @@ class Cloudflare:
             return self._looked()
 
     def _looked(self) -> Listing:
-        """All pages. If the remembered zone id no longer works, the zone is looked up by its name, once."""
+        """Return all pages. If the remembered zone id no longer works, the zone is looked up by its name, once."""
         try:
             rows = self._rows(self.memory.zone().ident)
         except Refusal as refusal:
@@ -121,7 +121,7 @@ class Cloudflare:
         return error
 
     def _rows(self, zone: str) -> list[dict[str, Any]]:
-        """Every record once. If the zone changes while its pages are read, it is read again: a record could be missing."""
+        """Return every record once. If the zone changes while its pages are read, it is read again: a record could be missing."""
         for _ in range(LOOKS):
             rows: dict[str, dict[str, Any]] = {}
             page, totals = 1, [1]

@@ -36,7 +36,7 @@ class Balancers:
         self._monitors: dict[str, Row] = {}
 
     def look(self) -> list[Record]:
-        """Every load balancer of the zone as a record, ours with origins and monitor. This costs three calls."""
+        """Return every load balancer of the zone as a record, ours with origins and monitor. This costs three calls."""
         zone, account = self.memory.zone().ident, self._account()
 
         def balancers(client: Any) -> Any:
@@ -155,7 +155,7 @@ class Balancers:
         return Record(row["name"].lower(), LOAD_BALANCER, self._value(pool), ttl, proxied, self._owner(row), row["id"])
 
     def _value(self, pool: Row) -> str:
-        """The record's value. Without a pool of ours it differs from every wanted value, so the plan repairs the pool."""
+        """Return the record's value. Without a pool of ours it differs from every wanted value, so the plan repairs the pool."""
         origins = sorted(f"{origin['name']}={origin['address']}" for origin in pool.get("origins") or ())
         monitor = self._monitors.get(pool.get("monitor") or "")
         return " ".join([*origins, *([MONITOR + _check(monitor)] if monitor else [])])
@@ -170,7 +170,7 @@ def _ours(rows: dict[str, Row], about: str) -> Optional[Row]:
 
 
 def _parts(value: str) -> tuple[list[tuple[str, str]], str]:
-    """A record's value as ([(origin, address)], check)."""
+    """Return a record's value as ([(origin, address)], check)."""
     words = value.split()
     check = next((word[len(MONITOR) :] for word in words if word.startswith(MONITOR)), "tcp:443")
     pairs = [word.partition("=") for word in words if not word.startswith(MONITOR)]
@@ -188,7 +188,7 @@ def _monitor(check: str, name: str) -> Row:
 
 
 def _check(monitor: Row) -> str:
-    """The check in the keyword's notation, as long as the monitor still does that."""
+    """Return the check in the keyword's notation, as long as the monitor still does that."""
     *_, name, written = ["", "", *str(monitor.get("description") or "").split()]
     if ":" in written and all(monitor.get(field) == value for field, value in _monitor(written, name).items()):
         return written
@@ -200,11 +200,11 @@ def _check(monitor: Row) -> str:
 
 
 def _pool_name(about: str) -> str:
-    """A name of letters, digits and dashes, unique in the account."""
+    """Return a name of letters, digits and dashes, unique in the account."""
     return "osvc-ha-" + hashlib.sha256(about.encode()).hexdigest()[:24]
 
 
 def _required(kind: str, fields: Row) -> Row:
-    """The arguments that the SDK's functions require."""
+    """Return the arguments that the SDK's functions require."""
     names = {"monitors": (), "pools": ("name", "origins"), "load_balancers": ("name", "default_pools", "fallback_pool")}[kind]
     return {name: fields[name] for name in names}

@@ -170,7 +170,7 @@ class Batches:
 
 
 def _fitting(groups: list[list[Change]], limit: int) -> int:
-    """How many groups fit into one batch; at least one."""
+    """Return how many groups fit into one batch; at least one."""
     size = 0
     for place, group in enumerate(groups):
         size += len(group)

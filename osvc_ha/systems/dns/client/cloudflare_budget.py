@@ -57,7 +57,7 @@ class Budget:
             self._write(slots, closed)
 
     def left(self) -> int:
-        """How many calls may be made now."""
+        """Return how many calls may be made now."""
         now = self.host.now()
         slots, closed = self._read(now)
         return 0 if now < closed else max(0, self.most - sum(slots.values()))
@@ -69,7 +69,7 @@ class Budget:
             self._write(slots, max(closed, when))
 
     def _read(self, now: float) -> tuple[dict[int, int], float]:
-        """The slots that count, and the time until which calls are blocked. A broken file counts as empty."""
+        """Return the slots that count, and the time until which calls are blocked. A broken file counts as empty."""
         kept = _parsed(self.host.read(self.path, lossy=True))
         if kept is None:
             return {}, 0.0
@@ -92,7 +92,7 @@ def _parsed(text: Optional[str]) -> Optional[tuple[dict[int, int], float]]:
 
 
 def _until_one_is_free(slots: dict[int, int], most: int, now: float) -> float:
-    """Seconds until enough slots have left the window."""
+    """Return the seconds until enough slots have left the window."""
     over = sum(slots.values()) - most + 1
     for slot in sorted(slots):
         over -= slots[slot]

@@ -90,7 +90,7 @@ class Refusal(HaError):
         return VALIDATION in self.codes or any(81000 <= code < 82000 for code in self.codes)
 
     def most(self, size: int) -> Optional[int]:
-        """The maximum size of a batch, if the text of a refused batch of ``size`` changes names it."""
+        """Return the maximum size of a batch, if the text of a refused batch of ``size`` changes names it."""
         if self.about_a_record or not (TOO_MANY.search(self.said) and OF_A_BATCH.search(self.said)):
             return None
         numbers = [int(number.replace(",", "")) for number in re.findall(r"\d[\d,]*", self.said)]
@@ -149,7 +149,10 @@ class Calls:
         self._token = ""
 
     def get(self, what: str, right: str, ask: Ask) -> Any:
-        """The parsed answer of a call that changes nothing. Repeated after 429, 5xx, or no answer. right: the permission it needs."""
+        """Return the parsed answer of a call that changes nothing.
+
+        Repeated after 429, 5xx, or no answer. right: the permission it needs.
+        """
         return self._tried(what, right, ask, (Throttled, NoAnswer))
 
     def send(self, what: str, right: str, ask: Ask) -> Any:
@@ -202,7 +205,7 @@ class Calls:
             raise NoAnswer(f"{what}: {self.config.api_url} did not answer with JSON: {error}") from None
 
     def _judged(self, what: str, error: Any) -> HaError:
-        """A failed call as one of our errors."""
+        """Return a failed call as one of our errors."""
         refusal = Refusal.of(what, error.status_code, error.body, error.response.headers.get("cf-ray", ""))
         if error.status_code == 429:
             wait = _seconds(error.response.headers.get("retry-after"))
@@ -213,7 +216,7 @@ class Calls:
         return refusal
 
     def _verified(self) -> Optional[str]:
-        """The token's state at Cloudflare: active, disabled or expired. None when it is unknown there, or the question fails."""
+        """Return the token's state at Cloudflare: active, disabled or expired. None when it is unknown there, or the question fails."""
         try:
             reported = self._once("verifying the token", lambda client: client.user.tokens.with_streaming_response.verify())
             return str(reported["result"]["status"])
@@ -221,7 +224,7 @@ class Calls:
             return None
 
     def _ready(self, token: str) -> Any:
-        """The SDK's client. The token is read before each call, so a replaced token works without a restart."""
+        """Return the SDK's client. The token is read before each call, so a replaced token works without a restart."""
         import cloudflare
 
         if self._client is None or token != self._token:
@@ -253,14 +256,14 @@ class Calls:
 
 @functools.lru_cache(maxsize=1)
 def _trusted() -> Any:
-    """The trusted certificates, read once: that takes 20 ms and more, as long as the rest of a look."""
+    """Return the trusted certificates, read once: that takes 20 ms and more, as long as the rest of a look."""
     import httpx
 
     return as_servers_verify(httpx.create_ssl_context())
 
 
 def _read(response: Any, give_up: float) -> bytes:
-    """The whole body before the deadline. The SDK's own time-out starts anew with each piece."""
+    """Return the whole body before the deadline. The SDK's own time-out starts anew with each piece."""
     pieces = []
     for piece in response.iter_bytes():
         pieces.append(piece)
@@ -275,7 +278,7 @@ def _pause(tried: int) -> float:
 
 
 def _seconds(header: Optional[str]) -> float:
-    """The Retry-After header in seconds: ten minutes at most, one second without a header, one minute for an invalid one."""
+    """Return the Retry-After header in seconds: ten minutes at most, one second without a header, one minute for an invalid one."""
     if header is None:
         return 1.0
     try:

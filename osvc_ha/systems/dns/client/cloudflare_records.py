@@ -23,20 +23,20 @@ PROXIABLE = frozenset({"A", "AAAA", "CNAME"})
 
 
 def mark_of(cluster: str) -> str:
-    """The comment on a cluster's records. It has a hash in place of an id that is too long."""
+    """Return the comment on a cluster's records. It has a hash in place of an id that is too long."""
     found = MARK + "".join("-" if letter.isspace() else letter for letter in cluster)
     return found if len(found) <= LONGEST_COMMENT else MARK + hashlib.sha256(cluster.encode()).hexdigest()
 
 
 def owner_of(comment: Any, mark: str) -> Owner:
-    """The owner of a record with this comment."""
+    """Return the owner of a record with this comment."""
     if not comment or not comment.startswith(MARK):
         return FOREIGN
     return OURS if comment.partition(" ")[0] == mark else Owner.OTHER
 
 
 def record_of(row: Mapping[str, Any], mark: str) -> Record:
-    """A record from the API."""
+    """Return a record from the API."""
     type_ = row["type"]
     # The API validates what it stores, and an IPv4 address has only one spelling.
     value = row["content"] if type_ == "A" else _value(type_, row)
@@ -96,7 +96,7 @@ def _value(type_: str, row: Mapping[str, Any]) -> str:
 
 
 def body(record: Record) -> dict[str, Any]:
-    """A record's fields for the API. The comment is not among them, so an update leaves it unchanged."""
+    """Return a record's fields for the API. The comment is not among them, so an update leaves it unchanged."""
     made: dict[str, Any] = {"name": record.name, "type": record.type, "ttl": AUTOMATIC if record.proxied else record.ttl}
     if record.type == "SRV":
         priority, weight, port, target = record.value.split()
@@ -115,7 +115,7 @@ def ident_of(change: Change) -> str:
 
 
 def batch_of(changes: Iterable[Change], mark: str) -> dict[str, list[dict[str, Any]]]:
-    """The body of one batch. The API executes deletes, then patches, then posts."""
+    """Return the body of one batch. The API executes deletes, then patches, then posts."""
     made: dict[str, list[dict[str, Any]]] = {}
     for change in changes:
         if change.do is Do.DELETE:
@@ -128,7 +128,7 @@ def batch_of(changes: Iterable[Change], mark: str) -> dict[str, list[dict[str, A
 
 
 def still_to_do(changes: Iterable[Change], ours: Iterable[Record]) -> list[Change]:
-    """The changes that are still missing after a call without an answer."""
+    """Return the changes that are still missing after a call without an answer."""
     there = list(ours)
     alike = set(there)
     by_ident = {record.ident: record for record in there}

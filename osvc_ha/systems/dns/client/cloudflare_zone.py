@@ -55,7 +55,7 @@ class ZoneMemory:
         self._zone: Optional[Zone] = self._kept()
 
     def zone(self) -> Zone:
-        """The zone, looked up by name if it is not known. ObserveError when the token sees no zone of this name."""
+        """Return the zone, looked up by name if it is not known. ObserveError when the token sees no zone of this name."""
         known = self._zone
         if known is None:
             known = self._found()

@@ -25,7 +25,7 @@ class Provider(Protocol):
     """
 
     def listing(self, wanted: Wanted = nothing) -> Listing:
-        """The whole zone. ObserveError contains the question, the answer, and what to do."""
+        """Return the whole zone. ObserveError contains the question, the answer, and what to do."""
 
     def write(self, changes: Sequence[Change]) -> None:
         """Write all changes: in one transaction if the provider has them, else creations before deletions of the same name.

@@ -54,7 +54,7 @@ class Zone:
     reported: Dict[Key, Listed] = field(default_factory=dict)
 
     def values(self, key: Key) -> Tuple[str, ...]:
-        """The values of an RRset in the server's spelling; none if it does not exist."""
+        """Return the values of an RRset in the server's spelling; none if it does not exist."""
         return tuple(sorted(self.rrsets.get(key, ())))
 
     def canonical(self, key: Key) -> Dict[str, int]:
@@ -62,20 +62,20 @@ class Zone:
         return {_canonical(key[1], value): ttl for value, ttl in self.rrsets.get(key, {}).items()}
 
     def owner(self, key: Key, cluster_id: str) -> Optional[Owner]:
-        """The owner in the RRset's mark, even if the RRset itself is gone; None without a mark."""
+        """Return the owner in the RRset's mark, even if the RRset itself is gone; None without a mark."""
         texts = self.values(self.mark_of(key))
         return owner_of(map(txt_text, texts), cluster_id) if texts else None
 
     def mark_of(self, key: Key) -> Key:
-        """The RRset that marks this one."""
+        """Return the RRset that marks this one."""
         return registry_name(*key, self.name), "TXT"
 
     def types_at(self, name: str) -> Tuple[str, ...]:
-        """The record types at a name, sorted."""
+        """Return the record types at a name, sorted."""
         return tuple(sorted(type for at, type in self.rrsets if at == name))
 
     def listing(self, cluster_id: str) -> Listing:
-        """Every record, by owner."""
+        """Return every record, by owner."""
         ours: List[Record] = []
         others: List[Record] = []
         for key in sorted(self.rrsets):
@@ -103,7 +103,7 @@ class Zone:
             yield f"{key[1]} {key[0]} was deleted, but its mark {mark} TXT still exists; the next write deletes it"
 
     def transferred(self, lines: List[Line]) -> Zone:
-        """The zone after a transfer: a whole one (AXFR), changes (IXFR, RFC 1995 4), or nothing because the zone is unchanged."""
+        """Return the zone after a transfer: a whole one (AXFR), changes (IXFR, RFC 1995 4), or nothing because the zone is unchanged."""
         newest = serial_of(lines[0])
         if len(lines) == 1:
             return self
@@ -133,7 +133,7 @@ class Zone:
 
 
 def serial_of(line: Line) -> int:
-    """The serial in an SOA."""
+    """Return the serial in an SOA."""
     return int(line.value.split()[2])
 
 
@@ -143,7 +143,7 @@ def is_incremental(lines: List[Line]) -> bool:
 
 
 def lines_of(message: dns.message.Message) -> Iterator[Line]:
-    """The answer section, record by record; names absolute, lower case, without the last dot."""
+    """Yield the answer section, record by record; names absolute, lower case, without the last dot."""
     import dns.rdatatype
 
     for rrset in message.answer:
@@ -153,7 +153,7 @@ def lines_of(message: dns.message.Message) -> Iterator[Line]:
 
 
 def of_answers(zone: str, answered: Mapping[Key, Iterable[Line]]) -> Dict[Key, Dict[str, int]]:
-    """The RRsets in the answers to single questions."""
+    """Return the RRsets in the answers to single questions."""
     made = Zone(zone)
     for lines in answered.values():
         for line in lines:

@@ -57,7 +57,7 @@ class Rfc2136:
         self._current = False
 
     def listing(self, wanted: Wanted = nothing) -> Listing:
-        """The whole zone with the owners of its records. ObserveError contains the server's message and what to do."""
+        """Return the whole zone with the owners of its records. ObserveError contains the server's message and what to do."""
         self._current = False
         self._wanted = wanted
         self._look()
@@ -106,7 +106,7 @@ class Rfc2136:
         return [*refused, *(f"{', '.join(names_of(left))}: {words}" for words, left in denials.items())]
 
     def _left(self, edits: Iterable[Edit], zone: Zone, refused: List[str]) -> List[Edit]:
-        """The edits that were not done and can be repeated unchanged."""
+        """Return the edits that were not done and can be repeated unchanged."""
         todo = [edit for edit in edits if not edit.orphaned and not edit.done(zone, self._cluster_id)]
         refused += [somebody_wrote(edit, zone) for edit in todo if not edit.untouched(zone)]
         return [edit for edit in todo if edit.untouched(zone)]

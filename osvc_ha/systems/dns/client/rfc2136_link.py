@@ -135,13 +135,13 @@ class Answered(ObserveError):
 
 
 def refusal(code: str, where: str, do: str, key: str) -> Answered:
-    """The error for an rcode. where: the server. do: the request in words, as in "transfer example.com"."""
+    """Return the error for an rcode. where: the server. do: the request in words, as in "transfer example.com"."""
     way = WAYS_OUT.get(code, MEANWHILE if code in PREREQUISITES else "answered {code} when asked to {do}: see the server's log")
     return Answered(code, f"{where} {way.format(do=do, key=key, code=code)} [{code}]")
 
 
 def bad_clock(where: str, key: str, ours: float, theirs: Optional[float], fudge: int) -> Answered:
-    """The error for clocks that differ too much."""
+    """Return the error for clocks that differ too much."""
     apart = "an unknown time" if theirs is None else f"{abs(ours - theirs):.0f} s"
     there = "unknown" if theirs is None else _clock(theirs)
     return Answered("BADTIME", f"{where} {BAD_CLOCK.format(key=key, apart=apart, fudge=fudge, ours=_clock(ours), theirs=there)} [BADTIME]")
@@ -326,7 +326,7 @@ class Wire:
 
 
 def _addresses(server: Server, seconds: float) -> List[Tuple[socket.AddressFamily, Tuple[object, ...]]]:
-    """All addresses of a host name in the resolver's order. Looked up in a thread, because getaddrinfo has no time-out."""
+    """Return all addresses of a host name in the resolver's order. Looked up in a thread, because getaddrinfo has no time-out."""
     found: List[Tuple[socket.AddressFamily, Tuple[object, ...]]] = []
 
     def look_up() -> None:

@@ -58,7 +58,7 @@ class Edit:
 
 
 def edits_of(changes: Iterable[Change], zone: Zone, cluster_id: str) -> Tuple[List[Edit], List[str]]:
-    """The edits, deletions last, and a sentence for each record that must not be changed."""
+    """Return the edits, deletions last, and a sentence for each record that must not be changed."""
     grouped: Dict[Key, List[Change]] = {}
     edited: Dict[str, Set[str]] = {}
     for change in changes:
@@ -101,14 +101,14 @@ def _edit(key: Key, group: Sequence[Change], zone: Zone) -> Edit:
 
 
 def somebody_wrote(edit: Edit, zone: Zone) -> str:
-    """The message for an edit whose RRset has changed in the meantime."""
+    """Return the message for an edit whose RRset has changed in the meantime."""
     now, was = ", ".join(zone.values(edit.key)) or "deleted", ", ".join(edit.before) or "missing"
     whose = "" if zone.values(edit.mark_key) == edit.marks else f"; its mark is {', '.join(zone.values(edit.mark_key)) or 'deleted'}"
     return f"{edit.key[1]} {edit.key[0]} was changed by somebody else: it was {was}, now it is {now}{whose}; the next run plans again"
 
 
 def _refusal(key: Key, group: Sequence[Change], zone: Zone, cluster_id: str, edited: Set[str]) -> str:
-    """Why this RRset must not be changed; "" when it may be."""
+    """Return why this RRset must not be changed; "" when it may be."""
     name, type = key
     owner, there = zone.owner(key, cluster_id), ", ".join(zone.canonical(key))
     if name != zone.name and not name.endswith(f".{zone.name}"):
@@ -133,7 +133,7 @@ def _refusal(key: Key, group: Sequence[Change], zone: Zone, cluster_id: str, edi
 
 
 def names_of(edits: Iterable[Edit]) -> Tuple[str, ...]:
-    """The records as messages name them."""
+    """Return the records as messages name them."""
     return tuple(f"{edit.key[1]} {edit.key[0]}" for edit in edits)
 
 
@@ -161,7 +161,7 @@ def messages(groups: Sequence[List[Edit]], zone: str, cluster_id: str) -> Iterat
 
 
 def _size(edit: Edit, zone: str) -> int:
-    """The maximum size in bytes. Only the zone's name is sure to be compressed: a pointer reaches only 16 KiB (RFC 1035 4.1.4)."""
+    """Return the maximum size in bytes. Only the zone's name is sure to be compressed: a pointer reaches only 16 KiB (RFC 1035 4.1.4)."""
     sets = ((edit.key, edit.before, edit.after), (edit.mark_key, edit.marks, (MARK_BYTES,) if edit.marked else ()))
     total = len(edit.key[0]) - len(zone) + FRAME
     for (name, _), before, after in sets:

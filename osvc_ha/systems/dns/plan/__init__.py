@@ -44,7 +44,7 @@ from .start import await_majority, hand_over, take_over, writer_of
 
 
 def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
-    """Warnings for the operator. A node that does not write has none."""
+    """Return warnings for the operator. A node that does not write has none."""
     if desired.aside and actual.holds:
         return (desired.aside,)
     if actual.listing is None:
@@ -53,7 +53,7 @@ def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
 
 
 def facts(actual: Actual, desired: Desired) -> Facts:
-    """Where the zone is, and how many of its records belong to this cluster."""
+    """Return where the zone is, and how many of its records belong to this cluster."""
     if actual.listing is None:
         return ()
     config, listing = desired.config, actual.listing
@@ -141,7 +141,7 @@ __all__ = ["Outlook", "desired", "facts", "guard", "keys_wanted", "notes", "outl
 
 
 def plan(actual: Actual, desired: Desired) -> Plan:
-    """The steps of a verb. START and FOLLOW change the zone."""
+    """Return the steps of a verb. START and FOLLOW change the zone."""
     config, verb = desired.config, desired.verb
     if verb is Verb.PROVISION:
         return ()
@@ -163,5 +163,5 @@ def plan(actual: Actual, desired: Desired) -> Plan:
 
 
 def guard(actual: Actual, desired: Desired, plan: Plan) -> None:
-    """UnsafePlan for a dangerous plan; __init__.py has the rules."""
+    """Raise UnsafePlan for a dangerous plan; __init__.py has the rules."""
     guard_changes(actual, desired, plan, lambda: dict(outlook(actual, desired).entries))

@@ -27,7 +27,7 @@ Address = Union[IPv4Address, IPv6Address]
 
 
 def publics_of(cluster: Cluster, allow_private: bool) -> dict[str, Publics]:
-    """Node -> its public addresses. ``ask`` is set where this machine's own interfaces have to be read later."""
+    """Map each node to its public addresses. ``ask`` is set where this machine's own interfaces have to be read later."""
     return {name: _publics(cluster, name, allow_private) for name in cluster.nodes}
 
 
@@ -43,12 +43,12 @@ def _publics(cluster: Cluster, name: str, allow_private: bool) -> Publics:
 
 
 def unknown(node: str) -> str:
-    """The note for a node without a known public address."""
+    """Return the note for a node without a known public address."""
     return f"node {node}: no public address known; run there: om node set --kw labels.{LABEL}=<address>"
 
 
 def _labelled(label: str, allow_private: bool) -> Tuple[Tuple[str, ...], str]:
-    """The first address of each family in a label, and what is wrong with the rest."""
+    """Return the first address of each family in a label, and what is wrong with the rest."""
     words = label.replace(",", " ").split()
     odd = [word for word in words if refusal(word, allow_private)]
     found = publishable(words, allow_private)
@@ -60,7 +60,7 @@ def _labelled(label: str, allow_private: bool) -> Tuple[Tuple[str, ...], str]:
 
 
 def refusal(word: str, allow_private: bool) -> str:
-    """Why an address is not published; "" when it is allowed."""
+    """Return why an address is not published; "" when it is allowed."""
     address = _parsed(word)
     if address is None:
         return f"{shown(word)} is not an IP address; give an IPv4 address, an IPv6 address, or both separated by a comma"
@@ -72,7 +72,7 @@ def refusal(word: str, allow_private: bool) -> str:
 
 
 def publishable(words: Iterable[str], allow_private: bool) -> Tuple[str, ...]:
-    """The first usable IPv4 and the first usable IPv6, in that order."""
+    """Return the first usable IPv4 and the first usable IPv6, in that order."""
     found: List[Address] = []
     for word in words:
         address = _parsed(word)
@@ -82,7 +82,7 @@ def publishable(words: Iterable[str], allow_private: bool) -> Tuple[str, ...]:
 
 
 def type_of(address: str) -> str:
-    """A or AAAA."""
+    """Return a or AAAA."""
     return "AAAA" if ":" in address else "A"
 
 

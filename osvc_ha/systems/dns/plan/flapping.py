@@ -19,7 +19,7 @@ Memory = Mapping[str, Turn]
 
 
 def turned(actual: Actual, desired: Desired) -> Memory:
-    """The memory after this look; the same object when nothing changed."""
+    """Return the memory after this look; the same object when nothing changed."""
     seen = {NODE + name: alive for name, alive in desired.alive.items()}
     seen.update({INGRESS + name: name in desired.ingress for name in desired.ingress_scope})
     fresh = {key: Turn(well, actual.now) for key, well in seen.items() if _is_news(actual.memory.get(key), well)}
@@ -52,7 +52,7 @@ def is_settled(memory: Memory, node: str, now: float, settle: float) -> bool:
 
 
 def remember(before: Memory, after: Memory) -> Tuple[Step, ...]:
-    """The step that stores the memory; () when nothing changed."""
+    """Return the step that stores the memory; () when nothing changed."""
     if before is after:
         return ()
     news = sorted(key for key, turn in after.items() if before.get(key) != turn)
@@ -68,12 +68,12 @@ def _words(key: str, well: bool) -> str:
 
 
 def render(memory: Memory) -> str:
-    """The memory as the text of its file."""
+    """Return the memory as the text of its file."""
     return json.dumps({key: [turn.well, turn.since] for key, turn in sorted(memory.items())})
 
 
 def parse(text: str) -> Memory:
-    """The memory from the text of its file. A broken file counts as empty, which costs a grace period and no record."""
+    """Return the memory from the text of its file. A broken file counts as empty, which costs a grace period and no record."""
     try:
         found = json.loads(text or "{}")
         return {str(key): Turn(bool(well), float(since)) for key, (well, since) in found.items()}

@@ -59,7 +59,7 @@ def _allowed(draft: Draft, entry: Entry) -> Entry:
 
 
 def _blocking(draft: Draft, record: Record, held: Tuple[Record, ...]) -> Optional[Record]:
-    """A foreign record that may not stand beside this one, or whose RRset this one would take over."""
+    """Return a foreign record that may not stand beside this one, or whose RRset this one would take over."""
     for other in draft.others.get(record.name, ()):
         alone = "CNAME" in (other.type, record.type)
         taken = other.type == record.type and all(candidate.type != record.type for candidate in held)
@@ -70,7 +70,7 @@ def _blocking(draft: Draft, record: Record, held: Tuple[Record, ...]) -> Optiona
 
 
 def _cut_off(draft: Draft, name: str) -> Optional[Record]:
-    """A delegation (NS) at or above the name, or a DNAME above it: resolvers would not see a record written there."""
+    """Return a delegation (NS) at or above the name, or a DNAME above it: resolvers would not see a record written there."""
     zone, level = draft.desired.config.zone, name
     while level != zone and "." in level:
         for other in draft.others.get(level, ()):
@@ -81,14 +81,14 @@ def _cut_off(draft: Draft, name: str) -> Optional[Record]:
 
 
 def _own_alias(draft: Draft, entry: Entry) -> Optional[Record]:
-    """A CNAME of this cluster that no wanted address replaces: no other record may stand beside it."""
+    """Return a CNAME of this cluster that no wanted address replaces: no other record may stand beside it."""
     if entry.family == ADDRESS or _addresses_wanted(draft, entry.name):
         return None
     return next((record for record in draft.held((entry.name, ADDRESS)) if record.type == "CNAME"), None)
 
 
 def _addresses_wanted(draft: Draft, name: str) -> int:
-    """The number of addresses wanted for a name."""
+    """Return the number of addresses wanted for a name."""
     found = draft.entries.get((name, ADDRESS))
     return len(found.records) if found is not None else 0
 
@@ -163,7 +163,7 @@ def _place(reasoned: Reasoned) -> Tuple[int, int, str, bool, str, str]:
 
 
 def _changes(draft: Draft) -> Tuple[Reasoned, ...]:
-    """Every change with its reason. ``policy`` decides whether names that are no longer requested are deleted."""
+    """Return every change with its reason. ``policy`` decides whether names that are no longer requested are deleted."""
     lists = _Lists()
     for key in sorted(draft.entries):
         _compare(draft, draft.entries[key], list(draft.held(key)), lists)
@@ -223,7 +223,7 @@ def _but_the_last(draft: Draft, entry: Entry, held: List[Record], gone: List[Rea
 
 
 def normal(record: Record) -> Record:
-    """The form in which records are compared: a proxied record has no TTL of its own (kubernetes-sigs/external-dns#1463)."""
+    """Return the form in which records are compared: a proxied record has no TTL of its own (kubernetes-sigs/external-dns#1463)."""
     return replace(record, ttl=AUTOMATIC) if record.proxied else record
 
 

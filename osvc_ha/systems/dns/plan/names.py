@@ -56,7 +56,7 @@ def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
 
 
 def _ingress(config: Config, cluster: Cluster, problems: List[str]) -> Tuple[Tuple[str, ...], Tuple[str, ...]]:
-    """The ingress nodes that take clients, and all nodes that could."""
+    """Return the ingress nodes that take clients, and all nodes that could."""
     if not config.ingress:
         return (), ()
     owner = cluster.objects.get(config.ingress)
@@ -72,13 +72,13 @@ def _ingress(config: Config, cluster: Cluster, problems: List[str]) -> Tuple[Tup
 
 
 def _serving(owner: Object, cluster: Cluster) -> Tuple[str, ...]:
-    """The nodes that are heard and where the service is up and not about to stop."""
+    """Return the nodes that are heard and where the service is up and not about to stop."""
     alive = cluster.alive()
     return tuple(node for node in owner.placed() if node in alive and not owner.instances[node].leaving)
 
 
 def _mute(config: Config, cluster: Cluster) -> Dict[str, str]:
-    """Seed list service -> why this node cannot know its members. Their file is written only where the service's follower runs."""
+    """Map seed list service to why this node cannot know its members. Their file is written only where the service's follower runs."""
     found = {}
     for path in (seed.service for seed in config.mongo if seed.service):
         if path not in cluster.objects:
@@ -151,7 +151,7 @@ def _services(config: Config, cluster: Cluster, asked: Tuple[Asked, ...], proble
 
 
 def _without_doubles(wants: List[Want], problems: List[str]) -> List[Want]:
-    """One want per name. Nodes have precedence over global names, and these over services, which are sorted by path."""
+    """Return one want per name. Nodes have precedence over global names, and these over services, which are sorted by path."""
     found: Dict[str, Want] = {}
     for want in wants:
         first = found.setdefault(want.name, want)
@@ -189,7 +189,7 @@ def _listed(ports: Iterable[int]) -> str:
 
 
 def _tcp_names(config: Config, cluster: Cluster) -> Dict[str, str]:
-    """Names that clients reach by a protocol other than HTTP -> the service that speaks it."""
+    """Map names that clients reach by a protocol other than HTTP to the service that speaks it."""
     tcp = tcp_services(cluster)
     said = [(cluster.objects[path].name, path) for path in sorted(tcp)]
     said += [(request.name, request.path) for request in names_asked(cluster)[0] if request.path in tcp]

@@ -57,18 +57,18 @@ class Draft:
         self.entries.setdefault((entry.name, entry.family), entry)
 
     def ttl(self, seconds: int) -> int:
-        """The TTL, raised to the zone's minimum."""
+        """Return the TTL, raised to the zone's minimum."""
         if seconds == AUTOMATIC or seconds >= self.listing.lowest_ttl:
             return seconds
         self.note(f"TTL {seconds} s is below the zone's minimum; {self.listing.lowest_ttl} s is used")
         return self.listing.lowest_ttl
 
     def held(self, key: Key) -> Tuple[Record, ...]:
-        """The records of this cluster under a key."""
+        """Return the records of this cluster under a key."""
         return tuple(self.ours.get(key, ()))
 
     def addresses(self, node: str) -> Optional[Tuple[str, ...]]:
-        """A node's public addresses; None when they are unknown.
+        """Return a node's public addresses; None when they are unknown.
 
         The fallback is the node's own DNS record, which was right when it was written.
         """
@@ -137,7 +137,7 @@ def _of_nodes(draft: Draft, want: Want, entry: Entry, nodes: Reasons) -> Entry:
 
 
 def _ingress(draft: Draft, want: Want) -> Tuple[str, ...]:
-    """The ingress nodes for this name.
+    """Return the ingress nodes for this name.
 
     A node that has just returned waits, unless its address is still published or no other node is left.
     """
@@ -189,7 +189,7 @@ def _balancer(draft: Draft, want: Want, found: List[Tuple[str, str, str]]) -> Tu
 
 
 def effective(draft: Draft, key: Key) -> Tuple[Record, ...]:
-    """The records that will exist under a key after the change, as far as this cluster writes them."""
+    """Return the records that will exist under a key after the change, as far as this cluster writes them."""
     entry = draft.entries.get(key)
     if entry is None or entry.withdrawn:
         return ()
@@ -232,7 +232,7 @@ def _is_bare(draft: Draft, name: str) -> bool:
 
 
 def _covering(draft: Draft, level: str, existing: set[str]) -> Optional[Key]:
-    """The wildcard that would answer for the name: the one at its nearest existing parent."""
+    """Return the wildcard that would answer for the name: the one at its nearest existing parent."""
     for above in _above(draft, level):
         if (f"*.{above}", ADDRESS) in draft.entries:
             return f"*.{above}", ADDRESS
@@ -303,7 +303,7 @@ def _fill(draft: Draft, seed: Seedlist) -> None:
 
 
 def _mute(draft: Draft, seed: Seedlist) -> str:
-    """Why the members are unknown, as a clause; "" when they are known."""
+    """Return why the members are unknown, as a clause; "" when they are known."""
     if not seed.service:
         return ""
     reported = draft.actual.reported.get(seed.service)
@@ -312,7 +312,7 @@ def _mute(draft: Draft, seed: Seedlist) -> str:
 
 
 def _refusal(draft: Draft, host: str, member: str) -> Tuple[str, bool]:
-    """Why clients would reject this member ("" when they accept it), and whether that may be temporary."""
+    """Return why clients would reject this member ("" when they accept it), and whether that may be temporary."""
     parent = parent_of(host)
     try:
         target = absolute(member, draft.desired.config.domain)

@@ -30,7 +30,7 @@ def hand_over(actual: Actual, desired: Desired) -> Plan:
 
 
 def await_majority(desired: Desired, changes: int) -> Plan:
-    """What START does in place of changes to the zone while the cluster has no majority."""
+    """Return what START does in place of changes to the zone while the cluster has no majority."""
     count = f"{changes} DNS change{'s' if changes > 1 else ''}"
     why = f"no majority: only {desired.present} of {desired.total} nodes are heard; {count} will be made when a majority is back"
     return (Step("await-majority", desired.config.domain, why, theirs=True),)

@@ -129,7 +129,7 @@ class Actual:
 
 
 def to_step(change: Change, why: str, cluster: str = "", written: str = "") -> Step:
-    """A change as a step. ``change_of`` turns it back.
+    """Return a change as a step. ``change_of`` turns it back.
 
     cluster: the id of the records' owner. written: this node's write counter when the zone was read.
     """
@@ -142,13 +142,13 @@ def to_step(change: Change, why: str, cluster: str = "", written: str = "") -> S
 
 
 def change_of(step: Step) -> Change:
-    """The change in a step. ValueError when the step has none."""
+    """Return the change in a step. ValueError when the step has none."""
     reported = json.loads(step.payload)
     return Change(Do(step.do), _unpacked(reported["record"]), reported["before"] and _unpacked(reported["before"]))
 
 
 def origin_of(step: Step) -> Tuple[str, str]:
-    """The cluster id and the write counter in a step."""
+    """Return the cluster id and the write counter in a step."""
     reported = json.loads(step.payload)
     return str(reported["cluster"]), str(reported["written"])
 

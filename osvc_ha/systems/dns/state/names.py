@@ -70,7 +70,7 @@ def is_below(name: str, domain: str) -> bool:
 
 
 def parents(name: str, domain: str) -> Iterator[str]:
-    """The names above it up to and including the domain, nearest first. None for a name outside the domain."""
+    """Yield the names above it up to and including the domain, nearest first. None for a name outside the domain."""
     while name != domain and is_below(name, domain):
         name = name.partition(".")[2]
         yield name
@@ -92,7 +92,7 @@ _ESCAPE = re.compile(r"\\(\d{3}|.)")
 
 
 def canonical(type_: str, value: str) -> str:
-    """The value in its one form. ConfigError for an invalid address or SRV; values of other types are only stripped."""
+    """Return the value in its one form. ConfigError for an invalid address or SRV; values of other types are only stripped."""
     text = value.strip()
     try:
         if type_ == "A":
@@ -123,7 +123,7 @@ def _srv(text: str) -> str:
 
 
 def txt_text(value: str) -> str:
-    """The text of a TXT value: its strings joined. A value without quotes is the text itself."""
+    """Return the text of a TXT value: its strings joined. A value without quotes is the text itself."""
     text = value.strip()
     if not text.startswith('"'):
         return text
@@ -135,7 +135,7 @@ def _plain(text: str) -> str:
 
 
 def txt(text: str) -> str:
-    """A text as a TXT value: quoted strings of at most 255 characters."""
+    """Return a text as a TXT value: quoted strings of at most 255 characters."""
     pieces: List[str] = [text[at : at + LONGEST_STRING] for at in range(0, len(text), LONGEST_STRING)] or [""]
     return " ".join('"' + piece.replace("\\", "\\\\").replace('"', '\\"') + '"' for piece in pieces)
 

@@ -25,19 +25,19 @@ Key = Tuple[str, str]
 
 
 def mark(cluster_id: str) -> str:
-    """The text of the TXT that marks this cluster's RRsets."""
+    """Return the text of the TXT that marks this cluster's RRsets."""
     return f"{MARK}{cluster_id}"
 
 
 def registry_name(name: str, type: str, zone: str) -> str:
-    """The name of the TXT that marks the RRset ``name type``."""
+    """Return the name of the TXT that marks the RRset ``name type``."""
     inside = name[: -len(zone)].rstrip(".") if name != zone else ""
     labels = [type.lower(), *(_hidden(label) for label in inside.split(".") if label), SUBTREE, zone]
     return ".".join(labels)
 
 
 def registered(name: str, type: str, zone: str) -> Optional[Key]:
-    """The (name, type) that a registry entry marks; None for any other RRset."""
+    """Return the (name, type) that a registry entry marks; None for any other RRset."""
     inside = name[: -len(f".{SUBTREE}.{zone}")]
     if type != "TXT" or not in_registry(name, zone) or not inside:
         return None
@@ -51,7 +51,7 @@ def in_registry(name: str, zone: str) -> bool:
 
 
 def owner_of(texts: Iterable[str], cluster_id: str) -> Owner:
-    """The owner from a mark's TXT values (without quotes). Two different marks are never ours."""
+    """Return the owner from a mark's TXT values (without quotes). Two different marks are never ours."""
     found = set(texts)
     if found == {mark(cluster_id)}:
         return Owner.OURS

@@ -99,7 +99,7 @@ class Desired:
 
 
 def family(type_: str) -> str:
-    """The family of a record type. Types that answer a question for an address replace each other, so they are one family."""
+    """Return the family of a record type. Types that answer a question for an address replace each other, so they are one family."""
     return "address" if type_ in ("A", "AAAA", "CNAME", LOAD_BALANCER) else type_
 
 

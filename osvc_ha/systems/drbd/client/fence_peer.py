@@ -120,7 +120,7 @@ class Inquiry:
             self._host.sleep(EVERY)
 
     def patience(self) -> Optional[float]:
-        """The seconds of this run; None when earlier runs for the same promotion have used them.
+        """Return the seconds of this run; None when earlier runs for the same promotion have used them.
 
         The runs for a promotion share one deadline, so that the first can wait for a slow witness. Equal shares would each be too short.
         """
@@ -134,7 +134,7 @@ class Inquiry:
         return left if left > EVERY else None
 
     def _promotion(self) -> int:
-        """The pid of the `drbdsetup primary` that waits for this resource, or 0."""
+        """Return the pid of the `drbdsetup primary` that waits for this resource, or 0."""
         found = processes.search(lambda process: process.argv[1:2] == ("primary",), self._host, SETUP)
         minors = set(self._drbd("sh-minor").split()) if found else set()
         return next((process.pid for process in found if minors.intersection(process.argv[2:3])), 0)
@@ -183,7 +183,7 @@ class Inquiry:
             self._fenced.add(self._case.peer, self._local, self._lineage)
 
     def _disk(self) -> str:
-        """The worst state of several volumes; "" when it is unknown."""
+        """Return the worst state of several volumes; "" when it is unknown."""
         found = {line.partition("/")[0] for line in self._drbd("dstate").split()}
         return next(iter(sorted(found - {"UpToDate"})), "UpToDate" if found else "")
 
@@ -259,7 +259,7 @@ def parse_state(text: str) -> State:
 
 
 def decide(case: Case, host: Host) -> Answer:
-    """The handler's answer: FENCED, OUTDATED or REFUSED. The evidence is logged in ``DIRECTORY/RES.fence.log``, a line of JSON."""
+    """Return the handler's answer: FENCED, OUTDATED or REFUSED. The evidence is logged in ``DIRECTORY/RES.fence.log``, a line of JSON."""
     inquiry = Inquiry(case, host)
     began = time.monotonic()
     seconds = inquiry.patience()

@@ -68,7 +68,7 @@ def memory(config: Config, host: Host) -> Memory:
 def look_at_kernel(
     config: Config, versions: Versions, proc: str, states: bool, host: Host
 ) -> Tuple[Optional[Resource], Optional[Configured], str]:
-    """The resource, None when there is none of that name; what it runs with (not with ``states``); and why that is unknown, or "".
+    """Return the resource, None when there is none of that name; what it runs with (not with ``states``); and why that is unknown, or "".
 
     proc: the text of /proc/drbd. states: for a step, of a resource that was looked at before. ObserveError when its role is unknown.
     """
@@ -95,7 +95,7 @@ def look_at_kernel(
 
 
 def _show(config: Config, host: Host) -> Tuple[Optional[Configured], str]:
-    """What the kernel runs the resource with, or why that is unknown."""
+    """Return what the kernel runs the resource with, or why that is unknown."""
     try:
         found = parse_show(output(ask(host, (config.drbdsetup, "show", config.res)), "drbdsetup show"), config.res)
     except ObserveError as error:
@@ -108,7 +108,7 @@ def _show(config: Config, host: Host) -> Tuple[Optional[Configured], str]:
 
 
 def _sizes(shown: Configured, host: Host) -> Dict[int, int]:
-    """Minor -> KiB. The kernel counts sectors of 512 bytes, whatever the disk has."""
+    """Map each minor to KiB. The kernel counts sectors of 512 bytes, whatever the disk has."""
     found = {}
     for minor in (minor for host in shown.hosts for minor in host.minors):
         sectors = (host.read(BLOCK / f"drbd{minor}" / "size", lossy=True) or "").strip()

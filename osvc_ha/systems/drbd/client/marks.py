@@ -38,7 +38,7 @@ class Fenced:
         self._host = host
 
     def read(self) -> Noted:
-        """All of them. ObserveError when the file exists and cannot be read."""
+        """Return all of them. ObserveError when the file exists and cannot be read."""
         lines = (self._host.read(self._file) or "").splitlines()
         return frozenset((node, generation.strip()) for node, _, generation in (line.partition(" ") for line in lines) if node)
 
@@ -88,7 +88,7 @@ def is_outdone(noted: Noted, node: str, lineage: Lineage) -> bool:
 
 
 def lineage_of(resource: str, host: Host, drbdadm: str = "drbdadm") -> Lineage:
-    """The generations of this node's data. Empty when they are unknown."""
+    """Return the generations of this node's data. Empty when they are unknown."""
     try:
         done = host.run((drbdadm, "get-gi", resource))
     except ApplyError:
@@ -105,7 +105,7 @@ class Marks:
         self._host = host
 
     def split(self) -> Optional[str]:
-        """The text of the mark of a split brain, None without one. ObserveError when it exists and cannot be read."""
+        """Return the text of the mark of a split brain, None without one. ObserveError when it exists and cannot be read."""
         return self._host.read(self.file, lossy=True)
 
     def note_split(self, known: bool) -> str:
@@ -122,7 +122,7 @@ class Marks:
         self._host.remove(self.file)
 
     def resyncing(self, volumes: Iterable[int]) -> Tuple[int, ...]:
-        """The volumes to which a resync has begun and, as far as DRBD's handlers reported, not ended."""
+        """Return the volumes to which a resync has begun and, as far as DRBD's handlers reported, not ended."""
         return tuple(number for number in volumes if self._host.read(Path(f"{self._resync}{number}"), lossy=True) is not None)
 
     def lift_resync(self, volumes: Iterable[int]) -> None:

@@ -26,28 +26,28 @@ def ask(host: Host, argv: Tuple[str, ...], seconds: float = SECONDS) -> Complete
 
 
 def output(done: Completed, program: str) -> str:
-    """What it printed. ObserveError with its message when it failed."""
+    """Return what it printed. ObserveError with its message when it failed."""
     if done.code:
         raise ObserveError(f"{program}: {message(done)}")
     return done.out
 
 
 def message(done: Completed) -> str:
-    """The message of a failed program on one line, or its exit code."""
+    """Return the message of a failed program on one line, or its exit code."""
     return without_noise(done) or f"exit code {done.code}, no output"
 
 
 def without_noise(done: Completed) -> str:
-    """What a program printed, without what drbd-utils prints at every start; "" for nothing."""
+    """Return what a program printed, without what drbd-utils prints at every start; "" for nothing."""
     lines = [line.strip() for line in (done.err + "\n" + done.out).splitlines() if not NOISE.match(line)]
     return " ".join(lines)[-500:]
 
 
 def over(remote: str, address: str, command: str) -> Tuple[str, ...]:
-    """The command line that runs a shell command on another node. remote: words in which ``{address}`` stands for the node."""
+    """Return the command line that runs a shell command on another node. remote: words in which ``{address}`` stands for the node."""
     return (*(word.format(address=address) for word in shlex.split(remote)), command)
 
 
 def whereabouts(cluster: Cluster, name: str) -> str:
-    """Its label ``osvc_ha_address``, or the address that its name resolves to, or its name, which the remote shell may know."""
+    """Return its label ``osvc_ha_address``, or the address that its name resolves to, or its name, which the remote shell may know."""
     return cluster.nodes[name].address or cluster.resolved.get(name) or name

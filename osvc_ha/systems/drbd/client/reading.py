@@ -43,7 +43,7 @@ MORE = re.compile(r"\b(?:include|template-file|floating|stacked-on-top-of|inheri
 
 
 def dump(config: Config, proc: str, host: Host) -> Completed:
-    """Its output, kept or new. proc: the text of /proc/drbd. ObserveError when drbdadm does not run."""
+    """Return its output, kept or new. proc: the text of /proc/drbd. ObserveError when drbdadm does not run."""
     done = _kept_or_new(config, proc, host)
     if "shared-secret" in done.out:
         note(*embedded(done.out))
@@ -65,7 +65,10 @@ def _kept_or_new(config: Config, proc: str, host: Host) -> Completed:
 
 
 def _grounds(config: Config, proc: str, host: Host) -> str:
-    """All that the output depends on, as one line: the files, drbdadm, the module, and the node's name. "" when that is not certain."""
+    """Return all that the output depends on, as one line: the files, drbdadm, the module, and the node's name.
+
+    "" when that is not certain.
+    """
     try:
         conf = host.read(ETC / "drbd.conf")
         # drbdadm prefers a file of its own version, such as drbd-84.conf.
@@ -89,7 +92,7 @@ def _program(name: str) -> str:
 
 
 def _private(file: Path) -> str:
-    """The text of a regular file that only its owner, who is us, can use, in a folder that only we can change. "" for any other."""
+    """Return the text of a regular file that only its owner, who is us, can use, in a folder that only we can change. "" for any other."""
     try:
         folder = os.lstat(file.parent)
         handle = os.open(file, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC)
@@ -117,7 +120,7 @@ class Doubts:
         self.sentences: List[str] = []
 
     def ask(self, question: Callable[[], T]) -> Optional[T]:
-        """The answer, or None and a doubt."""
+        """Return the answer, or None and a doubt."""
         try:
             return question()
         except ObserveError as error:
@@ -126,7 +129,7 @@ class Doubts:
 
 
 def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
-    """What is configured, what runs, and what is on the disk. ObserveError when the role is unknown; anything else is a doubt."""
+    """Return what is configured, what runs, and what is on the disk. ObserveError when the role is unknown; anything else is a doubt."""
     return look(config, cluster.local, host)
 
 
@@ -178,7 +181,7 @@ def versions(proc: str, host: Host, drbdadm: str = "drbdadm") -> Versions:
 
 
 def _configuration(config: Config, proc: str, host: Host, again: bool) -> Tuple[Optional[Configured], str]:
-    """The resource by `drbdadm dump`, and why drbdadm rejects the files, or "": one broken file fails every resource.
+    """Return the resource by `drbdadm dump`, and why drbdadm rejects the files, or "": one broken file fails every resource.
 
     again: the last answer will do, however old. ObserveError when drbdadm does not run.
     """
@@ -195,7 +198,7 @@ def _configuration(config: Config, proc: str, host: Host, again: bool) -> Tuple[
 
 
 def _marked(marks: Marks, text: Optional[str], resource: Optional[Resource], dropped: str) -> Tuple[Optional[Split], Tuple[int, ...]]:
-    """The marks after this look: it leaves one where it sees a split brain, and removes those that no longer hold."""
+    """Return the marks after this look: it leaves one where it sees a split brain, and removes those that no longer hold."""
     resyncing = marks.resyncing(volume.number for volume in resource.volumes) if resource else ()
     if resource is not None and all_same(resource):
         # A mark that this process may not remove is ignored while all copies are identical.

@@ -104,7 +104,7 @@ def _write(sink: int, chunk: bytes, at: int) -> None:
 
 
 def names(directory: Path, res: str, node: str, stamp: str, number: int) -> Tuple[Path, Path]:
-    """The files for a volume: its image, and a description beside it."""
+    """Return the files for a volume: its image, and a description beside it."""
     image = directory / f"{res}-{number}-{node}-{stamp}.img"
     return image, image.with_suffix(".json")
 
@@ -117,7 +117,7 @@ MARK = re.compile(r"@([a-z]+)([0-9]*)\Z")
 
 
 def with_holders(actual: Actual, host: Host) -> Actual:
-    """The reading, with those who hold the devices open."""
+    """Return the reading, with those who hold the devices open."""
     resource = actual.resource
     if resource is None:
         return actual
@@ -126,7 +126,7 @@ def with_holders(actual: Actual, host: Host) -> Actual:
 
 
 def look_here(config: Config, actual: Actual, peer: str, host: Host) -> Side:
-    """This node's copy."""
+    """Return this node's copy."""
     command = _questions(config, actual, actual.local, peer)
     try:
         text = host.run(("sh", "-c", command), SECONDS).out
@@ -136,7 +136,7 @@ def look_here(config: Config, actual: Actual, peer: str, host: Host) -> Side:
 
 
 def look_there(config: Config, actual: Actual, node: str, remote: str, host: Host) -> Side:
-    """The copy of another node. ``trouble`` when it does not answer."""
+    """Return the copy of another node. ``trouble`` when it does not answer."""
     command = _questions(config, actual, node, actual.local)
     try:
         done = host.run(over(remote, node, command), SECONDS)
@@ -147,7 +147,7 @@ def look_there(config: Config, actual: Actual, node: str, remote: str, host: Hos
 
 
 def connect_there(config: Config, node: str, remote: str, host: Host) -> str:
-    """A plain connect on another node; why it failed, or ""."""
+    """Return a plain connect on another node; why it failed, or ""."""
     try:
         done = host.run(over(remote, node, f"{config.drbdadm} connect {config.res}"), SECONDS)
     except HaError as error:
@@ -156,7 +156,7 @@ def connect_there(config: Config, node: str, remote: str, host: Host) -> str:
 
 
 def given(words: Sequence[str]) -> Tuple[Optional[Generations], ...]:
-    """The identifiers that a person copied from the other node. ConfigError for anything but a line of get-gi."""
+    """Return the identifiers that a person copied from the other node. ConfigError for anything but a line of get-gi."""
     found = tuple(parse_identifiers(word) for word in words)
     for word, generation in zip(words, found):
         if generation is None:
@@ -167,7 +167,7 @@ def given(words: Sequence[str]) -> Tuple[Optional[Generations], ...]:
 
 
 def _questions(config: Config, actual: Actual, node: str, peer: str) -> str:
-    """One shell command. A mark precedes each answer, because a login shell may print other text."""
+    """Return one shell command. A mark precedes each answer, because a login shell may print other text."""
     res, lines = config.res, [f"echo @events; {config.drbdsetup} events2 --now --statistics {config.res}"]
     for number, disk in _disks(actual, node):
         # DRBD 9 keeps identifiers for each peer.
@@ -229,7 +229,7 @@ class Resolver:
         self._tell, self._host = tell, host
 
     def do(self, step: Step, victim: Side) -> List[str]:
-        """One step; sentences about it. ApplyError with the program's message."""
+        """Return one step; sentences about it. ApplyError with the program's message."""
         config, host = self._config, self._host
         if step.do == "demote":
             demote(config, step, host)
@@ -266,7 +266,7 @@ class Resolver:
         return lines
 
     def wait(self, patience: float) -> None:
-        """Until both are UpToDate. NotConverged when the other node does not connect; ApplyError when DRBD disconnects them again."""
+        """Wait until both are UpToDate. NotConverged when the other node does not connect; ApplyError when DRBD disconnects them again."""
         last = time.monotonic()
         while True:
             actual = look(self._config, self._actual.local, self._host, states=True)
@@ -286,7 +286,7 @@ class Resolver:
 
 
 def moving(resource: Optional[Resource], otherwise: str) -> Tuple[str, float]:
-    """The resync or verify that is running, and how many percent are done."""
+    """Return the resync or verify that is running, and how many percent are done."""
     for peer in resource.peers if resource else ():
         for volume in peer.volumes:
             if volume.done is not None:

@@ -60,7 +60,7 @@ def _invalid(config: Config, text: str, host: Host) -> str:
 
 
 def _conflict(config: Config, text: str, host: Host) -> str:
-    """What the text shares with another resource, and the way out; "" for nothing."""
+    """Return what the text shares with another resource, and the way out; "" for nothing."""
     others = _others(config, host)
     if config.res in others:
         return f"another file defines the resource {config.res}; choose another res, or use that file with render=false"
@@ -84,7 +84,7 @@ def _shared(config: Config, text: str, others: str, host: Host) -> str:
 
 
 def _others(config: Config, host: Host) -> Dict[str, str]:
-    """Name -> text of the resources that stay when ours is written. Empty while drbdadm rejects the files: ours may be the repair."""
+    """Map name to text of the resources that stay when ours is written. Empty while drbdadm rejects the files: ours may be the repair."""
     done = host.run((config.drbdadm, "dump"), SECONDS)
     found = {match.group(1): match.group(0) for match in RESOURCE.finditer("" if done.code else done.out)}
     if host.read(Path(config.file), lossy=True) is not None:
@@ -93,7 +93,10 @@ def _others(config: Config, host: Host) -> Dict[str, str]:
 
 
 def _judged(config: Config, text: str, host: Host) -> Completed:
-    """What drbdadm says of a configuration. The folder is private, because the text may hold the shared secrets of other resources."""
+    """Return what drbdadm says of a configuration.
+
+    The folder is private, because the text may hold the shared secrets of other resources.
+    """
     with tempfile.TemporaryDirectory(prefix="osvc_ha-") as folder:
         candidate = Path(folder) / f"{config.res}.res"
         host.replace(candidate, text)
@@ -163,7 +166,7 @@ def down(config: Config, step: Step, host: Host) -> None:
 
 
 def wait(config: Config, step: Step, host: Host) -> None:
-    """Until a promotion is possible, or will not become so; the promote step then says why. At most connect_timeout and wait_sync."""
+    """Wait until a promotion is possible, or will not become so; the promote step then says why. At most connect_timeout and wait_sync."""
     desired: Desired = step.context
 
     def now() -> Outlook:
@@ -221,7 +224,7 @@ def _is_held(done: Completed) -> bool:
 
 
 def holders(minors: Tuple[int, ...], host: Host) -> Tuple[Holder, ...]:
-    """Who has these devices open: mounts in any namespace, swap, devices on top, and processes."""
+    """Return who has these devices open: mounts in any namespace, swap, devices on top, and processes."""
     stacked = {minor: host.names(Path(f"/sys/block/drbd{minor}/holders")) for minor in minors}
     found = list(stacked_on(stacked) + swaps_of(host.read(Path("/proc/swaps")) or "", minors))
     for pid in (int(name) for name in host.names(Path("/proc")) if name.isdigit()):

@@ -43,7 +43,7 @@ class Eyes:
         self._feed: Any = None
 
     def look(self) -> Cluster:
-        """The Cluster now. An HaError when its state is unknown."""
+        """Return the Cluster now. An HaError when its state is unknown."""
         if self._snapshot is None:
             return self._ask_agent()
         text = self._host.read(self._snapshot)
@@ -138,7 +138,7 @@ class Reach:
 
 
 def refusal(config: Config, local: str, host: Host) -> str:
-    """Why no record may be removed now, as this node's DRBD sees it, or ""."""
+    """Return why no record may be removed now, as this node's DRBD sees it, or ""."""
     actual = look(config, local, host)
     if actual.resource is None:
         return f"{config.res} is not up on {local}, so the state of its copies is unknown; run this on a node where it is up"

@@ -33,7 +33,7 @@ class Group(click.Group):
     """A group with some commands in modules of their own."""
 
     def list_commands(self, ctx: click.Context) -> list[str]:
-        """Those for people first."""
+        """Return those for people first."""
         return [*FOR_PEOPLE, *super().list_commands(ctx)]
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> Optional[click.Command]:

@@ -86,5 +86,5 @@ def progress() -> Iterator[Tell]:
 
 
 def local_host() -> Tuple[Host, str]:
-    """This machine, and its name."""
+    """Return this machine, and its name."""
     return Host(), local_name()

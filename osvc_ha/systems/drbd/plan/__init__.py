@@ -72,7 +72,7 @@ PLANS: Mapping[Verb, Callable[[Actual, Desired], Plan]] = {
 
 
 def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
-    """What OpenSVC wants of the resource. STOP needs no more of the cluster than this node's name.
+    """Return what OpenSVC wants of the resource. STOP needs no more of the cluster than this node's name.
 
     ConfigError for a rendered .res whose nodes are unknown, or have no usable address.
     """
@@ -105,7 +105,7 @@ def _is_unused(cluster: Cluster, service: Optional[Object], node: str) -> bool:
 
 
 def plan(actual: Actual, desired: Desired) -> Plan:
-    """The steps for the verb; empty when there is nothing to do. FOLLOW never does anything."""
+    """Return the steps for the verb; empty when there is nothing to do. FOLLOW never does anything."""
     planned = PLANS.get(desired.verb)
     return planned(actual, desired) if planned else ()
 

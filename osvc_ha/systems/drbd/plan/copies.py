@@ -41,7 +41,7 @@ def is_good(resource: Resource) -> bool:
 
 
 def source(resource: Resource) -> Optional[Peer]:
-    """A connected peer whose disks are all UpToDate."""
+    """Return a connected peer whose disks are all UpToDate."""
     good = (peer for peer in resource.peers if peer.connected and peer.volumes)
     return next((peer for peer in good if all(volume.disk == UP_TO_DATE for volume in peer.volumes)), None)
 
@@ -66,7 +66,7 @@ def _majority_here(actual: Actual) -> bool:
 
 
 def receiving(resource: Resource) -> Tuple[Tuple[Peer, PeerVolume], ...]:
-    """The resyncs to this node."""
+    """Return the resyncs to this node."""
     return tuple((peer, volume) for peer in resource.peers for volume in peer.volumes if volume.replication in RECEIVING)
 
 
@@ -76,7 +76,7 @@ def is_asking(resource: Resource, disk: str, quorum: Optional[bool] = None) -> b
 
 
 def disk_way(resource: Resource, disk: str, quorum: Optional[bool] = None) -> str:
-    """What makes a disk in this state UpToDate. quorum: of the volume, None when it is unknown."""
+    """Return what makes a disk in this state UpToDate. quorum: of the volume, None when it is unknown."""
     words = ASKING if is_asking(resource, disk, quorum) else DISK_WAYS.get(disk, "see drbdadm status {res}")
     return words.format(res=resource.name)
 
@@ -92,7 +92,7 @@ def progress(peer: Peer, volume: PeerVolume) -> str:
 
 
 def state_of(actual: Actual, resource: Resource) -> str:
-    """The disks of this node and of its peers, in one clause."""
+    """Return the disks of this node and of its peers, in one clause."""
     here = "/".join(volume.disk for volume in resource.volumes) or "without a disk"
     there = [f"{peer.name} {peer.connection} {'/'.join(volume.disk for volume in peer.volumes)}".strip() for peer in resource.peers]
     return f"{resource.name} is {here} on {actual.local}, {', '.join(there) or 'without a peer'}"
@@ -108,7 +108,7 @@ def tiebreaker_away(resource: Resource, peer: Peer) -> str:
 
 
 def verify_refusal(actual: Actual) -> str:
-    """Why the copies cannot be compared now, or ""."""
+    """Return why the copies cannot be compared now, or ""."""
     resource = actual.resource
     if resource is None:
         return f"the resource is not up on {actual.local}; run drbdadm up there first"
@@ -148,7 +148,7 @@ def verify_result(actual: Actual) -> str:
 
 
 def invalidate_refusal(actual: Actual) -> str:
-    """Why this node's copy may not be discarded, or "". It may only while another, complete copy is connected."""
+    """Return why this node's copy may not be discarded, or "". It may only while another, complete copy is connected."""
     resource = actual.resource
     if resource is None:
         return f"the resource is not up on {actual.local}; run drbdadm up there first"

@@ -35,7 +35,7 @@ class Outlook:
 
 
 def outlook(actual: Actual, desired: Desired) -> Outlook:
-    """The first rule that objects. Those that waiting cannot satisfy come first."""
+    """Return the first rule that objects. Those that waiting cannot satisfy come first."""
     resource = actual.resource
     if resource is None:
         return Outlook(Kind.CONNECTING, f"{desired.config.res} is not up on {actual.local}")
@@ -103,7 +103,8 @@ def still_fenced(node: str, res: str) -> str:
 
 
 def fenced_notes(actual: Actual, resource: Resource) -> Dict[str, str]:
-    """Nodes that are recorded as fenced (fence_peer.py, 3) although all copies are identical: a sentence for each, with the way out.
+    """Return the nodes that are recorded as fenced (fence_peer.py, 3) although all copies are identical: a sentence for each, with the way
+    out.
 
     The handler had answered 7, but the peer was back by then, or the promotion failed. Such a record is reported, never removed
     automatically: a majority that has just lost this node may have written the same record again a moment ago.
@@ -208,7 +209,7 @@ def _overridden(actual: Actual, desired: Desired, resource: Resource) -> Optiona
 
 
 def deciding(do: str, why: str, desired: Desired) -> Step:
-    """A step that decides again when it is done: ``desired`` is its context.
+    """Return a step that decides again when it is done: ``desired`` is its context.
 
     Its arguments are for scripts that read ``osvc-ha plan --format json``. osvc_ha itself does not read them.
     """
@@ -224,5 +225,5 @@ def deciding(do: str, why: str, desired: Desired) -> Step:
 
 
 def resolve(desired: Desired, why: str) -> Step:
-    """A step that guard refuses, because only a person can go on. Its sentence is the status line."""
+    """Return a step that guard refuses, because only a person can go on. Its sentence is the status line."""
     return Step("resolve", desired.config.res, why)

@@ -35,7 +35,7 @@ def plan_stop(actual: Actual, desired: Desired) -> Plan:
 
 
 def plan_provision(actual: Actual, desired: Desired) -> Plan:
-    """The .res, metadata where there is none, up, and the first sync once all peers are seen to be empty too."""
+    """Return the .res, metadata where there is none, up, and the first sync once all peers are seen to be empty too."""
     if desired.config.mode == GUARD:
         return ()
     if actual.versions.missing and not actual.doubts:

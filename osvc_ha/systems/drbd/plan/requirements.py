@@ -31,7 +31,7 @@ OUR_HANDLER = "drbd-fence-peer"
 
 
 def module_refusal(versions: Versions, node: str) -> str:
-    """Why DRBD cannot run on a node without the module, with the command that installs it; "" where there is one."""
+    """Return why DRBD cannot run on a node without the module, with the command that installs it; "" where there is one."""
     if not versions.missing:
         return ""
     reason = f" ({versions.said})" if versions.said else ""
@@ -46,7 +46,7 @@ def no_module(versions: Versions, node: str) -> str:
 
 
 def module_command(release: str) -> str:
-    """The command that installs the module for a kernel (`uname -r`): that of 8.4 where the distribution has it."""
+    """Return the command that installs the module for a kernel (`uname -r`): that of 8.4 where the distribution has it."""
     if DEBIAN.match(release):
         return f"apt-get install --reinstall linux-image-{release} && modprobe drbd"
     if UBUNTU.match(release):
@@ -65,14 +65,14 @@ def judged(versions: Versions, node: str, agent: str = "") -> Tuple[str, str]:
 
 
 def doubt_refusal(actual: Actual, desired: Desired) -> str:
-    """Why it cannot be decided whether this node may be promoted, or ""."""
+    """Return why it cannot be decided whether this node may be promoted, or ""."""
     if not actual.doubts:
         return ""
     return f"cannot check whether {desired.config.res} may be promoted: {'; '.join(actual.doubts)}; fix that, then start it again"
 
 
 def config_refusal(actual: Actual, desired: Desired) -> str:
-    """Why nothing can be started with this module and these files, in one sentence, or ""."""
+    """Return why nothing can be started with this module and these files, in one sentence, or ""."""
     config = desired.config
     if actual.versions.missing and not actual.doubts:
         return module_refusal(actual.versions, actual.local)
@@ -91,7 +91,7 @@ def config_refusal(actual: Actual, desired: Desired) -> str:
 
 
 def protection_refusal(actual: Actual, desired: Desired) -> str:
-    """Why two nodes could write at the same time after a promotion, or "". Both the files and the kernel are checked."""
+    """Return why two nodes could write at the same time after a promotion, or "". Both the files and the kernel are checked."""
     config, configured, running = desired.config, actual.configured, actual.running
     if configured is None:
         return ""

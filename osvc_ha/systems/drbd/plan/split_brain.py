@@ -24,8 +24,9 @@ from .requirements import HARMLESS
 
 
 def split_refusal(actual: Actual, resource: Resource, alone: bool = False) -> str:
-    """Why the mark of a split brain forbids a promotion, or "". It no longer does once the two have met, because DRBD has compared them.
+    """Return why the mark of a split brain forbids a promotion, or "".
 
+    It no longer does once the two have met, because DRBD has compared them.
     alone: allow_promote_alone is set, so only a split brain that is known counts, not a peer that has just not been met.
     """
     mark = actual.split
@@ -38,7 +39,7 @@ def split_refusal(actual: Actual, resource: Resource, alone: bool = False) -> st
 
 
 def marked(mark: Split, name: str, way: str) -> str:
-    """The mark as a sentence. way: what to do before a person decides whose data stays."""
+    """Return the mark as a sentence. way: what to do before a person decides whose data stays."""
     since = f" since {mark.at}" if mark.at else ""
     if mark.known:
         what = f"{name} is marked as a split brain{since}"
@@ -116,7 +117,7 @@ def opinion(victim: Side, keep: Side) -> Opinion:
 
 
 def refusal(actual: Actual, victim: Side, keep: Side) -> str:
-    """Why nothing may be discarded now, in one sentence with the way out, or ""."""
+    """Return why nothing may be discarded now, in one sentence with the way out, or ""."""
     resource = actual.resource
     if resource is None:
         return f"the resource is not up on {actual.local}; run drbdadm up there first"
@@ -156,7 +157,10 @@ def _state_refusal(actual: Actual, resource: Resource, keep: Side) -> str:
 
 
 def steps(actual: Actual, keep: str, way: Way, save: str, keep_waits: bool) -> Plan:
-    """What the victim does, in order. save: a directory for an image of each volume, or "". keep_waits: the other node must connect too."""
+    """Return what the victim does, in order.
+
+    save: a directory for an image of each volume, or "". keep_waits: the other node must connect too.
+    """
     resource = actual.resource
     assert resource is not None
     name, local = resource.name, actual.local
@@ -180,7 +184,7 @@ def steps(actual: Actual, keep: str, way: Way, save: str, keep_waits: bool) -> P
 
 
 def peer_of(resource: Resource, node: str) -> Optional[Peer]:
-    """The connection to that node."""
+    """Return the connection to that node."""
     return next((peer for peer in resource.peers if peer.name == node), None)
 
 
@@ -195,7 +199,7 @@ class Course(Enum):
 
 
 def course(resource: Optional[Resource], keep: str) -> Course:
-    """Where it stands, as this node sees it."""
+    """Return where it stands, as this node sees it."""
     peer = peer_of(resource, keep) if resource else None
     if resource is None or peer is None or peer.connection == STANDALONE:
         return Course.DROPPED

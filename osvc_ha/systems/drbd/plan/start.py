@@ -45,7 +45,7 @@ def plan_start(actual: Actual, desired: Desired) -> Plan:
 
 
 def write_config(actual: Actual, desired: Desired) -> Optional[Step]:
-    """The step that writes the .res, where that is our task and the file differs. A file of somebody else is never overwritten."""
+    """Return the step that writes the .res, where that is our task and the file differs. A file of somebody else is never overwritten."""
     config = desired.config
     if not config.render:
         return None
@@ -121,7 +121,7 @@ def _guard(actual: Actual, desired: Desired) -> Plan:
 
 
 def check(actual: Actual, desired: Desired) -> str:
-    """Why the agents' own disk.drbd should not be started now, in one sentence; "" when nothing speaks against it.
+    """Return why the agents' own disk.drbd should not be started now, in one sentence; "" when nothing speaks against it.
 
     The agent also asks before it starts the passive side, and does not say which side it is. So a Primary peer is no refusal: once
     connected, DRBD itself refuses a second one.
@@ -134,7 +134,7 @@ def check(actual: Actual, desired: Desired) -> str:
 
 
 def _obstacle(actual: Actual, desired: Desired) -> str:
-    """What a promotion by the agents' own disk.drbd would fail on, or "". The agent brings the resource up itself."""
+    """Return what a promotion by the agents' own disk.drbd would fail on, or "". The agent brings the resource up itself."""
     wrong = doubt_refusal(actual, desired) or config_refusal(actual, desired) or protection_refusal(actual, desired)
     if wrong or actual.resource is None:
         return wrong or _metadata_refusal(actual, desired) or _mark_refusal(actual, desired)

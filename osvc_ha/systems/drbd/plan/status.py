@@ -26,7 +26,7 @@ from .split_brain import split_refusal
 
 
 def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
-    """Warnings of the resource: what is wrong although there is nothing to do now."""
+    """Return warnings of the resource: what is wrong although there is nothing to do now."""
     resource = actual.resource
     found = _refusals(actual, desired)
     if resource is not None:

@@ -26,16 +26,19 @@ class Section:
     sections: List[Section] = field(default_factory=list)
 
     def named(self, name: str) -> Iterator[Section]:
-        """The sections of this kind, in order."""
+        """Yield the sections of this kind, in order."""
         return (section for section in self.sections if section.words[0] == name)
 
     def merged(self, name: str) -> Dict[str, str]:
-        """The statements of all sections of a kind; a later one wins."""
+        """Return the statements of all sections of a kind; a later one wins."""
         return {key: value for section in self.named(name) for key, value in section.values.items()}
 
 
 def parse_tree(text: str, source: str) -> Section:
-    """The whole text as one section without words. ObserveError when the grammar is another; source: the program, for the message."""
+    """Return the whole text as one section without words.
+
+    ObserveError when the grammar is another; source: the program, for the message.
+    """
     root = Section()
     stack, words = [root], []
     for token, quoted in _tokens(text, source):
@@ -77,7 +80,7 @@ def _tokens(text: str, source: str) -> Iterator[Tuple[str, bool]]:
 
 
 def parse_dump(text: str, name: str) -> Optional[Configured]:
-    """The resource of that name, with the options of ``common``, which `drbdadm dump` prints apart. None when there is none."""
+    """Return the resource of that name, with the options of ``common``, which `drbdadm dump` prints apart. None when there is none."""
     root = parse_tree(text, "drbdadm dump")
     own = _resource(root, name)
     if own is None:
@@ -95,7 +98,7 @@ def parse_dump(text: str, name: str) -> Optional[Configured]:
 
 
 def parse_show(text: str, name: str) -> Optional[Configured]:
-    """The resource as the kernel runs it, without its defaults. Its one host is this node, named "". None when there is none."""
+    """Return the resource as the kernel runs it, without its defaults. Its one host is this node, named "". None when there is none."""
     own = _resource(parse_tree(text, "drbdsetup show"), name)
     if own is None:
         return None

@@ -33,11 +33,11 @@ def stacked_on(names: Mapping[int, Iterable[str]]) -> Tuple[Holder, ...]:
 
 
 def process(pid: int, command: str) -> Holder:
-    """A process with an open file descriptor. ``command``: /proc/PID/cmdline, whose words end with a zero byte."""
+    """Return a process with an open file descriptor. ``command``: /proc/PID/cmdline, whose words end with a zero byte."""
     words = " ".join(part for part in command.split("\0") if part) or "?"
     return Holder(f"process {pid} ({words[:80]}) has it open", pid)
 
 
 def sentence(holders: Tuple[Holder, ...]) -> str:
-    """All of them in one sentence."""
+    """Return all of them in one sentence."""
     return "; ".join(holder.what for holder in holders) or "no process or mount found; perhaps the kernel, a container, or unfinished I/O"

@@ -23,7 +23,7 @@ EXT_AT, EXT_MAGIC = 1024, b"\x53\xef"
 
 
 def parse_generations(out: str, err: str, volume: int = 0, code: int = 0) -> Metadata:
-    """Whether a disk has metadata, and whether it was used. Never raises: any other output is of the kind "unknown".
+    """Return whether a disk has metadata, and whether it was used. Never raises: any other output is of the kind "unknown".
 
     err: its standard error. For a disk without metadata, get-gi of 9.22 prints nothing and exits with 1; other commands print a reason.
     """
@@ -54,7 +54,7 @@ class Generations:
 
 
 def parse_identifiers(text: str) -> Optional[Generations]:
-    """The identifiers in the first line that has some; None without one."""
+    """Return the identifiers in the first line that has some; None without one."""
     line = next((line.strip() for line in text.splitlines() if LINE.match(line.strip())), "")
     if not line:
         return None

@@ -25,7 +25,7 @@ def is_anothers(text: Optional[str], config: Config) -> bool:
 
 
 def render(config: Config, nodes: Tuple[str, ...], addresses: Mapping[str, str], nine: bool) -> str:
-    """The whole file. nodes: who holds the data, in scope order. ConfigError when these nodes cannot be one resource."""
+    """Return the whole file. nodes: who holds the data, in scope order. ConfigError when these nodes cannot be one resource."""
     who = f"service {config.path}"
     if len(nodes) < 2 or (not nine and len(nodes) > 2) or len(nodes) > MOST_NODES:
         wants = f"two to {MOST_NODES} nodes" if nine else "two nodes, and DRBD 8.4 no more than two"

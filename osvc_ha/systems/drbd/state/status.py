@@ -103,7 +103,7 @@ def _objects(found: Dict[str, Any], key: str) -> List[Dict[str, Any]]:
 
 
 def _fields(found: Dict[str, Any]) -> Fields:
-    """A JSON object in the words of events2."""
+    """Return a JSON object in the words of events2."""
     words = {True: "yes", False: "no"}
     return {KEYS.get(key, key): words[value] if isinstance(value, bool) else str(value) for key, value in found.items()}
 
@@ -118,7 +118,7 @@ def _with_progress(volume: PeerVolume, found: Dict[str, Any]) -> PeerVolume:
 
 
 def _state(fields: Fields, key: str, known: Tuple[str, ...], source: str) -> str:
-    """A state. ObserveError when it is missing or unknown: no decision may rest on half an answer."""
+    """Return a state. ObserveError when it is missing or unknown: no decision may rest on half an answer."""
     value = fields.get(key, "")
     if value not in known:
         raise ObserveError(f"{source}: {key} is {value!r}, not one of {' '.join(known)}")
@@ -126,7 +126,7 @@ def _state(fields: Fields, key: str, known: Tuple[str, ...], source: str) -> str
 
 
 def _count(fields: Fields, key: str, source: str) -> int:
-    """A number; 0 when it is left out."""
+    """Return a number; 0 when it is left out."""
     value = fields.get(key, "0")
     if not (value.isascii() and value.isdigit() and len(value) < 20):
         raise ObserveError(f"{source}: {key} is {value!r}, not a number")
@@ -165,7 +165,7 @@ def _peer_volume(fields: Fields, source: str) -> PeerVolume:
 
 
 def with_names(resource: Resource, configured: Optional[Configured], local: str) -> Resource:
-    """The resource with its peers named by their ``on`` sections, and with a peer for each other host, connected or not.
+    """Return the resource with its peers named by their ``on`` sections, and with a peer for each other host, connected or not.
 
     `drbdadm disconnect` of DRBD 9 removes a connection, and a resource that was never connected has none. Both count as StandAlone:
     a peer that DRBD does not mention may still have newer data.
@@ -220,7 +220,7 @@ def parse_code(text: str) -> Tuple[int, ...]:
 
 
 def parse_progress(text: str) -> Dict[int, Progress]:
-    """Minor -> progress, for minors that move. Never raises: a line of another form is skipped."""
+    """Map each minor to progress, for minors that move. Never raises: a line of another form is skipped."""
     found: Dict[int, Progress] = {}
     minor: Optional[int] = None
     for line in text.splitlines():
@@ -236,7 +236,7 @@ def parse_progress(text: str) -> Dict[int, Progress]:
 
 
 def with_progress(resource: Resource, progress: Mapping[int, Progress]) -> Resource:
-    """The resource with the progress of each volume. For 8.4, where a minor has one peer."""
+    """Return the resource with the progress of each volume. For 8.4, where a minor has one peer."""
     minors = {volume.number: volume.minor for volume in resource.volumes}
 
     def moving(volume: PeerVolume) -> PeerVolume:
@@ -247,7 +247,10 @@ def with_progress(resource: Resource, progress: Mapping[int, Progress]) -> Resou
 
 
 def shape_of(shown: Configured, sizes: Mapping[int, int]) -> Optional[Shape]:
-    """The minors that the kernel has under this name, from ``drbdsetup show``. None unless it has one peer, and each size is known."""
+    """Return the minors that the kernel has under this name, from ``drbdsetup show``.
+
+    None unless it has one peer, and each size is known.
+    """
     here = shown.hosts[0] if len(shown.hosts) == 1 else None
     if here is None or shown.remotes != 1 or not here.minors or len(here.numbers) != len(here.minors):
         return None
@@ -262,7 +265,7 @@ def same_shape(resource: Resource) -> Optional[Shape]:
 
 
 def resting(text: str, name: str, shape: Shape) -> Optional[Resource]:
-    """The resource. None unless each of its minors is there, at rest, and in the same role and connection as the others."""
+    """Return the resource. None unless each of its minors is there, at rest, and in the same role and connection as the others."""
     rows = _rows(text)
     found = [rows[minor] for _, minor, _ in shape if minor in rows]
     if len(found) != len(shape) or len({row[:3] for row in found}) != 1:
@@ -326,7 +329,10 @@ def parse_reason(text: str, name: str, minors: tuple[int, ...]) -> str:
 
 
 def parse_split(text: str) -> Split:
-    """The mark, ``name=value`` lines of hooks/marking.py or our own. Never raises: the file itself is the mark, whatever is in it."""
+    """Return the mark, ``name=value`` lines of hooks/marking.py or our own.
+
+    Never raises: the file itself is the mark, whatever is in it.
+    """
     values = {name: value.strip() for name, _, value in (line.partition("=") for line in text.splitlines())}
     # DRBD 9 names the peer by its number, and passes the names of all numbers.
     peer = values.get("DRBD_PEER") or values.get(f"DRBD_NODE_ID_{values.get('DRBD_PEER_NODE_ID', '')}", "")
@@ -334,5 +340,5 @@ def parse_split(text: str) -> Split:
 
 
 def render_split(at: str, known: bool) -> str:
-    """A mark of our own. at: the time, as ISO 8601."""
+    """Return a mark of our own. at: the time, as ISO 8601."""
     return f"at={at}\n" + ("" if known else f"why={UNKNOWN}\n")

@@ -24,7 +24,7 @@ DO = {**process.DO, **members.DO, **snapshots.DO, "issue": certificates.issue}
 
 
 def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
-    """This node's process and files, and what each member says."""
+    """Return this node's process and files, and what each member says."""
     wanted, pid = desired(config, cluster, Verb.FOLLOW), process.find(config, host)
     identity, unfit = host.read(config.file(IDENTITY), lossy=True), certificates.unfit(config, host)
     actual = Actual(

@@ -23,7 +23,7 @@ SHORTEST = 32
 
 
 def unfit(config: Config, host: Host) -> str:
-    """What is wrong with the files that the keywords name; "" when nothing is."""
+    """Return what is wrong with the files that the keywords name; "" when nothing is."""
     if not config.issues:
         files = config.tls_files or ()
         missing = (f"{file}: no such file; etcd needs it for TLS" for file in files if host.read(Path(file), lossy=True) is None)
@@ -47,7 +47,7 @@ def _seed(config: Config, host: Host) -> bytes:
 
 
 def _stamp(desired: Desired, authority: str, member: str, host: Host) -> str:
-    """The first line of the member's file. It changes with everything that calls for new certificates, damage included."""
+    """Return the first line of the member's file. It changes with everything that calls for new certificates, damage included."""
     facts = f"{desired.addresses[desired.local]} {desired.config.user} {authority} {member}"
     return f"{MARK}{hashlib.sha256(_seed(desired.config, host) + facts.encode()).hexdigest()[:16]}"
 

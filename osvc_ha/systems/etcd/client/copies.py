@@ -35,20 +35,20 @@ class Copy(NamedTuple):
     host: Host
 
     def ask(self, *words: str) -> str:
-        """What etcdctl prints."""
+        """Return what etcdctl prints."""
         program = shutil.which(self.config.etcdctl) or self.config.etcdctl
         return run(self.host, "/usr/bin/env", "-C", str(self.home), program, f"--endpoints={CLIENTS}", "--command-timeout=100s", *words)
 
     def names(self) -> List[str]:
-        """All keys."""
+        """Return all keys."""
         return [_text(pair["key"]) for pair in self._get("", "--keys-only")]
 
     def below(self, prefix: str) -> Dict[str, str]:
-        """The keys that begin so, without the prefix, and their values."""
+        """Return the keys that begin so, without the prefix, and their values."""
         return {_text(pair["key"])[len(prefix) :]: _text(pair.get("value", "")) for pair in self._get(prefix)}
 
     def without(self, prefixes: Iterable[str]) -> Path:
-        """A snapshot without the keys that begin so."""
+        """Return a snapshot without the keys that begin so."""
         for prefix in prefixes:
             self.ask("del", "--prefix", "--", prefix)
         self.ask("snapshot", "save", "without.db")
@@ -91,14 +91,14 @@ SECONDS = 3.0
 
 
 def clusters(copy: Copy) -> List[str]:
-    """The prefix of each cluster's keys. Patroni keeps the identifier of the database in `initialize`."""
+    """Return the prefix of each cluster's keys. Patroni keeps the identifier of the database in `initialize`."""
     names = set(copy.names())
     found = sorted(name.removesuffix("initialize") for name in names if name.endswith("/initialize"))
     return [scope for scope in found if f"{scope}config" in names and copy.below(scope)["initialize"].isdecimal()]
 
 
 def refuse_running(prefixes: Sequence[str], copy: Copy, cluster: Cluster) -> None:
-    """UnsafePlan while a member of one of these clusters answers, or OpenSVC runs one that the snapshot does not know."""
+    """Raise UnsafePlan while a member of one of these clusters answers, or OpenSVC runs one that the snapshot does not know."""
     for prefix in prefixes:
         scope = prefix.split("/")[-2]
         path = next((path for path in cluster.objects if short_name(path) == scope), "")

@@ -23,7 +23,7 @@ SAY_SECONDS = 1.0
 
 
 def api(config: Config, url: str, seconds: float = SECONDS) -> Api:
-    """A member, with this node's certificate."""
+    """Return a member, with this node's certificate."""
     return Api(url, config.tls_files or Tls(), seconds)
 
 

@@ -26,7 +26,7 @@ END_SECONDS = 10.0
 
 
 def find(config: Config, host: Host) -> int:
-    """The pid of the etcd with our data; 0 when it does not run."""
+    """Return the pid of the etcd with our data; 0 when it does not run."""
     return next((other.pid for other in processes.search(lambda process: process.has(str(config.file(DATA)), "--data-dir"), host)), 0)
 
 
@@ -36,13 +36,13 @@ def has_data(config: Config, host: Host) -> bool:
 
 
 def alone(desired: Desired) -> Tuple[str, ...]:
-    """The options for a new cluster of this node. The token gives it an id that no earlier cluster had."""
+    """Return the options for a new cluster of this node. The token gives it an id that no earlier cluster had."""
     own = f"{desired.config.member(desired.local)}={desired.peer(desired.local)}"
     return f"--initial-cluster={own}", f"--initial-cluster-token={os.urandom(8).hex()}"
 
 
 def matters(line: str) -> Optional[str]:
-    """What to quote of a line of the log."""
+    """Return what to quote of a line of the log."""
     try:
         reported = json.loads(line)
         return f"{reported['msg']}: {reported.get('error', '')}" if reported["level"] in ("fatal", "panic") else None
@@ -76,7 +76,7 @@ def _shorten(desired: Desired, step: Step, host: Host) -> None:
 
 
 def own_files(config: Config, host: Host) -> Tuple[str, ...]:
-    """What osvc_ha has made in the folder. What lacks our mark is somebody else's."""
+    """Return what osvc_ha has made in the folder. What lacks our mark is somebody else's."""
     there = host.names(config.file(""))
     marked = (DATA, SNAPSHOTS, LOG, f"{LOG}.1", IDENTITY) if IDENTITY in there else ()
     return tuple(name for name in (*((CA, MEMBER) if are_ours(config, host) else ()), *marked) if name in there)

@@ -26,13 +26,13 @@ NAME = re.compile(rf"(\d{{8}}T\d{{6}})Z-({DAILY}|{CHANGE}-\w+)\.db\Z")
 
 
 def ages(config: Config, host: Host) -> Dict[str, float]:
-    """Name -> seconds since it was saved, the oldest first."""
+    """Map each name to seconds since it was saved, the oldest first."""
     found = filter(None, map(NAME.match, host.names(config.file(SNAPSHOTS))))
     return {match[0]: host.now() - datetime.strptime(f"{match[1]}Z", f"{TIME}%z").timestamp() for match in found}
 
 
 def own_database(config: Config) -> Path:
-    """The keys of this node's member. While etcd is stopped, the file is a snapshot without a checksum."""
+    """Return the keys of this node's member. While etcd is stopped, the file is a snapshot without a checksum."""
     return config.file(DATA) / "member" / "snap" / "db"
 
 
@@ -42,7 +42,7 @@ def _named(config: Config, kind: str, host: Host) -> Path:
 
 
 def run(host: Host, *argv: str) -> str:
-    """What a tool of etcd prints. ApplyError with its reason."""
+    """Return what a tool of etcd prints. ApplyError with its reason."""
     done = host.run(argv, SECONDS, env=plain_environment(""))
     if done.code:
         lines = done.words.splitlines()
@@ -80,7 +80,7 @@ def _tool(config: Config) -> str:
 
 
 def describe(config: Config, file: Path, host: Host) -> Tuple[int, int]:
-    """The revision and the bytes of a snapshot. ConfigError when the file is none."""
+    """Return the revision and the bytes of a snapshot. ConfigError when the file is none."""
     if not file.is_file() or not file.stat().st_size:
         raise ConfigError(f"{file}: is missing or empty; this node's snapshots are in {config.file(SNAPSHOTS)}")
     try:

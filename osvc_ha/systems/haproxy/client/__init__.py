@@ -77,7 +77,7 @@ IPV6_ADDRESSES = Path("/proc/net/if_inet6")
 
 
 def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
-    """One look: marks, file, process, loaded config, server states, ports in use, credentials. Raises ObserveError."""
+    """Return one look: marks, file, process, loaded config, server states, ports in use, credentials. Raises ObserveError."""
     found = owners(config, cluster.id, host)
     another = is_anothers(config, found)
     # When another service's HAProxy cannot be read, our STOP still has nothing to do and ends well.
@@ -132,7 +132,7 @@ def apply(config: Config, step: Step, host: Host) -> None:
 
 
 def _file_limit(config: Config, host: Host) -> int:
-    """The limit of the running HAProxy, which a reload keeps; otherwise our own. So the config does not depend on who calls."""
+    """Return the limit of the running HAProxy, which a reload keeps; otherwise our own. So the config does not depend on who calls."""
     pid = master_pid(config, host)
     _, found, rest = ((host.read(Path(f"/proc/{pid}/limits")) or "") if pid else "").partition("\nMax open files")
     return int(rest.split()[1]) if found else host.file_limit()

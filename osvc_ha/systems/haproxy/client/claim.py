@@ -18,7 +18,7 @@ from .process import master_pid, stray_master
 
 
 def owners(config: Config, cluster: str, host: Host) -> Mapping[str, str]:
-    """Path -> the service that its mark names, as the cluster of this id sees it. ObserveError when a mark cannot be read."""
+    """Map path to the service that its mark names, as the cluster of this id sees it. ObserveError when a mark cannot be read."""
     return {path: owner_in(host.read(mark, lossy=True), cluster) for path, mark in config.marks.items()}
 
 
@@ -45,7 +45,7 @@ def claim(config: Config, step: Step, host: Host) -> None:
 
 
 def refuse_anothers(config: Config, host: Host) -> None:
-    """ApplyError when another service has marked the paths since the plan was made: what runs there now belongs to it.
+    """Raise ApplyError when another service has marked the paths since the plan was made: what runs there now belongs to it.
 
     The plan has checked the cluster in the mark, and that does not change while an HAProxy runs.
     """
@@ -63,7 +63,7 @@ def forget(config: Config, host: Host) -> None:
 
 
 def strangers(config: Config, host: Host, text: Optional[str], running: bool = False) -> Tuple[str, ...]:
-    """Files of other programs in the places of ours. text: the content of ``config_file``. ObserveError when one cannot be read.
+    """Return files of other programs in the places of ours. text: the content of ``config_file``. ObserveError when one cannot be read.
 
     running: our HAProxy runs, so the files beside its socket are ours.
     """
@@ -91,7 +91,7 @@ def keep_edits(config: Config, host: Host) -> None:
 
 
 def refuse_strangers(config: Config, host: Host) -> None:
-    """ApplyError when another program has written the configuration since the plan was made."""
+    """Raise ApplyError when another program has written the configuration since the plan was made."""
     if not is_config(host.read(config.config_file)):
         raise ApplyError(f"{config.config_file}: another program wrote it a moment ago, so it stays as it is")
 

@@ -279,7 +279,7 @@ def _refused(config: Config, host: Host, text: str) -> str:
 
 
 def rejected(config: Config, host: Host) -> Mapping[str, str]:
-    """Digest -> error of the fragments that an earlier write found broken. With a damaged file they are only tried again."""
+    """Map digest to error of the fragments that an earlier write found broken. With a damaged file they are only tried again."""
     try:
         found = json.loads(host.read(config.rejected_file) or "{}")
     except (ValueError, ObserveError):

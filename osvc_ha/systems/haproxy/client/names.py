@@ -19,7 +19,7 @@ _ASKING: Dict[str, threading.Thread] = {}
 
 
 def changed_names(config: Config, answer: str, text: str, host: Host) -> Tuple[Mapping[str, str], Tuple[str, ...]]:
-    """Name -> its addresses, where the worker has none of them; and the names of which nobody has an address.
+    """Map each name to its addresses, where the worker has none of them; and the names of which nobody has an address.
 
     answer: HAProxy's report. text: its config.
     """

@@ -56,7 +56,7 @@ def await_orphaned_workers(config: Config, host: Host) -> None:
 
 
 def stray_master(config: Config, host: Host) -> int:
-    """A master whose start was killed before it wrote the pid file, 0 when there is none. A second one would share its ports."""
+    """Return a master whose start was killed before it wrote the pid file, 0 when there is none. A second one would share its ports."""
     ours = {process.pid for process in processes.search(_ours(config), host)}
     return next((pid for pid in sorted(ours) if processes.parent_of(pid) not in ours and host.alive(pid)), 0)
 
@@ -74,7 +74,7 @@ def living_master(config: Config, host: Host) -> int:
 
 
 def said(host: Host, socket: Path, words: str) -> str:
-    """A socket's answer, empty when there is none."""
+    """Return a socket's answer, empty when there is none."""
     with contextlib.suppress(ObserveError):
         return host.exchange(str(socket), words)
     return ""
@@ -120,7 +120,7 @@ def run(host: Host, argv: Sequence[str]) -> None:
 
 
 def master_socket_error(config: Config, host: Host) -> str:
-    """Why workers from before a reload cannot be reached, "" when they can. This is for an HAProxy that another program keeps."""
+    """Return why workers from before a reload cannot be reached, "" when they can. This is for an HAProxy that another program keeps."""
     if not config.start_command or config.master_socket.is_socket() or not config.runtime_socket.is_socket():
         return ""
     return (

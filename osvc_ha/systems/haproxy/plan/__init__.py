@@ -89,7 +89,7 @@ class Needed(NamedTuple):
 
 
 def needed_here(config: Config, cluster: Cluster, listeners: Sequence[Listener]) -> Needed:
-    """What the placement allows each such listener now."""
+    """Return what the placement allows each such listener now."""
     problems = [problem for problem in clashes(cluster, listeners, config.bind) if cluster.local in problem.nodes]
     barred = {problem.listener for problem in problems if not problem.shared}
     shared = {problem.listener for problem in problems if problem.shared}
@@ -114,7 +114,7 @@ RUNNING = {Verb.START: True, Verb.TAKEOVER: True, Verb.STOP: False, Verb.UNPROVI
 
 
 def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
-    """Labels and placement -> fragments. Pure; a listener that cannot be rendered becomes a problem of its own."""
+    """Convert labels and placement to fragments. Pure; a listener that cannot be rendered becomes a problem of its own."""
     return replace(_desired(config, cluster, verb, 0), farther=lru_cache(1)(partial(_desired, config, cluster, verb)))
 
 
@@ -190,7 +190,7 @@ def _own_ports(config: Config, listeners: Iterable[Fragment], own: str, peers: P
 
 
 def _at(config: Config, cluster: Cluster, listener: Listener) -> Optional[Config]:
-    """The keywords with the addresses that the listener has on this node. None when it has none: ``discover`` reports that."""
+    """Return the keywords with the addresses that the listener has on this node. None when it has none: ``discover`` reports that."""
     if not listener.bind:
         return config
     try:
@@ -245,12 +245,12 @@ def _end(actual: Actual, desired: Desired) -> Plan:
 
 
 def guard(actual: Actual, desired: Desired, plan: Plan) -> None:
-    """UnsafePlan for paths that another service owns, with the way out."""
+    """Raise UnsafePlan for paths that another service owns, with the way out."""
     refuse_unresolved("haproxy", plan)
 
 
 def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
-    """Everything that was dropped, lowered or kept against the labels, and every listener that refuses its clients.
+    """Return everything that was dropped, lowered or kept against the labels, and every listener that refuses its clients.
 
     Where another service owns the paths, only that: the listeners are not ours.
     """
@@ -311,7 +311,7 @@ def _closed(actual: Actual, usable: Iterable[Fragment]) -> Iterator[str]:
 
 
 def _placements(usable: Iterable[Fragment]) -> str:
-    """A line `backend server admin` for each server that is not ready: what placement adds to the state file."""
+    """Return a line `backend server admin` for each server that is not ready: what placement adds to the state file."""
     servers = (server for fragment in usable for server in fragment.servers)
     return "".join(f"{server.backend} {server.name} {server.admin}\n" for server in servers if server.admin != "ready")
 

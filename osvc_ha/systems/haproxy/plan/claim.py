@@ -56,7 +56,7 @@ SHAPES: Mapping[str, re.Pattern[str]] = {
 
 
 def owner_in(mark: Optional[str], cluster: str) -> str:
-    """The service that a mark names, with its cluster if that is another one; "" when there is no mark.
+    """Return the service that a mark names, with its cluster if that is another one; "" when there is no mark.
 
     Half a mark (its line has no end) and garbage count as no mark. One without a cluster's id, from an earlier version or a cluster
     without one, is of this cluster.
@@ -69,7 +69,7 @@ def owner_in(mark: Optional[str], cluster: str) -> str:
 
 
 def mark_of(service: str, cluster: str) -> str:
-    """The mark, which ``owner_in`` reads."""
+    """Return the mark, which ``owner_in`` reads."""
     return f"{cluster} {service}\n" if CLUSTER_ID.match(cluster) else f"{service}\n"
 
 
@@ -86,7 +86,7 @@ def services_here(cluster: Cluster, path: str) -> Optional[Mapping[str, bool]]:
 
 
 def others(actual: Actual, desired: Desired) -> Mapping[str, str]:
-    """Path -> the other service that owns it."""
+    """Map each path to the other service that owns it."""
     if not desired.service:
         return {}
     marked = {path: owner for path, owner in actual.owners.items() if owner not in ("", desired.service)}
@@ -102,7 +102,7 @@ def _keeps(owner: str, actual: Actual, desired: Desired) -> bool:
 
 
 def sentence(theirs: Mapping[str, str], service: str) -> str:
-    """Who owns what, and the way out."""
+    """Return who owns what, and the way out."""
     found = sorted(set(theirs.values()))
     owners, paths = " and ".join(found), " and ".join(theirs)
     gone = "; if that cluster no longer exists, end the HAProxy that it left" if ELSEWHERE in owners else ""
@@ -113,12 +113,12 @@ def sentence(theirs: Mapping[str, str], service: str) -> str:
 
 
 def refusal(theirs: Mapping[str, str], desired: Desired) -> Tuple[Step, ...]:
-    """The step that refuses START and PROVISION. FOLLOW plans nothing, and a note says why."""
+    """Return the step that refuses START and PROVISION. FOLLOW plans nothing, and a note says why."""
     return (Step("resolve", "paths", sentence(theirs, desired.service)),) if desired.takes else ()
 
 
 def of_strangers(actual: Actual) -> str:
-    """Why START is refused where another program's files are, and the way out; "" where there are none."""
+    """Return why START is refused where another program's files are, and the way out; "" where there are none."""
     if not actual.strangers:
         return ""
     single, first = len(actual.strangers) == 1, actual.strangers[0]
@@ -129,7 +129,10 @@ def of_strangers(actual: Actual) -> str:
 
 
 def claim(actual: Actual, desired: Desired) -> Tuple[Step, ...]:
-    """The step that marks the paths, unless they are marked. FOLLOW marks only an HAProxy that runs, which an earlier version started."""
+    """Return the step that marks the paths, unless they are marked.
+
+    FOLLOW marks only an HAProxy that runs, which an earlier version started.
+    """
     service, owners = desired.service, actual.owners
     if not service or set(owners.values()) == {service} or not (desired.takes or actual.running):
         return ()

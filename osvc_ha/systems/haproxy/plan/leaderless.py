@@ -41,13 +41,13 @@ Peers = Tuple[Tuple[str, str], ...]
 
 
 def peers_of(config: Config, addresses: Mapping[str, str], local: str) -> Peers:
-    """The nodes of the relay; none where it is off. Its port is open to IP addresses alone, so a node with a name takes no part."""
+    """Return the nodes of the relay; none where it is off. Its port is open to IP addresses alone, so a node with a name takes no part."""
     known = {node: at for node, at in sorted(addresses.items()) if is_address(at)}
     return tuple(peer for peer in known.items() if peer[0] != local) if config.relay_port and local in known and len(known) > 2 else ()
 
 
 def relay_fragment(config: Config, own: str, peers: Peers) -> Fragment:
-    """The port for the other nodes, and the checks of the links to them. own: this node's address, which a VPN may bring late."""
+    """Return the port for the other nodes, and the checks of the links to them. own: this node's address, which a VPN may bring late."""
     # Every connection between loopback addresses comes from this one.
     sources = (*(at for _, at in peers), *(("127.0.0.1",) if is_loopback(own) else ()))
     text = f"{MARK}{RELAY}\nfrontend {RELAY}\n    bind {joined(own, config.relay_port)} transparent\n"
@@ -69,7 +69,7 @@ def relay_fragment(config: Config, own: str, peers: Peers) -> Fragment:
 
 
 def tries(config: Config, listener: Listener) -> str:
-    """The lines of a backend on how often a client's connection is tried."""
+    """Return the lines of a backend on how often a client's connection is tried."""
     if not listener.check.single_writer:
         return ""
     if not config.leader_wait or listener.target_host:
@@ -81,7 +81,7 @@ def tries(config: Config, listener: Listener) -> str:
 
 
 def detours(config: Config, listener: Listener, backend: str, servers: Sequence[Server], peers: Peers) -> Tuple[str, Tuple[Server, ...]]:
-    """The last servers of a listener's backend, and the backends that follow it; and those of their servers that have a check."""
+    """Return the last servers of a listener's backend, and the backends that follow it; and those of their servers that have a check."""
     waits = f"    server osvc.waiting {REFUSES} backup no-check\n" if config.leader_wait and listener.check.single_writer else ""
     if not peers:
         return waits, ()
@@ -109,19 +109,19 @@ def _links(config: Config, peers: Peers) -> Tuple[Server, ...]:
 
 
 def tried_through(fragment: Fragment, actual: Actual) -> str:
-    """The node to which a listener without a leader's check sends its clients while none of its servers is up; "" for none."""
+    """Return the node to which a listener without a leader's check sends its clients while none of its servers is up; "" for none."""
     links = {node: (backend, node) not in actual.down for backend, node in actual.servers if backend.startswith(LINK)}
     missed = {server.name for server in fragment.servers if links.get(server.name) is False}
     return next((node for node, up in links.items() if up and missed and f"{TRIED}{node} " in fragment.text), "")
 
 
 def _following(name: str, checked: Server, words: str = "") -> str:
-    """A server that is up while another one is."""
+    """Return a server that is up while another one is."""
     return f"    server {name} {checked.address}:{checked.port} no-check track {checked.backend}/{checked.name} {words}".rstrip() + "\n"
 
 
 def _via(config: Config, backend: str, servers: Sequence[Server], relays: Sequence[Server]) -> str:
-    """One backend for both sides of the check: its rules answer the other nodes, and its servers ask them."""
+    """Return one backend for both sides of the check: its rules answer the other nodes, and its servers ask them."""
     reached = "&".join(f"{server.name}=%[str({LINK}{server.name}),nbsrv]" for server in relays)
     serves = "    http-request return status 200 if {{ url_param({0}) -m str 0 }} {{ srv_is_up({1}/{0}) }}\n"
     return (

@@ -20,17 +20,17 @@ CUT = " on-marked-down shutdown-sessions"
 
 
 def with_auth(recipe: str, auth: str) -> str:
-    """A recipe with a mark where ``text_of`` puts the credentials, or without that line when there are none."""
+    """Return a recipe with a mark where ``text_of`` puts the credentials, or without that line when there are none."""
     return recipe.replace("    @AUTH@\n", f"    @AUTH {auth}@\n" if auth else "").replace("@STARTUP@", f"@AUTH {STARTUP}{auth}@")
 
 
 def every(config: Config, after_failure: int) -> str:
-    """The pace for servers that elect who is used."""
+    """Return the pace for servers that elect who is used."""
     return f"inter {config.check_interval + config.slack}ms fastinter {max(1, after_failure)}ms downinter {config.check_interval}ms"
 
 
 def default_server(words: str) -> str:
-    """A line for all servers of a backend."""
+    """Return a line for all servers of a backend."""
     return f"    default-server {words.strip()}\n"
 
 
@@ -38,7 +38,7 @@ def default_server(words: str) -> str:
 
 
 def frontend(config: Config, listener: Listener) -> str:
-    """The first lines of the listener's fragment, without those that choose a backend."""
+    """Return the first lines of the listener's fragment, without those that choose a backend."""
     text = f"{MARK}{listener.key} ({shown(listener.source)})\nfrontend fe:{section(listener.key)}\n"
     # An address from a label may come later, with a VIP, or be wrong. Without `transparent` HAProxy would not start at all.
     late = " transparent" if listener.bind else ""
@@ -58,13 +58,13 @@ def frontend(config: Config, listener: Listener) -> str:
 
 
 def behind(listener: Listener, relayed: bool = False) -> str:
-    """The lines of each of its backends: those of a frontend that others may share, as all share the relay's."""
+    """Return the lines of each of its backends: those of a frontend that others may share, as all share the relay's."""
     idle = f"    timeout tunnel {listener.idle_timeout}s\n" if listener.idle_timeout else ""
     return idle + (_only_allowed(listener, "content") if listener.shares or relayed else "")
 
 
 def _only_allowed(listener: Listener, moment: str) -> str:
-    """Who may connect. A line for each network, because HAProxy reads no more than 64 words of one."""
+    """Return who may connect. A line for each network, because HAProxy reads no more than 64 words of one."""
     if not listener.allow:
         return ""
     return "".join(f"    acl allowed src {source}\n" for source in listener.allow) + f"    tcp-request {moment} reject if !allowed\n"
@@ -101,7 +101,7 @@ class Sentinels(NamedTuple):
 
 
 def group_fragment(config: Config, group: str, sentinels: Sentinels, members: Members) -> Fragment:
-    """The check-only backends by which HAProxy decides alone who a Redis group's master is.
+    """Return the check-only backends by which HAProxy decides alone who a Redis group's master is.
 
     For each node: has it long called itself master, was it a replica until lately, and which Sentinels vote for it?
     """
@@ -158,7 +158,7 @@ def is_patient(config: Config, down_after: int) -> bool:
 
 
 def patient(config: Config, recipe: str, down_after: int, tls: bool, hurry: int) -> str:
-    """The recipe of a listener's master, so that it does not give up before `claim` does."""
+    """Return the recipe of a listener's master, so that it does not give up before `claim` does."""
     recipe = recipe.replace(REDIS_MASTER, MASTER_OR_BUSY)
     if not tls:
         return f"    timeout check {max(config.check_timeout, down_after // config.fall)}ms\n{recipe}"

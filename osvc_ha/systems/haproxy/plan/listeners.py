@@ -57,7 +57,7 @@ def known_addresses(cluster: Cluster) -> Tuple[Mapping[str, str], Mapping[str, s
 
 
 def redis_groups(cluster: Cluster) -> Tuple[RedisGroup, ...]:
-    """The Redis groups behind the listeners, for the fast path. The names are those that ``desired`` renders."""
+    """Return the Redis groups behind the listeners, for the fast path. The names are those that ``desired`` renders."""
     return groups_of(discover(cluster, cluster.containers).listeners, known_addresses(cluster)[0])
 
 
@@ -79,7 +79,7 @@ def groups_of(listeners: Iterable[Listener], addresses: Mapping[str, str]) -> Tu
 def fragments_of(
     config: Config, listener: Listener, addresses: Mapping[str, str], itself: str = "", down_after: int = 0, peers: Peers = ()
 ) -> Iterator[Fragment]:
-    """One listener as config text: the checks of its Redis group, if it has one, and the listener itself.
+    """Yield one listener as config text: the checks of its Redis group, if it has one, and the listener itself.
 
     itself: the node whose server address is the listener's own, "" for none. That server gets no client.
     down_after: that of the service's Sentinels, 0 when it is not known. peers: the nodes that may pass its clients on.
@@ -116,7 +116,7 @@ def fragments_of(
 
 @lru_cache(maxsize=1)
 def electing(config: str) -> frozenset[str]:
-    """The backends of a config in which a server that goes down loses its sessions."""
+    """Return the backends of a config in which a server that goes down loses its sessions."""
     return frozenset(part.partition("\n")[0] for part in config.split("\nbackend ")[1:] if CUT in part)
 
 
@@ -132,7 +132,7 @@ def _backend_name(listener: Listener) -> str:
 def _backend(
     name: str, listener: Listener, addresses: Mapping[str, str], rules: str, placed: bool = False, itself: str = ""
 ) -> Tuple[str, Tuple[Server, ...]]:
-    """One backend with every node of the scope. Where the servers elect who is used, placement plays no part, unless ``placed``.
+    """Return one backend with every node of the scope. Where the servers elect who is used, placement plays no part, unless ``placed``.
 
     Replicas are placed: an instance that is about to stop gets no new readers.
     """
@@ -152,7 +152,7 @@ def _backend(
 
 
 def _outside(config: Config, name: str, listener: Listener) -> Tuple[str, Tuple[Server, ...]]:
-    """The backend of a server outside the cluster. HAProxy follows its name, and keeps the last address while DNS fails."""
+    """Return the backend of a server outside the cluster. HAProxy follows its name, and keeps the last address while DNS fails."""
     host, rules, resolvers = listener.target_host, _rules(config, listener, ""), ""
     if not is_address(host):
         asked = "".join(f"    nameserver dns{number} {at}:{port}\n" for number, (at, port) in enumerate(config.nameservers))
@@ -165,7 +165,7 @@ def _outside(config: Config, name: str, listener: Listener) -> Tuple[str, Tuple[
 
 
 def _rules(config: Config, listener: Listener, group: str, down_after: int = 0) -> str:
-    """The lines of a listener's main backend that choose among its servers and check them."""
+    """Return the lines of a listener's main backend that choose among its servers and check them."""
     words = {"@AUTHORITY@": config.authority, "@NEED@": str(len(listener.nodes) // 2 + 1), "@GROUP@": group, "@PATH@": listener.http_path}
     recipe = listener.check.recipe
     # The listener's own check_fall is the last word on its patience.
@@ -181,7 +181,7 @@ def _rules(config: Config, listener: Listener, group: str, down_after: int = 0) 
 
 
 def _often(config: Config, listener: Listener) -> str:
-    """How often the servers of the main backend are checked, "" for the usual."""
+    """Return how often the servers of the main backend are checked, "" for the usual."""
     check = listener.check
     own = _asked_for(config, listener)
     if not check.elected_by:
@@ -195,7 +195,7 @@ def _often(config: Config, listener: Listener) -> str:
 
 
 def _asked_for(config: Config, listener: Listener) -> str:
-    """What the listener's labels say of it. HAProxy takes the last word of each kind."""
+    """Return what the listener's labels say of it. HAProxy takes the last word of each kind."""
     pace, fall = listener.check_interval, listener.check_fall
     words = f" inter {pace}ms" if pace else ""
     # A server in doubt is never asked less often than one that is well.
@@ -208,12 +208,15 @@ def _balance(listener: Listener) -> str:
 
 
 def _name(listener: Listener) -> str:
-    """A name that its servers answer to: one below it for ``*.``."""
+    """Return a name that its servers answer to: one below it for ``*.``."""
     return listener.check_host or (f"osvc-ha{listener.sni[1:]}" if listener.sni.startswith("*.") else listener.sni)
 
 
 def _tls(listener: Listener, where: str) -> str:
-    """The words of a server line for checks over TLS. They verify no certificate: clients do, who speak TLS to the server themselves."""
+    """Return the words of a server line for checks over TLS.
+
+    They verify no certificate: clients do, who speak TLS to the server themselves.
+    """
     if not listener.check_tls:
         return ""
     name = _name(listener) or ("" if is_address(where) else where)
@@ -222,5 +225,5 @@ def _tls(listener: Listener, where: str) -> str:
 
 
 def usual_checks(config: Config) -> str:
-    """How often servers are checked whose backend says nothing else."""
+    """Return how often servers are checked whose backend says nothing else."""
     return f"inter {config.patience}ms fastinter {config.check_interval}ms downinter {config.check_interval}ms fall {config.fall} rise 1"

@@ -65,7 +65,7 @@ _binds_of_file = lru_cache(maxsize=2)(binds_in)
 
 
 def candidate(actual: Actual, desired: Desired, usable: Iterable[Fragment]) -> str:
-    """The config that should be on disk now."""
+    """Return the config that should be on disk now."""
     if actual.text is not None and keeps_last(actual, desired):
         return actual.text
     most, questions, total = limits(actual, desired, sharing(actual, desired))
@@ -81,7 +81,7 @@ def keeps_last(actual: Actual, desired: Desired) -> bool:
 
 
 def judge(actual: Actual, desired: Desired) -> Tuple[Tuple[Fragment, ...], Tuple[str, ...]]:
-    """The fragments that go in, and a sentence for each that cannot."""
+    """Return the fragments that go in, and a sentence for each that cannot."""
     bar = _Bar(actual, desired)
     most = limits(actual, desired, sharing(actual, desired))[0] if actual.rejected else 0
     usable: List[Fragment] = []
@@ -102,7 +102,7 @@ def judge(actual: Actual, desired: Desired) -> Tuple[Tuple[Fragment, ...], Tuple
 
 
 def sharing(actual: Actual, desired: Desired) -> Tuple[Fragment, ...]:
-    """The listeners that share HAProxy's limits. Refused ones count, so that a refusal changes no other listener's text."""
+    """Return the listeners that share HAProxy's limits. Refused ones count, so that a refusal changes no other listener's text."""
     bar = _Bar(actual, desired)
     fits = (
         fragment
@@ -129,7 +129,7 @@ class _Bar:
         }
 
     def why_not(self, fragment: Fragment) -> str:
-        """The end of a sentence, "" when nothing does."""
+        """Return the end of a sentence, "" when nothing does."""
         for label, name in (("auth", fragment.auth), ("check_cert", fragment.cert)):
             refused = _refused(self._actual, name, label == "auth")
             if refused:
@@ -148,12 +148,12 @@ class _Bar:
 
 @lru_cache(maxsize=2)
 def _of_others(busy: frozenset[Tuple[str, int]], ours: frozenset[Tuple[str, int]]) -> frozenset[int]:
-    """The ports on which another process listens. Only for these ``taken`` is asked, which reads all ports each time."""
+    """Return the ports on which another process listens. Only for these ``taken`` is asked, which reads all ports each time."""
     return frozenset(port for _, port in busy - {("*" if address in ANY else address, port) for address, port in ours})
 
 
 def text_of(actual: Actual, fragment: Fragment, most: int) -> str:
-    """A fragment as it stands in this node's file: with credentials, at most ``most`` clients, and the address families of the node.
+    """Return a fragment as it stands in this node's file: with credentials, at most ``most`` clients, and the address families of the node.
 
     HAProxy reads a certificate when it starts. The digest changes the text when the certificate is renewed, and so makes it reload.
     """
@@ -194,7 +194,10 @@ def _in_place(fragments: Sequence[Fragment], stays: Sequence[Fragment], order: T
 
 
 def _ours(actual: Actual) -> frozenset[Tuple[str, int]]:
-    """The ports that HAProxy itself holds. A listener in a file that was never loaded holds none: another program may have the port."""
+    """Return the ports that HAProxy itself holds.
+
+    A listener in a file that was never loaded holds none: another program may have the port.
+    """
     if not actual.running or actual.digest == loaded_digest(actual.text):
         return _binds_of_file(actual.text) if actual.running else frozenset()
     loaded = {":".join(backend.split(":", 5)[1:5]) for backend, _ in actual.servers}
@@ -203,7 +206,7 @@ def _ours(actual: Actual) -> frozenset[Tuple[str, int]]:
 
 
 def placements(cluster: Cluster, path: str) -> Placements:
-    """Node -> what the placement of a service says there."""
+    """Map each node to what the placement of a service says there."""
     owner = cluster.objects.get(path)
     scope = owner.scope if owner else ()
     return {name: placement_of(owner, cluster.nodes[name]).value for name in scope if owner and name in cluster.nodes}
@@ -211,7 +214,7 @@ def placements(cluster: Cluster, path: str) -> Placements:
 
 @lru_cache(maxsize=2)
 def _last_good(config: str) -> Mapping[str, Fragment]:
-    """Key -> the fragment as it stands in the config on disk."""
+    """Map each key to the fragment as it stands in the config on disk."""
     found = {}
     for text in split_fragments(config)[1]:
         title = text.partition("\n")[0][len(MARK) :]
@@ -222,7 +225,7 @@ def _last_good(config: str) -> Mapping[str, Fragment]:
 
 
 def _kept(desired: Desired, last: Mapping[str, Fragment]) -> Iterator[Fragment]:
-    """The listeners that a mistake in their service's labels would close, and the groups that they need."""
+    """Yield the listeners that a mistake in their service's labels would close, and the groups that they need."""
     asked = {fragment.key for fragment in desired.fragments}
     for key, fragment in last.items():
         placed = desired.wrong.get(key, desired.wrong.get(key.rpartition(":")[0]))
@@ -276,7 +279,7 @@ def limits(actual: Actual, desired: Desired, fragments: Iterable[Fragment]) -> T
 
 
 def lowered(actual: Actual, desired: Desired) -> Tuple[str, ...]:
-    """A sentence for each limit that was set and is not reached, and one when no limit was set and little is left."""
+    """Return a sentence for each limit that was set and is not reached, and one when no limit was set and little is left."""
     found = sharing(actual, desired)
     most, *_ = limits(actual, desired, found)
     fit = f"needs more than {actual.file_limit} open files, so it is {most} now; raise LimitNOFILE"

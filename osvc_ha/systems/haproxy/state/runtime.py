@@ -101,12 +101,12 @@ def _servers(table: str) -> Servers:
 
 
 def worker_in(reply: str) -> str:
-    """The pid of the worker that has answered ``show info``."""
+    """Return the pid of the worker that has answered ``show info``."""
     return reply.partition("\nPid: ")[2].partition("\n")[0]
 
 
 def unreached_names(reply: str, config: str) -> dict[str, str]:
-    """Name -> the address that the worker has for it, "" for none; of the names under which no server is up.
+    """Map each name to the address that the worker has for it, "" for none; of the names under which no server is up.
 
     Not of backends with `resolvers`: there HAProxy follows the name itself.
     """
@@ -116,7 +116,7 @@ def unreached_names(reply: str, config: str) -> dict[str, str]:
 
 
 def leaving(before: str, after: str) -> FrozenSet[Tuple[str, str]]:
-    """The servers that a reload took from the clients: now in maintenance, or missing in a backend that still exists."""
+    """Return the servers that a reload took from the clients: now in maintenance, or missing in a backend that still exists."""
     old, new = ({(row[1], row[3]): _admin_word(row[6]) for row in _rows(text)} for text in (before, after))
     backends = {backend for backend, _ in new}
     return frozenset(key for key, admin in old.items() if admin != "maint" and key[0] in backends and new.get(key, "maint") == "maint")
@@ -134,7 +134,7 @@ def _admin_word(bits: str) -> str:
 
 
 def merge_state(dump: str, servers: Iterable[Server]) -> str:
-    """The state file that a new worker loads: the states of the old worker, and DOWN for every other server.
+    """Return the state file that a new worker loads: the states of the old worker, and DOWN for every other server.
 
     A server without a state would start UP and take clients until its first check (haproxy/haproxy#918, #2085). One with another address
     counts as a new server (#199, #1412). Placement always comes from ``servers``, never from the dump.

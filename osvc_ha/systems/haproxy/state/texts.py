@@ -85,7 +85,7 @@ def unshare(parts: Iterable[str]) -> Iterator[str]:
 
 
 def _parts(text: str) -> Tuple[str, str, str]:
-    """A fragment's title, its frontend, and its backends."""
+    """Return a fragment's title, its frontend, and its backends."""
     title, _, rest = text.partition("\n")
     front, _, backends = rest.partition("\nbackend ")
     return title, front, f"backend {backends}"
@@ -110,7 +110,7 @@ def _front(text: str) -> Front:
 
 
 def _frontend(fronts: Sequence[Front]) -> str:
-    """The common frontend. Its limit is the highest that its listeners have."""
+    """Return the common frontend. Its limit is the highest that its listeners have."""
     first = fronts[0]
     lines = [f"{PORT}{first.port}", f"frontend port:{first.port}", *first.common]
     if all(frontend.maxconn for frontend in fronts):
@@ -125,7 +125,7 @@ def _frontend(fronts: Sequence[Front]) -> str:
 
 
 def _only(name: str, route: str) -> str:
-    """A route for clients that ask for this name."""
+    """Return a route for clients that ask for this name."""
     backend, _, condition = route.split(maxsplit=1)[1].partition(" if ")
     return f"{USE}{backend} if {{ req.ssl_sni {name} }} {condition}".rstrip()
 
@@ -137,19 +137,19 @@ ANY = frozenset({"*", "0.0.0.0", "::"})
 
 
 def split_fragments(text: str) -> Tuple[str, Tuple[str, ...]]:
-    """A config -> its preamble and its fragments. Each fragment begins with a mark."""
+    """Convert a config to its preamble and its fragments. Each fragment begins with a mark."""
     head, *rest = text.split("\n" + MARK)
     return head + "\n", tuple(unshare(MARK + part.rstrip("\n") + "\n" for part in rest))
 
 
 def join_fragments(preamble: str, fragments: Iterable[str]) -> str:
-    """The whole config, with its own digest as the description, which ``show info`` reports."""
+    """Return the whole config, with its own digest as the description, which ``show info`` reports."""
     body = preamble + "".join(share(fragments))
     return body.replace("global\n", f"global\n{DIGEST_LINE}{digest_of(body)}\n", 1)
 
 
 def changes(before: str, after: str) -> str:
-    """Which fragments differ between two configs, in a few words."""
+    """Return which fragments differ between two configs, in a few words."""
     old, new = ({_title(part): part for part in split_fragments(text)[1]} for text in (before, after))
     found = diff(old, new)
     rows = (
@@ -166,13 +166,13 @@ def _title(fragment: str) -> str:
 
 
 def loaded_digest(text: Optional[str]) -> str:
-    """The digest in a config, empty when it has none: it is not ours, or there is no config."""
+    """Return the digest in a config, empty when it has none: it is not ours, or there is no config."""
     _, _, rest = (text or "").partition(DIGEST_LINE)
     return rest.partition("\n")[0]
 
 
 def servers_in(text: str) -> Iterator[Server]:
-    """Every server line of a config, in order, except those without a check: they have no state of their own."""
+    """Yield every server line of a config, in order, except those without a check: they have no state of their own."""
     backend = ""
     for line in text.split("\n"):
         if line.startswith("backend "):
@@ -184,13 +184,13 @@ def servers_in(text: str) -> Iterator[Server]:
 
 
 def binds_in(text: Optional[str]) -> frozenset[Tuple[str, int]]:
-    """Every (address, port) on which a config listens."""
+    """Return every (address, port) on which a config listens."""
     return frozenset(_binds(text or ""))
 
 
 @lru_cache(maxsize=2048)
 def addresses_in(text: str) -> Tuple[str, ...]:
-    """The addresses on which a listener's fragment listens, in its order."""
+    """Return the addresses on which a listener's fragment listens, in its order."""
     return tuple(address for address, _ in _binds(text))
 
 
@@ -202,7 +202,7 @@ def _binds(text: str) -> Iterator[Tuple[str, int]]:
 
 
 def taken(binds: Iterable[str], port: int, busy: frozenset[Tuple[str, int]], ours: frozenset[Tuple[str, int]]) -> str:
-    """The first of our addresses on which another process already has this port; empty when it is free."""
+    """Return the first of our addresses on which another process already has this port; empty when it is free."""
     held = {"*" if address in ANY else address for address, at in ours if at == port}
     foreign = {address for address, at in busy if at == port} - held
     for bind in binds:
@@ -212,7 +212,7 @@ def taken(binds: Iterable[str], port: int, busy: frozenset[Tuple[str, int]], our
 
 
 def section(key: str) -> str:
-    """A listener's key in the characters that HAProxy allows in section names (letters, digits, - _ . :).
+    """Return a listener's key in the characters that HAProxy allows in section names (letters, digits, - _ . :).
 
     The slash becomes a colon, not a dot: names may have dots, and prod/svc/a.b with group c must differ from prod/svc/a with group b.c.
     """
@@ -229,7 +229,7 @@ SCRAPERS = 10
 
 
 def render_preamble(config: Config, cluster_name: str, node: str, pace: str) -> str:
-    """The text. ``plan.write`` fills in ``@MAXCONN@``, ``@TOTAL@`` and ``@QUESTIONS@``, which depend on the limit on open files."""
+    """Return the text. ``plan.write`` fills in ``@MAXCONN@``, ``@TOTAL@`` and ``@QUESTIONS@``, which depend on the limit on open files."""
     # Sections take what the last `defaults` before them says: so only clients are logged, and not HAProxy's questions to itself.
     # HAProxy refuses one that some sections take by its name, and others by its place.
     name, own = (f" {ALL}", f"defaults own from {ALL}\n") if config.connection_log else ("", "")
@@ -269,7 +269,7 @@ def render_preamble(config: Config, cluster_name: str, node: str, pace: str) -> 
 
 
 def render_metrics(config: Config) -> str:
-    """The fragment of Prometheus' page: another program may have its port, and then the listeners go on without it."""
+    """Return the fragment of Prometheus' page: another program may have its port, and then the listeners go on without it."""
     return f"""{MARK}{METRICS}
 frontend {METRICS}{f" from {ALL}" if config.connection_log else ""}
     mode http
@@ -282,7 +282,7 @@ frontend {METRICS}{f" from {ALL}" if config.connection_log else ""}
 
 
 def _authority(config: Config) -> str:
-    """The frontend that HAProxy's own checks ask who may be written to.
+    """Return the frontend that HAProxy's own checks ask who may be written to.
 
     successor: after a reload the old worker counts no servers any more (be_usable_srv), so it passes the question on to the new one.
     """

@@ -33,7 +33,7 @@ WAY_OUT = {
 
 
 def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
-    """The whole set in one round. ObserveError when this node's own mongod is there but cannot be asked.
+    """Return the whole set in one round. ObserveError when this node's own mongod is there but cannot be asked.
 
     Not when it hangs and a primary elsewhere answers: that one knows the set, and whoever keeps it right goes on from here.
     """
@@ -56,7 +56,7 @@ def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
 
 
 def _stranger(config: Config, here: MemberView, host: Host) -> str:
-    """Who has the port, where it is no mongod of ours; or ""."""
+    """Return who has the port, where it is no mongod of ours; or ""."""
     ours = here.health is not Health.SILENT or not config.launch or find_process(config, host)
     return "" if ours else who_listens(config.port, host)
 
@@ -92,7 +92,7 @@ def settle(config: Config, step: Step, host: Host) -> None:
 
 
 def _carry_out(config: Config, steps: tuple[Step, ...], host: Host) -> str:
-    """Why a reconfig came to nothing, or "": the next look decides whether it is still wanted."""
+    """Return why a reconfig came to nothing, or "": the next look decides whether it is still wanted."""
     for step in steps:
         try:
             apply(config, step, host)

@@ -95,7 +95,7 @@ class Archive:
             raise ApplyError(f"{self._obstacle} during the dump, which mongorestore cannot replay")
 
     def chunks(self) -> Iterator[bytes]:
-        """Its bytes, with the changes. ConfigError where it is damaged."""
+        """Yield its bytes, with the changes. ConfigError where it is damaged."""
         from bson.errors import BSONError
 
         try:
@@ -137,7 +137,7 @@ class Archive:
             yield passed
 
     def _entries(self, entry: Document) -> Iterator[Document]:
-        """What is replayed in place of an entry of the oplog."""
+        """Yield what is replayed in place of an entry of the oplog."""
         command: Document = entry["o"] if entry["op"] == "c" else {"": ""}
         database, (word, what) = entry["ns"].partition(".")[0], next(iter(command.items()))
         if word in ("create", "drop"):

@@ -31,7 +31,7 @@ IDLE_SECONDS = 25.0
 
 
 def source(actual: Actual, desired: Desired) -> str:
-    """The last secondary that is close to the primary, else the primary. Without a majority, the survivor with the newest data."""
+    """Return the last secondary that is close to the primary, else the primary. Without a majority, the survivor with the newest data."""
     head = primary(actual, desired)
     if not head and not electing(actual, desired):
         survivors = [node for node in desired.scope if actual.views[node].state == "SECONDARY"]
@@ -67,7 +67,7 @@ def _ends_with_command(peer: Peer) -> bool:
 
 
 def refuse_unfit(file: Path) -> None:
-    """ConfigError for what is no whole archive."""
+    """Raise ConfigError for what is no whole archive."""
     with open(file, "rb") as archive:
         head = archive.read(len(MAGIC))
         archive.seek(max(0, file.stat().st_size - len(END)))

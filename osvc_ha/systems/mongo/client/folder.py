@@ -32,7 +32,7 @@ def configuration(config: Config) -> Path:
 
 
 def disk(config: Config, name: str, others: Iterable[str], runs: bool, process: bool, host: Host) -> Disk:
-    """What is in the folder. name: this node's member's, without port; others: those of the other members.
+    """Return what is in the folder. name: this node's member's, without port; others: those of the other members.
 
     runs: mongod listens, or its process is there. A mongod.conf of other keywords counts as none.
     """
@@ -66,7 +66,7 @@ def remove_directory(config: Config, step: Step, host: Host) -> None:
 
 
 def secret_trouble(config: Config, host: Host) -> str:
-    """Why mongod cannot start as its account, or with its keyfile, password or certificate, as a sentence; "" when it can."""
+    """Return why mongod cannot start as its account, or with its keyfile, password or certificate, as a sentence; "" when it can."""
     sentences = (
         _account_trouble(config),
         # In a container it may come from elsewhere; what is here is what osvc_ha reads.
@@ -120,7 +120,7 @@ def copy_secrets(config: Config, host: Host) -> None:
 
 
 def _files(config: Config) -> Iterator[str]:
-    """The folder, our files in it, and the data with all that is in it, wherever a link leads."""
+    """Yield the folder, our files in it, and the data with all that is in it, wherever a link leads."""
     folder = os.path.realpath(config.directory)
     yield folder
     yield from filter(os.path.lexists, (os.path.join(folder, name) for name in OWN_FILES))

@@ -166,7 +166,7 @@ def _stand(peer: Peer) -> str:
 
 
 def _leader(peers: Mapping[str, Peer]) -> str:
-    """Which of them is primary by its own words, whether or not it takes writes yet; "" for none."""
+    """Return which of them is primary by its own words, whether or not it takes writes yet; "" for none."""
     found = (place for place, reply in ask(peers).items() if reply.get("primary") and reply["primary"] == reply.get("me"))
     return next(found, "")
 

@@ -106,7 +106,7 @@ class Aside:
             job()
 
     def do(self, job: Callable[[], ResultT], seconds: float) -> ResultT:
-        """What it returns, or the HaError that it raises; TimeoutError after so many seconds."""
+        """Return what it returns, or the HaError that it raises; TimeoutError after so many seconds."""
         reported: queue.SimpleQueue[Tuple[Optional[ResultT], Optional[HaError]]] = queue.SimpleQueue()
 
         def run() -> None:
@@ -176,7 +176,7 @@ def listens(peer: Peer, seconds: float = 0.5) -> bool:
 
 
 def unreached(peer: Peer, seconds: float = 0.5) -> Optional[Trouble]:
-    """Why no connection gets there; None when one does."""
+    """Return why no connection gets there; None when one does."""
     aside = Aside()
     try:
         probe(peer, aside, time.monotonic() + seconds)
@@ -258,7 +258,7 @@ class Session:
         self._reused, self.broken = reused, False
 
     def ask(self, command: str, argument: object = 1, database: str = "admin", **more: Any) -> Mapping[str, Any]:
-        """A command and its reply."""
+        """Return a command and its reply."""
         self._give_up = distance.allow(self._give_up, TO_ASK, self.peer.host)
         left = self._give_up - time.monotonic()
         if left <= 0:
@@ -291,7 +291,7 @@ class Session:
                 job(self)
 
     def hello(self) -> Mapping[str, Any]:
-        """Its reply to the one question that needs no login."""
+        """Return its reply to the one question that needs no login."""
         try:
             return self.ask("hello")
         except Trouble as trouble:

@@ -47,7 +47,7 @@ def _with_login(peer: Peer, config: Config, host: Host) -> Peer:
 
 
 def socket_peer(config: Config, host: Host) -> Peer:
-    """This node's own mongod by its unix socket, where it wants TLS as well."""
+    """Return this node's own mongod by its unix socket, where it wants TLS as well."""
     return _with_login(Peer(config.socket, 0, auth_source=config.auth_source, tls=_tls(config, host)), config, host)
 
 
@@ -76,7 +76,7 @@ def member_peer(config: Config, at: str, host: Host) -> Peer:
 
 
 def own_peer(config: Config, at: str, host: Host) -> Peer:
-    """This node's own mongod: by its socket where there is one, since the localhost exception holds there; else by its name."""
+    """Return this node's own mongod: by its socket where there is one, since the localhost exception holds there; else by its name."""
     folder = Path(config.socket).parent
     return socket_peer(config, host) if config.launch and Path(config.socket).name in host.names(folder) else peer_at(config, at, host)
 
@@ -87,20 +87,22 @@ HELLO_SECONDS = 1.0
 
 
 def members(config: Config, step: Step, host: Host) -> Dict[str, Peer]:
-    """node -> how to reach its member, of the scope."""
+    """Map each node to how to reach its member, of the scope."""
     wanted: Desired = step.context
     return {node: peer_at(config, wanted.member_at(node), host) for node in wanted.scope}
 
 
 def writable(peers: Dict[str, Peer]) -> str:
-    """Which of ``peers`` says it takes writes; "" when none does. Of two, the one elected later. See ``hellos``."""
+    """Return which of ``peers`` says it takes writes; "" when none does. Of two, the one elected later. See ``hellos``."""
     found = {node: reply for node, reply in hellos(peers).items() if is_writable(reply)}
     return max(found, key=lambda node: str(found[node].get("electionId", ""))) if found else ""
 
 
 def hellos(peers: Dict[str, Peer]) -> Dict[str, Mapping[str, Any]]:
-    """What each of them says within a second, {} of one that does not answer. Whom they name the primary and is none of them, a person's
-    own member elsewhere, joins ``peers`` as its host:port."""
+    """Return what each of them says within a second, {} of one that does not answer.
+
+    Whom they name the primary and is none of them, a person's own member elsewhere, joins ``peers`` as its host:port.
+    """
     replies = ask(peers)
     known = [*(str(peer) for peer in peers.values()), *(str(reply.get("me", "")) for reply in replies.values())]
     for name in {str(reply.get("primary", "")) for reply in replies.values()} - {""}:
@@ -112,7 +114,7 @@ def hellos(peers: Dict[str, Peer]) -> Dict[str, Mapping[str, Any]]:
 
 
 def ask(peers: Mapping[str, Peer]) -> Dict[str, Mapping[str, Any]]:
-    """All of them at once."""
+    """Return all of them at once."""
     return of_each(lambda place: _hello(peers[place]), peers)
 
 

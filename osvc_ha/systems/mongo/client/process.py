@@ -44,7 +44,7 @@ LOOK_EVERY = 1.0
 
 
 def find_process(config: Config, host: Host) -> int:
-    """The mongod of our mongod.conf, whether or not it listens; 0 when none runs.
+    """Return the mongod of our mongod.conf, whether or not it listens; 0 when none runs.
 
     Its pid file may be missing: a mongod that was just launched has not written it, and one in a container writes the container's number.
     """
@@ -95,7 +95,10 @@ def _opens(start: Start, peer: Peer, given_up: Callable[[int], bool]) -> bool:
 
 
 def patience(config: Config, host: Host, least: float = 0.0) -> Callable[[int], bool]:
-    """Whether to give up a process: once it has not worked for ``ready_timeout``, as one does that reads its journal. pid: 0 for none."""
+    """Return whether to give up a process: once it has not worked for ``ready_timeout``, as one does that reads its journal.
+
+    pid: 0 for none.
+    """
     idle, seconds = Idle(host, LOOK_EVERY), max(least, config.ready_timeout)
 
     def work(pid: int) -> object:
@@ -106,12 +109,12 @@ def patience(config: Config, host: Host, least: float = 0.0) -> Callable[[int], 
 
 
 def logs(config: Config, host: Host) -> Logs:
-    """What mongod prints, and its own log."""
+    """Return what mongod prints, and its own log."""
     return Logs(host, Path(config.directory) / "launch.log", Path(config.log), matters=_error, port=config.port)
 
 
 def _error(line: str) -> Optional[str]:
-    """A line of severity E or F in words, and never another of the log, which is JSON since 4.4. What is printed is plain text."""
+    """Return a line of severity E or F in words, and never another of the log, which is JSON since 4.4. What is printed is plain text."""
     if not line.startswith("{"):
         return ""
     # The report of an abort follows its cause, and would push that out of the message.
@@ -171,7 +174,7 @@ def take_back(wanted: Desired, here: MemberView, host: Host) -> None:
 
 
 def _shut_down(peer: Peer, seconds: float, force: bool) -> bool:
-    """False when it could not be asked. ApplyError when it refused, as a primary without a successor."""
+    """Return False when it could not be asked. ApplyError when it refused, as a primary without a successor."""
     try:
         with session(peer, seconds) as talk:
             talk.ask("shutdown", timeoutSecs=QUIESCE_SECONDS, force=force)

@@ -50,7 +50,10 @@ class Found(NamedTuple):
 
 
 def look(config: Config, wanted: Desired, host: Host, parameters: bool = False) -> Actual:
-    """The whole scope in one round, and this node's directory. parameters: with all server parameters, which a wait has no use for."""
+    """Return the whole scope in one round, and this node's directory.
+
+    parameters: with all server parameters, which a wait has no use for.
+    """
     found = {node: Found(MemberView(node, Health.SILENT, "its node is silent")) for node in wanted.silent}
     hosts = {node: wanted.member_at(node) for node in wanted.scope}
     peers = {node: peer_at(config, at, host) for node, at in hosts.items()}
@@ -114,12 +117,12 @@ class _Views:
         self._config, self._host, self._names, self._parameters = config, host, names, parameters
 
     def other(self, node: str, peer: Peer) -> Found:
-        """The mongod of another node."""
+        """Return the mongod of another node."""
         view, _ = self._converse(node, peer)
         return Found(view, view.trouble if UNRESOLVED in view.trouble else "")
 
     def own(self, node: str, peer: Peer) -> Iterator[Found]:
-        """This node's: by its socket too, whatever its name and address lead to. The last counts.
+        """Yield this node's: by its socket too, whatever its name and address lead to. The last counts.
 
         What the socket tells is told at once: it must not be lost because nobody answers by the name.
         """
@@ -142,7 +145,7 @@ class _Views:
             yield Found(inside, "" if led_to == process else f"it leads {node} to another mongod than its own")
 
     def _converse(self, node: str, peer: Peer) -> Tuple[MemberView, str]:
-        """The view through one address, and what identifies the process behind it."""
+        """Return the view through one address, and what identifies the process behind it."""
         replies: Replies = {}
         trouble, no_users = self._questions(peer, replies)
         if trouble is not None and "hello" not in replies:
@@ -257,7 +260,7 @@ def _first(talk: Session, collection: str, **more: object) -> Optional[Mapping[s
 
 
 def mapping(reply: Mapping[str, Any]) -> Dict[str, Any]:
-    """A reply, plain all through."""
+    """Return a reply, plain all through."""
     return {str(key): plain(value) for key, value in reply.items()}
 
 

@@ -104,7 +104,7 @@ class Race:
         self.code = code
 
     def pause(self, now: float) -> float:
-        """Seconds until the next attempt."""
+        """Return the seconds until the next attempt."""
         quick = now - self.since < (REFUSED_SECONDS if self.code else UNCOMMITTED_SECONDS)
         return random.uniform(LEAST_PAUSE, MOST_PAUSE) if quick else SLOW_PAUSE
 
@@ -195,7 +195,7 @@ class _Change:
 
 
 def _read(talk: Session) -> Tuple[Mapping[str, Any], bool]:
-    """The primary's configuration, and whether it is committed. Before 4.4 it does not say, and changes need no majority."""
+    """Return the primary's configuration, and whether it is committed. Before 4.4 it does not say, and changes need no majority."""
     try:
         reply = talk.ask("replSetGetConfig", commitmentStatus=True)
     except Trouble as trouble:

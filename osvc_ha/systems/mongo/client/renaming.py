@@ -11,7 +11,7 @@ from osvc_ha.host import Host
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.planner.errors import ApplyError, UnsafePlan
 from osvc_ha.systems.mongo.config import Config
-from osvc_ha.systems.mongo.state.documents import Document, parse_config
+from osvc_ha.systems.mongo.state.documents import Document, parse_config, renamed
 
 from .link import Trouble, is_writable, session
 from .peers import peer_at
@@ -45,9 +45,9 @@ class Renaming:
 def prepare(config: Config, pairs: Sequence[Tuple[str, str]], host: Host) -> Renaming:
     """Ask everybody, and change nothing. UnsafePlan when it must not be done."""
     new = _all(config, [after for _, after in pairs], host)
-    for renamed in new:
-        if not renamed.document:
-            raise UnsafePlan(f"{renamed.at} does not answer as a mongod with the set's data ({renamed.trouble}); nothing was changed")
+    for answer in new:
+        if not answer.document:
+            raise UnsafePlan(f"{answer.at} does not answer as a mongod with the set's data ({answer.trouble}); nothing was changed")
     base = max(new, key=lambda member: parse_config(member.document).stamp)
     if len({parse_config(member.document).id for member in new}) > 1:
         raise UnsafePlan(f"{' and '.join(member.at for member in new)} are of several replica sets; nothing was changed")

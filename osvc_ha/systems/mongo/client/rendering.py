@@ -19,7 +19,7 @@ RESOLVE_SECONDS = 1.0
 
 
 def rendered(config: Config, name: str, others: Iterable[str], host: Host) -> str:
-    """The whole file. name: this node's member's, without port. others: those of the other members."""
+    """Return the whole file. name: this node's member's, without port. others: those of the other members."""
     names = {name, *others, *bind(config, name).split(",")} - {"localhost"}
     return render_mongod(config, name, ipv6=_any_ipv6_alone(names), withhold=not presentable(config, host))
 

@@ -35,13 +35,13 @@ class Parameters(Tuner):
         self._peer = own_peer(wanted.config, wanted.member_at(wanted.local), host)
 
     def read(self, names: Collection[str]) -> Tuple[str, Mapping[str, str]]:
-        """The values as JSON."""
+        """Return the values as JSON."""
         with session(self._peer) as talk:
             process, every = talk.hello().get("topologyVersion", {}).get("processId"), talk.ask("getParameter", "*")
         return str(process), {name.lower(): json.dumps(value, default=str) for name, value in every.items() if name.lower() in names}
 
     def write(self, name: str, value: str) -> str:
-        """What is no JSON is a text."""
+        """Return what is no JSON is a text."""
         typed: object = value
         with suppress(ValueError):
             typed = json.loads(value)
@@ -78,7 +78,7 @@ OPTIONS = {
 
 
 def in_force(wanted: Desired, host: Host) -> Mapping[str, str]:
-    """Keyword -> value. What mongod does not tell is missing."""
+    """Map each keyword to value. What mongod does not tell is missing."""
     config = wanted.config
     found: Dict[str, str] = {}
     with suppress(Trouble), session(own_peer(config, wanted.member_at(wanted.local), host)) as talk:

@@ -18,7 +18,7 @@ NOT_PRIMARY = (189, 10107, 11602)
 
 
 def versions(wanted: Desired, host: Host) -> Tuple[Peer, str, str]:
-    """The primary, the version of the data, and that of the programs. UnsafePlan while the members differ."""
+    """Return the primary, the version of the data, and that of the programs. UnsafePlan while the members differ."""
     config, found = wanted.config, {}
     with session(member_peer(config, wanted.member_at(wanted.local), host), ASK_SECONDS) as talk:
         members = talk.ask("replSetGetStatus")["members"]

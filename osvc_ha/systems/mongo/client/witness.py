@@ -38,7 +38,7 @@ def after(config: Config, cluster: Cluster, host: Host, heard: str) -> str:
 
 
 def _version(reply: Mapping[str, Any]) -> str:
-    """Which state of the set that is: it is counted, anew by each process."""
+    """Return which state of the set that is: it is counted, anew by each process."""
     return str(reply.get("topologyVersion", ""))
 
 
@@ -48,18 +48,18 @@ ASK_SECONDS = 0.5
 
 
 def head(config: Config, cluster: Cluster, actual: Actual) -> str:
-    """The node of the primary, if a member runs on one of ours."""
+    """Return the node of the primary, if a member runs on one of ours."""
     found = primary(actual, desired(config, cluster, Verb.FOLLOW))
     return found if found in cluster.own_scope(config.path) else ""
 
 
 def place(config: Config, cluster: Cluster, node: str) -> Tuple[str, int]:
-    """Its mongod."""
+    """Return its mongod."""
     return desired(config, cluster, Verb.FOLLOW).hosts[node], config.port
 
 
 def unheard(config: Config, cluster: Cluster, node: str, host: Host) -> Tuple[int, int]:
-    """How many members have heard nothing from ``node`` for ``node_silence``; and how many there are.
+    """Return how many members have heard nothing from ``node`` for ``node_silence``; and how many there are.
 
     This node's is one of them: its own follower asks.
     """
@@ -72,7 +72,7 @@ def unheard(config: Config, cluster: Cluster, node: str, host: Host) -> Tuple[in
 
 
 def _status(peer: Peer) -> Mapping[str, Any]:
-    """What replSetGetStatus says; {} without an answer."""
+    """Return what replSetGetStatus says; {} without an answer."""
     try:
         with session(peer, ASK_SECONDS) as talk:
             return mapping(talk.ask("replSetGetStatus"))

@@ -79,7 +79,7 @@ class NotWantedError(ApplyError):
 
 
 def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
-    """What OpenSVC wants of the set. ConfigError outside the scope, or (but for STOP and UNPROVISION) without usable names."""
+    """Return what OpenSVC wants of the set. ConfigError outside the scope, or (but for STOP and UNPROVISION) without usable names."""
     scope = cluster.own_scope(config.path)
     hosts, misnamed = known_hosts(config, cluster, scope)
     if misnamed and verb not in ENDING:
@@ -109,7 +109,7 @@ def _leaves(cluster: Cluster, path: str) -> bool:
 
 
 def plan(actual: Actual, desired: Desired) -> Plan:
-    """The steps for the verb; empty when there is nothing to do."""
+    """Return the steps for the verb; empty when there is nothing to do."""
     if desired.misnamed:
         return () if _nothing_here(actual) else (resolve(desired, desired.misnamed),)
     if desired.unmounted and desired.verb in (Verb.START, Verb.PROVISION) and not actual.runs:
@@ -123,7 +123,7 @@ def _nothing_here(actual: Actual) -> bool:
 
 
 def guard(actual: Actual, desired: Desired, plan: Plan) -> None:
-    """UnsafePlan for what only a person can decide, with the sentence that says how."""
+    """Raise UnsafePlan for what only a person can decide, with the sentence that says how."""
     refuse_unresolved("mongo", plan)
 
 

@@ -104,7 +104,7 @@ def _vote_more(config: SetConfig, actual: Actual, desired: Desired) -> Optional[
 
 
 def rotate(actual: Actual, desired: Desired) -> Plan:
-    """A new mongod.log, when this one is too big, or was renamed and mongod still writes to it: mongod never rotates it by itself.
+    """Return a new mongod.log, when this one is too big, or was renamed and mongod still writes to it: mongod never rotates it by itself.
 
     Only where mongod.conf is the current one: a mongod with another configuration may log anywhere.
     """

@@ -24,7 +24,7 @@ Pairs = Tuple[Tuple[str, str], ...]
 
 
 def known_hosts(config: Config, cluster: Cluster, scope: Tuple[str, ...]) -> Tuple[Dict[str, str], str]:
-    """node -> name, and why those cannot be members' names, or "": STOP and UNPROVISION work without."""
+    """Map each node to name, and why those cannot be members' names, or "": STOP and UNPROVISION work without."""
     try:
         return member_hosts(config, cluster, scope), ""
     except ConfigError as error:
@@ -32,7 +32,7 @@ def known_hosts(config: Config, cluster: Cluster, scope: Tuple[str, ...]) -> Tup
 
 
 def member_hosts(config: Config, cluster: Cluster, scope: Tuple[str, ...]) -> Dict[str, str]:
-    """node -> name. ConfigError for a node that has only an address, or a name that leads other nodes to themselves."""
+    """Map each node to name. ConfigError for a node that has only an address, or a name that leads other nodes to themselves."""
     found = {node: _host(config, cluster.node(node), cluster) for node in scope}
     labelled = {name: node.address for name, node in cluster.nodes.items() if node.address} if not config.domain else {}
     refuse_loopback({**labelled, **found})
@@ -86,7 +86,9 @@ def _of_this_machine(config: SetConfig, actual: Actual, desired: Desired) -> Pai
 
 
 def _gone(config: SetConfig, actual: Actual, desired: Desired) -> Pairs:
-    """Members that no other reaches and that are on no node of ours, each with a mongod of ours that has the data and is not in the set."""
+    """Return the members that no other reaches and that are on no node of ours, each with a mongod of ours that has the data and is not in
+    the set.
+    """
     known = {place_of(member.host, actual, desired) for member in config.members}
     left = [view.node for view in of_set(actual, desired) if view.answers and view.node not in known]
     silent = [

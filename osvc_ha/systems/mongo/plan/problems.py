@@ -28,7 +28,7 @@ NAME_WORDS = ("could not find address", "name or service not known", "hostunreac
 
 
 def refusal(actual: Actual, desired: Desired) -> str:
-    """Why no step may be taken until a person has decided, as a sentence; or ""."""
+    """Return why no step may be taken until a person has decided, as a sentence; or ""."""
     return stranger(actual.here, desired) or two_sets(actual, desired)
 
 
@@ -44,7 +44,7 @@ def other_set(view: MemberView, desired: Desired) -> str:
 
 
 def stranger(view: MemberView, desired: Desired) -> str:
-    """Why this mongod must not be changed, as a sentence: it belongs to another set, or has data that is in no set; or ""."""
+    """Return why this mongod must not be changed, as a sentence: it belongs to another set, or has data that is in no set; or ""."""
     words = other_set(view, desired)
     if words:
         return words
@@ -84,7 +84,7 @@ def stale(node: str, actual: Actual, desired: Desired) -> str:
 
 
 def blocked(node: str, actual: Actual, desired: Desired) -> str:
-    """Why the other members do not reach a member that runs, with their own error; or ""."""
+    """Return why the other members do not reach a member that runs, with their own error; or ""."""
     peer = seen_by_primary(node, actual, desired)
     if peer is None or peer.healthy or not peer.trouble:
         return ""
@@ -109,7 +109,7 @@ def late(actual: Actual, desired: Desired) -> str:
 
 
 def missing(actual: Actual, desired: Desired) -> str:
-    """What keeps this node's member from being ready now, as a sentence.
+    """Return what keeps this node's member from being ready now, as a sentence.
 
     "" when it has the data and is in the configuration, and there is a primary, or enough voters to elect one.
     """
@@ -135,7 +135,7 @@ def led(actual: Actual, desired: Desired) -> bool:
 
 
 def leaderless(actual: Actual, desired: Desired) -> str:
-    """Why there is no primary and none can be elected now, as a sentence; "" when there is one, or when it is unknown."""
+    """Return why there is no primary and none can be elected now, as a sentence; "" when there is one, or when it is unknown."""
     return "" if led(actual, desired) else old_names(actual, desired) or lost(actual, desired) or unready(actual, desired)
 
 
@@ -176,7 +176,7 @@ def unready(actual: Actual, desired: Desired) -> str:
 
 
 def _without_primary(actual: Actual, desired: Desired) -> Optional[SetConfig]:
-    """The newest configuration of a set that has no primary and cannot elect one now; else None."""
+    """Return the newest configuration of a set that has no primary and cannot elect one now; else None."""
     config = newest(actual, desired)
     return None if led(actual, desired) or config is None or keeps_majority(config, actual, desired) else config
 

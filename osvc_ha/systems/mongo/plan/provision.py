@@ -78,7 +78,10 @@ def _may_be_in_a_set(actual: Actual, desired: Desired) -> bool:
 
 
 def _leave(hands_over: bool, actual: Actual, desired: Desired) -> Optional[Step]:
-    """The reconfig that removes this node's member. None: it is in no set, or all others leave too, or it stays primary until it ends."""
+    """Return the reconfig that removes this node's member.
+
+    None: it is in no set, or all others leave too, or it stays primary until it ends.
+    """
     node, config, head = desired.local, newest(actual, desired), primary(actual, desired)
     if not desired.staying:
         return None
@@ -104,7 +107,7 @@ def _leave(hands_over: bool, actual: Actual, desired: Desired) -> Optional[Step]
 
 
 def unmounted(config: Config, owner: Object) -> str:
-    """A file that mongod needs and its container does not mount, as a sentence; or "".
+    """Return a file that mongod needs and its container does not mount, as a sentence; or "".
 
     Checked in the service's configuration, before the container starts: mongod would end at once and say why only in a log inside.
     """

@@ -18,7 +18,7 @@ from .topology import configuration, well, where
 
 
 def seedlist(actual: Actual, desired: Desired, name: str = "") -> Seedlist:
-    """The list of the set under ``name``, without arbiters, hidden and delayed members.
+    """Return the list of the set under ``name``, without arbiters, hidden and delayed members.
 
     It has no members while no configuration is in force: the writer of the records then keeps the last ones.
     """

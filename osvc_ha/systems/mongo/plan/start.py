@@ -37,7 +37,7 @@ NOWHERE: Way = (0.0, float("inf"))
 
 
 def plan(actual: Actual, desired: Desired) -> Plan:
-    """The steps by which this node's instance becomes a member with its vote; empty when it is one."""
+    """Return the steps by which this node's instance becomes a member with its vote; empty when it is one."""
     trouble = actual.disk.secret_trouble or actual.disk.taken
     if trouble:
         return (resolve(desired, trouble),)
@@ -103,7 +103,7 @@ def _wait_ready(actual: Actual, desired: Desired) -> Step:
 
 
 def _refusal(actual: Actual, desired: Desired) -> str:
-    """What only a person can repair: another service's mongod or data, a wrong name, a member that can never catch up."""
+    """Return what only a person can repair: another service's mongod or data, a wrong name, a member that can never catch up."""
     words = problems.refusal(actual, desired) or _misled(actual, desired)
     return words or problems.stale(desired.local, actual, desired)
 
@@ -120,7 +120,7 @@ def _misled(actual: Actual, desired: Desired) -> str:
 
 
 def _pending(actual: Actual, desired: Desired) -> str:
-    """What this member still lacks, as a sentence; "" when it lacks nothing."""
+    """Return what this member still lacks, as a sentence; "" when it lacks nothing."""
     here = actual.here
     if here.health is Health.ABSENT:
         return ""
@@ -141,7 +141,7 @@ def _pending(actual: Actual, desired: Desired) -> str:
 
 
 def _moves(actual: Actual, desired: Desired) -> Iterator[Step]:
-    """The next step that is possible now: initiate the set, join it, or get a vote. At most one change of the configuration."""
+    """Yield the next step that is possible now: initiate the set, join it, or get a vote. At most one change of the configuration."""
     here, config, head = actual.here, configuration(actual, desired), primary(actual, desired)
     if not here.initiated and not of_set(actual, desired):
         if not _unfounded(actual, desired):
@@ -196,7 +196,7 @@ def _create_users(desired: Desired) -> Step:
 
 
 def _unfounded(actual: Actual, desired: Desired) -> str:
-    """Why this node must not initiate the set now, as a sentence; "" when it has to.
+    """Return why this node must not initiate the set now, as a sentence; "" when it has to.
 
     Exactly one node does: the first of the scope among those that run or start, and only after each of them, and every other one that
     answers, has shown that it has no data. A node that sees a set joins that one.
@@ -232,7 +232,10 @@ def _not_empty(view: MemberView, mine: bool) -> Optional[str]:
 
 
 def way(actual: Actual, desired: Desired) -> Way:
-    """How far this node's member is: (bytes and operations copied, seconds behind the primary). A start waits as long as this improves."""
+    """Return how far this node's member is: (bytes and operations copied, seconds behind the primary).
+
+    A start waits as long as this improves.
+    """
     behind = lag(desired.local, actual, desired)
     return actual.here.copied, float("inf") if behind is None else behind
 
@@ -245,5 +248,5 @@ def further(now: Way, best: Way) -> bool:
 
 
 def furthest(now: Way, best: Way) -> Way:
-    """What the next look is compared with."""
+    """Return what the next look is compared with."""
     return now[0], min(now[1], best[1])

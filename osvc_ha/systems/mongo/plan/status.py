@@ -21,7 +21,7 @@ from .topology import configuration, lag, member_of, newest, primary, seen_by_pr
 
 
 def unlike(actual: Actual, desired: Desired) -> Iterator[str]:
-    """What the plans do not correct, because it needs a restart, or because a person may have set it."""
+    """Yield what the plans do not correct, because it needs a restart, or because a person may have set it."""
     config = desired.config
     restart = f"`osvc-ha restart {config.path} --yes` applies it"
     resize = f'run db.adminCommand({{"replSetResizeOplog": 1, "size": {config.oplog_mb}}}) there'
@@ -118,7 +118,7 @@ def _left_alone(actual: Actual, desired: Desired) -> Iterator[str]:
 
 
 def facts(actual: Actual, desired: Desired) -> Facts:
-    """The primary, the state, lag, votes and priority of each member, and the URI for drivers."""
+    """Return the primary, the state, lag, votes and priority of each member, and the URI for drivers."""
     config = newest(actual, desired)
     found = [("primary", _said(primary(actual, desired)) or "nobody")]
     found += [(node, _fact(node, actual, desired)) for node in desired.scope]
@@ -173,12 +173,12 @@ def _outsider(member: Member, actual: Actual, desired: Desired) -> str:
 
 
 def _said(place: str) -> str:
-    """A place without its colon, which would end the name of a fact."""
+    """Return a place without its colon, which would end the name of a fact."""
     return place.replace(":", " port ")
 
 
 def uri(config: SetConfig, desired: Desired) -> str:
-    """The connection string for drivers, with the visible members that have data. A driver finds the others from any of them."""
+    """Return the connection string for drivers, with the visible members that have data. A driver finds the others from any of them."""
     seeds = ",".join(member.host for member in config.members if member.visible)
     options = [f"replicaSet={desired.config.replica_set}"]
     if desired.config.username:
@@ -189,7 +189,7 @@ def uri(config: SetConfig, desired: Desired) -> str:
 
 
 def group(actual: Actual, desired: Desired) -> Group:
-    """Who leads, and who follows."""
+    """Return who leads, and who follows."""
     head, healthy = primary(actual, desired), sum(view.serves for view in actual.views.values())
     quorum, config = bool(head or electing(actual, desired)), newest(actual, desired)
     lags = {node: behind for node in desired.scope if (behind := lag(node, actual, desired)) is not None}
@@ -197,5 +197,5 @@ def group(actual: Actual, desired: Desired) -> Group:
 
 
 def measures(actual: Actual, desired: Desired) -> Measures:
-    """The group in numbers."""
+    """Return the group in numbers."""
     return group(actual, desired).measures(desired.local)

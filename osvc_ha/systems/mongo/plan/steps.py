@@ -55,12 +55,12 @@ Args = Tuple[Tuple[str, str], ...]
 
 
 def group_step(do: str, on: str, why: str, desired: Desired, more: Args = (), needs: Follows = Follows.EVERYTHING) -> Step:
-    """A step that looks at the set or plans again when it is done: ``desired`` is its context."""
+    """Return a step that looks at the set or plans again when it is done: ``desired`` is its context."""
     return Step(do, on, why, (*more, *_group_words(desired)), needs=needs, context=desired)
 
 
 def _group_words(desired: Desired) -> Args:
-    """The set for scripts that read ``osvc-ha plan --format json``. osvc_ha itself does not read them."""
+    """Return the set for scripts that read ``osvc-ha plan --format json``. osvc_ha itself does not read them."""
     return (
         ("verb", desired.verb.value),
         ("local", desired.local),
@@ -75,19 +75,19 @@ def _group_words(desired: Desired) -> Args:
 
 
 def at(desired: Desired, node: str) -> Args:
-    """The address of the node's mongod."""
+    """Return the address of the node's mongod."""
     return (("host", desired.member_at(node)),)
 
 
 def resolve(desired: Desired, why: str, override: str = "") -> Step:
-    """A step that guard refuses, because only a person can decide. Its sentence is the error and the status line."""
+    """Return a step that guard refuses, because only a person can decide. Its sentence is the error and the status line."""
     return Step(
         "resolve", desired.config.replica_set, why + (f"; set {override} to do it anyway" if override else ""), needs=Follows.MEMBERSHIP
     )
 
 
 def reconfig(do: str, on: str, why: str, change: Change, desired: Desired, before: SetConfig, after: SetConfig, actual: Actual) -> Step:
-    """One replSetReconfig as a step; a ``resolve`` if 5.0 or later would refuse it because it changes the implicit write concern."""
+    """Return one replSetReconfig as a step; a ``resolve`` if 5.0 or later would refuse it because it changes the implicit write concern."""
     head = actual.views.get(primary(actual, desired))
     implicit = head is not None and head.default_write_concern == "implicit"
     if implicit and before.implicit_write_concern != after.implicit_write_concern:

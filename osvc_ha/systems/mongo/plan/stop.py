@@ -56,7 +56,7 @@ def _costs(actual: Actual, desired: Desired) -> str:
 
 
 def hand_over(actual: Actual, desired: Desired) -> Plan:
-    """The steps by which another member becomes primary; none where this one is not, or where every instance stops."""
+    """Return the steps by which another member becomes primary; none where this one is not, or where every instance stops."""
     here, node = actual.here, desired.local
     leads = here.state == "PRIMARY" and here.health in (Health.ANSWERS, Health.DENIED) and not problems.stranger(here, desired)
     if not leads or not desired.staying:
@@ -156,7 +156,7 @@ def _line_up(heir: Member, actual: Actual, desired: Desired) -> Iterator[Step]:
 
 
 def takers(actual: Actual, desired: Desired) -> Tuple[str, ...]:
-    """Members that could become primary now: on instances that stay, or outside of the cluster."""
+    """Return the members that could become primary now: on instances that stay, or outside of the cluster."""
     config = configuration(actual, desired)
     places = [where(member, actual, desired) for member in config.members] if config is not None else []
     return tuple(
@@ -165,7 +165,7 @@ def takers(actual: Actual, desired: Desired) -> Tuple[str, ...]:
 
 
 def _unfit(place: str, actual: Actual, desired: Desired) -> str:
-    """Why that member cannot become primary, or ""."""
+    """Return why that member cannot become primary, or ""."""
     config = configuration(actual, desired)
     found = [member for member in config.members if where(member, actual, desired) == place] if config is not None else []
     if not found:

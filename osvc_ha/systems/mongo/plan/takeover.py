@@ -49,7 +49,7 @@ def plan(actual: Actual, desired: Desired) -> Plan:
 
 
 def hindrance(actual: Actual, desired: Desired) -> str:
-    """Why nobody is asked although there is no primary, as a sentence; or ""."""
+    """Return why nobody is asked although there is no primary, as a sentence; or ""."""
     config, name = configuration(actual, desired), desired.config.replica_set
     if config is None or primary(actual, desired):
         return ""
@@ -77,7 +77,8 @@ def _reason(config: SetConfig, actual: Actual, desired: Desired) -> str:
 
 
 def heirs(config: SetConfig, actual: Actual, desired: Desired) -> Tuple[str, ...]:
-    """Whom to ask, in this order: secondaries in sync whose instances stay, by priority, near ones first, then by their order in the set.
+    """Return whom to ask, in this order: secondaries in sync whose instances stay, by priority, near ones first, then by their order in the
+    set.
 
     The members compare their oplogs to the last operation when they vote; this only finds the one that is likely to win.
     """
@@ -89,7 +90,7 @@ def heirs(config: SetConfig, actual: Actual, desired: Desired) -> Tuple[str, ...
 
 
 def _unfit(member: Member, actual: Actual, desired: Desired) -> str:
-    """Why that member is not asked, or ""."""
+    """Return why that member is not asked, or ""."""
     place = where(member, actual, desired)
     if not member.electable:
         return f"{place} can never be primary"
@@ -108,7 +109,9 @@ def _unfit(member: Member, actual: Actual, desired: Desired) -> str:
 
 
 def _last_known(actual: Actual, desired: Desired, place: str = "") -> float:
-    """The time of the newest operation of one member or of all, the dead one included: by their own answers and what others heard."""
+    """Return the time of the newest operation of one member or of all, the dead one included: by their own answers and what
+    others heard.
+    """
     views = [view for view in of_set(actual, desired) if place in ("", view.node)]
     peers = [peer for view in of_set(actual, desired) for peer in view.peers if place in ("", peer.where)]
     return max([view.optime for view in views] + [peer.optime for peer in peers], default=0.0)
@@ -122,7 +125,7 @@ def _votes(member: Member, actual: Actual, desired: Desired) -> bool:
 
 
 def _age(actual: Actual, desired: Desired) -> float:
-    """Seconds since the last election, as far as those know it who voted in it."""
+    """Return the seconds since the last election, as far as those know it who voted in it."""
     known = [view.clock - view.elected for view in of_set(actual, desired) if view.elected]
     return max(0.0, min(known, default=YOUNG_SECONDS))
 

@@ -24,13 +24,13 @@ class Presence(Enum):
 
 
 def of_set(actual: Actual, desired: Desired) -> Tuple[MemberView, ...]:
-    """The mongods that belong to this set, in scope order: initiated under its name."""
+    """Return the mongods that belong to this set, in scope order: initiated under its name."""
     views = (actual.views[node] for node in desired.scope)
     return tuple(view for view in views if view.initiated and view.set_name == desired.config.replica_set)
 
 
 def primary(actual: Actual, desired: Desired) -> str:
-    """The node of the primary, or its host:port if it runs on none of our nodes and our members report it; "" when there is none.
+    """Return the node of the primary, or its host:port if it runs on none of our nodes and our members report it; "" when there is none.
 
     Of two, the one with the newer term: a primary that is cut off goes on for a while.
     """
@@ -60,7 +60,7 @@ def named(actual: Actual, desired: Desired) -> Tuple[str, str]:
 
 
 def configuration(actual: Actual, desired: Desired) -> Optional[SetConfig]:
-    """The configuration in force: the primary's; if that cannot be read, the newest that a majority of its own voters has."""
+    """Return the configuration in force: the primary's; if that cannot be read, the newest that a majority of its own voters has."""
     head = actual.views.get(primary(actual, desired))
     if head is not None:
         return head.config
@@ -72,7 +72,7 @@ def configuration(actual: Actual, desired: Desired) -> Optional[SetConfig]:
 
 
 def newest(actual: Actual, desired: Desired) -> Optional[SetConfig]:
-    """The newest configuration that any member has, in force or not: for sentences about a set that has lost its majority."""
+    """Return the newest configuration that any member has, in force or not: for sentences about a set that has lost its majority."""
     known = [view.config for view in of_set(actual, desired) if view.config is not None]
     return configuration(actual, desired) or max(known, key=lambda config: config.stamp, default=None)
 
@@ -107,7 +107,7 @@ def is_entered(node: str, config: SetConfig, actual: Actual, desired: Desired) -
 
 
 def place_of(host: str, actual: Actual, desired: Desired) -> str:
-    """The node of a member's host:port, or host:port itself if that is on none of our nodes."""
+    """Return the node of a member's host:port, or host:port itself if that is on none of our nodes."""
     for node in desired.scope:
         if same_host(desired.member_at(node), host) or (actual.views[node].me and same_host(actual.views[node].me, host)):
             return node
@@ -121,23 +121,23 @@ def host_of(node: str, actual: Actual, desired: Desired) -> str:
 
 
 def where(member: Member, actual: Actual, desired: Desired) -> str:
-    """The node of a member, or its host:port if it runs on none of our nodes."""
+    """Return the node of a member, or its host:port if it runs on none of our nodes."""
     return place_of(member.host, actual, desired)
 
 
 def member_of(node: str, actual: Actual, desired: Desired) -> Optional[Member]:
-    """The node's entry in the set's configuration, if it has one."""
+    """Return the node's entry in the set's configuration, if it has one."""
     config = newest(actual, desired)
     return config.at(host_of(node, actual, desired)) if config is not None else None
 
 
 def reports(place: str, actual: Actual, desired: Desired) -> Tuple[Peer, ...]:
-    """What our members report about a member, each from its own heartbeats."""
+    """Return what our members report about a member, each from its own heartbeats."""
     return tuple(peer for view in of_set(actual, desired) for peer in view.peers if peer.where == place)
 
 
 def seen_by_primary(place: str, actual: Actual, desired: Desired) -> Optional[Peer]:
-    """What the primary reports about a member; if the primary runs on none of our nodes, the best report of our own members.
+    """Return what the primary reports about a member; if the primary runs on none of our nodes, the best report of our own members.
 
     None for the primary itself, and while there is no primary.
     """
@@ -149,7 +149,7 @@ def seen_by_primary(place: str, actual: Actual, desired: Desired) -> Optional[Pe
 
 
 def unheard(place: str, actual: Actual, desired: Desired) -> Optional[Peer]:
-    """The report of the member that reached it last, when none reaches it now; else None.
+    """Return the report of the member that reached it last, when none reaches it now; else None.
 
     Not only the primary's: after a jump of its clock, one node would take the member for gone too early. A node that has just started and
     never reached it knows less than one that did.
@@ -175,7 +175,7 @@ def well(member: Member, actual: Actual, desired: Desired) -> bool:
 
 
 def presence(member: Member, actual: Actual, desired: Desired) -> Presence:
-    """The state of a voter, by its own answer, else by the reports of other members."""
+    """Return the state of a voter, by its own answer, else by the reports of other members."""
     if well(member, actual, desired):
         return Presence.THERE
     place = where(member, actual, desired)
@@ -190,7 +190,7 @@ def presence(member: Member, actual: Actual, desired: Desired) -> Presence:
 
 
 def well_voters(config: SetConfig, actual: Actual, desired: Desired) -> FrozenSet[int]:
-    """The ids of the voters that take part."""
+    """Return the ids of the voters that take part."""
     return frozenset(member.id for member in config.voters if well(member, actual, desired))
 
 
@@ -200,7 +200,7 @@ def keeps_majority(config: SetConfig, actual: Actual, desired: Desired) -> bool:
 
 
 def lag(place: str, actual: Actual, desired: Desired) -> Optional[float]:
-    """Seconds behind the primary; None when unknown.
+    """Return the seconds behind the primary; None when unknown.
 
     Both times come from the primary's clock, which stamps each operation. An idle primary writes one every 10 s.
     """
@@ -210,7 +210,7 @@ def lag(place: str, actual: Actual, desired: Desired) -> Optional[float]:
 
 
 def _optime(place: str, actual: Actual, desired: Desired) -> float:
-    """The time of its last operation, by its own answer or by the primary's heartbeats, whichever is newer."""
+    """Return the time of its last operation, by its own answer or by the primary's heartbeats, whichever is newer."""
     own, peer = actual.views.get(place), seen_by_primary(place, actual, desired)
     return max(own.optime if own is not None else 0.0, peer.optime if peer is not None else 0.0)
 
@@ -225,13 +225,13 @@ def caught_up(place: str, seconds: float, actual: Actual, desired: Desired) -> b
 
 
 def without(config: SetConfig, host: str) -> SetConfig:
-    """The configuration after that member's removal."""
+    """Return the configuration after that member's removal."""
     return replace(
         config, version=config.version + 1, members=tuple(member for member in config.members if not same_host(member.host, host))
     )
 
 
 def with_votes(config: SetConfig, host: str, votes: int, priority: float) -> SetConfig:
-    """The configuration after that member got or lost its vote."""
+    """Return the configuration after that member got or lost its vote."""
     members = (replace(member, votes=votes, priority=priority) if same_host(member.host, host) else member for member in config.members)
     return replace(config, version=config.version + 1, members=tuple(members))

@@ -20,19 +20,21 @@ from .topology import caught_up, keeps_majority, primary, well, where, with_vote
 
 
 def wanted_votes(voters: int, ready: int) -> int:
-    """How many members should vote. voters: those that do. ready: others that could."""
+    """Return how many members should vote. voters: those that do. ready: others that could."""
     total = min(voters + ready, MOST_VOTERS)
     return total if total < 3 or total % 2 else total - 1
 
 
 def candidates(config: SetConfig, actual: Actual, desired: Desired) -> Tuple[str, ...]:
-    """Nodes whose member could get its vote now, in scope order: managed by osvc_ha, placed, SECONDARY, and close to the primary."""
+    """Return the nodes whose member could get its vote now, in scope order: managed by osvc_ha, placed, SECONDARY, and close to the
+    primary.
+    """
     found = {where(member, actual, desired) for member in config.members if member.ours and not member.votes}
     return tuple(node for node in desired.members if node in found and caught_up(node, desired.config.max_lag, actual, desired))
 
 
 def next_voter(config: SetConfig, actual: Actual, desired: Desired) -> str:
-    """The node that gets its vote now; "" when there is none, or when the set would lose its majority by it."""
+    """Return the node that gets its vote now; "" when there is none, or when the set would lose its majority by it."""
     ready = candidates(config, actual, desired)
     if not ready or len(config.voters) >= wanted_votes(len(config.voters), len(ready)):
         return ""
@@ -60,7 +62,7 @@ def may_vote(node: str, config: SetConfig, actual: Actual, desired: Desired) -> 
 
 
 def next_unvoted(config: SetConfig, actual: Actual, desired: Desired) -> Optional[Member]:
-    """The member that loses its vote, because one is too many; None when none is.
+    """Return the member that loses its vote, because one is too many; None when none is.
 
     The last of the scope, and one that is down before one that runs. Never the primary, nor one that a person has configured specially.
     Where an arbiter makes the number even, the arbiter is too many, and only a person may remove it.
@@ -90,7 +92,7 @@ def _voting(node: str, config: SetConfig, actual: Actual, desired: Desired) -> S
 
 
 def vote(node: str, config: SetConfig, actual: Actual, desired: Desired) -> Step:
-    """The reconfig that gives a node's member its vote and its priority."""
+    """Return the reconfig that gives a node's member its vote and its priority."""
     member = next(member for member in config.members if where(member, actual, desired) == node)
     priority = desired.priority(node)
     later = " in a second change, as MongoDB demands beside an arbiter" if any(member.arbiter for member in config.members) else ""
@@ -100,7 +102,7 @@ def vote(node: str, config: SetConfig, actual: Actual, desired: Desired) -> Step
 
 
 def priorities(config: SetConfig, nodes: Tuple[str, ...], actual: Actual, desired: Desired) -> Optional[Step]:
-    """The reconfig that corrects the priorities of these nodes' voters; None when none differs."""
+    """Return the reconfig that corrects the priorities of these nodes' voters; None when none differs."""
     wrong = []
     for member in config.voters:
         place = where(member, actual, desired)

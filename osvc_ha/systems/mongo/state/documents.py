@@ -46,7 +46,7 @@ class Change:
 
     @staticmethod
     def parse(text: str) -> Change:
-        """The Change that ``text`` wrote."""
+        """Return the Change that ``text`` wrote."""
         do, *rest = text.split()
         pairs = tuple((host, int(priority)) for host, _, priority in (item.rpartition("=") for item in rest) if host)
         host = pairs[0][0] if pairs else rest[0]
@@ -96,7 +96,7 @@ def first_config(name: str, host: str, priority: int, election_timeout: int) -> 
 
 
 def changed(document: Mapping[str, Any], change: Change) -> Optional[Document]:
-    """The next configuration, with version + 1; None when nothing differs.
+    """Return the next configuration, with version + 1; None when nothing differs.
 
     UnsafePlan when the change no longer fits, because something else changed the configuration meanwhile.
     """
@@ -123,7 +123,7 @@ def _entry(made: Document, host: str) -> Document:
 
 
 def dict_of(entry: Any) -> Document:
-    """The entry itself, not a copy."""
+    """Return the entry itself, not a copy."""
     assert isinstance(entry, dict)
     return entry
 
@@ -186,7 +186,7 @@ EDITS = {"add": _add, "vote": _vote, "unvote": _unvote, "priority": _priority, "
 
 
 def renamed(document: Mapping[str, object], pairs: Pairs) -> Document:
-    """The configuration with the host:port of these members changed, old to new. UnsafePlan when they are not in it.
+    """Return the configuration with the host:port of these members changed, old to new. UnsafePlan when they are not in it.
 
     Only `osvc-ha mongo rename` uses this. Data, ids and votes stay: MongoDB's own way to rename members is a new configuration (the manual,
     "Change Hostnames in a Replica Set"). If osvc_ha has never managed the set, it manages the votes and priorities of the renamed members

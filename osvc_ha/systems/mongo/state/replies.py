@@ -23,7 +23,7 @@ UNCOMPARED = re.compile(
 
 
 def names_of(hosts: Mapping[str, str]) -> Dict[str, str]:
-    """node -> host:port, inverted and in one spelling, for ``where``."""
+    """Map each node to host:port, inverted and in one spelling, for ``where``."""
     return {spelled(at): node for node, at in hosts.items()}
 
 
@@ -33,7 +33,7 @@ def _compared(parameters: Reply) -> dict[str, str]:
 
 
 def parse_view(node: str, replies: Mapping[str, Reply], names: Mapping[str, str]) -> MemberView:
-    """One mongod that answered.
+    """Return one mongod that answered.
 
     replies: by command, without those that it refused: ``hello`` (or ``isMaster``), ``replSetGetStatus``, ``replSetGetConfig`` (with
     commitmentStatus on a primary), ``listDatabases`` (nameOnly), ``getDefaultRWConcern``, ``serverStatus`` (storageEngine and pid),
@@ -127,7 +127,7 @@ def _peer(entry: Reply, status: Reply, names: Mapping[str, str], config: Optiona
 
 
 def _silence(since: float, status: Reply) -> float:
-    """Seconds from ``since``, when it was last reached or added, until the reply; at most as long as the reporting mongod runs.
+    """Return the seconds from ``since``, when it was last reached or added, until the reply; at most as long as the reporting mongod runs.
 
     All three times come from the reporting mongod's clock. ``lastHeartbeat`` is of no use: it is the time of the last attempt.
     """
@@ -141,5 +141,5 @@ def _installed(entry: Reply) -> Tuple[int, int]:
 
 
 def where(host: str, names: Mapping[str, str]) -> str:
-    """The node of a member, or its host:port if it runs on none of our nodes."""
+    """Return the node of a member, or its host:port if it runs on none of our nodes."""
     return names.get(spelled(host), host)

@@ -107,7 +107,7 @@ class SetConfig:
         return highest if highest <= HIGHEST_ID else min(set(range(HIGHEST_ID + 1)) - taken)
 
     def at(self, host: str) -> Optional[Member]:
-        """The member with that host:port; names are compared as in DNS."""
+        """Return the member with that host:port; names are compared as in DNS."""
         return next((member for member in self.members if same_host(member.host, host)), None)
 
     @property
@@ -136,6 +136,9 @@ def spelled(at: str) -> str:
 
 
 def voting_changes(old: SetConfig, new: SetConfig) -> FrozenSet[int]:
-    """The ids of members that gain or lose a vote. With more than one, two majorities may not overlap (4.4 and later refuse that)."""
+    """Return the ids of members that gain or lose a vote.
+
+    With more than one, two majorities may not overlap (4.4 and later refuse that).
+    """
     before, after = ({member.id for member in config.voters} for config in (old, new))
     return frozenset(before ^ after)

@@ -64,12 +64,12 @@ class Remains:
         return any(same_host(host, survivor) for survivor in self.survivors)
 
     def report(self, host: str) -> Optional[Report]:
-        """The report of that member."""
+        """Return the report of that member."""
         return next((report for report in self.reports if same_host(report.host, host)), None)
 
 
 def refusal(remains: Remains) -> str:
-    """Why no configuration may be forced on these survivors, as a sentence; or ""."""
+    """Return why no configuration may be forced on these survivors, as a sentence; or ""."""
     return next(filter(None, _refusals(remains)), "")
 
 
@@ -149,7 +149,7 @@ def leader(remains: Remains) -> str:
 
 
 def forced(remains: Remains) -> Document:
-    """The configuration with the survivors only, unchanged except that the leader has a vote. For replSetReconfig with force."""
+    """Return the configuration with the survivors only, unchanged except that the leader has a vote. For replSetReconfig with force."""
     head, base = leader(remains), remains.base
     made: Document = copy.deepcopy(dict(base.document or {}))
     made["members"] = [entry for entry in made["members"] if remains.survives(entry["host"])]
@@ -164,6 +164,6 @@ def forced(remains: Remains) -> Document:
 
 
 def dropped(remains: Remains) -> Tuple[str, ...]:
-    """The members that the forced configuration removes."""
+    """Return the members that the forced configuration removes."""
     config = remains.base.config
     return tuple(member.host for member in config.members if not remains.survives(member.host)) if config is not None else ()

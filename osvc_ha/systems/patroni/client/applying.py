@@ -30,7 +30,7 @@ class Survey(NamedTuple):
 
 
 def survey(config: Config, cluster: Cluster, host: Host) -> Survey:
-    """One look at all members."""
+    """Return one look at all members."""
     actual, wanted = observe(config, cluster, host), desired(config, cluster, Verb.START)
     leader = actual.answers.get(actual.stored.leader)
     if actual.given.trouble or actual.paused or leader is None or not leader.primary:
@@ -74,7 +74,7 @@ def restart(config: Config, cluster: Cluster, nodes: List[str], host: Host, repo
 
 
 def _await(config: Config, cluster: Cluster, host: Host) -> Survey:
-    """Until all follow the leader, and have replayed its start: from its WAL a replica learns that it may have less."""
+    """Wait until all follow the leader, and have replayed its start: from its WAL a replica learns that it may have less."""
     looks: List[Survey] = []
     reached: List[int] = []
 

@@ -30,7 +30,7 @@ WAL_SECONDS = "15"
 
 
 def read_control(config: Config, data: Path, host: Host) -> Dict[str, str]:
-    """The control file of a data directory, in the words of pg_controldata; {} when it has none."""
+    """Return the control file of a data directory, in the words of pg_controldata; {} when it has none."""
     reported = host.run([f"{config.programs}/pg_controldata", str(data)], env=plain_environment("")).out
     return {key: value.strip() for key, _, value in (line.partition(":") for line in reported.splitlines())}
 

@@ -76,7 +76,7 @@ def _refuse_unfit(config: Config, copies: Dict[str, str], address: str, host: Ho
 
 
 def in_force(config: Config, host: Host) -> Dict[str, Any]:
-    """Our patroni.yml; {} when there is none."""
+    """Return our patroni.yml; {} when there is none."""
     with suppress(ValueError, TypeError):
         return _noted(dict(json.loads((host.read(config.file(YML), lossy=True) or "").removeprefix(MARK))))
     return {}

@@ -76,7 +76,7 @@ def _copy(source: Path, data: Path, host: Host) -> None:
 
 
 def _templates(source: Path, host: Host) -> Set[str]:
-    """The folder of template1. It is 1, unless somebody has made that database anew."""
+    """Return the folder of template1. It is 1, unless somebody has made that database anew."""
     if "1" in host.names(source / "base"):
         return {"1"}
     files = (source / "global" / name for name in host.names(source / "global") if name.isdecimal())
@@ -128,7 +128,7 @@ class Opened(NamedTuple):
 
 
 def examine(config: Config, given: Given, source: Path, file: Path, host: Host) -> List[str]:
-    """HaError when the import would fail, or the database would not be the same under Patroni. It may still run. Returns warnings."""
+    """Raise HaError when the import would fail, or the database would not be the same under Patroni. It may still run. Returns warnings."""
     version = (host.read(source / "PG_VERSION") or "").strip()
     if not version or "global" not in host.names(source):
         raise ConfigError(f"{source}: is no data directory of PostgreSQL; `SHOW data_directory` names it")

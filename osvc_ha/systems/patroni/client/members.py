@@ -46,7 +46,7 @@ def _api(desired: Desired, given: Given, node: str) -> Api:
 
 
 def ask(desired: Desired, given: Given, node: str) -> Union[Answer, ObserveError]:
-    """What a node's Patroni says, or why it says nothing. One of another cluster on the same port does not count."""
+    """Return what a node's Patroni says, or why it says nothing. One of another cluster on the same port does not count."""
     try:
         # /patroni says the same, but tries a dead PostgreSQL for a second first.
         _, reported = _api(desired, given, node).call("GET", "/health")
@@ -60,7 +60,7 @@ def ask(desired: Desired, given: Given, node: str) -> Union[Answer, ObserveError
 
 
 def ask_all(desired: Desired, given: Given) -> Tuple[Dict[str, Answer], Tuple[str, ...]]:
-    """The answers, and the nodes where nothing listens."""
+    """Return the answers, and the nodes where nothing listens."""
     reported = of_each(lambda node: ask(desired, given, node), desired.asked).items()
     return {node: answer for node, answer in reported if isinstance(answer, Answer)}, tuple(
         node for node, answer in reported if isinstance(answer, Closed)
@@ -73,7 +73,7 @@ def login(config: Config, host: Host) -> Login:
 
 
 def ask_server(desired: Desired, node: str, host: Host) -> Server:
-    """A node's PostgreSQL, by the way that clients take. One that cannot tell its settings serves all the same."""
+    """Return a node's PostgreSQL, by the way that clients take. One that cannot tell its settings serves all the same."""
     both = f"{QUESTION};\n\\set ON_ERROR_STOP off\n{parameters.QUESTION}"
     try:
         reported, _, row = login(desired.config, host).ask(desired.addresses[node], desired.config.port, both, host).partition("\n")
@@ -85,7 +85,7 @@ def ask_server(desired: Desired, node: str, host: Host) -> Server:
 
 
 def others(desired: Desired, answers: Mapping[str, Answer], host: Host) -> Dict[str, InForce]:
-    """What the other members run with."""
+    """Return what the other members run with."""
     running = [node for node, answer in answers.items() if node != desired.local and answer.state == "running"]
     return of_each(lambda node: ask_server(desired, node, host).in_force, running)
 
@@ -149,17 +149,17 @@ LED = "leader "
 
 
 def head(config: Config, cluster: Cluster, actual: Actual) -> str:
-    """The leader's node."""
+    """Return the leader's node."""
     return actual.stored.leader if actual.stored.leader in cluster.nodes else ""
 
 
 def place(config: Config, cluster: Cluster, node: str) -> Tuple[str, int]:
-    """Its PostgreSQL."""
+    """Return its PostgreSQL."""
     return address_of(cluster.node(node), cluster.resolved), config.port
 
 
 def unheard(config: Config, cluster: Cluster, node: str, host: Host) -> Tuple[int, int]:
-    """How many replicas get nothing from a leader, and how many members there are."""
+    """Return how many replicas get nothing from a leader, and how many members there are."""
     wanted = desired(config, cluster, Verb.FOLLOW)
 
     def hears_nothing(other: str) -> bool:

@@ -46,7 +46,7 @@ def find(config: Config, host: Host) -> int:
 
 
 def postmaster(config: Config, host: Host) -> int:
-    """The pid of the server of our data; 0 when it does not run."""
+    """Return the pid of the server of our data; 0 when it does not run."""
     noted = processes.pid_in(config.file(DATA) / "postmaster.pid", host)
     return processes.confirm(noted, lambda process: _works_on_data(config, process), host)
 

@@ -32,7 +32,7 @@ OWNER, ANNOTATES = "osvc_ha_service", (2, 41)
 
 
 def run(config: Config, host: Host, word: str, *more: str, seconds: float = READ_SECONDS) -> str:
-    """What a command of pgBackRest prints. ApplyError with its words."""
+    """Return what a command of pgBackRest prints. ApplyError with its words."""
     if not config.pgbackrest_config:
         raise ConfigError(f"service {config.path}: pgbackrest_config is empty; name pgBackRest's configuration")
     argv, given_up = [*run_as(config.user), *pgbackrest(config, word), *more], after(LOCK_SECONDS, host)
@@ -94,7 +94,7 @@ class Stanza:
         return list(found.values())
 
     def files(self, backup: Backup, timeline: Timeline) -> Set[str]:
-        """The archived WAL files of a timeline and its ancestors, from this backup on."""
+        """Return the archived WAL files of a timeline and its ancestors, from this backup on."""
         line = {f"{number:08X}" for number in (timeline.number, *(fork.timeline for fork in timeline.forks))}
         found: Set[str] = set()
         for repository, folder in self._archives(backup.system):
@@ -173,7 +173,7 @@ def other_owner(own: Stanza, actual: Actual, desired: Desired) -> str:
 
 
 def source_stanza(name: str, take_over: bool, actual: Actual, desired: Desired, host: Host) -> Stanza:
-    """The stanza to read. name: of another one than the service's own. UnsafePlan unless the service may write to its own."""
+    """Return the stanza to read. name: of another one than the service's own. UnsafePlan unless the service may write to its own."""
     config = desired.config
     own = Stanza(config, host)
     if name and name != own.name:
@@ -188,7 +188,7 @@ def source_stanza(name: str, take_over: bool, actual: Actual, desired: Desired, 
 
 
 def choose(stanza: Stanza, time: Optional[datetime], number: Optional[int], accept_gap: bool) -> Tuple[Source, int, str]:
-    """What to restore, its timeline, and the first WAL file that is missing on the way. number: a timeline that a person names."""
+    """Return what to restore, its timeline, and the first WAL file that is missing on the way. number: a timeline that a person names."""
     when = f" from before {time}" if time else ""
     backups = [backup for backup in stanza.backups if time is None or backup.ended < int(time.timestamp())]
     if not backups:
@@ -211,7 +211,7 @@ def choose(stanza: Stanza, time: Optional[datetime], number: Optional[int], acce
 
 
 def _reach(stanza: Stanza, backup: Backup, timeline: Timeline) -> Tuple[str, str]:
-    """The last WAL file before any gap, and the first missing one."""
+    """Return the last WAL file before any gap, and the first missing one."""
     there, last = stanza.files(backup, timeline), ""
     for name in archive.needed(backup, timeline, there):
         if name not in there:

@@ -50,7 +50,7 @@ def _status(desired: Desired, node: str) -> Dict[str, Any]:
 
 
 def heir(desired: Desired, given: Given) -> str:
-    """The node that should lead etcd, if etcd's leader is on this node or on a far one; else "".
+    """Return the node that should lead etcd, if etcd's leader is on this node or on a far one; else "".
 
     That is a near node where no database has its leader. Each write of an election goes through etcd's leader.
     """

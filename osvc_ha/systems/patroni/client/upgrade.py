@@ -39,7 +39,10 @@ def versions(config: Config, old: Config, host: Host) -> Tuple[int, int]:
 
 
 def led_last(actual: Actual, wanted: Desired, old: Config, host: Host) -> bool:
-    """False when another node has upgraded. UnsafePlan while that is still to do: pg_upgrade would also take an earlier leader's data."""
+    """Return False when another node has upgraded.
+
+    UnsafePlan while that is still to do: pg_upgrade would also take an earlier leader's data.
+    """
     stored, own = actual.stored, read_position(old, True, host)
     if not stored.is_begun and stored.raw.get(FIRST):
         return stored.raw[FIRST] == wanted.local

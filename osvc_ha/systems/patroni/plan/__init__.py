@@ -37,7 +37,7 @@ PLANS = {Verb.START: start, Verb.STOP: stop, Verb.FOLLOW: follow, Verb.TAKEOVER:
 
 
 def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
-    """The members by placement, and where etcd is."""
+    """Return the members by placement, and where etcd is."""
     path, addresses = config.path, addresses_of(cluster, sorted(cluster.nodes))
     scope = cluster.own_scope(path) if verb is Verb.START else cluster.object(path).scope
     etcd = {joined(*host): joined(*host) for host in config.etcd_hosts}
@@ -62,10 +62,10 @@ def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
 
 
 def plan(actual: Actual, desired: Desired) -> Plan:
-    """The next steps. There is nothing to provision: Patroni makes or copies the data at its start."""
+    """Return the next steps. There is nothing to provision: Patroni makes or copies the data at its start."""
     return PLANS[desired.verb](actual, desired) if desired.verb in PLANS else ()
 
 
 def guard(actual: Actual, desired: Desired, plan: Plan) -> None:
-    """UnsafePlan for what a person has to decide."""
+    """Raise UnsafePlan for what a person has to decide."""
     refuse_unresolved("patroni", plan)

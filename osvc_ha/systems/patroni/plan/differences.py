@@ -59,7 +59,7 @@ class Difference(NamedTuple):
 
 
 def wanted_parameters(actual: Actual, desired: Desired) -> Dict[str, str]:
-    """What Patroni should give to PostgreSQL, by names in lower case."""
+    """Return what Patroni should give to PostgreSQL, by names in lower case."""
     own = {"postgresql": postgresql(actual, desired)} if desired.config.launch else actual.given.settings
     found = {**LIMITS, **_parameters(dynamic(actual, desired))}
     found |= {name: value for name, value in _parameters(own).items() if name not in IN_ETCD}
@@ -100,7 +100,7 @@ def _cause(name: str, text: str, parameter: Parameter) -> str:
 
 
 def turns(due: Mapping[str, Sequence[Difference]], leader: str) -> List[str]:
-    """The members to restart, in order. A replica goes first where it can, so a value that PostgreSQL refuses stops no leader."""
+    """Return the members to restart, in order. A replica goes first where it can, so a value that PostgreSQL refuses stops no leader."""
     replicas = sorted(due.keys() - {leader})
     first = [node for node in replicas if not all(difference.lowered for difference in due[node])]
     return [
@@ -111,7 +111,7 @@ def turns(due: Mapping[str, Sequence[Difference]], leader: str) -> List[str]:
 
 
 def of_settings(actual: Actual, desired: Desired) -> Iterator[str]:
-    """The warnings of the status."""
+    """Yield the warnings of the status."""
     config, server = desired.config, actual.server.in_force
     if actual.given.trouble or actual.no_etcd or actual.server.trouble:
         return
@@ -159,7 +159,7 @@ def _between(desired: Desired, node: str, here: InForce, there: InForce) -> Iter
 
 
 def _overruled(actual: Actual, desired: Desired) -> Iterator[str]:
-    """What is written down, and loses to something else."""
+    """Yield what is written down, and loses to something else."""
     config, settings = desired.config, actual.given.settings
     own, rules = postgresql(actual, desired), place(settings, True).rules
     written = {key: value for key, value in (at(settings, "bootstrap.dcs.postgresql") or {}).items() if key not in ("pg_hba", "pg_ident")}
@@ -191,7 +191,7 @@ def _has(document: Any, path: Tuple[str, ...]) -> bool:
 
 
 def _unequal(first: Mapping[str, Any], other: Mapping[str, Any]) -> Iterator[Tuple[str, ...]]:
-    """The paths of the values that both have, and that differ."""
+    """Yield the paths of the values that both have, and that differ."""
     for key in sorted(first.keys() & other.keys()):
         if isinstance(first[key], dict) and isinstance(other[key], dict):
             yield from ((key, *below) for below in _unequal(first[key], other[key]))

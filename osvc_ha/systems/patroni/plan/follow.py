@@ -29,7 +29,7 @@ from .steps import RACE_SECONDS, heirs, release, step, stranger, upkeep
 
 
 def takeover(actual: Actual, desired: Desired) -> Plan:
-    """The next steps."""
+    """Return the next steps."""
     leader, here = actual.stored.leader, actual.answers.get(desired.local)
     if actual.paused:
         return ()
@@ -65,7 +65,7 @@ CHECK_SECONDS, RECHECK_SECONDS, BACKUP_SECONDS = 3600.0, 60.0, 900.0
 
 
 def follow(actual: Actual, desired: Desired) -> Plan:
-    """The next steps."""
+    """Return the next steps."""
     log = step("shorten", LOG, f"{desired.config.file(LOG)} is long", desired) if actual.long_log else ()
     if actual.paused or stranger(actual, desired):
         return log

@@ -19,7 +19,7 @@ from .steps import change, resolve, step, stranger, upkeep, write
 
 
 def first(actual: Actual, desired: Desired) -> Plan:
-    """What has to happen before Patroni is launched here."""
+    """Return what has to happen before Patroni is launched here."""
     stored, local, own = actual.stored, desired.local, actual.disk.position
     if stored.is_begun:
         return ()
@@ -44,7 +44,7 @@ def first(actual: Actual, desired: Desired) -> Plan:
 
 
 def newest(said: Mapping[str, Position], desired: Desired) -> str:
-    """The node that has all acknowledged commits; "" when that is not proven.
+    """Return the node that has all acknowledged commits; "" when that is not proven.
 
     A higher timeline wins over more WAL: what a deposed leader wrote after the fork, no replica has confirmed.
     """
@@ -82,7 +82,7 @@ MARGIN = 30.0
 
 
 def start(actual: Actual, desired: Desired) -> Plan:
-    """The next steps."""
+    """Return the next steps."""
     config = desired.config
     mark = () if STARTED in actual.files or not config.launch else step("write", STARTED, "OpenSVC starts Patroni", desired, payload=MARK)
     error = f"; its log says: {actual.last_error}" if actual.last_error else ""
@@ -139,7 +139,7 @@ def _has_last_good(actual: Actual) -> bool:
 
 
 def _unready(actual: Actual, desired: Desired) -> str:
-    """Why this member neither serves as the leader, nor could take over; "" when it does or could."""
+    """Return why this member neither serves as the leader, nor could take over; "" when it does or could."""
     stored, local, server = actual.stored, desired.local, actual.server
     here, leader = actual.answers[local], actual.answers.get(stored.leader)
     if actual.no_etcd:

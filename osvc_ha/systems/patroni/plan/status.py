@@ -21,7 +21,7 @@ LITTLE_SPACE = 0.05
 
 
 def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
-    """Warnings of a member that runs."""
+    """Return warnings of a member that runs."""
     parts = (_of_cluster, _of_member, _of_archive, of_settings) if desired.local in actual.answers else ()
     return tuple(line for part in parts for line in part(actual, desired))
 
@@ -80,7 +80,7 @@ def _of_archive(actual: Actual, desired: Desired) -> Iterator[str]:
 
 
 def facts(actual: Actual, desired: Desired) -> Facts:
-    """Who leads, and how the others follow."""
+    """Return who leads, and how the others follow."""
     stored, here = actual.stored, actual.answers.get(desired.local)
     if here is None or actual.no_etcd:
         return ()
@@ -100,7 +100,7 @@ def facts(actual: Actual, desired: Desired) -> Facts:
 
 
 def group(actual: Actual, desired: Desired) -> Group:
-    """Who leads, and who follows."""
+    """Return who leads, and who follows."""
     name = next((node for node, answer in actual.answers.items() if answer.primary and actual.stored.leader in (node, "")), "")
     leader = actual.answers.get(name)
     healthy = 1 + len(leader.streaming.keys() & actual.answers.keys()) if leader else 0
@@ -109,5 +109,5 @@ def group(actual: Actual, desired: Desired) -> Group:
 
 
 def measures(actual: Actual, desired: Desired) -> Measures:
-    """The group in numbers."""
+    """Return the group in numbers."""
     return group(actual, desired).measures(desired.local)

@@ -22,7 +22,7 @@ def step(do: str, on: str, why: str, desired: Desired, **more: Any) -> Plan:
 
 
 def resolve(why: str, desired: Desired) -> Plan:
-    """A refusal; nothing without a reason."""
+    """Return a refusal; nothing without a reason."""
     return step("resolve", desired.local, why, desired) if why else ()
 
 
@@ -38,7 +38,7 @@ def release(why: str, actual: Actual, desired: Desired) -> Plan:
 
 
 def write(actual: Actual, desired: Desired) -> Plan:
-    """Our files that differ. One without our mark stays."""
+    """Return our files that differ. One without our mark stays."""
     found: Plan = ()
     for name, text in files(actual, desired).items():
         there = actual.files.get(name, MARK)
@@ -50,7 +50,7 @@ def write(actual: Actual, desired: Desired) -> Plan:
 
 
 def upkeep(actual: Actual, desired: Desired) -> Plan:
-    """What a serving member takes over from its keywords. A password that PostgreSQL refuses is not passed on."""
+    """Return what a serving member takes over from its keywords. A password that PostgreSQL refuses is not passed on."""
     stored = actual.stored
     if not stored.is_begun or actual.paused or actual.given.trouble or actual.server.trouble or desired.local not in actual.answers:
         return ()
@@ -66,7 +66,7 @@ def upkeep(actual: Actual, desired: Desired) -> Plan:
 
 
 def stranger(actual: Actual, desired: Desired) -> str:
-    """A sentence when the keys under our scope are those of another cluster."""
+    """Return a sentence when the keys under our scope are those of another cluster."""
     config, stored = desired.config, actual.stored
     ours, theirs = actual.disk.position.system, stored.raw.get(INITIALIZE)
     if ours and theirs and ours != theirs:
@@ -82,7 +82,7 @@ def stranger(actual: Actual, desired: Desired) -> str:
 
 
 def heirs(actual: Actual) -> Tuple[str, ...]:
-    """The replicas of which one would be elected now. With quorum commit they have to compare their WAL, so enough must answer."""
+    """Return the replicas of which one would be elected now. With quorum commit they have to compare their WAL, so enough must answer."""
     stored = actual.stored
     found = [
         node for node, answer in actual.answers.items() if node != stored.leader and answer.state == "running" and not answer.bystander

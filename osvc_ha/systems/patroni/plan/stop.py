@@ -19,7 +19,7 @@ OVERRIDE = "or set allow_stop_without_handover=true"
 
 
 def stop(actual: Actual, desired: Desired) -> Plan:
-    """The next steps."""
+    """Return the next steps."""
     config, here = desired.config, actual.answers.get(desired.local)
     if not (actual.pid or actual.postmaster or (here and not config.launch)):
         return ()

@@ -78,7 +78,7 @@ class Given:
     only_settings: bool = False
 
     def prefix(self, config: Config) -> str:
-        """Where the cluster's keys are. Each group of Citus has its own."""
+        """Return where the cluster's keys are. Each group of Citus has its own."""
         parts = (self.settings.get("namespace", "service"), config.scope, self.settings.get("citus", {}).get("group", ""))
         return "/" + "".join(f"{word}/" for word in (str(part).strip("/") for part in parts) if word)
 

@@ -56,24 +56,24 @@ class Backup(NamedTuple):
 
 
 def position(lsn: str) -> int:
-    """A WAL position such as 0/3000060, as a number."""
+    """Return a WAL position such as 0/3000060, as a number."""
     high, low = lsn.split("/")
     return int(high, 16) << 32 | int(low, 16)
 
 
 def segment(name: str, size: int) -> int:
-    """The running number of a WAL file."""
+    """Return the running number of a WAL file."""
     return int(name[8:16], 16) * ((1 << 32) // size) + int(name[16:24], 16)
 
 
 def forks_in(history: str) -> Tuple[Fork, ...]:
-    """The lines of a history file."""
+    """Return the lines of a history file."""
     lines = re.findall(r"^(\d{1,10})\s+([0-9A-F]{1,8}/[0-9A-F]{1,8})[ \t]*(.*)", history, re.MULTILINE)
     return tuple(Fork(int(timeline), position(lsn), reason.strip()) for timeline, lsn, reason in lines)
 
 
 def system_of(stanza: Mapping[str, Any], entry: Mapping[str, Any]) -> str:
-    """The identifier of the database of a backup or an archive in `pgbackrest info`. A major upgrade gives it a new one."""
+    """Return the identifier of the database of a backup or an archive in `pgbackrest info`. A major upgrade gives it a new one."""
     return next((str(database["system-id"]) for database in stanza["db"] if entry["database"].items() <= database.items()), "")
 
 
@@ -90,7 +90,7 @@ def backups_in(stanza: Mapping[str, Any]) -> Tuple[Backup, ...]:
 
 
 def current_at(timelines: Sequence[Timeline], time: Optional[float]) -> Timeline:
-    """The timeline that has what clients saw at this time; the newest for None.
+    """Return the timeline that has what clients saw at this time; the newest for None.
 
     Later failovers are followed: the last WAL file before a failover is archived only as a part of the next timeline.
     """
@@ -104,7 +104,7 @@ def current_at(timelines: Sequence[Timeline], time: Optional[float]) -> Timeline
 
 
 def base_of(backups: Sequence[Backup], timeline: Timeline) -> Optional[Backup]:
-    """The newest backup from which the WAL leads to this timeline."""
+    """Return the newest backup from which the WAL leads to this timeline."""
     ends = {fork.timeline: fork.lsn for fork in timeline.forks}
     return next(
         (backup for backup in reversed(backups) if backup.timeline == timeline.number or backup.lsn <= ends.get(backup.timeline, 0)), None
@@ -112,14 +112,14 @@ def base_of(backups: Sequence[Backup], timeline: Timeline) -> Optional[Backup]:
 
 
 def name_of(number: int, timeline: Timeline, size: int) -> str:
-    """The WAL file that a restore to this timeline reads. The file with a fork in it belongs to the later timeline."""
+    """Return the WAL file that a restore to this timeline reads. The file with a fork in it belongs to the later timeline."""
     owner = next((fork.timeline for fork in timeline.forks if number < fork.lsn // size), timeline.number)
     high, low = divmod(number, (1 << 32) // size)
     return f"{owner:08X}{high:08X}{low:08X}"
 
 
 def needed(backup: Backup, timeline: Timeline, written: Collection[str]) -> Iterator[str]:
-    """The WAL files from a backup to the newest of those that are known to be written, or to the last fork."""
+    """Yield the WAL files from a backup to the newest of those that are known to be written, or to the last fork."""
     size = backup.size
     own = (segment(name, size) for name in (backup.last, *written) if name == name_of(segment(name, size), timeline, size))
     end = max((segment(backup.last, size), *own, *(fork.lsn // size - 1 for fork in timeline.forks)))

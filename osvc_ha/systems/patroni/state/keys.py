@@ -67,7 +67,7 @@ class Stored:
     raw: Mapping[str, str]
 
     def document(self, key: str) -> Dict[str, Any]:
-        """The JSON object in a key; {} when there is none."""
+        """Return the JSON object in a key; {} when there is none."""
         try:
             found = json.loads(self.raw.get(key, ""))
         except ValueError:

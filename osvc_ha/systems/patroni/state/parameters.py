@@ -60,7 +60,7 @@ class Parameter(NamedTuple):
         return self.kind in ("integer", "real")
 
     def number(self, text: str) -> float:
-        """A value such as 9MB in this parameter's unit; NaN for what is no number."""
+        """Return a value such as 9MB in this parameter's unit; NaN for what is no number."""
         found = re.fullmatch(r"\s*(?:(0[0-7]+)|([-+]?(?:\d+\.?\d*|\.\d+)(?:[eE][-+]?\d\d?)?))\s*([a-zA-Z]*)\s*", text[:99])
         if not found or found[3] not in UNITS or (found[3] and not self.unit):
             return math.nan
@@ -94,12 +94,12 @@ class InForce(NamedTuple):
 
 
 def spelled(value: object) -> str:
-    """One spelling for a switch or a choice."""
+    """Return one spelling for a switch or a choice."""
     return SPELLINGS.get(str(value).lower(), str(value).lower())
 
 
 def rules_in(text: str) -> Tuple[str, ...]:
-    """The lines of a pg_hba.conf that count."""
+    """Return the lines of a pg_hba.conf that count."""
     return tuple(" ".join(line.split()) for line in text.splitlines() if line.strip() and not line.lstrip().startswith("#"))
 
 

@@ -30,7 +30,7 @@ PRIORITY, NEAR_PRIORITY = "failover_priority", 2
 
 
 def files(actual: Actual, desired: Desired) -> Dict[str, str]:
-    """Name -> text. JSON is YAML, too, and no password can break out of it."""
+    """Map each name to text. JSON is YAML, too, and no password can break out of it."""
     text = json.dumps(_member(actual, desired), indent=2, ensure_ascii=False)
     return {name: f"{MARK}{body}\n" for name, body in {**actual.given.copies, YML: text}.items()}
 
@@ -146,7 +146,7 @@ def _rules(theirs: List[str], desired: Desired) -> List[str]:
 
 
 def pgbackrest(config: Config, command: str) -> Tuple[str, ...]:
-    """A command line. pgBackRest refuses options that a command has no use for."""
+    """Return a command line. pgBackRest refuses options that a command has no use for."""
     found = ["pgbackrest", f"--config={config.pgbackrest_config}", f"--stanza={config.stanza}"]
     if command not in ("info", "repo-ls", "repo-get"):
         found.append(f"--pg1-path={config.file(DATA)}")
@@ -178,7 +178,7 @@ def _up_to(last: str, config: Config) -> Tuple[str, ...]:
 
 
 def dynamic(actual: Actual, desired: Desired) -> Document:
-    """The configuration that etcd should hold."""
+    """Return the configuration that etcd should hold."""
     config = desired.config
     # Patroni 3 reads `quorum` as off, so every member has to be newer.
     versions = [str(member.get("version", "")).partition(".")[0] for member in actual.stored.members.values()]
@@ -205,7 +205,7 @@ def dynamic(actual: Actual, desired: Desired) -> Document:
 
 
 def by_hand(actual: Actual) -> Document:
-    """What others have put into the configuration in etcd."""
+    """Return what others have put into the configuration in etcd."""
     there = actual.stored.document(CONFIG)
     return _without(there, there.get(OURS))
 

@@ -33,7 +33,7 @@ def parse_here(keywords: Mapping[str, str]) -> Config:
 
 
 def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
-    """How it is here. Processes first: a stop has to find them even when the disk is dead."""
+    """Return how it is here. Processes first: a stop has to find them even when the disk is dead."""
     found = look(config, host)
     if found.hangs:
         HUNG.add(host)

@@ -37,12 +37,12 @@ def uid(config: Config) -> int:
 
 
 def as_owner(config: Config) -> Tuple[str, ...]:
-    """What goes in front of a command."""
+    """Return what goes in front of a command."""
     return run_as(config.user)
 
 
 def environment(config: Config, more: Mapping[str, str] = {}) -> Dict[str, str]:  # noqa: B006
-    """Nothing of ours: an agent's variables would reach every extension, and PG* ones would change what is asked."""
+    """Return nothing of ours: an agent's variables would reach every extension, and PG* ones would change what is asked."""
     return {**plain_environment(config.user), **more}
 
 
@@ -62,7 +62,7 @@ LARGEST_MESSAGE = 65536
 
 
 def ask(config: Config, host: Host) -> Answer:
-    """How the server is. What it does not say is part of the answer."""
+    """Return how the server is. What it does not say is part of the answer."""
     try:
         reported = _psql(config, QUESTION, host)
         if reported.code == NOT_ALL:

@@ -22,7 +22,7 @@ PLAIN = {"LC_ALL": "C", "PATH": "/usr/sbin:/usr/bin:/sbin:/bin"}
 
 
 def look(config: Config, host: Host) -> Directory:
-    """The data directory. What cannot be read is UNKNOWN with the reason, no error: a stop does not need it."""
+    """Return the data directory. What cannot be read is UNKNOWN with the reason, no error: a stop does not need it."""
     if not mounted(config, host):
         return Directory(Folder.UNKNOWN, False)
     where = places(host)
@@ -47,7 +47,7 @@ def mounted(config: Config, host: Host) -> bool:
 
 
 def volume(config: Config) -> str:
-    """Its mount point without links above it; "" when no keyword names it.
+    """Return its mount point without links above it; "" when no keyword names it.
 
     The last part is looked at only where nothing is mounted: what is may hang.
     """
@@ -55,18 +55,18 @@ def volume(config: Config) -> str:
 
 
 def places(host: Host) -> Places:
-    """The file systems of this node."""
+    """Return the file systems of this node."""
     return parse_places(host.read(Path("/proc/self/mountinfo"), lossy=True) or "", host.read(Path("/etc/fstab"), lossy=True) or "")
 
 
 def stay(config: Config, files: Mapping[str, str], host: Host) -> Tuple[str, ...]:
-    """Which of the files that its settings name do not move with the volume, as ``setting=file``. By name: the volume may hang."""
+    """Return which of the files that its settings name do not move with the volume, as ``setting=file``. By name: the volume may hang."""
     inside = {name: file for name, file in files.items() if not is_below(file, config.directory)}
     return left_behind(inside, places(host), volume(config) or config.directory, config.config_file)
 
 
 def text_on_disk(path: str, host: Host) -> str:
-    """A small file on the volume; "" when there is none, or it cannot be read in time."""
+    """Return a small file on the volume; "" when there is none, or it cannot be read in time."""
     try:
         done = host.run(["cat", "--", path], READ_SECONDS, env=PLAIN)
     except ApplyError:
@@ -75,12 +75,12 @@ def text_on_disk(path: str, host: Host) -> str:
 
 
 def noted(config: Config, host: Host) -> PidFile:
-    """What postmaster.pid says."""
+    """Return what postmaster.pid says."""
     return parse_pid_file(text_on_disk(f"{config.directory}/postmaster.pid", host))
 
 
 def progress(config: Config, children: Iterable[Process], host: Host) -> str:
-    """How far a recovery is, "" when there is none."""
+    """Return how far a recovery is, "" when there is none."""
     segment = recovering(children)
     if not segment:
         return ""

@@ -42,7 +42,7 @@ def machine(config: Config, directory: Directory, found: Found, host: Host) -> M
 
 
 def _programs(config: Config, host: Host) -> Tuple[str, str]:
-    """Their major version, or what is wrong with them."""
+    """Return their major version, or what is wrong with them."""
     program = f"{config.programs}/postgres"
     way = "install it (Debian: apt-get install postgresql), or name its directory by the keyword programs"
     try:
@@ -54,7 +54,7 @@ def _programs(config: Config, host: Host) -> Tuple[str, str]:
 
 
 def _configured(config: Config, directory: Directory, host: Host) -> str:
-    """The data directory that the configuration names instead of this one, as PostgreSQL reads it with all its includes; or ""."""
+    """Return the data directory that the configuration names instead of this one, as PostgreSQL reads it with all its includes; or ""."""
     if not directory.configured or config.config_file:
         return ""
     ask = [f"{config.programs}/postgres", "-C", "data_directory", "-D", config.directory]
@@ -66,7 +66,7 @@ def _configured(config: Config, directory: Directory, host: Host) -> str:
 
 
 def other_directory(config: Config, named: str, host: Host) -> str:
-    """What a configuration names as data directory, "" when that is ours, by another name perhaps."""
+    """Return what a configuration names as data directory, "" when that is ours, by another name perhaps."""
     if named in ("", config.directory) or config.config_file:
         return ""
     try:
@@ -81,7 +81,9 @@ def _number(path: str, host: Host) -> str:
 
 
 def lock_holder(config: Config, host: Host) -> int:
-    """The pid in the lock file of its socket, which PostgreSQL respects while any process has it; 0: no file, -1: it names nobody."""
+    """Return the pid in the lock file of its socket, which PostgreSQL respects while any process has it; 0: no file, -1: it
+    names nobody.
+    """
     text = host.read(Path(f"{config.socket}.lock"), lossy=True)
     return 0 if text is None else parse_pid_file(text).pid or -1
 
@@ -107,7 +109,7 @@ def _pid_file_of(pid: int, host: Host) -> PidFile:
 
 
 def command_of(pid: int, host: Host) -> str:
-    """What a process is, shortened; "" when there is none. A dead one that nobody reaps counts: PostgreSQL takes it for alive."""
+    """Return what a process is, shortened; "" when there is none. A dead one that nobody reaps counts: PostgreSQL takes it for alive."""
     if not pid or not os.path.exists(f"/proc/{pid}"):
         return ""
     words, name = " ".join(command_line(pid, host)), text_of(pid, "comm", host).strip()
@@ -124,7 +126,7 @@ HUNG: WeakSet[Host] = WeakSet()
 
 
 def processes(config: Config, host: Host) -> Tuple[Process, ...]:
-    """All of them, with whether they work in the data directory."""
+    """Return all of them, with whether they work in the data directory."""
     found = search(lambda process: True, host, NAMES)
     here = _working_in(config.directory, [process.pid for process in found], host)
     return tuple(Process(process.pid, parent_of(process.pid), process.argv, process.pid in here) for process in found)
@@ -136,7 +138,9 @@ def running(config: Config, host: Host, noted: int = 0) -> Found:
 
 
 def served_instead(config: Config, pid: int, host: Host) -> str:
-    """The data directory that this postmaster works in, when its configuration sent it to another than ours; "" while it is on its way."""
+    """Return the data directory that this postmaster works in, when its configuration sent it to another than ours; "" while it is on its
+    way.
+    """
     try:
         place = os.readlink(f"/proc/{pid}/cwd")
     except OSError:

@@ -24,7 +24,7 @@ NO_DATA = ("pg_stat_tmp", "pg_hba.conf", "pg_ident.conf")
 
 
 def read(path: str) -> Optional[str]:
-    """The text of a small file, None when there is none."""
+    """Return the text of a small file, None when there is none."""
     try:
         with open(path, encoding="utf-8", errors="replace") as source:
             return source.read(65536)

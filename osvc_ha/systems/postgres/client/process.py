@@ -69,7 +69,10 @@ class Recovery:
 
 
 def work_of(children: Iterable[Process]) -> Tuple[str, ...]:
-    """What has been done for the recovery; equal to an earlier one when nothing has been since. One that waits for WAL does nothing."""
+    """Return what has been done for the recovery; equal to an earlier one when nothing has been since.
+
+    One that waits for WAL does nothing.
+    """
     done = ((" ".join(process.command), str(cpu_time(process.pid)), str(transferred(process.pid))) for process in works(children))
     return tuple(word for words in done for word in words)
 
@@ -118,7 +121,10 @@ def _folders(config: Config) -> None:
 
 
 def _await(config: Config, start: Start, host: Host) -> None:
-    """Until it takes writes. A recovery that gets on is waited for, since a start that fails is undone, and the next one begins anew."""
+    """Wait until it takes writes.
+
+    A recovery that gets on is waited for, since a start that fails is undone, and the next one begins anew.
+    """
     recovery = Recovery(config, start.pid, host)
 
     def serves() -> bool:
@@ -163,7 +169,7 @@ class ServerLogs(Logs):
         return own if any(map(CAUSE.search, own)) else self._collected() or own
 
     def last_words(self) -> str:
-        """Why it ended."""
+        """Return why it ended."""
         found = look(self._config, self.host)
         room = found.free // MEGABYTE
         full = f"; the volume is full ({room} MB free): make room, but delete nothing below {self._config.directory}"

@@ -135,7 +135,7 @@ def asks_machine(actual: Actual) -> bool:
 
 
 def plan_provision(actual: Actual, desired: Desired) -> Plan:
-    """A new data directory, if the volume is mounted and has none."""
+    """Return a new data directory, if the volume is mounted and has none."""
     found, config = actual.directory, desired.config
     # Another node has the volume: there is nothing to provision here.
     if not found.mounted or found.folder is Folder.CLUSTER or actual.postmaster:
@@ -178,16 +178,16 @@ PLANS: Mapping[Verb, Callable[[Actual, Desired], Plan]] = {
 
 
 def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
-    """The verb and the keywords, since OpenSVC decides on the node. The cluster only says whether there is another node."""
+    """Return the verb and the keywords, since OpenSVC decides on the node. The cluster only says whether there is another node."""
     found = cluster.objects.get(config.path)
     return Desired(verb, config, found is None or len(found.scope) > 1)
 
 
 def plan(actual: Actual, desired: Desired) -> Plan:
-    """The steps for the verb; empty when there is nothing to do."""
+    """Return the steps for the verb; empty when there is nothing to do."""
     return PLANS[desired.verb](actual, desired)
 
 
 def guard(actual: Actual, desired: Desired, plan: Plan) -> None:
-    """UnsafePlan for what only a person can decide, with the sentence that says how."""
+    """Raise UnsafePlan for what only a person can decide, with the sentence that says how."""
     refuse_unresolved("postgres", plan)

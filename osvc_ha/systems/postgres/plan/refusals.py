@@ -11,7 +11,7 @@ VERSION = re.compile(r"\d+(?:\.\d+)?\Z", re.ASCII)
 
 
 def missing(actual: Actual, desired: Desired) -> str:
-    """What does not exist here, as a sentence, or ""."""
+    """Return what does not exist here, as a sentence, or ""."""
     config, found = desired.config, actual.directory
     if not found.mounted:
         return f"{config.mount} is not mounted on {actual.node}; start the volume's own resource first"
@@ -54,7 +54,7 @@ def stray(actual: Actual, desired: Desired) -> str:
 
 
 def refused(actual: Actual, desired: Desired) -> str:
-    """What only a person can decide, as a sentence, or ""."""
+    """Return what only a person can decide, as a sentence, or ""."""
     config, found, machine = desired.config, actual.directory, actual.machine
     if found.standby:
         return (

@@ -18,7 +18,7 @@ BY_KEYWORD = ("listen_addresses", "port", "unix_socket_directories")
 
 
 def waiting(actual: Actual) -> str:
-    """Why the running server is not up, as a sentence."""
+    """Return why the running server is not up, as a sentence."""
     answer, who = actual.answer, f"PostgreSQL (process {actual.postmaster})"
     if answer.kind is Kind.SILENT:
         return f"{who} does not answer: {answer.words}; check whether it hangs; stopping the service ends it"
@@ -39,7 +39,7 @@ def locale_words(locale: str, database: str, node: str) -> str:
 
 
 def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
-    """Warnings about a running server."""
+    """Return warnings about a running server."""
     return (*_notes(actual, desired), *_not_in_force(actual, desired)) if actual.postmaster else ()
 
 

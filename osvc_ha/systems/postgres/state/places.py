@@ -80,5 +80,5 @@ def left_behind(files: Mapping[str, str], places: Places, home: str, config_file
 
 
 def parse_links(reported: Iterable[Tuple[str, str, bool]], places: Places, home: str) -> Tuple[Link, ...]:
-    """The links that client/peek.py reports."""
+    """Return the links that client/peek.py reports."""
     return tuple(Link(str(name), str(target), there is True, places.stays(str(target), home)) for name, target, there in reported)

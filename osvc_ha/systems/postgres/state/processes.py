@@ -68,7 +68,7 @@ def sort_out(processes: Iterable[Process], directory: str, noted: int = 0) -> Fo
 
 
 def recovering(children: Iterable[Process]) -> str:
-    """The WAL segment that the startup process replays, from its title; "" when it replays none."""
+    """Return the WAL segment that the startup process replays, from its title; "" when it replays none."""
     for process in children:
         title = process.command[0] if process.is_child else ""
         if RECOVERING in title:
@@ -77,7 +77,7 @@ def recovering(children: Iterable[Process]) -> str:
 
 
 def works(children: Iterable[Process]) -> Tuple[Process, ...]:
-    """The processes that do a recovery: the startup process, and the checkpointer at its end. Empty while it waits for WAL."""
+    """Return the processes that do a recovery: the startup process, and the checkpointer at its end. Empty while it waits for WAL."""
     reported = [(process, process.command[0]) for process in children if process.is_child]
     if any("startup" in title and WAITING in title for _, title in reported):
         return ()
@@ -85,7 +85,7 @@ def works(children: Iterable[Process]) -> Tuple[Process, ...]:
 
 
 def progress_of(segment: str, segments: Iterable[str]) -> str:
-    """How far a replay is. segments: the names in pg_wal. Some files may only be kept for reuse, hence "at most"."""
+    """Return how far a replay is. segments: the names in pg_wal. Some files may only be kept for reuse, hence "at most"."""
     names = sorted(name for name in segments if len(name) == 24 and name[:8] == segment[:8] and not set(name) - set("0123456789ABCDEF"))
     if not segment or segment not in names:
         return f"at WAL segment {segment}" if segment else ""

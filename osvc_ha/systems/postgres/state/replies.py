@@ -76,7 +76,7 @@ FOREIGN_LOCALE = re.compile(r"LC_(?:COLLATE|CTYPE)\W+([A-Za-z][\w.@-]*)")
 
 
 def parse_answer(text: str) -> Answer:
-    """The row of QUESTION, as JSON."""
+    """Return the row of QUESTION, as JSON."""
     try:
         reported = json.loads(text)
         return Answer(
@@ -120,7 +120,7 @@ def _lines(value: object) -> Tuple[str, ...]:
 
 
 def locale_lacking(words: str) -> str:
-    """The locale that is missing, from psql's message; "" for any other message."""
+    """Return the locale that is missing, from psql's message; "" for any other message."""
     found = FOREIGN_LOCALE.search(words)
     return found.group(1) if found else ""
 
@@ -131,14 +131,14 @@ def parse_locales(text: str) -> frozenset[str]:
 
 
 def spelled(locale: str) -> str:
-    """A locale as the C library compares its name: ``de_DE.UTF-8`` is ``de_DE.utf8``."""
+    """Return a locale as the C library compares its name: ``de_DE.UTF-8`` is ``de_DE.utf8``."""
     name, dot, rest = locale.partition(".")
     codeset, at, modifier = rest.partition("@")
     return name + dot + "".join(letter for letter in codeset.lower() if letter.isalnum()) + at + modifier
 
 
 def parse_refusal(message: bytes) -> Answer:
-    """The first message after HELLO, which shows the state of the server without a login: it demands a login, or has an error.
+    """Return the first message after HELLO, which shows the state of the server without a login: it demands a login, or has an error.
 
     Told apart by SQLSTATE, because the message is in the server's language.
     """
@@ -162,7 +162,7 @@ def parse_major(text: str) -> str:
 
 
 def parse_peek(text: str, places: Places = Places(), volume: str = "") -> Directory:  # noqa: B008
-    """The output of client/peek.py. ObserveError for anything else.
+    """Return the output of client/peek.py. ObserveError for anything else.
 
     volume: its mount point; "" for the file system of the directory.
     """
@@ -193,5 +193,5 @@ def parse_peek(text: str, places: Places = Places(), volume: str = "") -> Direct
 
 
 def parse_mounts(text: str) -> Tuple[str, ...]:
-    """/proc/self/mountinfo -> mount points."""
+    """Convert /proc/self/mountinfo to mount points."""
     return tuple(point for _, point in mount_points(text))

@@ -30,7 +30,7 @@ __all__ = ["apply", "proxies", "observe", "observe_authority"]
 
 
 def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
-    """The whole group in one round. ObserveError when this node's own processes are there but cannot be asked."""
+    """Return the whole group in one round. ObserveError when this node's own processes are there but cannot be asked."""
     wanted = desired(config, cluster, Verb.FOLLOW)
     actual = observe_group(config, wanted.local, wanted.addresses, host, wanted.dead, wanted.silent)
     logged = replication_errors(folders.server_directory(config)) if behind(actual) else ()
@@ -55,7 +55,7 @@ def _with_pids(config: Config, actual: Actual, at: str, host: Host) -> Actual:
 
 
 def proxies(config: Config, host: Host) -> Tuple[Proxy, ...]:
-    """The HAProxies of this node that answer."""
+    """Return the HAProxies of this node that answer."""
     found = []
     for socket in config.haproxy_sockets:
         try:

@@ -11,6 +11,7 @@ from typing import Optional
 from osvc_ha.host import Host
 from osvc_ha.machine import durable
 from osvc_ha.planner.errors import ApplyError, ConfigError
+from osvc_ha.sentinel.blocking import call
 from osvc_ha.systems.redis.config import Config
 from osvc_ha.systems.redis.plan.roles import named_master
 from osvc_ha.systems.redis.state import Actual, Desired
@@ -18,7 +19,7 @@ from osvc_ha.systems.redis.state.replies import parse_info
 
 from .dumps import dump_file
 from .folders import sentinel_directory, server_directory
-from .peers import server_peer, tell
+from .peers import server_peer
 
 SECONDS, ASK_SECONDS, POLL = 86400.0, 60.0, 0.1
 # An RDB file ends with this byte, and eight of a checksum.
@@ -26,7 +27,7 @@ END = b"\xff"
 
 
 def source(actual: Actual, desired: Desired) -> str:
-    """The last replica that is in sync, else the master. A replica that still copies has old data, or none.
+    """Return the last replica that is in sync, else the master. A replica that still copies has old data, or none.
 
     Where only a minority answers, no master can come, so it is the survivor with the highest offset.
     """
@@ -45,14 +46,14 @@ def save(desired: Desired, file: Path, host: Host) -> None:
     dump = dump_file(folder, host)
 
     def said() -> Mapping[str, str]:
-        return parse_info(str(tell(peer, ("INFO", "persistence"), seconds=ASK_SECONDS)[0]))
+        return parse_info(str(call(peer, ASK_SECONDS, "INFO", "persistence")))
 
     def written() -> int:
         return dump.stat().st_mtime_ns if dump.exists() else 0
 
     host.wait(lambda: "1" not in map(said().get, ("rdb_bgsave_in_progress", "aof_rewrite_in_progress")), SECONDS, POLL)
     before = written()
-    tell(peer, ("BGSAVE",), seconds=ASK_SECONDS)
+    call(peer, ASK_SECONDS, "BGSAVE")
     host.wait(lambda: said().get("rdb_bgsave_in_progress") == "0", SECONDS, POLL)
     if written() == before:
         raise ApplyError(f"{peer}: has not written {dump}; {folder}/redis.log says why")
@@ -60,7 +61,7 @@ def save(desired: Desired, file: Path, host: Host) -> None:
 
 
 def refuse_unfit(file: Path) -> None:
-    """ConfigError for what is no whole RDB file. Redis compares the checksum when it loads it."""
+    """Raise ConfigError for what is no whole RDB file. Redis compares the checksum when it loads it."""
     with open(file, "rb") as dump:
         head = dump.read(6)
         dump.seek(max(0, file.stat().st_size - 9))

@@ -59,7 +59,7 @@ class Directives(Tuner):
 
 
 def options(args: Iterable[Tuple[str, str]], conf: str) -> Iterator[str]:
-    """Those of AT_START, for the command line. Redis writes its modules into redis.conf, and refuses to load one twice."""
+    """Yield those of AT_START, for the command line. Redis writes its modules into redis.conf, and refuses to load one twice."""
     there = [line.split()[:2] for line in conf.replace('"', "").splitlines()]
     for name, value in args:
         for words in _values(value) if name in AT_START else ():
@@ -87,7 +87,7 @@ UNCOMPARED = re.compile(
 
 
 def read_back(actual: Actual, wanted: Desired, host: Host) -> ReadBack:
-    """One more round of questions, to the members that have answered the first."""
+    """Return one more round of questions, to the members that have answered the first."""
     config = wanted.config
     peers = {node: server_peer(config, wanted.server_at(node), host) for node, server in actual.servers.items() if server.answers}
     watcher = sentinel_peer(config, wanted.sentinel_at(wanted.local), host)
@@ -117,7 +117,7 @@ def _in_force(info: str, settings: Mapping[str, str]) -> InForce:
 
 
 def _users(reply: Reply) -> Dict[str, List[str]]:
-    """Whether a user has the flag sanitize-payload depends on whether it was read from a file."""
+    """Return whether a user has the flag sanitize-payload depends on whether it was read from a file."""
     lines = (str(line).split() for line in (reply if isinstance(reply, list) else ()))
     return {words[1]: [word for word in words[2:] if word != "sanitize-payload"] for words in lines if len(words) > 1}
 

@@ -23,20 +23,20 @@ NOTE = "dump.left"
 
 
 def dump_file(folder: Path, host: Host) -> Path:
-    """Where the server of this folder saves its dump."""
+    """Return where the server of this folder saves its dump."""
     said = _settings(folder, host)
     return Path(said["dir"]) / said["dbfilename"]
 
 
 def ignored_dump(folder: Path, host: Host) -> str:
-    """The dump that Redis would not load from this folder, though there is no append-only file; "" when there is none."""
+    """Return the dump that Redis would not load from this folder, though there is no append-only file; "" when there is none."""
     said = _settings(folder, host)
     dump = Path(said["dir"]) / said["dbfilename"]
     return str(dump) if said["appendonly"] == "yes" and _size(dump) and not _appended(said) else ""
 
 
 def dump_of_another(folder: Path, host: Host) -> str:
-    """Why a dump that was put here after the last stop would be lost, as a sentence; "" when that is not so."""
+    """Return why a dump that was put here after the last stop would be lost, as a sentence; "" when that is not so."""
     said = _settings(folder, host)
     dump, appended = Path(said["dir"]) / said["dbfilename"], _appended(said)
     left = host.read(folder / NOTE, lossy=True)
@@ -70,7 +70,7 @@ def load_dump(config: Config, step: Step, host: Host) -> None:
 
 
 def _settings(folder: Path, host: Host) -> Mapping[str, str]:
-    """What redis.conf says of its files; where there is none yet, what the first one will."""
+    """Return what redis.conf says of its files; where there is none yet, what the first one will."""
     text = host.read(folder / "redis.conf", lossy=True)
     said = {**DEFAULTS, "dir": str(folder)}
     if not text:
@@ -83,7 +83,7 @@ def _settings(folder: Path, host: Host) -> Mapping[str, str]:
 
 
 def _appended(said: Mapping[str, str]) -> str:
-    """The append-only file, or the folder of one; "" for none. Redis 6.2 leaves an empty one behind when it is killed early."""
+    """Return the append-only file, or the folder of one; "" for none. Redis 6.2 leaves an empty one behind when it is killed early."""
     path, several = Path(said["dir"]) / said["appendfilename"], Path(said["dir"]) / said["appenddirname"]
     if _size(several / f"{said['appendfilename']}.manifest"):
         return str(several)

@@ -32,7 +32,9 @@ FULL_BYTES = 64 * 1024
 
 
 def obstacle(config: Config, host: Host) -> str:
-    """An account, password or TLS file that cannot be used, a full disk, or a renamed command; "" when there is nothing of the kind."""
+    """Return an account, password or TLS file that cannot be used, a full disk, or a renamed command; "" when there is
+    nothing of the kind.
+    """
     found = (
         _account(config),
         *(_password(keyword, file, host) for keyword, file in _passwords(config)),
@@ -44,7 +46,7 @@ def obstacle(config: Config, host: Host) -> str:
 
 
 def exposed_secret(config: Config, host: Host) -> str:
-    """A password that other accounts than root can read. A server that has it already keeps it."""
+    """Return a password that other accounts than root can read. A server that has it already keeps it."""
     return next(filter(None, (trouble(keyword, file, host) for keyword, file in _passwords(config))), "")
 
 
@@ -59,7 +61,7 @@ def logs_in_to_sentinels(config: Config, sentinel: str, host: Host) -> bool:
 
 
 def _has_login(config: Config, sentinel: str, key: str, username: str, file: str, host: Host) -> bool:
-    """True as well while the file is not Sentinel's yet: once it monitors the group, it writes passwords without quotes."""
+    """Return True as well while the file is not Sentinel's yet: once it monitors the group, it writes passwords without quotes."""
     lines = [line[len("sentinel ") :] for line in sentinel.splitlines() if line.startswith("sentinel ")]
     if not file or not any(line.startswith(f"monitor {config.group} ") for line in lines):
         return True
@@ -167,17 +169,17 @@ def _written(file: BinaryIO) -> int:
 
 
 def server_directory(config: Config) -> Path:
-    """Where redis-server has its configuration, data, log and pid file."""
+    """Return where redis-server has its configuration, data, log and pid file."""
     return Path(config.directory) / "server"
 
 
 def sentinel_directory(config: Config) -> Path:
-    """The Sentinel's own: it renames its file, which a bind mount or a read-only folder forbids (redis#12544)."""
+    """Return the Sentinel's own: it renames its file, which a bind mount or a read-only folder forbids (redis#12544)."""
     return Path(config.directory) / "sentinel"
 
 
 def disk(config: Config, host: Host) -> Disk:
-    """What an earlier server left."""
+    """Return what an earlier server left."""
     server = server_directory(config)
     entries = host.names(server)
     sentinel = host.read(sentinel_directory(config) / "sentinel.conf") or ""

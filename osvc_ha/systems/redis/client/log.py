@@ -42,11 +42,11 @@ class ServerLogs(Logs):
 
 
 def replication_errors(folder: Path) -> Tuple[str, ...]:
-    """The last errors of redis-server since it started, became the master, or last finished a copy."""
+    """Return the last errors of redis-server since it started, became the master, or last finished a copy."""
     return last_since(folder / "redis.log", error_in, WORKED.search)
 
 
 def error_in(line: str) -> str:
-    """The error in a line of the log, or ""."""
+    """Return the error in a line of the log, or ""."""
     found = LINE.match(line)
     return CLIENT.sub(r"\1", found[2]) if found and found[1] == "#" and not CHATTER.search(line) else ""

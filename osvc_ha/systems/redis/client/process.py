@@ -224,7 +224,7 @@ RIGHTS = "docs/systems/redis.md lists the commands that osvc_ha, Sentinel and re
 
 
 def refuse_unheard(config: Config, actual: Actual, address: str, cluster: Cluster, host: Host) -> None:
-    """ObserveError for the first of this node's two that listens and does not tell what it is."""
+    """Raise ObserveError for the first of this node's two that listens and does not tell what it is."""
     for what, process, port, keyword, pidfile in (
         ("redis-server", actual.here, config.port, "password_file", server_directory(config) / "redis.pid"),
         ("Sentinel", actual.watcher, config.sentinel_port, "sentinel_password_file", sentinel_directory(config) / "sentinel.pid"),
@@ -239,7 +239,7 @@ def refuse_unheard(config: Config, actual: Actual, address: str, cluster: Cluste
 
 
 def _saving(folder: Path, pid: int, host: Host) -> str:
-    """A server that has been told to end, and writes its data first. Killed now, it would leave half a dump."""
+    """Return a server that has been told to end, and writes its data first. Killed now, it would leave half a dump."""
     file = f"temp-{pid}.rdb"
     if not (pid and host.alive(pid) and file in host.names(folder)):
         return ""
@@ -272,7 +272,7 @@ def known_strangers(config: Config, actual: Actual, address: str, cluster: Clust
 
 
 def _holder(config: Config, port: int, address: str, cluster: Cluster, host: Host) -> str:
-    """Who has the port, and the next ports that neither a program on this node nor a service of the cluster has."""
+    """Return who has the port, and the next ports that neither a program on this node nor a service of the cluster has."""
     said = who_listens(port, host, address)
     if "choose another port" not in said:
         return said

@@ -24,7 +24,7 @@ REFUSALS = {"LOADING": Health.LOADING, "BUSY": Health.BUSY, "NOAUTH": Health.DEN
 
 
 def channel(config: Config) -> str:
-    """The channel that a running handover listens to on the master: PUBSUB NUMSUB tells whether it lives."""
+    """Return the channel that a running handover listens to on the master: PUBSUB NUMSUB tells whether it lives."""
     return f"osvc_ha:handover:{config.group}"
 
 
@@ -75,8 +75,9 @@ def _reached(answer: Answer) -> bool:
 def observe_authority(
     config: Config, addresses: Mapping[str, str], host: Host, seconds: float = 0.2, only: Optional[Collection[str]] = None
 ) -> View:
-    """Who says what about who is master: a View for plan.authority. ``addresses``: node -> host, of the whole scope. only: ask these nodes.
+    """Return who says what about who is master: a View for plan.authority.
 
+    ``addresses``: node -> host, of the whole scope. only: ask these nodes.
     Over persistent connections below a millisecond on one machine; a peer that hangs costs ``seconds``.
     """
     names = names_of(config, addresses)
@@ -95,7 +96,7 @@ def observe_authority(
 
 
 def names_of(config: Config, addresses: Mapping[str, str]) -> Names:
-    """Every spelling of the nodes' addresses: as configured, and as their names resolve."""
+    """Return every spelling of the nodes' addresses: as configured, and as their names resolve."""
     known = {spelled(at): node for node, at in addresses.items()}
     for node, at in addresses.items():
         if not is_address(at):

@@ -29,7 +29,7 @@ TURN_SECONDS, VOTE_SECONDS = 30.0, 3.0
 
 
 def renewals(wanted: Desired, host: Host) -> Iterator[Renewal]:
-    """Each that does not show the certificate of ``tls_cert``. Not one to which a person has given another file."""
+    """Yield each that does not show the certificate of ``tls_cert``. Not one to which a person has given another file."""
     config, at = wanted.config, wanted.addresses[wanted.local]
     files = config.tls_files
 

@@ -8,19 +8,21 @@ from collections.abc import Callable, Mapping
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import UnsafePlan
 from osvc_ha.planner.types import Step
+from osvc_ha.sentinel.blocking import call
 from osvc_ha.sentinel.connections import Command
 from osvc_ha.sentinel.protocol import Reply
 from osvc_ha.systems.redis.plan.steps import at_sentinel, at_server
 from osvc_ha.systems.redis.state import Desired
 
-from .peers import server_peer, tell
+from .peers import server_peer
 from .settings import set_login
 
 SECONDS = 10.0
 
 
 def _tell(desired: Desired, host: Host, *commands: Command) -> list[Reply]:
-    return tell(server_peer(desired.config, desired.server_at(desired.local), host), *commands, seconds=SECONDS)
+    peer = server_peer(desired.config, desired.server_at(desired.local), host)
+    return [call(peer, SECONDS, *command) for command in commands]
 
 
 def _check(desired: Desired, password: str, host: Host) -> None:

@@ -43,7 +43,7 @@ def announce_age(config: Config, peer: Peer) -> Peer:
 
 
 def ages(config: Config, peers: Mapping[str, Peer]) -> Dict[str, str]:
-    """Node -> when its data was last written, of those that say so."""
+    """Map each node to when its data was last written, of those that say so."""
     answers = links().ask({peer: [("PUBSUB", "CHANNELS", f"{_channel(config)}*")] for peer in peers.values()}, ASK_SECONDS)
     found = {}
     for node, peer in peers.items():

@@ -91,7 +91,7 @@ def _is_back(peer: Peer) -> bool:
 
 
 def _fail_over(config: Config, peer: Peer) -> str:
-    """Why it does not, or ""."""
+    """Return why it does not, or ""."""
     try:
         reply = links().call(peer, "SENTINEL", "FAILOVER", config.group, seconds=ASK_SECONDS)
     except ObserveError as error:

@@ -24,17 +24,18 @@ ASK_SECONDS = 0.25
 
 
 def head(config: Config, cluster: Cluster, actual: Actual) -> str:
-    """The node that the Sentinels name."""
+    """Return the node that the Sentinels name."""
     return named_master(actual, desired(config, cluster, Verb.FOLLOW))
 
 
 def place(config: Config, cluster: Cluster, node: str) -> Tuple[str, int]:
-    """Its redis-server."""
+    """Return its redis-server."""
     return desired(config, cluster, Verb.FOLLOW).addresses[node], config.port
 
 
 def unheard(config: Config, cluster: Cluster, node: str, host: Host) -> Tuple[int, int]:
-    """How many Sentinels have heard nothing from the servers of ``node``, the master's, for ``node_silence``; and how many there are.
+    """Return how many Sentinels have heard nothing from the servers of ``node``, the master's, for ``node_silence``; and how many there
+    are.
 
     A Sentinel pings every ``ping_period``, so one that hears all may be without an answer for that long. We ask for half as long more.
     """
@@ -51,7 +52,7 @@ def unheard(config: Config, cluster: Cluster, node: str, host: Host) -> Tuple[in
 
 
 def silence_of(node: str, answer: Sequence[Reply], names: Names) -> int:
-    """Milliseconds since a Sentinel last heard from the node; 0 when it does not say, or when that node has no master."""
+    """Return milliseconds since a Sentinel last heard from the node; 0 when it does not say, or when that node has no master."""
     master, sentinels = parse_pairs(answer[0]), [parse_pairs(reply) for reply in _items(answer[1])]
     if names.server(master.get("ip", ""), master.get("port", "")) != node:
         return 0

@@ -58,7 +58,7 @@ PLANS: Mapping[Verb, Callable[[Actual, Desired], Plan]] = {
 
 
 def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
-    """What OpenSVC wants of the group. ConfigError for a node without a usable address, or one outside the scope."""
+    """Return what OpenSVC wants of the group. ConfigError for a node without a usable address, or one outside the scope."""
     scope = cluster.own_scope(config.path)
     labelled = {name: node.address for name, node in cluster.nodes.items() if node.address}
     reported = {node: address_of(cluster.node(node), cluster.resolved) for node in scope}
@@ -89,15 +89,15 @@ def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
 
 
 def plan(actual: Actual, desired: Desired) -> Plan:
-    """The steps for the verb; empty when there is nothing to do."""
+    """Return the steps for the verb; empty when there is nothing to do."""
     return PLANS[desired.verb](actual, desired)
 
 
 def guard(actual: Actual, desired: Desired, plan: Plan) -> None:
-    """UnsafePlan for what only a person can decide, with the sentence that says how."""
+    """Raise UnsafePlan for what only a person can decide, with the sentence that says how."""
     refuse_unresolved("redis", plan)
 
 
 def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
-    """What an operator should read. For TAKEOVER: why nobody is asked."""
+    """Return what an operator should read. For TAKEOVER: why nobody is asked."""
     return takeover.notes(actual, desired) if desired.verb is Verb.TAKEOVER else usual_notes(actual, desired)

@@ -76,7 +76,10 @@ def _sentinels(actual: Actual, desired: Desired) -> Iterator[Step]:
 
 
 def wanted_quorum(actual: Actual, desired: Desired) -> int:
-    """A majority of the Sentinels of the scope, without those that are down and that every other has forgotten. 0: do not change it now."""
+    """Return a majority of the Sentinels of the scope, without those that are down and that every other has forgotten.
+
+    0: do not change it now.
+    """
     if desired.config.quorum:
         return desired.config.quorum
     speaking = tuple(s for s in actual.sentinels.values() if s.speaks)
@@ -87,7 +90,7 @@ def wanted_quorum(actual: Actual, desired: Desired) -> int:
 
 
 def _one(actual: Actual, desired: Desired, drifts: bool) -> Iterator[Step]:
-    """A change to at most one Sentinel. A member is forgotten only while nothing else has to be corrected."""
+    """Yield a change to at most one Sentinel. A member is forgotten only while nothing else has to be corrected."""
     lost = [s for s in _present(actual, desired) if s.master != named_master(actual, desired)]
     if lost:
         what = f"reports {lost[0].master} as the master" if lost[0].monitors else f"does not monitor {desired.config.group}"

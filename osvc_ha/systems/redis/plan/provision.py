@@ -27,7 +27,7 @@ def plan(actual: Actual, desired: Desired) -> Plan:
 
 
 def hindrance(actual: Actual) -> str:
-    """Why no server may be started here, as a sentence, or "". For servers that run already it is only a note (status.notes)."""
+    """Return why no server may be started here, as a sentence, or "". For servers that run already it is only a note (status.notes)."""
     disk = actual.disk
     lacking = [
         made
@@ -73,7 +73,7 @@ def unprovision(actual: Actual, desired: Desired) -> Plan:
 
 
 def unmounted(config: Config, service: Object) -> str:
-    """A TLS file that a container of the service needs and does not mount, as a sentence; "" when there is none.
+    """Return a TLS file that a container of the service needs and does not mount, as a sentence; "" when there is none.
 
     Checked in the service's configuration, before the container starts: its server would end at once and say why only in its own log.
     """
@@ -91,7 +91,7 @@ def unmounted(config: Config, service: Object) -> str:
 
 
 def _containers(config: Config, service: Object) -> Iterator[tuple[str, frozenset[str]]]:
-    """The containers that run a server in the service's directory, and what they mount."""
+    """Yield the containers that run a server in the service's directory, and what they mount."""
     for rid, section in sorted(service.config.items()):
         if rid.startswith("container#") and config.directory in _text(section, "command", service):
             mounts = " ".join(_text(section, key, service) for key in ("volume_mounts", "run_args"))

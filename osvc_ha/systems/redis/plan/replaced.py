@@ -49,7 +49,7 @@ class Next:
 
 
 def leaders(node: str, view: View) -> Tuple[str, ...]:
-    """The Sentinels that replace this node, so that nothing but a failure can stop them."""
+    """Return the Sentinels that replace this node, so that nothing but a failure can stop them."""
     return tuple(vote.sentinel for vote in view.votes if vote.elected and vote.master == node)
 
 
@@ -79,7 +79,7 @@ def _is_deposed(node: str, view: View) -> bool:
 
 
 def _successor(node: str, view: View) -> str:
-    """The one other master, if the Sentinels made it; "" when that is not certain.
+    """Return the one other master, if the Sentinels made it; "" when that is not certain.
 
     While a replica is promoted, the Sentinels still name the master before it. So their majority counts only when all have answered and
     none replaces anybody: the promoted one must not go back.

@@ -35,7 +35,7 @@ class Part:
 
 
 def named_master(actual: Actual, desired: Desired) -> str:
-    """The node that a majority of the configured Sentinels reports as the master; "" when there is no such majority.
+    """Return the node that a majority of the configured Sentinels reports as the master; "" when there is no such majority.
 
     With fewer members than a majority of the scope (a first instance started alone) there can be none: then all members' Sentinels must
     agree, and OpenSVC must see a majority of the cluster.
@@ -49,7 +49,7 @@ def named_master(actual: Actual, desired: Desired) -> str:
 
 
 def disagreement(actual: Actual) -> str:
-    """Which master each Sentinel reports, in one sentence."""
+    """Return which master each Sentinel reports, in one sentence."""
     said = []
     for node in sorted(actual.sentinels):
         sentinel = actual.sentinels[node]
@@ -58,7 +58,7 @@ def disagreement(actual: Actual) -> str:
 
 
 def masters_words(masters: Tuple[str, ...]) -> str:
-    """Which servers say that they are master, as the beginning of a sentence."""
+    """Return which servers say that they are master, as the beginning of a sentence."""
     if len(masters) > 1:
         return f"{' and '.join(masters)} are masters"
     return f"{masters[0]} is a master" if masters else "no server is a master"
@@ -76,7 +76,7 @@ def related(actual: Actual, desired: Desired) -> bool:
 
 
 def part(actual: Actual, desired: Desired) -> Part:
-    """The role that the server of this node takes now.
+    """Return the role that the server of this node takes now.
 
     What the Sentinels report comes first. Without a report, a single master is followed. Without a master, a new group begins: the member
     with the most data leads, and among equals the first of the scope, but only after every member's server has shown what it holds.
@@ -102,7 +102,7 @@ def part(actual: Actual, desired: Desired) -> Part:
 
 
 def foreign(actual: Actual, desired: Desired) -> str:
-    """A Sentinel of this service that monitors another group's master under the same name (spotahome/redis-operator#550); or ""."""
+    """Return a Sentinel of this service that monitors another group's master under the same name (spotahome/redis-operator#550); or ""."""
     for node in desired.scope:
         sentinel = actual.sentinels[node]
         if sentinel.speaks and ":" in sentinel.master and not is_astray(sentinel, desired):
@@ -128,7 +128,7 @@ def astray(address: str, desired: Desired) -> str:
 
 
 def moved_master(actual: Actual, desired: Desired) -> str:
-    """The node of the master that this node's Sentinel looks for at a former address; "" when it is not astray, or nobody knows yet.
+    """Return the node of the master that this node's Sentinel looks for at a former address; "" when it is not astray, or nobody knows yet.
 
     Each node knows only its own former address. So the master's Sentinel names its own node, and a config epoch has only one master.
     """
@@ -234,7 +234,7 @@ def _keys(server: Server) -> str:
 
 
 def _rivals(actual: Actual, desired: Desired) -> Tuple[str, ...]:
-    """Members with data of which the newest cannot be told: offsets compare only within one replication history."""
+    """Return the members with data of which the newest cannot be told: offsets compare only within one replication history."""
     holders = [server for server in actual.servers.values() if server.answers and server.keys > 0]
     if len(holders) < 2 or len({server.history for server in holders}) == 1:
         return ()

@@ -84,7 +84,7 @@ def server_login(server: Server, desired: Desired) -> Iterator[Step]:
 
 
 def sentinel_logins(actual: Actual, desired: Desired) -> Iterator[Step]:
-    """The logins of every Sentinel, when this node's Sentinel has an old password: all of the group share one.
+    """Yield the logins of every Sentinel, when this node's Sentinel has an old password: all of the group share one.
 
     Not before everybody accepts the new one: a Sentinel that cannot log in takes the master, or the other Sentinel, for dead.
     """

@@ -30,14 +30,14 @@ CUT_OFF = ("connection lost", "Connection reset", "Connection with master lost",
 
 
 def behind(actual: Actual) -> Tuple[Server, ...]:
-    """The replicas that have a master in the group, and no link to it."""
+    """Return the replicas that have a master in the group, and no link to it."""
     return tuple(
         server for server in actual.servers.values() if server.answers and server.master in actual.masters() and not server.link_up
     )
 
 
 def causes(actual: Actual) -> Iterator[str]:
-    """A sentence for each server that cannot write, and for each side of a replica that is not in sync."""
+    """Yield a sentence for each server that cannot write, and for each side of a replica that is not in sync."""
     for server in actual.servers.values():
         if server.unwritten:
             yield f"redis-server on {server.node} cannot write {server.unwritten}; check the free space of its disk"
@@ -65,7 +65,7 @@ EVERYWHERE = "Redis does not replicate users, so run the same ACL SETUSER or ACL
 
 
 def unlike(actual: Actual, desired: Desired) -> Iterator[str]:
-    """What the plans cannot correct."""
+    """Yield what the plans cannot correct."""
     yield from _keywords(actual, desired)
     yield from _users(actual)
     yield from differences(actual.read_back.settings, "redis.", actual.tuning.asked)
@@ -112,7 +112,7 @@ SAFE_DOWN_AFTER = 1500
 
 
 def missing(actual: Actual, desired: Desired) -> Tuple[str, ...]:
-    """What keeps a failover from working now, a sentence each. Empty: the group is ready.
+    """Return what keeps a failover from working now, a sentence each. Empty: the group is ready.
 
     A member whose processes do not answer holds up no other member, as long as a majority of the scope answers.
     """
@@ -138,7 +138,7 @@ def _present(actual: Actual, desired: Desired) -> Tuple[str, ...]:
 
 
 def unready(actual: Actual, desired: Desired) -> Tuple[str, ...]:
-    """What keeps a failover from working for this member, a sentence each; a part of ``missing``.
+    """Return what keeps a failover from working for this member, a sentence each; a part of ``missing``.
 
     A member that serves stays up while another one joins, leaves or is repaired, as long as its Sentinel sees a majority of the Sentinels
     and a replica in sync. An agent that sees all members change to warn would restart all of them.
@@ -207,7 +207,7 @@ def _loose_ends(server: Server, master: str) -> Iterator[str]:
 
 
 def tilted(actual: Actual) -> Tuple[str, ...]:
-    """The Sentinels that take part in no failover for now, a sentence each."""
+    """Return the Sentinels that take part in no failover for now, a sentence each."""
     return tuple(
         f"the Sentinel on {node} is in TILT mode, because its clock jumped or it was paused for 2 s; it takes part in no failover for 30 s"
         for node in sorted(actual.sentinels)
@@ -240,7 +240,7 @@ def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
 
 
 def facts(actual: Actual, desired: Desired) -> Facts:
-    """The master, the role and lag in bytes of each server, and what each Sentinel sees."""
+    """Return the master, the role and lag in bytes of each server, and what each Sentinel sees."""
     master = named_master(actual, desired)
     head = actual.servers[master].offset if master in actual.servers else 0
     found = [("master", master or "nobody")]
@@ -269,7 +269,7 @@ def _sentinel_fact(sentinel: Sentinel, members: int) -> str:
 
 
 def group(actual: Actual, desired: Desired) -> Group:
-    """Who leads, and who follows."""
+    """Return who leads, and who follows."""
     master = named_master(actual, desired)
     master = master if master in actual.masters() else ""
     healthy = [
@@ -282,5 +282,5 @@ def group(actual: Actual, desired: Desired) -> Group:
 
 
 def measures(actual: Actual, desired: Desired) -> Measures:
-    """The group in numbers."""
+    """Return the group in numbers."""
     return group(actual, desired).measures(desired.local)

@@ -11,22 +11,22 @@ Args = Tuple[Tuple[str, str], ...]
 
 
 def at_server(desired: Desired, node: str) -> Args:
-    """The address of the node's redis-server."""
+    """Return the address of the node's redis-server."""
     return (("at", desired.server_at(node)),)
 
 
 def at_sentinel(desired: Desired, node: str) -> Args:
-    """The address of the node's Sentinel."""
+    """Return the address of the node's Sentinel."""
     return (("at", desired.sentinel_at(node)),)
 
 
 def group_step(do: str, on: str, why: str, desired: Desired, more: Args = (), always: bool = False) -> Step:
-    """A step that looks at the whole group again when it is done: ``desired`` is its context."""
+    """Return a step that looks at the whole group again when it is done: ``desired`` is its context."""
     return Step(do, on, why, (*_group_words(desired), *more), always=always, context=desired)
 
 
 def _group_words(desired: Desired) -> Args:
-    """The group for scripts that read ``osvc-ha plan --format json``. osvc_ha itself does not read them."""
+    """Return the group for scripts that read ``osvc-ha plan --format json``. osvc_ha itself does not read them."""
     return (
         ("local", desired.local),
         ("nodes", " ".join(f"{node}={desired.addresses[node]}" for node in desired.scope)),
@@ -38,5 +38,5 @@ def _group_words(desired: Desired) -> Args:
 
 
 def resolve(desired: Desired, why: str, override: str = "") -> Step:
-    """A step that guard refuses, because only a person can decide. Its sentence is the error and the status line."""
+    """Return a step that guard refuses, because only a person can decide. Its sentence is the error and the status line."""
     return Step("resolve", desired.config.group, why + (f"; set {override} to do it anyway" if override else ""), needs=Follows.MEMBERSHIP)

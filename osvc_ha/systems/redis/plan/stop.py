@@ -95,7 +95,7 @@ def switchover(actual: Actual, desired: Desired, to: str) -> Plan:
 
 
 def takers(actual: Actual, desired: Desired) -> Tuple[str, ...]:
-    """Replicas that Sentinel could promote now, in its order: lowest priority first (sentinelSelectSlave)."""
+    """Return the replicas that Sentinel could promote now, in its order: lowest priority first (sentinelSelectSlave)."""
     fit = [actual.servers[node] for node in desired.staying if not _unfit(actual, node)]
     return tuple(server.node for server in sorted(fit, key=lambda server: (server.priority, -server.offset, server.node)))
 
@@ -124,7 +124,7 @@ def _refusal(actual: Actual, desired: Desired, to: str) -> str:
 
 
 def _unfit(actual: Actual, node: str) -> str:
-    """Why this node's server cannot be promoted, or "". The Sentinels decide by their last reading of it, so that counts too."""
+    """Return why this node's server cannot be promoted, or "". The Sentinels decide by their last reading of it, so that counts too."""
     server = actual.servers[node]
     if not server.answers:
         return f"redis-server on {node} {server.health.words}"
@@ -145,7 +145,10 @@ def _seen(sentinel: Sentinel, node: str) -> Seen:
 
 
 def _asked(actual: Actual, desired: Desired) -> str:
-    """The Sentinel to ask: one that stays, since this node's ends with it, else this node's. Never one in TILT mode, which does nothing."""
+    """Return the Sentinel to ask: one that stays, since this node's ends with it, else this node's.
+
+    Never one in TILT mode, which does nothing.
+    """
     for node in (*desired.staying, actual.local):
         sentinel = actual.sentinels[node]
         heirs_known = any(_seen(sentinel, heir).well and _seen(sentinel, heir).link_up for heir in takers(actual, desired))
@@ -235,7 +238,7 @@ def release(node: str, desired: Desired) -> Step:
 
 
 def _with_heirs(do: str, on: str, why: str, heirs: Tuple[str, ...], desired: Desired) -> Step:
-    """A step that asks the replicas that may take over. Its context is the address of each one's redis-server."""
+    """Return a step that asks the replicas that may take over. Its context is the address of each one's redis-server."""
     peers = " ".join(f"{node}={desired.addresses[node]}" for node in heirs)
     args = (*at_server(desired, desired.local), ("peers", peers))
     return Step(do, on, why, args, context={node: desired.server_at(node) for node in heirs})

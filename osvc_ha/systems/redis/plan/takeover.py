@@ -56,7 +56,7 @@ def plan(actual: Actual, desired: Desired) -> Plan:
 
 
 def gone(actual: Actual, desired: Desired) -> str:
-    """The master that the Sentinels name and that serves no more; "" when it serves, may serve, is being replaced, or is to stop."""
+    """Return the master that the Sentinels name and that serves no more; "" when it serves, may serve, is being replaced, or is to stop."""
     name = named_master(actual, desired)
     if name not in actual.servers or name in desired.leaving:
         return ""
@@ -69,7 +69,7 @@ def gone(actual: Actual, desired: Desired) -> str:
 
 
 def hindrance(actual: Actual, desired: Desired) -> str:
-    """Why no Sentinel is asked although the master is gone, as a sentence; "" when one is."""
+    """Return why no Sentinel is asked although the master is gone, as a sentence; "" when one is."""
     dead, able = gone(actual, desired), sentinels(actual, desired)
     if not dead:
         return ""
@@ -94,7 +94,10 @@ def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
 
 
 def heirs(actual: Actual, desired: Desired) -> Tuple[str, ...]:
-    """Replicas that had the dead master until its end, in Sentinel's order. Sentinel may choose any of them, also one that is to stop."""
+    """Return the replicas that had the dead master until its end, in Sentinel's order.
+
+    Sentinel may choose any of them, also one that is to stop.
+    """
     dead = gone(actual, desired)
     fit = [server for server in actual.servers.values() if server.answers and server.priority and _in_sync(server, dead, desired)]
     return tuple(server.node for server in sorted(fit, key=lambda server: (server.priority, server.node)))
@@ -106,7 +109,9 @@ def _in_sync(server: Server, dead: str, desired: Desired) -> bool:
 
 
 def chosen(actual: Actual, desired: Desired) -> str:
-    """The replica that is to be the master: with all data, not about to stop, near, and then the first in Sentinel's order; "" for none."""
+    """Return the replica that is to be the master: with all data, not about to stop, near, and then the first in Sentinel's order; "" for
+    none.
+    """
     equal = [node for node in _fullest(actual, heirs(actual, desired)) if node in desired.members]
     # Only the dead master's own node knows how far the others are from it.
     far = far_ones(equal, actual.round_trips) if gone(actual, desired) == actual.local else ()
@@ -119,7 +124,7 @@ def _fullest(actual: Actual, nodes: Tuple[str, ...]) -> Tuple[str, ...]:
 
 
 def sentinels(actual: Actual, desired: Desired) -> Tuple[str, ...]:
-    """Those that can begin the failover now, in the order in which every follower asks: the dead master's own comes last."""
+    """Return those that can begin the failover now, in the order in which every follower asks: the dead master's own comes last."""
     dead = gone(actual, desired)
     able = [node for node in desired.scope if _able(actual.sentinels[node], dead)]
     return tuple(sorted(able, key=lambda node: node == dead))

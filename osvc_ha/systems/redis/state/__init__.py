@@ -236,11 +236,12 @@ class Actual:
         return self.sentinels[self.local]
 
     def masters(self) -> Tuple[str, ...]:
-        """Nodes whose server is a master, sorted."""
+        """Return the nodes whose server is a master, sorted."""
         return tuple(sorted(node for node, server in self.servers.items() if server.answers and server.role == "master"))
 
     def strangers(self, config: Config) -> Dict[str, str]:
-        """Processes on this node that use this service's ports with a configuration outside its directory: "server", "sentinel" -> file.
+        """Return the processes on this node that use this service's ports with a configuration outside its directory: "server", "sentinel"
+        -> file.
 
         Empty with launch=false: a container's files cannot be seen from here.
         """
@@ -249,7 +250,7 @@ class Actual:
         return {what: file for what, file in found.items() if config.launch and file and not file.startswith(ours)}
 
     def view(self) -> View:
-        """The part that says which server may accept writes."""
+        """Return the part that says which server may accept writes."""
         votes = (Vote(s.node, s.master, s.epoch, s.health is Health.ANSWERS, s.deposing) for s in self.sentinels.values())
         claims = (Claim(s.node, s.role if s.answers else "", s.master) for s in self.servers.values())
         return View(tuple(votes), tuple(claims))
@@ -315,5 +316,5 @@ class Desired:
 
 
 def servers(actual: Actual) -> Tuple[int, ...]:
-    """The processes of this node, without those of another service. 0 for one that does not run."""
+    """Return the processes of this node, without those of another service. 0 for one that does not run."""
     return tuple(process.pid for process in (actual.here, actual.watcher) if not process.holder)

@@ -84,7 +84,7 @@ def _users(username: str, password: str) -> Lines:
 
 
 def quoted(text: str) -> str:
-    """A value for redis.conf, with all but letters and digits as ``\\xHH``, so that no character ends the line or the quotes."""
+    """Return a value for redis.conf, with all but letters and digits as ``\\xHH``, so that no character ends the line or the quotes."""
     return '"' + "".join(chr(byte) if chr(byte).isalnum() and byte < 128 else f"\\x{byte:02x}" for byte in text.encode()) + '"'
 
 
@@ -100,12 +100,15 @@ OWN = ("bind ", "replica-announce-ip ", "replicaof ", "sentinel announce-ip ", "
 
 
 def announced(text: str) -> str:
-    """The address of the node when the file was last written; "" when it does not say."""
+    """Return the address of the node when the file was last written; "" when it does not say."""
     return str(["", *ANNOUNCED.findall(text)][-1])
 
 
 def readdressed(text: str, former: str, now: str, others: Collection[str]) -> str:
-    """The file with the node's new address. others: those of the other nodes. All else stays, the Sentinel's id and epochs above all."""
+    """Return the file with the node's new address.
+
+    others: those of the other nodes. All else stays, the Sentinel's id and epochs above all.
+    """
     lines = list(_lines(text, former, now, others))
     if not is_address(now) and any(line.startswith("sentinel ") for line in lines):
         lines = [*(line for line in lines if not line.startswith(tuple(directive.rpartition(" ")[0] for directive in BY_NAME))), *BY_NAME]

@@ -22,11 +22,11 @@ class Names:
     sentinel_port: int
 
     def server(self, host: str, port: str) -> str:
-        """The node of a redis-server's address, or ``host:port``; empty without an address."""
+        """Return the node of a redis-server's address, or ``host:port``; empty without an address."""
         return self._node(host, port, self.port)
 
     def sentinel(self, host: str, port: str) -> str:
-        """The node of a Sentinel's address, or ``host:port``."""
+        """Return the node of a Sentinel's address, or ``host:port``."""
         return self._node(host, port, self.sentinel_port)
 
     def _node(self, host: str, port: str, ours: int) -> str:
@@ -51,7 +51,7 @@ def parse_pairs(reply: Reply) -> dict[str, str]:
 
 
 def parse_server(node: str, info: Mapping[str, str], settings: Mapping[str, str], handover: bool, names: Names) -> Server:
-    """INFO and ``CONFIG GET *replica*`` -> Server. Numbers that are missing count as 0."""
+    """Convert INFO and ``CONFIG GET *replica*`` to Server. Numbers that are missing count as 0."""
     replica = info.get("role") == "slave"
     max_lag = number(settings.get("min-replicas-max-lag"), 10)
     return Server(
@@ -89,7 +89,7 @@ def _lost_for(info: Mapping[str, str]) -> int:
 
 
 def in_sync(info: Mapping[str, str], max_lag: int) -> int:
-    """How many replicas a master has heard from within so many seconds."""
+    """Return how many replicas a master has heard from within so many seconds."""
     return sum(_good(value, max_lag) for key, value in info.items() if key[5:].isdigit() and key.startswith("slave"))
 
 
@@ -148,7 +148,7 @@ def _flags(fields: Mapping[str, str]) -> frozenset[str]:
 
 
 def number(text: Optional[str], default: int = 0) -> int:
-    """A decimal number, or the default for anything else."""
+    """Return a decimal number, or the default for anything else."""
     try:
         return int(text) if text is not None else default
     except ValueError:

@@ -52,7 +52,7 @@ PATIENCE = 10.0
 
 
 def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
-    """Labels and placement -> routes. To be provisioned the file needs nothing."""
+    """Convert labels and placement to routes. To be provisioned the file needs nothing."""
     settings = Settings(config.hop, config.entry_point, config.port, config.tls, config.ca, config.domain if config.search else "")
     bare = Desired(
         THERE.get(verb), cluster.local, str(config.target), settings, api=config.api, idle=verb is Verb.PROVISION, service=config.path
@@ -89,7 +89,7 @@ def _with_relay(settings: Settings, addresses: Mapping[str, str], cluster: Clust
 
 
 def plan(actual: Actual, desired: Desired) -> Plan:
-    """One step at most: the file is written whole."""
+    """Return one step at most: the file is written whole."""
     if desired.idle:
         return ()
     strange = _strange(actual, desired)
@@ -111,7 +111,7 @@ def plan(actual: Actual, desired: Desired) -> Plan:
 
 
 def candidate(actual: Actual, desired: Desired) -> Optional[str]:
-    """The text that the file should have now; None while nobody knows Traefik's version."""
+    """Return the text that the file should have now; None while nobody knows Traefik's version."""
     version = version_for(actual, desired)
     if version is None:
         return None
@@ -127,12 +127,12 @@ def version_for(actual: Actual, desired: Desired) -> Optional[Version]:
 
 
 def guard(actual: Actual, desired: Desired, plan: Plan) -> None:
-    """UnsafePlan for a file that somebody else has written."""
+    """Raise UnsafePlan for a file that somebody else has written."""
     refuse_unresolved("traefik", plan)
 
 
 def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
-    """Mistakes in labels, and what Traefik says about the file."""
+    """Return mistakes in labels, and what Traefik says about the file."""
     strange = _strange(actual, desired)
     if strange:
         return (strange,)
@@ -171,7 +171,7 @@ def _traefik_warnings(actual: Actual, desired: Desired) -> Iterator[str]:
 
 
 def facts(actual: Actual, desired: Desired) -> Facts:
-    """What is in force."""
+    """Return what is in force."""
     if actual.text is None or _strange(actual, desired):
         return ()
     version = version_for(actual, desired)
@@ -180,7 +180,7 @@ def facts(actual: Actual, desired: Desired) -> Facts:
 
 
 def _frozen(actual: Actual, desired: Desired) -> str:
-    """Why Traefik has not taken over a file that is right; "" when it has, or cannot be asked."""
+    """Return why Traefik has not taken over a file that is right; "" when it has, or cannot be asked."""
     if not actual.answers or not actual.settled or actual.text is None or actual.loaded == digest_of(actual.text):
         return ""
     return (
@@ -206,7 +206,7 @@ def _strange(actual: Actual, desired: Desired) -> str:
 
 
 def _changes(before: str, after: str) -> str:
-    """The routers whose lines differ."""
+    """Return the routers whose lines differ."""
     old, new = routers_in(before), routers_in(after)
     names = [name for name in sorted({*old, *new}) if old.get(name) != new.get(name)]
     more = f" and {len(names) - LISTED} more" if len(names) > LISTED else ""

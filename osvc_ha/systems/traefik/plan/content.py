@@ -42,7 +42,7 @@ def content(actual: Actual, desired: Desired, version: Version) -> Content:
 
 
 def _kept(actual: Actual, desired: Desired) -> Iterator[Route]:
-    """The last good routes of the services with a mistake in their labels."""
+    """Yield the last good routes of the services with a mistake in their labels."""
     asked = {(route.path, route.name) for route in desired.routes}
     for route in contents_of(actual.text).routes if desired.wrong else ():
         if route.path in desired.wrong and (route.path, route.name) not in asked:
@@ -50,7 +50,7 @@ def _kept(actual: Actual, desired: Desired) -> Iterator[Route]:
 
 
 def _without_doubles(routes: Iterable[Route]) -> Tuple[List[Route], List[str]]:
-    """One service for each rule: the first by path. Traefik would choose one of two by chance, and anew at each reload."""
+    """Return one service for each rule: the first by path. Traefik would choose one of two by chance, and anew at each reload."""
     first: Dict[Tuple[str, Tuple[str, ...]], str] = {}
     found, problems = [], []
     for route in sorted(routes, key=lambda route: (route.path, route.name)):
@@ -63,7 +63,7 @@ def _without_doubles(routes: Iterable[Route]) -> Tuple[List[Route], List[str]]:
 
 
 def _judged(routes: Sequence[Route], desired: Desired, view: Optional[View], known: Known) -> Tuple[List[Route], Tuple[str, ...]]:
-    """The routes with the guards among the middlewares that their own labels do not define, and the names of the other ones."""
+    """Return the routes with the guards among the middlewares that their own labels do not define, and the names of the other ones."""
     table = {**desired.middlewares, **view.middlewares} if view else desired.middlewares
     guards: Dict[str, str] = {}
     for name in {name for route in routes for name in route.foreign}:
@@ -77,7 +77,7 @@ def _judged(routes: Sequence[Route], desired: Desired, view: Optional[View], kno
 
 
 def _not_served(view: View, routes: Sequence[Route], desired: Desired) -> Iterator[str]:
-    """The routers of the containers here that Traefik does not build, and those whose connections another router keeps here."""
+    """Yield the routers of the containers here that Traefik does not build, and those whose connections another router keeps here."""
     passing = [route for route in routes if route.passed and not route.here]
     ended = {
         (name, at): router.name

@@ -71,7 +71,7 @@ def _key(route: Route) -> Tuple[str, str]:
 
 
 def common_names(route: Route) -> FrozenSet[str]:
-    """The names under which every node knows it; none when its rule matches any name."""
+    """Return the names under which every node knows it; none when its rule matches any name."""
     names = names_of(route.rule)
     return frozenset({route.host}) if route.host and names else names
 
@@ -152,7 +152,7 @@ class _Ways:
             self.notes.append(f"{route.path}: the router {route.name} is not offered through other nodes: {why}")
 
     def _point(self, route: Route) -> Optional[EntryPoint]:
-        """Where the other node has this router."""
+        """Return where the other node has this router."""
         if not route.entry_points or self._hop.name in route.entry_points:
             return self._hop
         # The port of the nodes can belong to another entry point only inside of a container, which publishes it as another one.
@@ -160,12 +160,12 @@ class _Ways:
         return min(found, key=lambda entry_point: entry_point.redirects, default=None)
 
     def _shut_out(self, route: Route) -> List[str]:
-        """The nodes' addresses that an allow list refuses."""
+        """Return the nodes' addresses that an allow list refuses."""
         nodes = self._desired.numbers if route.allow else ()
         return [address for address in nodes if not all(is_within(address, tuple(source.split(","))) for source in route.allow)]
 
     def _group(self, route: Route, point: EntryPoint) -> Tuple[List[Route], str]:
-        """The routes that share server names with this one, and why their connections cannot be passed on; "" when they can."""
+        """Return the routes that share server names with this one, and why their connections cannot be passed on; "" when they can."""
         if not (point.tls or route.tls is not None) or (point is self._hop and not self._desired.settings.tls):
             return [route], "only a connection with TLS can be passed on with that address; turn TLS on"
         if _key(route) not in self._groups:
@@ -193,7 +193,7 @@ class _Ways:
         return group
 
     def _named(self, names: FrozenSet[str], point: EntryPoint) -> Iterator[Route]:
-        """The routes for which this node would end TLS under one of these names."""
+        """Yield the routes for which this node would end TLS under one of these names."""
         for name in sorted(names):
             for route in self._by_name[name]:
                 if point.name in (route.entry_points or (point.name,)) and (point.tls or route.tls is not None):
@@ -206,7 +206,7 @@ class _Ways:
         return "" if names_of(other.rule) else f"{passed}; limit the rule of {other.name} to names, by Host()"
 
     def _distrust(self, point: EntryPoint) -> str:
-        """Why the other nodes would not believe this one's PROXY header. They are taken to have the settings of this one."""
+        """Return why the other nodes would not believe this one's PROXY header. They are taken to have the settings of this one."""
         if self._version == WRONG_HEADER:
             return f"Traefik {dotted(WRONG_HEADER)} passes on a wrong address; upgrade it"
         if point.name not in self._points:
@@ -275,7 +275,7 @@ def of_other_routers(view: View, ours: Sequence[Refusal], routes: Sequence[Route
 
 
 def verdict_of(names: Sequence[str], table: Table, neutral: Tuple[str, ...]) -> Verdict:
-    """What cannot be judged is a guard."""
+    """Return what cannot be judged is a guard."""
     try:
         verdict = judge(names, table, neutral)
     except ConfigError:

@@ -143,7 +143,9 @@ def sort_labels(labels: Mapping[str, str], protocol: str = "http") -> Labels:
 
 
 def refuse_references(text: str) -> None:
-    """Unfit for a reference that only the agent can evaluate: osvc_ha would write another rule than the one of the running container."""
+    """Raise Unfit for a reference that only the agent can evaluate: osvc_ha would write another rule than the one of the
+    running container.
+    """
     # Not the {3} and {name:[a-z]+} of regular expressions.
     left = re.search(r"\{(?:env\.[^{}`]*|rid|rindex|rgroup|id|fqdn|domain|etc|var|kind|path|dns\w*|\#?\w*nodes|\w+#[^{}`]*)\}", text)
     if left:

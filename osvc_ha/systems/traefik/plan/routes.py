@@ -65,7 +65,7 @@ class Found(NamedTuple):
 
 
 def routes_of(owner: Object, local: str, config: Config, find_entrance: FindEntrance) -> Found:
-    """What the labels of one service ask for on this node."""
+    """Return what the labels of one service ask for on this node."""
     routes: Dict[str, Route] = {}
     problems: List[str] = []
     wrong = False
@@ -156,7 +156,7 @@ def _route(owner: Object, name: str, labels: Labels, there: Labels, local: str, 
 
 
 def _through(find_entrance: FindEntrance, route: Route, labels: Labels) -> Route:
-    """The route of a service that is no container: by this node's HAProxy, which knows where it runs."""
+    """Return the route of a service that is no container: by this node's HAProxy, which knows where it runs."""
     options = labels.routers.get(route.name, {})
     service = _service(options, labels.services)
     scheme, port = service.get("loadbalancer.server.scheme", "http").lower(), service.get(PORT, "0")
@@ -172,7 +172,7 @@ def _through(find_entrance: FindEntrance, route: Route, labels: Labels) -> Route
 
 
 def _steps(middlewares: Named, names: Tuple[str, ...]) -> Iterator[str]:
-    """The middlewares that Traefik has in its files. It does not read [env]: a login that is defined there would protect nothing."""
+    """Yield the middlewares that Traefik has in its files. It does not read [env]: a login that is defined there would protect nothing."""
     for name in names:
         own, _, provider = name.partition("@")
         if provider not in ("", "docker") or (provider and own not in middlewares):
@@ -182,7 +182,7 @@ def _steps(middlewares: Named, names: Tuple[str, ...]) -> Iterator[str]:
 
 
 def _said(router: str, option: str, value: str, read: Any) -> Any:
-    """What ``read`` makes of a label. ConfigError names the label, and the value."""
+    """Return what ``read`` makes of a label. ConfigError names the label, and the value."""
     try:
         return read(value)
     except Unfit as error:
@@ -190,7 +190,7 @@ def _said(router: str, option: str, value: str, read: Any) -> Any:
 
 
 def _name_elsewhere(router: str, rule: str, elsewhere: str) -> str:
-    """What a request is called on the way to another node, which knows no name of this one; "" for the name that it has."""
+    """Return what a request is called on the way to another node, which knows no name of this one; "" for the name that it has."""
     names, others = hosts_in(rule), hosts_in(elsewhere)
     if not elsewhere or set(names) <= set(others):
         return ""
@@ -217,7 +217,7 @@ def _names(text: str) -> Tuple[str, ...]:
 
 
 def _tls(router: str, options: Options) -> Optional[Mapping[str, Any]]:
-    """The router's own settings for TLS, None when it has none."""
+    """Return the router's own settings for TLS, None when it has none."""
     about = {key: value for key, value in options.items() if key == "tls" or key.startswith("tls.")}
     if not about or not _said(router, "tls", about.pop("tls", "true"), enabled):
         return None
@@ -236,7 +236,7 @@ def _tls(router: str, options: Options) -> Optional[Mapping[str, Any]]:
 
 
 def _service(options: Options, services: Named) -> Options:
-    """The labels of the router's service."""
+    """Return the labels of the router's service."""
     named = services.get(options.get("service", "").partition("@")[0])
     return named if named is not None else next(iter(services.values())) if len(services) == 1 else {}
 
@@ -246,7 +246,7 @@ def _table(labels: Labels) -> Table:
 
 
 def _verdict(router: str, options: Options, service: Options, table: Table, neutral: Tuple[str, ...]) -> Verdict:
-    """What the rule and the middlewares of a router do with the client's address."""
+    """Return what the rule and the middlewares of a router do with the client's address."""
     written = ",".join(filter(None, (options.get("middlewares"), service.get("middlewares"))))
     names = _said(router, "middlewares", written, _names)
     verdict: Verdict = _said(router, "middlewares", written, lambda _: judge(map(qualified, names), table, neutral))
@@ -254,7 +254,7 @@ def _verdict(router: str, options: Options, service: Options, table: Table, neut
 
 
 def _slips(labels: Labels) -> Iterator[str]:
-    """Mistakes that keep Traefik from the container, and change nothing in the file."""
+    """Yield mistakes that keep Traefik from the container, and change nothing in the file."""
     for name, options in sorted(labels.services.items()):
         port = options.get(PORT, "")
         try:

@@ -36,7 +36,7 @@ class Ways(NamedTuple):
 
 
 def ways(config: Config, cluster: Cluster) -> Ways:
-    """What the labels and the placement ask for."""
+    """Return what the labels and the placement ask for."""
     addresses, problems = addresses_of(cluster)
     entrances = _Entrances(config, cluster)
     labelled = {path: routes_of(owner, cluster.local, config, entrances.entrance) for path, owner in sorted(cluster.objects.items())}
@@ -70,7 +70,7 @@ def ways(config: Config, cluster: Cluster) -> Ways:
 
 
 def addresses_of(cluster: Cluster) -> Tuple[Dict[str, str], List[str]]:
-    """The nodes with their addresses, and what to do about those without."""
+    """Return the nodes with their addresses, and what to do about those without."""
     known: Dict[str, str] = {}
     problems: List[str] = []
     for name in sorted(cluster.nodes):
@@ -82,7 +82,10 @@ def addresses_of(cluster: Cluster) -> Tuple[Dict[str, str], List[str]]:
 
 
 def _elsewhere(placed: Mapping[str, Placement], local: str) -> Tuple[str, ...]:
-    """The other nodes that run a service. One that is about to stop it counts as long as there is no other: the service still answers."""
+    """Return the other nodes that run a service.
+
+    One that is about to stop it counts as long as there is no other: the service still answers.
+    """
     ready = tuple(node for node, placement in placed.items() if placement is Placement.READY and node != local)
     return ready or tuple(node for node, placement in placed.items() if placement is Placement.DRAIN and node != local)
 
@@ -115,7 +118,7 @@ class _Entrances:
         self._ports: Optional[Dict[str, Dict[int, Listener]]] = None
 
     def entrance(self, path: str, port: int) -> Entrance:
-        """Where this node's HAProxy leads to the service. ConfigError with the way out when it has no such port."""
+        """Return where this node's HAProxy leads to the service. ConfigError with the way out when it has no such port."""
         if self._ports is None:
             self._ports = {}
             for candidate in discover(self._cluster, self._cluster.containers).listeners:

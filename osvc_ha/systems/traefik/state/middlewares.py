@@ -68,7 +68,7 @@ def judge(names: Iterable[str], table: Table, neutral: Collection[str] = ()) -> 
 
 
 def proof_of(allow: Iterable[str]) -> str:
-    """What a node writes into its mark when it has checked the client by these lists; "" for none."""
+    """Return what a node writes into its mark when it has checked the client by these lists; "" for none."""
     lists = ";".join(sorted(allow))
     return lists and hashlib.sha256(lists.encode()).hexdigest()[:8]
 
@@ -90,7 +90,7 @@ def _parsed(networks: Tuple[str, ...]) -> List[Union[IPv4Network, IPv6Network]]:
 
 
 def _unchained(names: Iterable[str], table: Table, neutral: Collection[str]) -> Iterator[str]:
-    """Each middleware in the order in which it acts, and a chain before its members."""
+    """Yield each middleware in the order in which it acts, and a chain before its members."""
     waiting: List[Tuple[str, Tuple[str, ...]]] = [(name, ()) for name in reversed(tuple(names))]
     count = len(waiting)
     while waiting:
@@ -108,7 +108,7 @@ def _unchained(names: Iterable[str], table: Table, neutral: Collection[str]) -> 
 
 
 def _reader(options: Mapping[str, str]) -> str:
-    """The kind of a middleware that is neither neutral nor a plain allow list, else ""."""
+    """Return the kind of a middleware that is neither neutral nor a plain allow list, else ""."""
     for option in options:
         kind = option.partition(".")[0]
         if ".ipstrategy" in option:

@@ -52,7 +52,7 @@ def contents_of(text: Optional[str]) -> Contents:
 
 
 def routers_in(text: str) -> Dict[str, str]:
-    """Router -> its entry, for those that lead to a service. Their names are a path and a router, with _ between."""
+    """Map each router to its entry, for those that lead to a service. Their names are a path and a router, with _ between."""
     return {
         name: entry
         for name, entry in _ROUTER.findall(text)
@@ -160,7 +160,7 @@ def _routers(routers: Mapping[str, Any], services: Mapping[str, Any], everywhere
 
 
 def _steps(name: str, router: Mapping[str, Any], services: Mapping[str, Any]) -> Iterator[str]:
-    """The middlewares of a router, and those of its service."""
+    """Yield the middlewares of a router, and those of its service."""
     provider = name.rpartition("@")[2]
     service = qualified(router.get("service", ""), provider)
     yield from (qualified(middleware, provider) for middleware in router.get("middlewares", ()))

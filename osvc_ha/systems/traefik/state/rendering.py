@@ -41,12 +41,12 @@ def section(protocol: str, parts: Mapping[str, Entries], remarks: Mapping[str, s
 
 
 def name_of(route: Route) -> str:
-    """Its router's name in the file."""
+    """Return its router's name in the file."""
     return f"osvc-{route.path.replace('/svc/', '_').replace('/', ':')}_{route.name}"
 
 
 def options_of(route: Route) -> Dict[str, Any]:
-    """What the router takes over from the labels."""
+    """Return what the router takes over from the labels."""
     found: Dict[str, Any] = {"priority": route.priority}
     found.update({"entryPoints": list(route.entry_points)} if route.entry_points else {})
     found.update({"tls": route.tls} if route.tls is not None else {})
@@ -54,22 +54,22 @@ def options_of(route: Route) -> Dict[str, Any]:
 
 
 def allow_list(addresses: str) -> Tuple[str, Entry]:
-    """The name and the entry of a middleware that lets in only these networks."""
+    """Return the name and the entry of a middleware that lets in only these networks."""
     return f"osvc-allow-{short(addresses)}", {"ipAllowList": {"sourceRange": addresses.split(",")}}
 
 
 def short(text: str) -> str:
-    """What stands for a text in a name."""
+    """Return what stands for a text in a name."""
     return hashlib.sha256(text.encode()).hexdigest()[:8]
 
 
 def line(name: str, entry: Entry) -> str:
-    """One router, middleware, service or transport."""
+    """Return one router, middleware, service or transport."""
     return f'    "{name}": {as_json(entry)}\n'
 
 
 def remark(route: Route) -> str:
-    """The route as a comment, for ``reading``; without what is as usual, and without the placement, which changes."""
+    """Return the route as a comment, for ``reading``; without what is as usual, and without the placement, which changes."""
     reported = {
         field.name: value for field in fields(Route) if (value := getattr(route, field.name)) != field.default and field.name not in PLACED
     }
@@ -83,7 +83,10 @@ def as_json(value: Any) -> str:
 
 
 def time_outs(round_trip: int) -> Tuple[str, str]:
-    """How long a connection to another node may take, and a check. Far apart both cover a lost request, which TCP repeats after 1 s."""
+    """Return how long a connection to another node may take, and a check.
+
+    Far apart both cover a lost request, which TCP repeats after 1 s.
+    """
     return (f"{1200 + 2 * round_trip}ms", f"{1400 + 5 * round_trip}ms") if round_trip else ("800ms", "1s")
 
 
@@ -103,23 +106,23 @@ MOST_HELPERS = 2
 
 
 def name_for(node: str, settings: Settings) -> str:
-    """A server name that the nodes' wildcard certificate covers. A node's own name may have dots."""
+    """Return a server name that the nodes' wildcard certificate covers. A node's own name may have dots."""
     first, _, domain = settings.hop.partition(".")
     return f"{first}-{short(node)}.{domain}"
 
 
 def helpers(node: str, addresses: Mapping[str, str]) -> List[str]:
-    """The nodes through which this one tries to reach that one."""
+    """Return the nodes through which this one tries to reach that one."""
     return sorted(set(addresses) - {node})[:MOST_HELPERS]
 
 
 def targets(running: Sequence[str], unheard: Sequence[str], addresses: Mapping[str, str]) -> List[str]:
-    """The nodes to which a route needs a detour. None when all others run the service: any that could help would serve."""
+    """Return the nodes to which a route needs a detour. None when all others run the service: any that could help would serve."""
     return [node for node in (*running, *unheard) if node in addresses] if set(addresses) - set(running) else []
 
 
 def relays(settings: Settings, addresses: Mapping[str, str]) -> Iterator[Tuple[str, Entries]]:
-    """This node's part for the others: (title, entries) of the file's part for TCP.
+    """Yield this node's part for the others: (title, entries) of the file's part for TCP.
 
     Only nodes may use it, because the owner takes the connection for one of this node's own.
     """
@@ -141,7 +144,7 @@ PASS = "osvc-pass"
 
 
 def tcp_lines(routes: Sequence[Route], settings: Settings, addresses: Mapping[str, str], version: Version) -> Iterator[str]:
-    """Nothing when no route needs it."""
+    """Yield nothing when no route needs it."""
     parts: Dict[str, Entries] = {"routers": {}, "middlewares": {}, "services": {}, "serversTransports": {}}
     for route in routes:
         if route.tcp:
@@ -213,7 +216,7 @@ def render(
     refusals: Sequence[Refusal] = (),
     known: Optional[Known] = None,
 ) -> str:
-    """The whole file for this node. service: whose resource writes it, "" by hand."""
+    """Return the whole file for this node. service: whose resource writes it, "" by hand."""
     file = _File(local, settings, addresses, version)
     http = [route for route in routes if not route.tcp]
     contested = _contested(http)
@@ -235,7 +238,7 @@ def dotted(version: Version) -> str:
 
 
 def digest_of(text: str) -> str:
-    """What names exactly this file, also in the answers of Traefik's API; "" for a text that is none of ours."""
+    """Return what names exactly this file, also in the answers of Traefik's API; "" for a text that is none of ours."""
     found = LOADED.search(text)
     return found.group(1) if found else ""
 
@@ -320,7 +323,7 @@ class _File:
         self.routers["osvc-find"] = {"rule": f"{rule} && !{self._marked}", "priority": LOWEST, "middlewares": steps, "service": way}
 
     def lines(self) -> Iterator[str]:
-        """The part of the file for HTTP."""
+        """Yield the part of the file for HTTP."""
         parts = {
             "routers": self.routers,
             "middlewares": self.middlewares,
@@ -330,7 +333,7 @@ class _File:
         return section("http", parts, self._remarks)
 
     def _alive(self, entry_point: str, tls: bool) -> Entry:
-        """What the other nodes ask for twice a second."""
+        """Return what the other nodes ask for twice a second."""
         rule = f"Host(`{self._settings.hop}`)"
         entry: Dict[str, Any] = {"rule": rule, "priority": HIGHEST, "entryPoints": [entry_point], "service": NOT_HERE}
         if tls:
@@ -369,7 +372,7 @@ class _File:
         return name
 
     def _way(self, wanted: Iterable[str], sticky: bool = False, grpc: bool = False, sni: str = "", via: Optional[EntryPoint] = None) -> str:
-        """The service for these nodes. A node is checked, not each service: a thousand checks would make Traefik late for all."""
+        """Return the service for these nodes. A node is checked, not each service: a thousand checks would make Traefik late for all."""
         nodes = [node for node in wanted if node in self._addresses]
         kind = f"{'-grpc' if grpc else ''}{f'-{short(sni)}' if sni else ''}{f':{via.name}' + ':tls' * via.tls if via else ''}"
         port, tls = (via.port, via.tls) if via else (self._settings.port, self._settings.tls)
@@ -389,7 +392,7 @@ class _File:
         return way
 
     def _with_detours(self, route: Route, direct: str) -> str:
-        """The service that goes through another node while no direct way answers."""
+        """Return the service that goes through another node while no direct way answers."""
         nodes = targets(route.nodes, route.unheard, self._addresses) if self._settings.relay_for and not (route.sni or route.via) else []
         if not nodes:
             return direct

@@ -49,17 +49,17 @@ def refuse_broken(rule: str) -> None:
 
 
 def hosts_in(rule: str) -> Tuple[str, ...]:
-    """The names in ``Host(`a`)``, or ``Host(`a`, `b`)`` of Traefik 2, in lower case."""
+    """Return the names in ``Host(`a`)``, or ``Host(`a`, `b`)`` of Traefik 2, in lower case."""
     return tuple(name.lower() for names in _HOST.findall(rule) for name in _NAME.findall(names))
 
 
 def mentioned_in(rule: str) -> FrozenSet[str]:
-    """Every name for which Traefik ends TLS itself because of this rule."""
+    """Return every name for which Traefik ends TLS itself because of this rule."""
     return frozenset(name for call in _CALLS.finditer(rule) for name in _hosts_of(call))
 
 
 def names_of(rule: str, depth: int = 0) -> FrozenSet[str]:
-    """The only hosts that a rule can match; none when it can match others, too."""
+    """Return the only hosts that a rule can match; none when it can match others, too."""
     alternatives = [[_names_of_term(term.strip(), depth) for term in _split(part, "&&")] for part in _split(rule, "||")]
     found = [next(filter(None, terms), _ANY_HOST) for terms in alternatives]
     return _ANY_HOST.union(*found) if all(found) else _ANY_HOST
@@ -72,7 +72,7 @@ def reads_address(rule: str) -> bool:
 
 
 def any_of(matcher: str, values: Iterable[str]) -> str:
-    """A rule that matches each of the values, in the syntax of every version."""
+    """Return a rule that matches each of the values, in the syntax of every version."""
     return " || ".join(f"{matcher}(`{value}`)" for value in values)
 
 

@@ -22,7 +22,7 @@ DO = {**mounting.DO, **unmounting.DO}
 
 
 def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
-    """The mount and, while there is one, what its servers say. ObserveError when the state of the mount is unknown."""
+    """Return the mount and, while there is one, what its servers say. ObserveError when the state of the mount is unknown."""
     actual = look(config, host)
     if actual.mount is not None and not actual.answer.hung:
         actual = replace(actual, holders=unmounting.in_the_way(config, actual.place.path, host))

@@ -20,7 +20,7 @@ Held = Tuple[int, str, str]
 
 
 def link(path: str) -> str:
-    """Where it points; "" when it cannot be read."""
+    """Return where it points; "" when it cannot be read."""
     try:
         return os.readlink(path)
     except OSError:
@@ -28,7 +28,7 @@ def link(path: str) -> str:
 
 
 def text(path: str) -> str:
-    """What is in a file; "" when it cannot be read."""
+    """Return what is in a file; "" when it cannot be read."""
     try:
         with open(path, encoding="utf-8", errors="replace") as source:
             return source.read()
@@ -37,7 +37,7 @@ def text(path: str) -> str:
 
 
 def names(path: str) -> List[str]:
-    """The entries of a directory; none when it cannot be read."""
+    """Return the entries of a directory; none when it cannot be read."""
     with contextlib.suppress(OSError):
         return os.listdir(path)
     return []
@@ -50,13 +50,13 @@ def inside(path: str, place: str) -> bool:
 
 
 def sockets(place: str) -> Dict[str, str]:
-    """inode -> path of the unix sockets that are bound there: they hold the mount."""
+    """Map each inode to path of the unix sockets that are bound there: they hold the mount."""
     rows = (line.split(None, 7) for line in text("/proc/net/unix").split("\n")[1:])
     return {row[6]: row[7] for row in rows if len(row) == 8 and inside(row[7], place)}
 
 
 def of_process(pid: int, place: str, bound: Dict[str, str]) -> Iterator[Held]:
-    """What one process holds of it: the first of each sort."""
+    """Yield what one process holds of it: the first of each sort."""
     for what in ("cwd", "root", "exe"):
         if inside(link(f"/proc/{pid}/{what}"), place):
             yield pid, what, link(f"/proc/{pid}/{what}")
@@ -87,7 +87,7 @@ def of_kernel(place: str) -> Iterator[Held]:
 
 
 def of_namespaces(device: str, pids: List[int]) -> Iterator[Held]:
-    """Processes that have the device mounted in a mount namespace of their own; one for each."""
+    """Yield the processes that have the device mounted in a mount namespace of their own; one for each."""
     own = link("/proc/self/ns/mnt")
     seen = {own, ""}
     for pid in pids:

@@ -55,18 +55,18 @@ def lock_of(mount: str) -> Path:
 
 
 def damage_of(config: Config) -> Path:
-    """What the last check left for a person: a digest of the superblock, and the words of the check."""
+    """Return what the last check left for a person: a digest of the superblock, and the words of the check."""
     return lock_of(config.mount).with_suffix(".damage")
 
 
 def _damage(config: Config, host: Host) -> str:
-    """The words of that check, until the filesystem has changed."""
+    """Return the words of that check, until the filesystem has changed."""
     digest, _, words = (host.read(damage_of(config), lossy=True) or "").partition("\n")
     return words.strip() if digest and touch(config, host, superblock=True).device.superblock == digest else ""
 
 
 def folder_of(config: Config, host: Host) -> str:
-    """The folder behind a local volume. ObserveError when Docker or Podman do not tell it."""
+    """Return the folder behind a local volume. ObserveError when Docker or Podman do not tell it."""
     engine, colon, name = config.device.partition(":")
     if not colon:
         return config.device
@@ -80,7 +80,7 @@ def folder_of(config: Config, host: Host) -> str:
 
 
 def look(config: Config, host: Host) -> Actual:
-    """All that this node knows by itself."""
+    """Return all that this node knows by itself."""
     touched = touch(config, host)
     mounts = parse_mountinfo(host.read(MOUNTINFO, lossy=True) or "")
     mount = topmost(mounts, touched.place.path)
@@ -111,7 +111,7 @@ def _errors(mount: Optional[Mount], host: Host) -> int:
 
 
 def _content(config: Config, host: Host) -> Optional[str]:
-    """What the device holds; only asked while it may have to be formatted, for it opens the device."""
+    """Return what the device holds; only asked while it may have to be formatted, for it opens the device."""
     with contextlib.suppress(ApplyError):
         done = host.run(["blkid", "-p", "-o", "export", config.device], seconds=config.mount_timeout)
         found = dict(line.partition("=")[::2] for line in done.out.split("\n"))

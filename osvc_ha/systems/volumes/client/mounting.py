@@ -59,7 +59,7 @@ def _read_xfs(config: Config, host: Host) -> None:
 
 
 def last_of(done: Completed) -> str:
-    """The last lines that a program printed."""
+    """Return the last lines that a program printed."""
     lines = [line.strip() for line in (done.out + "\n" + done.err).split("\n") if line.strip()]
     return " / ".join(lines[-4:]) or "no output"
 
@@ -97,7 +97,7 @@ def _words(done: Completed) -> str:
 
 
 def _more(config: Config, place: str, done: Completed, host: Host) -> str:
-    """What mount itself does not say."""
+    """Return what mount itself does not say."""
     if config.kind.block and done.code == FAILED:
         with contextlib.suppress(ApplyError):
             found = host.run(["blkid", "-p", "-o", "value", "-s", "TYPE", config.device]).out.strip()

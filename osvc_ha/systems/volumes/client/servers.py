@@ -17,7 +17,7 @@ from osvc_ha.systems.volumes.state.servers import parse_count, parse_fs_status, 
 
 
 def ask_ceph(config: Config, host: Host) -> Tuple[Optional[CephFs], str]:
-    """The filesystem, or why it could not be asked."""
+    """Return the filesystem, or why it could not be asked."""
     argv = ["ceph", "--id", config.ceph_user, "-c", config.ceph_conf, "--connect-timeout", str(config.health_seconds)]
     argv += ["-m", config.monitors] if config.monitors else []
     try:
@@ -45,7 +45,7 @@ class Asker:
         self.server, self._give_up, self._host = server, give_up, host
 
     def __call__(self, *words: str) -> str:
-        """What a question prints. ObserveError when there is no time left, or nothing is printed."""
+        """Return what a question prints. ObserveError when there is no time left, or nothing is printed."""
         left = self._give_up - self._host.monotonic()
         if left < LEAST_SECONDS:
             raise ObserveError("gluster: timed out; raise health_seconds")
@@ -57,7 +57,7 @@ class Asker:
 
 
 def ask_gluster(config: Config, host: Host) -> Tuple[Optional[Volume], str]:
-    """What is known of the volume, and why the rest is not."""
+    """Return what is known of the volume, and why the rest is not."""
     give_up = host.monotonic() + config.health_seconds
     volume, unheard = None, ""
     for server in ("", *config.servers):

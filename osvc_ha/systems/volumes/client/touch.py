@@ -48,7 +48,7 @@ def is_mounted(path: str) -> bool:
 
 
 def client_of(path: str, program: str) -> Dict[str, Any]:
-    """The FUSE process that serves the mount: pid 0 when there is none here. The youngest, because a client outlives its unmount."""
+    """Return the FUSE process that serves the mount: pid 0 when there is none here. The youngest, because a client outlives its unmount."""
     found = [(-1, 0, [""])]
     for name in os.listdir("/proc") if program else ():
         with contextlib.suppress(OSError), open(f"/proc/{name}/cmdline", encoding="utf-8", errors="replace") as source:
@@ -66,7 +66,7 @@ def begun(pid: str) -> int:
 
 
 def device_of(name: str, sort: str) -> Dict[str, str]:
-    """Its number, or why it cannot be used, and where a folder is without links. sort: block, folder, or "" for what is no file."""
+    """Return its number, or why it cannot be used, and where a folder is without links. sort: block, folder, or "" for what is no file."""
     if not sort:
         return {"number": "", "trouble": ""}
     block = sort == "block"
@@ -85,7 +85,7 @@ def device_of(name: str, sort: str) -> Dict[str, str]:
 
 
 def superblock(name: str) -> str:
-    """A digest of ext4's, which changes with every repair or mount; "" when it cannot be read."""
+    """Return a digest of ext4's, which changes with every repair or mount; "" when it cannot be read."""
     with contextlib.suppress(OSError), open(name, "rb") as source:
         source.seek(1024)
         return hashlib.sha256(source.read(1024)).hexdigest()
@@ -93,7 +93,7 @@ def superblock(name: str) -> str:
 
 
 def bare(path: str) -> Dict[str, Any]:
-    """A mount point on which nothing is mounted."""
+    """Return a mount point on which nothing is mounted."""
     try:
         mode = os.lstat(path).st_mode
     except FileNotFoundError:
@@ -122,7 +122,7 @@ def mounted(asked: Dict[str, Any], path: str) -> Dict[str, Any]:
 
 
 def space_of(path: str) -> int:
-    """How full it is, in percent; -1 where that means nothing."""
+    """Return how full it is, in percent; -1 where that means nothing."""
     space = os.statvfs(path)
     usable = space.f_blocks - space.f_bfree + space.f_bavail
     return -(-100 * (space.f_blocks - space.f_bfree) // usable) if usable else -1
@@ -181,7 +181,9 @@ def in_child(work: Callable[[], Dict[str, Any]], lock: str, seconds: float) -> D
 
 
 def apart(path: str, lock: str) -> Dict[str, Any]:
-    """How full a CephFS is, where its client gives up on monitors that do not answer; a process that waits would keep the mount busy."""
+    """Return how full a CephFS is, where its client gives up on monitors that do not answer; a process that waits would keep the mount
+    busy.
+    """
 
     def ask() -> Dict[str, Any]:
         try:

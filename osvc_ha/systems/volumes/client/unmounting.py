@@ -44,7 +44,10 @@ class Holder:
 
 
 def holders(host: Host, place: str = "", device: str = "") -> Tuple[Holder, ...]:
-    """What keeps a place busy, and which processes have a device mounted in another mount namespace. ApplyError when that is unknown."""
+    """Return what keeps a place busy, and which processes have a device mounted in another mount namespace.
+
+    ApplyError when that is unknown.
+    """
     done = host.run(program("holders.py", {"place": place, "device": device}), seconds=HOLDERS_SECONDS)
     try:
         return tuple(Holder(int(pid), str(command), str(how), str(what)) for pid, command, how, what in json.loads(done.out))
@@ -81,7 +84,7 @@ def _held_by(found: str) -> str:
 
 
 def in_the_way(config: Config, place: str, host: Host) -> Tuple[str, ...]:
-    """Whom a stop with kill_holders would end."""
+    """Return whom a stop with kill_holders would end."""
     if not config.kills:
         return ()
     try:

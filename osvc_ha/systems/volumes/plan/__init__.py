@@ -64,7 +64,7 @@ def _why_lost(lacks: str, config: Config) -> str:
 
 
 def _spoiled(actual: Actual, config: Config) -> str:
-    """Why it has to be mounted again, or ""."""
+    """Return why it has to be mounted again, or ""."""
     mount, answer = actual.mount, actual.answer
     assert mount is not None
     if is_cut_off(actual, config):
@@ -114,7 +114,7 @@ def _hindrance(actual: Actual, desired: Desired) -> str:
 
 
 def _inside_itself(actual: Actual, config: Config) -> str:
-    """Why a local folder cannot be mounted there: into or over its own data, or without the mounts inside it. Or ""."""
+    """Return why a local folder cannot be mounted there: into or over its own data, or without the mounts inside it. Or ""."""
     folder, place = actual.device.real, actual.place.path
     if config.kind is not Kind.LOCAL or not folder:
         return ""
@@ -177,7 +177,7 @@ def _ways_out(config: Config) -> str:
 
 
 def plan_provision(actual: Actual, config: Config) -> Plan:
-    """Nothing unless format=true."""
+    """Return nothing unless format=true."""
     if not config.format or is_ours(actual, config) or actual.content == config.kind.value:
         return ()
     if actual.device.trouble:
@@ -196,7 +196,7 @@ MOUNTED = {Verb.START: True, Verb.STOP: False, Verb.UNPROVISION: False}
 
 
 def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
-    """Whether it should be mounted here, and where the service is besides. A stop may know this node alone."""
+    """Return whether it should be mounted here, and where the service is besides. A stop may know this node alone."""
     found = cluster.objects.get(config.path)
     others: Tuple[str, ...] = ()
     if found is not None and found.topology == "failover":
@@ -207,7 +207,7 @@ def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
 
 
 def plan(actual: Actual, desired: Desired) -> Plan:
-    """The steps for the verb; empty when there is nothing to do."""
+    """Return the steps for the verb; empty when there is nothing to do."""
     if desired.verb is Verb.PROVISION:
         return plan_provision(actual, desired.config)
     if desired.mounted is None:

@@ -88,7 +88,7 @@ def is_cut_off(actual: Actual, config: Config) -> bool:
 
 
 def what_is_there(mount: Mount) -> str:
-    """A mount that is not ours, in words."""
+    """Return a mount that is not ours, in words."""
     part = f" (its folder {mount.root})" if mount.root != "/" else ""
     return f"{mount.source}{part}, {mount.fstype},"
 
@@ -100,15 +100,15 @@ def hangs(actual: Actual, config: Config) -> str:
 
 
 def ended(actual: Actual, kills: bool) -> str:
-    """The processes that would be ended, as the end of a sentence."""
+    """Return the processes that would be ended, as the end of a sentence."""
     return f"; kill_holders ends {'; '.join(actual.holders)}" if kills and actual.holders else ""
 
 
 def are(things: Tuple[str, ...]) -> str:
-    """The verb for so many."""
+    """Return the verb for so many."""
     return "is" if len(things) == 1 else "are"
 
 
 def resolve(config: Config, why: str) -> Step:
-    """A step that guard refuses, because only a person can go on. Its sentence is the status line."""
+    """Return a step that guard refuses, because only a person can go on. Its sentence is the status line."""
     return Step("resolve", config.mount, why)

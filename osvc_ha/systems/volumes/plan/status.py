@@ -29,14 +29,14 @@ def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
 
 
 def by_hand(config: Config) -> str:
-    """A damaged filesystem, with the command to repair it by hand."""
+    """Return a damaged filesystem, with the command to repair it by hand."""
     program = "xfs_repair" if config.kind is Kind.XFS else "fsck.ext4"
     name = "xfs_repair" if config.kind is Kind.XFS else "fsck"
     return f"{config.device} is damaged and needs {name} by hand: `{program} {config.device}`, while the service is stopped"
 
 
 def no_quorum(volume: Optional[Volume]) -> str:
-    """Which bricks are down, if that makes files unusable, as a sentence, or ""."""
+    """Return which bricks are down, if that makes files unusable, as a sentence, or ""."""
     up = None if volume is None or not volume.started else volume.up
     if volume is None or up is None:
         return ""
@@ -88,7 +88,7 @@ def _of_cephfs(found: CephFs) -> Iterator[str]:
 
 
 def facts(actual: Actual, desired: Desired) -> Facts:
-    """What is mounted, how full it is, and what its servers say."""
+    """Return what is mounted, how full it is, and what its servers say."""
     return tuple(_facts(actual, desired.config))
 
 

@@ -43,7 +43,7 @@ class Mount:
 
 
 def parse_mountinfo(text: str) -> Tuple[Mount, ...]:
-    """The rows, in the kernel's order: of two at one place, the later hides the earlier. ObserveError for a row of another form."""
+    """Return the rows, in the kernel's order: of two at one place, the later hides the earlier. ObserveError for a row of another form."""
     return tuple(_row(line) for line in text.split("\n") if line)
 
 
@@ -65,7 +65,7 @@ def _row(line: str) -> Mount:
 
 
 def topmost(mounts: Sequence[Mount], place: str) -> Optional[Mount]:
-    """What one sees there; None when nothing is mounted."""
+    """Return what one sees there; None when nothing is mounted."""
     return next((mount for mount in reversed(mounts) if mount.at == place), None)
 
 
@@ -75,7 +75,7 @@ def below(mounts: Sequence[Mount], place: str) -> Tuple[str, ...]:
 
 
 def elsewhere(mounts: Sequence[Mount], place: str, device: str) -> Tuple[str, ...]:
-    """Where else a device is mounted, in whole."""
+    """Return where else a device is mounted, in whole."""
     return tuple(sorted({mount.at for mount in mounts if device and mount.device == device and mount.root == "/" and mount.at != place}))
 
 
@@ -149,7 +149,7 @@ class Touched:
 
 
 def parse_touched(text: str) -> Touched:
-    """The program's JSON. ObserveError when it is not JSON, or incomplete."""
+    """Return the program's JSON. ObserveError when it is not JSON, or incomplete."""
     try:
         reported = json.loads(text)
         client = Client(int(reported["client"]["pid"]), tuple(str(word) for word in reported["client"]["argv"]))

@@ -30,7 +30,7 @@ class CephFs:
 
 
 def parse_fs_status(text: str, name: str) -> CephFs:
-    """The filesystem of that name; "" takes the only one. ObserveError when there is none."""
+    """Return the filesystem of that name; "" takes the only one. ObserveError when there is none."""
     try:
         reported = json.loads(text)
         found = {str(client["fs"]): int(client["clients"]) for client in reported["clients"]}
@@ -96,7 +96,7 @@ class Volume:
 
 
 def _parsed(text: str) -> Xml.Element:
-    """The document. ObserveError with the program's own words for a refusal."""
+    """Return the document. ObserveError with the program's own words for a refusal."""
     try:
         root = Xml.fromstring(text)
     except Xml.ParseError as error:
