@@ -1,4 +1,4 @@
-"""Wakes the follower when the cluster changes. Agent 2.1 is polled (follow.py), agent 3 sends events (follow.py).
+"""Wakes the follower when the cluster changes. Agent 2.1 is polled, agent 3 sends events.
 
 An event only causes a quick look at the cluster, and only a difference to the last look wakes the follower. So a storm of
 irrelevant events has no effect, and an event that arrives before the status has changed is not lost.

@@ -1,6 +1,6 @@
 """Reports new statuses of resources to the agent at once. By itself it evaluates them only every ten minutes, or as status_schedule says.
 
-Agent 2.1 accepts the status of a whole instance, which push.py computes. Only its daemon knows it then. `om print status` on this node
+Agent 2.1 accepts the status of a whole instance, which is computed here. Only its daemon knows it then. `om print status` on this node
 reads a file of the agent's last evaluation, so an evaluation is requested too, a little later: it costs half a second of CPU. Agent 3
 accepts no status. It is only asked to evaluate.
 """

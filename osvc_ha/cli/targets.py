@@ -176,6 +176,9 @@ def target_of(path: str, via: str, settings: Optional[Path], snapshot: Optional[
             refuse_pipe("--settings", settings)
             refuse_pipe("--snapshot", snapshot)
             return [sys.executable, "-m", "osvc_ha.cli", *words, *same]
-        return [*(word.replace("{node}", where) for word in remote), *(map(shlex.quote, words) if remote[0] == "ssh" else words)]
+        return [
+            *(word.replace("{node}", where) for word in remote),
+            *(map(shlex.quote, words) if "ssh" in map(os.path.basename, remote) else words),
+        ]
 
     return Target(path, system, config, reader.read, snapshot is not None, command, resource, host)

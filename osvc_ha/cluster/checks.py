@@ -25,6 +25,7 @@ class Check:
     tls: the protocol can begin with TLS. proxy: it can begin with a PROXY header.
     hurry: after a first failure the next check comes after check_interval divided by this; 0 is the usual pace.
     replicas: the recipe for a second backend of replicas, which is used as long as one of them qualifies.
+    promoted: more lines for a listener whose clients wait, where ``recipe`` passes before the new leader takes writes.
     """
 
     name: str
@@ -37,6 +38,7 @@ class Check:
     proxy: bool = False
     hurry: int = 0
     replicas: str = field(default="", repr=False)
+    promoted: str = field(default="", repr=False)
 
     @property
     def takes_path(self) -> bool:
@@ -103,6 +105,8 @@ REPMGR = f"""    option tcp-check
 """
 
 PATRONI = "    option httpchk GET /{}\n    http-check expect status 200\n"
+# Patroni answers 200 as soon as it has the leader key. The role in its answer is PostgreSQL's own.
+PATRONI_PROMOTED = """    http-check expect ! string '"role": "replica"'\n"""
 
 # A login as the user osvc_ha without a password, and a goodbye. A connection that ends before its login counts as broken, and after 100 in
 # a row the server refuses this node, clients and all (max_connect_errors). A login that is refused does not count.
@@ -168,6 +172,7 @@ _ROWS = (
         elected_by="Patroni",
         single_writer=True,
         port=8008,
+        promoted=PATRONI_PROMOTED,
     ),
     Check(
         "patroni-replica",

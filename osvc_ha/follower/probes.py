@@ -85,7 +85,7 @@ class Probe:
             self._open.popitem()[1].close()
 
 
-# Measures the round trips to the other nodes, by connection requests to their agents' port. The agents never hear of them (probes.py).
+# Measures the round trips to the other nodes, by connection requests to their agents' port. The agents never hear of them.
 
 # Every firewall between the nodes lets these pass. Where an agent has another port, the refusal is an answer as well.
 PORTS = {"2.1": 1214, "3": 1215}

@@ -69,7 +69,7 @@ def test_one_command_restores_redis_on_all_nodes(redis):
     assert "which does not take it" in redis.cli("n3", restore, file, "--accept-gap").err
     assert "FILE is missing" in redis.cli("n3", restore).err
     assert redis.cli("n3", restore, redis.write("half.rdb", "REDIS0010"), redis.via()).code == 2
-    lossy = redis.via().replace("=", "=sh -c 'head -c 20 | $0 $*' ")
+    lossy = redis.via().replace("=", "=sh -c 'head -c 20 | $0 \"$@\"' ")
     assert "20 of" in redis.cli("n3", restore, file, lossy).err
     assert "n2 becomes empty" in redis.must("n3", restore, file, "--dry-run", redis.via())
     assert not list(redis.run.directory.glob("n*/redis/before-restore-*"))

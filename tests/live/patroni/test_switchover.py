@@ -1,8 +1,12 @@
 """`osvc-ha switchover` for PostgreSQL."""
 
+from contextlib import suppress
+
 import pytest
 
+from osvc_ha.lab.processes import wait_until
 from osvc_ha.lab.scenes import run_under
+from osvc_ha.planner.errors import ApplyError
 
 
 @pytest.mark.timeout(400)
@@ -20,3 +24,26 @@ def test_the_leader_goes_to_the_named_node_and_the_old_one_follows_it(lab):
     lab.stop(bystander)
     done = lab.cli(heir, f"switchover {lab.path} --yes --to {bystander}")
     assert done.code == 4 and f"{bystander} is no replica in sync" in done.err
+
+
+@pytest.mark.timeout(400)
+def test_a_waiting_client_gets_the_new_leader_only_after_its_promotion(lab):
+    """Patroni answers /primary with 200 from its election on. Here a script delays the promotion."""
+    lab.give("patroni", settings=lab.write("slow.yml", "postgresql: {pre_promote: sleep 4}"))
+    lab.give("haproxy", leader_wait=30)
+    old, heir = lab.begin("n1", "n2")
+    lab.start_front_doors()
+    lab.await_sql(heir, "SELECT pg_is_in_recovery()", "f", lab.write_port)
+    stop = lab.driver(old, "patroni", "stop")
+    wait_until("the election", lambda: lab.says(heir, "/primary"), 60, 0.1)
+    answers = []
+
+    def is_answered():
+        # A connection that HAProxy had meant for the old leader is closed.
+        with suppress(ApplyError):
+            answers.append(lab.sql(heir, "SELECT pg_is_in_recovery()", lab.write_port))
+        return bool(answers)
+
+    wait_until("an answer", is_answered, 60)
+    assert answers == ["f"]
+    lab.finish([stop])

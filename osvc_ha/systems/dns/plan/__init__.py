@@ -163,5 +163,5 @@ def plan(actual: Actual, desired: Desired) -> Plan:
 
 
 def guard(actual: Actual, desired: Desired, plan: Plan) -> None:
-    """Raise UnsafePlan for a dangerous plan; __init__.py has the rules."""
+    """Raise UnsafePlan for a dangerous plan."""
     guard_changes(actual, desired, plan, lambda: dict(outlook(actual, desired).entries))

@@ -1,8 +1,7 @@
 """All I/O of DRBD, without decisions. A resource needs ``reading`` (observe) and ``steps`` (apply); ``kernel``, ``programs`` and ``marks``
 serve both.
 
-For DRBD's fence-peer handler: ``fence_peer`` asks, ``witness`` answers on the other nodes, ``unfence`` ends it. For a person after a split
-brain: ``split_brain`` and ``save``.
+For DRBD's fence-peer handler: ``fence_peer`` asks, and ``witness`` answers on the other nodes. ``split_brain`` is for a person.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """Plans for one DRBD resource: OpenSVC alone decides who writes, and we refuse whatever could lead to two writers.
 
-Read ``start`` first, then ``promote`` (may this node become Primary now?) and ``requirements`` (module, .res, protection). ``stop`` and
-``provision`` are the other verbs, ``status`` is what an operator reads, ``copies`` judges disks. For a person: ``split_brain`` and
-``verify``. For DRBD itself: ``fence_peer``, the decision of its handler.
+Read ``start`` first, then ``promote`` (may this node become Primary now?) and ``requirements`` (module, .res, protection).
+``provision`` has the other verbs, ``status`` is what an operator reads, and ``copies`` judges disks. ``split_brain`` is for a
+person. For DRBD itself: ``fence_peer``, the decision of its handler.
 
 Theory.
 

@@ -1,7 +1,7 @@
 """What DRBD and its configuration look like on this node (Actual), and what they should be (Desired). Pure.
 
-The other files read texts into these types: ``status`` (drbdsetup), ``proc`` (/proc/drbd), ``configuration``, ``metadata``, ``split_brain``
-(kernel log and mark), ``holders``. ``rendering`` writes a .res.
+The other files read texts into these types: ``status`` (what the kernel reports), ``configuration``, ``metadata`` and
+``holders``. ``rendering`` writes a .res.
 
 States keep DRBD's own words, in the spelling of ``drbdsetup events2``, which 8.4 and 9 share: ``Connecting`` is what
 /proc/drbd and ``drbdadm cstate`` of 8.4 call WFConnection.

@@ -15,7 +15,7 @@ Theory.
    every server takes clients until its first check: 37 % of the connections went to a replica around reloads in a measured run.
 4. *A placement change moves no file.* The config always lists all nodes in a service's scope. Where an instance runs is a runtime state
    (ready, drain, maint), which is also written into the state that the next worker loads. The exception is a listener on a port
-   that its own service needs (``service_port``).
+   that its own service needs.
 5. *HAProxy reloads only for a new set of listeners or scopes*, for a node's name that leads elsewhere now, or for another step of the
    round trip, and never more often than ``reload_interval`` allows.
 6. *Each listener is a fragment of its own.* One that cannot go in is reported and the others go on; its last good version stays

@@ -167,7 +167,7 @@ def _outside(config: Config, name: str, listener: Listener) -> Tuple[str, Tuple[
 def _rules(config: Config, listener: Listener, group: str, down_after: int = 0) -> str:
     """Return the lines of a listener's main backend that choose among its servers and check them."""
     words = {"@AUTHORITY@": config.authority, "@NEED@": str(len(listener.nodes) // 2 + 1), "@GROUP@": group, "@PATH@": listener.http_path}
-    recipe = listener.check.recipe
+    recipe = listener.check.recipe + (listener.check.promoted if config.leader_wait else "")
     # The listener's own check_fall is the last word on its patience.
     if group and is_patient(config, down_after) and not (listener.check_tls and listener.check_fall):
         recipe = patient(config, recipe, down_after, listener.check_tls, listener.check.hurry)

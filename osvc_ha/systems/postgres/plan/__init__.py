@@ -8,8 +8,7 @@ What the plans rest on:
    process has that pid now, and never while any process works in the directory.
 2. *Nothing is created or started on an empty mount point.* Where the keyword ``mount`` names the volume, the mount proves that this node
    has it (a DRBD Secondary cannot be mounted). START never creates a data directory: a volume that is unexpectedly empty means lost data,
-   not a
-   new database. PROVISION creates it under another name, and renames it when it is complete.
+   not a new database. PROVISION creates it under another name, and renames it when it is complete.
 3. *Up means: PostgreSQL answers queries and accepts writes.* A server in recovery is a warning with its progress. A server that would
    become a standby (standby.signal) would stay one, so it is not started.
 4. *STOP always ends the server*, because the volume is unmounted next: a fast stop (sessions are cut, all data is written), then an
@@ -31,7 +30,7 @@ from osvc_ha.systems.postgres.state import Actual, Desired, Folder, Kind
 from .refusals import missing, refused
 from .status import facts, locale_words, notes, waiting
 
-# STOP: the server always ends, because the volume is unmounted next. Pure. The package's own text has the theory.
+# STOP: the server always ends, because the volume is unmounted next.
 
 
 def plan_stop(actual: Actual, desired: Desired) -> Plan:
@@ -51,7 +50,7 @@ def end_orphans(actual: Actual, desired: Desired) -> Step:
     return Step("end-orphans", desired.config.directory, f"the postmaster is dead, but its processes {pids} still run")
 
 
-# START: remove what a dead server left behind, and start PostgreSQL. Pure. The package's own text has the theory.
+# START: remove what a dead server left behind, and start PostgreSQL.
 
 
 def plan_start(actual: Actual, desired: Desired) -> Plan:

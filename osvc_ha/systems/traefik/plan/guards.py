@@ -6,7 +6,7 @@ Theory.
    exception: the entry node checks a plain allow list from the labels itself, and says so in its mark.
 2. *Otherwise the whole connection is passed on*, by its server name and with a PROXY header. The serving node's Traefik decides alone.
 3. *Where that cannot be done, the route is closed*, and a note says why.
-4. *The serving node relies on none of this.* It refuses a marked request for each router that reads the address (guards.py).
+4. *The serving node relies on none of this.* It refuses a marked request for each router that reads the address.
 5. *Connections cannot go round.* A node that should run the service passes them only to nodes that come after it by name.
 """
 

@@ -1,6 +1,6 @@
 """Plans for one volume: mounted where OpenSVC runs the service, and nowhere else.
 
-Read ``start`` first, then ``stop`` and ``provision``. ``mounted`` says whether the mount is ours, and ``status`` is what an operator reads.
+``mounted`` says whether the mount is ours, and ``status`` is what an operator reads.
 
 Theory.
 
