@@ -15,7 +15,8 @@ MIXED_SECONDS = int(os.environ.get("MIXED_SECONDS", "0"))
 @pytest.mark.parametrize("release", RELEASES)
 def test_nodes_with_a_release_of_osvc_ha_work_beside_newer_ones(redis, release):
     """One node after the other gets this version and new followers, while the master is moved again and again."""
-    folder, old = redis.run.directory, set(redis.nodes)
+    folder, old = redis.run.directory / "release", set(redis.nodes)
+    folder.mkdir()
     unpack("osvc_ha", folder, release)
     redis.inside = lambda node: ["env", "-C", str(folder)] if node in old else []
     assert "No such command" in redis.cli("n1", "switchover").err
