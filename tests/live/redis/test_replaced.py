@@ -101,7 +101,7 @@ def test_a_failover_that_is_given_up_lets_the_writes_go_on(attended, writer):
 
 def test_it_works_where_everybody_has_to_log_in(make_group, tmp_path, caplog):
     """With a user and a password for the servers, and others for the Sentinels. Sentinel alone would need ten seconds for this."""
-    caplog.set_level(logging.INFO, "osvc_ha.follower.old_master")
+    caplog.set_level(logging.INFO, old_master.LOG.name)
     secret = tmp_path / "secret"
     secret.write_text("of-all")
     secret.chmod(0o600)
@@ -119,7 +119,7 @@ def test_it_works_where_everybody_has_to_log_in(make_group, tmp_path, caplog):
 
 def test_a_planned_handover_is_left_alone(attended, writer, caplog):
     """OpenSVC stops the master, and the command does all this itself."""
-    caplog.set_level(logging.INFO, "osvc_ha.follower.old_master")
+    caplog.set_level(logging.INFO, old_master.LOG.name)
     with writer(attended) as load:
         attended.reconcile("n1", Verb.STOP)
         load.progress()
