@@ -49,8 +49,8 @@ def test_the_mongo_primary_goes_to_the_named_node_and_back(mongo):
 
 def test_a_mongo_primary_that_would_take_the_role_back_stays(mongo):
     """Services from older templates prefer their first node."""
-    mongo.start("n1")
-    mongo.start("n2", "n3")
+    mongo.start(*mongo.nodes)
+    assert mongo.host.wait(lambda: mongo.named_master() == "n1", 120, 0.5)
     mongo.await_whole()
     done = mongo.cli("n1", f"switchover {mongo.path} --yes", mongo.via())
     assert done.code == 4 and "set prefer_first=false" in done.err
