@@ -1,6 +1,7 @@
 """`osvc-ha VERB SERVICE`, typed on a node that is not the one where the work is done."""
 
 import json
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from redis import Redis
@@ -12,7 +13,7 @@ pytestmark = pytest.mark.timeout(400)
 
 
 def test_the_redis_master_goes_to_the_named_node_and_the_old_one_runs_on(redis):
-    """n2 would be next by its priority. No acknowledged write is lost."""
+    """n2 would be next by its priority, which no follower may restore meanwhile. No acknowledged write is lost."""
     redis.bring_up("n1")
     redis.await_whole()
     pid = redis.at("n1").info()["process_id"]
@@ -22,7 +23,15 @@ def test_the_redis_master_goes_to_the_named_node_and_the_old_one_runs_on(redis):
     astray = redis.cli("n2", f"switchover {redis.path} --yes", redis.via().replace("{node}", "n3"))
     assert astray.code == 2 and "--via leads to n3 instead of n1" in astray.err
     client = start_client(redis.run, "writer", redis.addresses["n2"], redis.write_port, rate=20)
-    [ledger] = run_under([client], lambda: redis.switch_over("n2", "--to=n3", "--yes"))
+
+    def beside_a_busy_follower():
+        with ThreadPoolExecutor() as pool:
+            moved = pool.submit(redis.switch_over, "n2", "--to=n3", "--yes")
+            while not moved.done():
+                redis.cli("n1", "apply redis follow")
+        assert moved.result()["to"] == "n3"
+
+    [ledger] = run_under([client], beside_a_busy_follower)
     assert ledger.acked <= set(survivors([client], redis.addresses["n3"], redis.redis_port)[client.name])
     assert (redis.await_master(), redis.role("n1"), redis.at("n1").info()["process_id"]) == ("n3", "slave", pid)
     assert "n3 leads already" in redis.outside(f"switchover {redis.path} --to n3 --yes").out

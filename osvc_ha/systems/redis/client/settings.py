@@ -28,6 +28,7 @@ from .log import replication_errors
 from .peers import ACT_SECONDS, sentinel_peer, server_peer, tell
 from .process import end_sentinel, end_server, refuse_ended
 from .reading import observe_group
+from .switching import announce
 
 # When the data of each member was last written. Redis does not tell, so each START tells the others while it waits for its role:
 # by a subscription on its own server, which ends with it.
@@ -259,8 +260,13 @@ def wait_deposed(config: Config, step: Step, host: Host) -> None:
 def wait_preferred(config: Config, step: Step, host: Host) -> None:
     """Wait until every Sentinel that answers has read the replica's new priority."""
     wanted: Desired = step.context
+    master, heir = (server_peer(config, wanted.server_at(node), host) for node in (wanted.local, step.on))
+    # Otherwise a follower would correct the priority.
+    announce(config, master)
 
     def left() -> str:
+        # Again, because a correction may have been under way.
+        tell(heir, ("CONFIG", "SET", "replica-priority", step.arg("priority")))
         seen = {s.node: {r.where: r.priority for r in s.replicas} for s in _look(config, wanted, host).sentinels.values() if s.speaks}
         late = sorted(node for node, replicas in seen.items() if replicas.get(step.on) != int(step.arg("priority")))
         return f"the Sentinels on {' '.join(late)} have not read its new priority" if late else ""

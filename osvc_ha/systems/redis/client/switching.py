@@ -35,11 +35,17 @@ RISEN_SECONDS = 0.5
 def fence(config: Config, step: Step, host: Host) -> None:
     """Say that a handover runs, then let the master take writes only while all its replicas are there."""
     peer = server_peer(config, step.arg("at"), host)
-    holders = tell(peer, ("PUBSUB", "NUMSUB", channel(config)))[0]
-    if isinstance(holders, list) and holders and int(holders[-1]):
-        raise ApplyError(f"{peer}: another run is handing this master over; wait for that one")
-    tell(_mark(peer), ("SUBSCRIBE", channel(config)))
+    announce(config, peer)
     tell(peer, ("CONFIG", "SET", "min-replicas-to-write", step.arg("min-replicas-to-write")))
+
+
+def announce(config: Config, master: Peer) -> None:
+    """Show followers and other runs that this master is being handed over, until ``release`` or the end of this process."""
+    tell(_mark(master), ("SUBSCRIBE", channel(config)))
+    holders = tell(master, ("PUBSUB", "NUMSUB", channel(config)))[0]
+    if isinstance(holders, list) and holders and int(holders[-1]) > 1:
+        links().drop(_mark(master))
+        raise ApplyError(f"{master}: another run is handing this master over; wait for that one")
 
 
 def _mark(peer: Peer) -> Peer:
