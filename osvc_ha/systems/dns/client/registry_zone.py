@@ -17,6 +17,7 @@ if TYPE_CHECKING:
 # Records that a server creates when it signs a zone.
 SIGNING = frozenset(("RRSIG", "NSEC", "NSEC3", "NSEC3PARAM", "TYPE65534"))
 SOA = "SOA"
+OLDER = range(2**31, 2**32)
 
 
 @dataclass(frozen=True)
@@ -140,6 +141,18 @@ def serial_of(line: Line) -> int:
 def is_incremental(lines: List[Line]) -> bool:
     """Does an IXFR answer contain changes? Then its second record is the SOA that they start from."""
     return len(lines) > 2 and lines[1].type == SOA
+
+
+def ends(lines: List[Line], since: Optional[int]) -> bool:
+    """Is the transfer complete? since: the serial that an IXFR started from, None for an AXFR."""
+    newest = serial_of(lines[0])
+    if len(lines) == 1:
+        # RFC 1995 2: the server has nothing newer. RFC 1982: serials wrap around.
+        return since is not None and (newest == since or (newest - since) % 2**32 in OLDER)
+    if lines[-1].type != SOA or serial_of(lines[-1]) != newest:
+        return False
+    # In an answer with changes the newest SOA comes three times: first, before the last additions, and last.
+    return not is_incremental(lines) or sum(line.type == SOA and serial_of(line) == newest for line in lines) == 3
 
 
 def lines_of(message: dns.message.Message) -> Iterator[Line]:

@@ -21,7 +21,7 @@ from osvc_ha.systems.dns.state.names import parse_servers
 from osvc_ha.systems.dns.state.registry import Key
 
 from .provider import Wanted, nothing
-from .registry_zone import Line, Zone, lines_of, of_answers, serial_of
+from .registry_zone import Line, Zone, ends, lines_of, of_answers, serial_of
 from .rfc2136_link import Answered, Link, Wire, read_key
 from .rfc2136_update import Edit, by_name, edits_of, messages, names_of, orphans_of, somebody_wrote
 
@@ -161,7 +161,25 @@ class Rfc2136:
             return self._questions(wire)
 
     def _transfer(self, wire: Wire, since: Optional[int]) -> List[Line]:
-        return [line for answer in wire.transfer(since) for line in lines_of(answer)]
+        import dns.message
+        import dns.name
+        import dns.rrset
+
+        zone = dns.name.from_text(self._zone_name)
+        query = dns.message.make_query(zone, "AXFR" if since is None else "IXFR")
+        if since is not None:
+            query.authority.append(dns.rrset.from_text(zone, 0, "IN", "SOA", f". . {since} 0 0 0 0"))
+        lines: List[Line] = []
+
+        def last(answer: dns.message.Message) -> bool:
+            lines.extend(lines_of(answer))
+            if not lines or lines[0].type != "SOA":
+                raise Answered("FORMERR", f"{wire.where}: the transfer of {self._zone_name} has no SOA record; check server and zone")
+            return ends(lines, since)
+
+        for _ in wire.stream(query, f"transfer {self._zone_name}", last):
+            pass
+        return lines
 
     def _has_zone(self, wire: Wire) -> bool:
         """Does the server have the zone, so that only the transfer is refused?"""

@@ -5,15 +5,17 @@ from __future__ import annotations
 import base64
 import binascii
 import contextlib
+import queue
 import re
 import socket
+import struct
 import threading
 import time
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from ipaddress import ip_address
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Dict, List, Optional, Tuple, TypeVar
+from typing import TYPE_CHECKING, Any, List, NoReturn, Optional, Tuple, TypeVar, Union
 
 from osvc_ha.host import Host
 from osvc_ha.machine.output import note
@@ -23,6 +25,7 @@ from osvc_ha.systems.dns.state.names import Server
 
 if TYPE_CHECKING:
     import dns.message
+    import dns.tsig
 
 # Reads the TSIG key from the file that the server's own tools write. No message contains its secret.
 
@@ -203,7 +206,7 @@ class Link:
         give_up = time.monotonic() + self._seconds
         words = f"{shown}: the host name does not resolve"
         for family, address in _addresses(server, min(self._seconds, RESOLVE_SECONDS)):
-            peer = _Recorded(family, socket.SOCK_STREAM)
+            peer = socket.socket(family, socket.SOCK_STREAM)
             try:
                 peer.settimeout(max(0.05, give_up - time.monotonic()))
                 peer.connect(address)
@@ -212,33 +215,33 @@ class Link:
                 peer.close()
                 words = f"{shown}: {error.strerror or f'no answer within {self._seconds:g} s'}"
                 continue
-            peer.setblocking(False)
-            with peer:
-                yield Wire(peer, shown, self._key, self._zone, self._seconds, self.key_words)
+            # Reading has its own deadline. This one is for sending.
+            peer.settimeout(None)
+            peer.setsockopt(socket.SOL_SOCKET, socket.SO_SNDTIMEO, struct.pack("ll", int(self._seconds) + 1, 0))
+            wire = Wire(peer, shown, self._key, self._zone, self._seconds, self.key_words)
+            with peer, contextlib.closing(wire):
+                yield wire
             return
         raise Silent(f"{words}; check that the server is running and reachable by TCP from here")
 
 
-class _Recorded(socket.socket):
-    """A socket that keeps what it receives. dnspython's error for a wrong clock does not have the server's time."""
-
-    received = b""
-
-    def recv(self, size: int, flags: int = 0) -> bytes:
-        """dnspython reads everything through this method."""
-        chunk = super().recv(size, flags)
-        self.received += chunk
-        return chunk
-
-
 class Wire:
-    """One server that accepts connections. ``where`` is its name in messages."""
+    """One connection. ``where`` is the server's name in messages."""
 
-    def __init__(self, peer: _Recorded, where: str, key: Optional[TsigKey], zone: str, seconds: float, key_words: str) -> None:
-        import dns.tsig
+    def __init__(self, peer: socket.socket, where: str, key: Optional[TsigKey], zone: str, seconds: float, key_words: str) -> None:
+        self._peer = peer
+        self.where = where
+        self._key = key
+        self._zone = zone
+        self._seconds = seconds
+        self._key_words = key_words
+        self._frames: queue.SimpleQueue[Union[bytes, OSError]] = queue.SimpleQueue()
+        threading.Thread(target=self._read_all, daemon=True).start()
 
-        self._peer, self.where, self._zone, self._seconds, self._key_words = peer, where, zone, seconds, key_words
-        self._key = dns.tsig.Key(key.name, key.secret, key.algorithm) if key else None
+    def close(self) -> None:
+        """Close the connection, which also ends its thread."""
+        with contextlib.suppress(OSError):
+            self._peer.shutdown(socket.SHUT_RDWR)
 
     def ask(self, message: dns.message.Message, do: str, fine: Tuple[str, ...] = ("NOERROR",)) -> dns.message.Message:
         """Send a signed message and return the verified answer.
@@ -246,83 +249,129 @@ class Wire:
         do: the action in words, "update example.com". fine: the rcodes that count as success. Raises Answered when the server refuses,
         Unanswered when no answer comes.
         """
-        import dns.query
-        import dns.rcode
-
-        if self._key:
-            message.use_tsig(self._key, fudge=FUDGE)
-        self._peer.received = b""
-        with self._explained(do):
-            answer = dns.query.tcp(message, self.where, self._seconds, one_rr_per_rrset=True, sock=self._peer)
-        code = dns.rcode.to_text(answer.rcode())
-        if code not in fine:
-            raise refusal(code, self.where, do, self._key_words)
-        self._refuse_unsigned(answer)
+        (answer,) = self.stream(message, do, lambda found: True, fine)
         return answer
 
-    def transfer(self, since: Optional[int]) -> List[dns.message.Message]:
-        """Return the verified messages of an IXFR from this serial, or of an AXFR for None. Raises as ``ask``."""
+    def stream(
+        self,
+        message: dns.message.Message,
+        do: str,
+        last: Callable[[dns.message.Message], bool],
+        fine: Tuple[str, ...] = ("NOERROR",),
+    ) -> Iterator[dns.message.Message]:
+        """Yield the answers until ``last`` is true of one."""
+        import dns.exception
         import dns.message
-        import dns.query
+        import dns.rcode
+
+        key = self._sign(message)
+        give_up = time.monotonic() + self._seconds
+        end = time.monotonic() + max(self._seconds, TRANSFER_SECONDS)
+        try:
+            wire = message.to_wire(max_size=65535)
+        except dns.exception.TooBig as error:
+            raise Answered("TOOBIG", f"cannot {do}: one name with its values is over 64 KiB, the maximum of a DNS message") from error
+        self._send(struct.pack("!H", len(wire)) + wire, do)
+        context, done = None, False
+        while not done:
+            wire = self._receive(min(give_up, end), do)
+            answer = self._read(wire, message, key, context, do)
+            if answer.id != message.id:
+                raise Unanswered(f"{self.where}: the answer does not belong to the question ({do}); check the keyword server")
+            code = dns.rcode.to_text(answer.rcode())
+            if code not in fine:
+                raise refusal(code, self.where, do, self._key_words)
+            context, done = answer.tsig_ctx, last(answer)
+            # In a transfer, only the first and the last message have to be signed (RFC 8945 5.3.1).
+            if key is not None and not answer.had_tsig and (done or context is None):
+                raise Answered("UNSIGNED", f"{self.where} {UNSIGNED.format(key=self._key_words)}")
+            give_up = time.monotonic() + self._seconds
+            yield answer
+
+    def _sign(self, message: dns.message.Message) -> Optional[dns.tsig.Key]:
+        import dns.name
         import dns.tsig
 
-        do, key, lifetime = f"transfer {self._zone}", self._key, max(self._seconds, TRANSFER_SECONDS)
-        signed: Dict[str, Any] = {"keyring": {key.name: key}, "keyname": key.name, "keyalgorithm": key.algorithm} if key else {}
-        with self._explained(do):
-            address, port = self._peer.getpeername()[:2]
-            limits: Dict[str, Any] = {"timeout": self._seconds, "lifetime": lifetime, "serial": since or 0}
-            kind = "AXFR" if since is None else "IXFR"
-            try:
-                answers = list(dns.query.xfr(address, self._zone, kind, port=port, relativize=False, **limits, **signed))
-            except (dns.tsig.PeerBadTime, dns.tsig.BadTime):
-                # A single question fails alike, and its error names both clocks.
-                self.ask(dns.message.make_query(self._zone, "SOA"), do)
-                raise
-        # Only the first and the last message have to be signed (RFC 8945 5.3.1).
-        self._refuse_unsigned(answers[0], answers[-1])
-        return answers
+        if self._key is None:
+            return None
+        key = dns.tsig.Key(dns.name.from_text(self._key.name), self._key.secret, self._key.algorithm)
+        message.use_tsig(key, fudge=FUDGE)
+        return key
 
-    def _refuse_unsigned(self, *answers: dns.message.Message) -> None:
-        if self._key and not all(answer.had_tsig for answer in answers):
-            raise Answered("UNSIGNED", f"{self.where} {UNSIGNED.format(key=self._key_words)}")
-
-    @contextlib.contextmanager
-    def _explained(self, do: str) -> Iterator[None]:
-        """Turn the errors of dnspython into sentences with a remedy."""
-        from dns import exception, message, query, rcode, tsig, xfr
+    def _read(self, wire: bytes, question: dns.message.Message, key: Optional[dns.tsig.Key], context: Any, do: str) -> dns.message.Message:
+        """Parse one answer, and verify its signature if it has one."""
+        import dns.exception
+        import dns.message
+        import dns.tsig
 
         try:
-            yield
-        except exception.TooBig as error:
-            raise Answered("TOOBIG", f"cannot {do}: one name with its values is over 64 KiB, the maximum of a DNS message") from error
-        except xfr.TransferError as error:
-            raise refusal(rcode.to_text(error.rcode), self.where, do, self._key_words) from error
-        except (tsig.PeerBadTime, tsig.BadTime) as error:
-            raise bad_clock(self.where, self._key_words, *self._clocks(), FUDGE) from error
-        except (tsig.PeerBadSignature, tsig.BadSignature) as error:
-            raise Answered("BADSIG", f"{self.where} {BAD_SIGNATURE.format(key=self._key_words)} [BADSIG]") from error
-        except (tsig.PeerError, tsig.BadKey, message.UnknownTSIGKey) as error:
-            raise Answered("BADKEY", f"{self.where} {BAD_KEY.format(key=self._key_words, do=do)} [BADKEY]") from error
-        except query.BadResponse as error:
-            raise Unanswered(f"{self.where}: the answer does not belong to the question ({do}); check the keyword server") from error
-        except exception.Timeout as error:
-            raise Unanswered(f"{self.where}: no answer within {self._seconds:g} s when asked to {do}") from error
-        except EOFError as error:
-            raise Unanswered(f"{self.where}: closed the connection when asked to {do}; see the server's log") from error
-        except OSError as error:
-            raise Unanswered(f"{self.where}: {error.strerror or error} when asked to {do}") from error
-        except (exception.DNSException, ValueError) as error:
+            # multi=True: otherwise an unsigned refusal would raise an error, and its reason would be lost.
+            return dns.message.from_wire(
+                wire,
+                keyring=key,
+                request_mac=question.mac,
+                xfr=True,
+                tsig_ctx=context,
+                multi=True,
+                one_rr_per_rrset=True,
+            )
+        except (dns.tsig.PeerError, dns.tsig.BadTime, dns.tsig.BadSignature, dns.tsig.BadKey, dns.message.UnknownTSIGKey) as error:
+            self._explain(error, wire, do)
+        except (dns.exception.DNSException, struct.error, ValueError) as error:
             raise Answered("FORMERR", f"{self.where}: cannot parse the answer when asked to {do}: {error}") from error
 
-    def _clocks(self) -> Tuple[float, Optional[int]]:
-        """Read our time and the server's from the last answer. Other Data has the server's, and Time Signed ours (RFC 8945 5.2.3)."""
+    def _explain(self, error: Exception, wire: bytes, do: str) -> NoReturn:
+        """Raise the error for a TSIG problem."""
         import dns.message
+        import dns.tsig
 
-        signed = dns.message.from_wire(self._peer.received[2:], keyring=False).tsig
-        if signed is None:
-            return time.time(), None
-        other = bytes(signed[0].other)
-        return (signed[0].time_signed, int.from_bytes(other, "big")) if len(other) == 6 else (time.time(), signed[0].time_signed)
+        if isinstance(error, (dns.tsig.PeerBadTime, dns.tsig.BadTime)):
+            signed = dns.message.from_wire(wire, keyring=False, xfr=True, multi=True).tsig
+            ours, theirs = time.time(), None
+            if signed is not None:
+                # RFC 8945 5.2.3: Other Data has the server's clock, and Time Signed repeats ours.
+                other = bytes(signed[0].other)
+                ours, theirs = (signed[0].time_signed, int.from_bytes(other, "big")) if len(other) == 6 else (ours, signed[0].time_signed)
+            raise bad_clock(self.where, self._key_words, ours, theirs, FUDGE) from error
+        if isinstance(error, (dns.tsig.PeerBadSignature, dns.tsig.BadSignature)):
+            raise Answered("BADSIG", f"{self.where} {BAD_SIGNATURE.format(key=self._key_words)} [BADSIG]") from error
+        raise Answered("BADKEY", f"{self.where} {BAD_KEY.format(key=self._key_words, do=do)} [BADKEY]") from error
+
+    def _send(self, data: bytes, do: str) -> None:
+        try:
+            self._peer.sendall(data)
+        except OSError as error:
+            raise Unanswered(self._silence(error, do)) from error
+
+    def _receive(self, give_up: float, do: str) -> bytes:
+        try:
+            found = self._frames.get(timeout=max(0.001, give_up - time.monotonic()))
+        except queue.Empty:
+            raise Unanswered(self._silence(TimeoutError(), do)) from None
+        if isinstance(found, OSError):
+            raise Unanswered(self._silence(found, do))
+        if not found:
+            raise Unanswered(f"{self.where}: closed the connection when asked to {do}; see the server's log")
+        return found
+
+    def _read_all(self) -> None:
+        """Read until the connection ends, in a thread of its own. Knot aborts a transfer when it cannot send for half a second
+        (tcp-io-timeout), and parsing 10,000 records takes about as long.
+        """
+        try:
+            with self._peer.makefile("rb") as stream:
+                while len(head := stream.read(2)) == 2 and len(frame := stream.read(int.from_bytes(head, "big"))) == int.from_bytes(
+                    head, "big"
+                ):
+                    self._frames.put(frame)
+            self._frames.put(b"")
+        except OSError as error:
+            self._frames.put(error)
+
+    def _silence(self, error: OSError, do: str) -> str:
+        if isinstance(error, (TimeoutError, socket.timeout, BlockingIOError)):
+            return f"{self.where}: no answer within {self._seconds:g} s when asked to {do}"
+        return f"{self.where}: {error.strerror or error} when asked to {do}"
 
 
 def _addresses(server: Server, seconds: float) -> List[Tuple[socket.AddressFamily, Tuple[object, ...]]]:
