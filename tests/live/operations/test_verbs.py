@@ -58,6 +58,7 @@ def test_the_mongo_primary_goes_to_the_named_node_and_back(mongo):
 
 def test_a_mongo_primary_that_would_take_the_role_back_stays(mongo):
     """Services from older templates prefer their first node."""
+    mongo.give("mongo", prefer_first=True, election_timeout=5200)
     mongo.start(*mongo.nodes)
     assert mongo.host.wait(lambda: mongo.named_master() == "n1", 120, 0.5)
     mongo.await_whole()
