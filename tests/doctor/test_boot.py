@@ -101,7 +101,7 @@ def test_a_restart_of_the_agent_counts_when_a_new_daemon_answers(monkeypatch, tm
     host = Host()
     monkeypatch.setattr(host, "run", lambda *_: Completed(0, "", ""))
     monkeypatch.setattr(host, "sleep", lambda _: pid.write_text(pids.pop(0)))
-    monkeypatch.setattr(fixing, "DAEMON_PIDS", (str(pid),))
+    monkeypatch.setattr(fixing, "daemon_pid", lambda _: int(pid.read_text() or 0))
     monkeypatch.setattr(fixing.Feed, "read", lambda _: Cluster("", "", "n1", {"n1": Node("n1", True)}, {}))
     assert fixing.make(fixing.Fix("certificate", (Change("om daemon restart"),)), host, print).error == ""
     assert pid.read_text() == "12"
