@@ -9,7 +9,6 @@ Configs may contain secrets. The cache is therefore below /run, in memory, and r
 from __future__ import annotations
 
 import json
-import logging
 import os
 from collections.abc import Mapping
 from functools import lru_cache
@@ -21,9 +20,10 @@ import osvc_ha
 from osvc_ha.agents.peer_configs import is_of_peers
 from osvc_ha.cluster.types import Sections
 from osvc_ha.host import Host
+from osvc_ha.machine.lazy_log import LazyLog
 from osvc_ha.planner.errors import HaError
 
-LOG = logging.getLogger("osvc_ha.feed")
+LOG = LazyLog("osvc_ha.feed")
 DIRECTORY = Path("/run/osvc_ha/configs")
 LOCK_SECONDS = 0.5
 # The object's path in the agent's notation -> (mark, config).

@@ -5,7 +5,6 @@ For 2.1, polling the socket (1-2 ms per call) is cheaper and faster than its eve
 
 from __future__ import annotations
 
-import logging
 import shlex
 import threading
 import time
@@ -24,6 +23,7 @@ from osvc_ha.cluster.types import Cluster, Sections
 from osvc_ha.cluster.v2 import Objects, cluster_from_v2
 from osvc_ha.cluster.v3 import cluster_from_v3
 from osvc_ha.host import Host
+from osvc_ha.machine.lazy_log import LazyLog
 from osvc_ha.planner.errors import ConfigError, HaError, ObserveError
 
 # Shares the agent's status between two threads of a process: the one that follows the agent and the one that acts.
@@ -77,7 +77,7 @@ class SharedStatus:
 
 __all__ = ["Feed", "Reading", "local_name"]
 
-LOG = logging.getLogger("osvc_ha.feed")
+LOG = LazyLog("osvc_ha.feed")
 
 # Two of them are equal as long as nothing that a Cluster contains has changed.
 Reading = Tuple[Cluster, Mapping[str, str]]

@@ -6,17 +6,17 @@ There is one file per resource, on this node only. It is written at a status and
 from __future__ import annotations
 
 import json
-import logging
 from collections.abc import Container, Mapping
 from pathlib import Path
 from typing import Any, Dict, NamedTuple, Optional, Tuple
 from urllib.parse import quote, unquote
 
 from osvc_ha.host import Host
+from osvc_ha.machine.lazy_log import LazyLog
 from osvc_ha.planner.errors import ApplyError, ConfigError, ObserveError
 from osvc_ha.planner.types import System
 
-LOG = logging.getLogger("osvc_ha.last_keywords")
+LOG = LazyLog("osvc_ha.last_keywords")
 DIRECTORY = Path("/var/lib/osvc_ha/keywords")
 AnySystem = System[Any, Any, Any]
 

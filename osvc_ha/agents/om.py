@@ -5,9 +5,7 @@ A call costs 0.5 s of CPU on 2.1 and 0.04-0.3 s on 3, so frequent operations use
 
 from __future__ import annotations
 
-import configparser
 import re
-import shutil
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from pathlib import Path
@@ -37,6 +35,9 @@ def find_om(host: Host, root: Path) -> Optional[Om]:
 
     ConfigError when it belongs to neither agent, ObserveError when it does not answer.
     """
+    # Not at the top: a status check asks the socket.
+    import shutil
+
     program = shutil.which("om")
     if program is None:
         return None
@@ -140,6 +141,8 @@ def _from_json(text: str) -> Dict[str, Dict[str, str]]:
 def sections_in(text: str, what: str) -> Dict[str, Dict[str, str]]:
     """Return a config file of the agents. ObserveError names ``what`` it is."""
     # Treat DEFAULT as a normal section that the others do not inherit from.
+    import configparser
+
     parser = configparser.RawConfigParser(default_section="", strict=False, delimiters=("=",), inline_comment_prefixes=None)
     parser.optionxform = str  # type: ignore[assignment,method-assign]
     try:

@@ -6,16 +6,16 @@ reading: the last known config stays in use, and the question has a pause.
 
 from __future__ import annotations
 
-import logging
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any, Dict, Set, Tuple
 
 from osvc_ha.cluster.reading import actor_path
 from osvc_ha.cluster.types import Sections
 from osvc_ha.host import Host
+from osvc_ha.machine.lazy_log import LazyLog
 from osvc_ha.planner.errors import ObserveError
 
-LOG = logging.getLogger("osvc_ha.feed")
+LOG = LazyLog("osvc_ha.feed")
 PREFIX = "peers "
 SECONDS = 1.0
 PAUSE = 10.0

@@ -232,7 +232,7 @@ class Resource:
         system, service = self.system, cluster.objects.get(self.path)
         dead = {name: replace(node, silent=True) for name, node in cluster.nodes.items() if not node.alive and name != cluster.local}
         instance = service.instances.get(cluster.local) if service else None
-        if not (dead and system.reporting.group and system.failover.servers) or (instance and instance.avail in ("up", "warn")):
+        if not (dead and system.reporting.group and system.failover.servers) or (instance and instance.up):
             return None
         actual = system.observe(config, replace(cluster, nodes={**cluster.nodes, **dead}), self.host)
         return actual if not any(system.failover.servers(actual)) and judge(system, config, cluster, actual).status is Status.DOWN else None

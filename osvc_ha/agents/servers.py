@@ -7,17 +7,17 @@ process. A stop removes it first, so a process that is still named has died.
 from __future__ import annotations
 
 import contextlib
-import logging
 from pathlib import Path
 from typing import Any, NamedTuple, Tuple
 from urllib.parse import quote, unquote
 
 from osvc_ha.host import Host
+from osvc_ha.machine.lazy_log import LazyLog
 from osvc_ha.machine.processes import identity
 from osvc_ha.planner.errors import ApplyError, ObserveError
 from osvc_ha.planner.types import Follows, System
 
-LOG = logging.getLogger("osvc_ha.servers")
+LOG = LazyLog("osvc_ha.servers")
 DIRECTORY = Path("/run/osvc_ha/servers")
 
 

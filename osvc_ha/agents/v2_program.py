@@ -36,6 +36,11 @@ class LogEvents(logging.Handler):
         self._emit({"log": clean(record.getMessage()), "level": record.levelno})
 
 
+def pass_log_on(emit: Emit) -> None:
+    """Send all that osvc_ha logs from now on to the agent's log."""
+    logging.getLogger("osvc_ha").addHandler(LogEvents(emit))
+
+
 def serve(system: str, word: str, request: Mapping[str, Any], read: Callable[[], Cluster], host: Host, emit: Emit) -> None:
     """Do one verb. Every error becomes one sentence without secrets."""
     try:

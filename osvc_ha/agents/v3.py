@@ -13,7 +13,6 @@ plug-ins only).
 
 from __future__ import annotations
 
-import logging
 from collections.abc import Mapping
 from typing import Any, Tuple
 
@@ -21,11 +20,12 @@ from osvc_ha.agents.resource import Resource
 from osvc_ha.cluster.agent_words import without_secrets
 from osvc_ha.cluster.types import full_path
 from osvc_ha.machine.extras import missing
+from osvc_ha.machine.lazy_log import LazyLog
 from osvc_ha.machine.output import clean
 from osvc_ha.planner.reconcile import Health
 from osvc_ha.planner.types import Status, System
 
-LOG = logging.getLogger("osvc_ha.v3")
+LOG = LazyLog("osvc_ha.v3")
 
 PREFIX = "OSVC_HA_"
 EXIT = {Status.UP: 0, Status.DOWN: 1, Status.WARN: 2, Status.NA: 3, Status.UNDEF: 5}

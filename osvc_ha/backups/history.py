@@ -6,7 +6,6 @@ The files lie beside the keyword `directory`. So they are in no backup, and move
 from __future__ import annotations
 
 import json
-import logging
 import os
 from contextlib import suppress
 from dataclasses import replace
@@ -16,6 +15,7 @@ from typing import Any, Optional
 
 from osvc_ha.cluster.types import Cluster, full_path
 from osvc_ha.host import Host
+from osvc_ha.machine.lazy_log import LazyLog
 from osvc_ha.machine.processes import age_of, identity
 from osvc_ha.planner.errors import ApplyError, HaError
 from osvc_ha.planner.reconcile import Health
@@ -24,7 +24,7 @@ from osvc_ha.registry import find_systems
 
 from .verdict import BACKUP, VERIFICATION, Task, Verdict, max_age
 
-LOG = logging.getLogger("osvc_ha.backups")
+LOG = LazyLog("osvc_ha.backups")
 KILLED = "it was killed, or the node went down"
 AnySystem = System[Any, Any, Any]
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import logging
 import os
 import signal
 import sys
@@ -13,7 +12,7 @@ from functools import cache
 from pathlib import Path
 from typing import Optional
 
-from osvc_ha.agents import v2_program, v3
+from osvc_ha.agents import v3
 from osvc_ha.agents.resource import Resource
 from osvc_ha.cluster.types import Cluster, full_path
 from osvc_ha.host import Host
@@ -66,6 +65,7 @@ def run(
 
 def serve_agent_2(system_name: str, word: str) -> int:
     """Answer a driver of agent 2.1. That agent has no time-outs, so an action has only those of its keywords."""
+    from osvc_ha.agents import v2_program
 
     def emit(event: Mapping[str, object]) -> None:
         # If the agent's process was killed, the action still runs to its end.
@@ -80,7 +80,7 @@ def serve_agent_2(system_name: str, word: str) -> int:
     signal.signal(signal.SIGINT, interrupt)
     request, host = json.load(sys.stdin), Host()
     if word != "status":
-        logging.getLogger("osvc_ha").addHandler(v2_program.LogEvents(emit))
+        v2_program.pass_log_on(emit)
     late = f"{system_name} {word}: timed out after {QUESTION_SECONDS:g} s"
     try:
         with nullcontext() if word in {verb.value for verb in Verb} else alarm(QUESTION_SECONDS, late, ApplyError.exit_code):

@@ -48,7 +48,7 @@ def command(ctx: click.Context, check: bool, gone: bool, form: str) -> None:
     node = install.find_node(Host())
     answer = install.look(node, gone) if check else install.carry_out(node, gone, lambda _: None)
     code = NotConverged.exit_code if answer.silent or answer.broken or (answer.foreign and not gone) or (check and answer.steps) else 0
-    steps = [f"{step.do} {step.on}: {step.why}" for step in answer.steps] if check else summary(answer.steps, node.places)
+    steps = [step.line for step in answer.steps] if check else summary(answer.steps, node.places)
     lines = (*steps, *_lines(node, answer, check, gone))
     shape.show(form, _document(node, answer), [f"{local_name()}: {line}" for line in lines])
     ctx.exit(code)

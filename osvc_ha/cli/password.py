@@ -21,7 +21,7 @@ from osvc_ha.planner.errors import ConfigError, ObserveError
 @click.option("--write", "task", flag_value="write", hidden=True)
 @click.option("--forget", "task", flag_value="forget", hidden=True)
 @click.option("--open", "allowed", type=bool, default=False, hidden=True)
-@click.option("--forwarded", type=int, hidden=True)
+@shape.forwarded
 @shape.via
 @shape.output
 def command(service: str, task: str, allowed: bool, forwarded: Optional[int], via: str, form: str) -> None:

@@ -25,7 +25,7 @@ def plan(asked: options.Asked) -> None:
     outcome = look(asked.system, asked.config, asked.cluster, asked.verb, asked.host)
     steps = [step.public() for step in outcome.steps]
     document = {"system": asked.system.name, "verb": asked.verb.value, "steps": steps, "notes": list(outcome.notes)}
-    lines = [f"{number}. {step.do} {step.on}: {step.why}" for number, step in enumerate(outcome.steps, 1)]
+    lines = [f"{number}. {step.line}" for number, step in enumerate(outcome.steps, 1)]
     shape.show(asked.form, document, [*(lines or ["nothing to do"]), *(f"! {note}" for note in outcome.notes)])
 
 
@@ -45,7 +45,7 @@ def apply(asked: options.Asked) -> None:
         # If the reader closes the pipe (`| head`), the remaining steps still have to be taken.
         with contextlib.suppress(BrokenPipeError):
             if asked.form == "text":
-                click.echo(f"{step.do} {step.on}: {step.why}")
+                click.echo(step.line)
 
     outcome = reconcile(asked.system, asked.config, asked.cluster, asked.verb, asked.host, report)
     done = [step.public() for step in outcome.steps]

@@ -24,6 +24,8 @@ F = TypeVar("F", bound=Callable[..., Any])
 
 dry_run = click.option("--dry-run", is_flag=True, help="Only show the change.")
 via = click.option("--via", default="", metavar="COMMAND", help="The command that runs osvc-ha on {node}, as root. Default: ssh.")
+# Marks a command that another node has passed on. The value is the size of the file on its standard input.
+forwarded = click.option("--forwarded", type=int, hidden=True)
 
 
 class Renamed(click.Option):

@@ -49,7 +49,7 @@ def of_service(part: str = "drill", stays: Callable[[Mapping[str, Any]], object]
         @click.option(
             "--settings", type=click.Path(path_type=Path), help="Keywords by system, for a service without a resource of osvc_ha."
         )
-        @click.option("--forwarded", type=int, hidden=True)
+        @shape.forwarded
         @options.source
         @shape.output
         @functools.wraps(function)

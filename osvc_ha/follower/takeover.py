@@ -94,7 +94,7 @@ class Takeovers:
                 reasons = reconcile(resource.system, resource.config, self._now(lost), Verb.TAKEOVER, self._host, steps.append).notes
             except HaError as error:
                 trouble = f"; {error}"
-        asked = [f"{step.do} {step.on}: {step.why}" for step in steps if not step.theirs]
+        asked = [step.line for step in steps if not step.theirs]
         said = asked or ["nothing is asked", *(step.why for step in steps), *reasons]
         line = " ".join(f"{resource.system.name}: {why}; {'; '.join(said)}{trouble}".split())
         LOG.log(logging.WARNING if trouble else logging.INFO, "%s (%.2f s)", line, time.monotonic() - began)

@@ -97,7 +97,7 @@ def carry_out(node: Node, gone: bool, report: Callable[[Step], None]) -> Answer:
     after = replace(client.observe(node.places, node.om, node.host), drivers=actual.drivers)
     left = plan(after, wanted, node.places)
     if left:
-        raise ApplyError("steps are still needed after the install: " + "; ".join(f"{step.do} {step.on}: {step.why}" for step in left))
+        raise ApplyError("steps are still needed after the install: " + "; ".join(step.line for step in left))
     return _answer(node, wanted, after, todo)
 
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import logging
 import signal
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
@@ -10,10 +9,11 @@ from typing import Optional, Tuple
 
 from osvc_ha.host import Host
 from osvc_ha.machine.child import exit_code
+from osvc_ha.machine.lazy_log import LazyLog
 from osvc_ha.machine.logs import Logs
 from osvc_ha.planner.errors import ApplyError
 
-LOG = logging.getLogger("osvc_ha.daemon")
+LOG = LazyLog("osvc_ha.daemon")
 POLL = 0.05
 QUICK_POLL = 0.02
 KILL_SECONDS = 5.0

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import logging
 import os
 import time
 from collections.abc import Mapping
@@ -14,13 +13,14 @@ from osvc_ha.agents.feed import Feed
 from osvc_ha.cluster.listeners import Problem
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
+from osvc_ha.machine.lazy_log import LazyLog
 from osvc_ha.machine.output import note_names
 from osvc_ha.planner.errors import ConfigError
 from osvc_ha.sources import surroundings
 from osvc_ha.sources.containers import Engines
 from osvc_ha.sources.last_labels import addresses_recalled, containers_recalled, recalled
 
-LOG = logging.getLogger("osvc_ha.cluster")
+LOG = LazyLog("osvc_ha.cluster")
 RESOLVE_AGAIN = 60.0
 
 

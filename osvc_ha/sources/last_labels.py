@@ -8,7 +8,6 @@ listeners of all of them.
 from __future__ import annotations
 
 import json
-import logging
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, Tuple
@@ -19,9 +18,10 @@ from osvc_ha.cluster.label_sources import is_ours
 from osvc_ha.cluster.public import container_out
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
+from osvc_ha.machine.lazy_log import LazyLog
 from osvc_ha.planner.errors import ApplyError, ObserveError
 
-LOG = logging.getLogger("osvc_ha.sources.last_labels")
+LOG = LazyLog("osvc_ha.sources.last_labels")
 DIRECTORY = Path("/var/lib/osvc_ha/clusters")
 
 Containers = Tuple[Mapping[str, Any], ...]

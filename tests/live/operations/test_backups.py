@@ -130,7 +130,7 @@ def test_mongo_is_restored_into_a_new_service_with_another_password(mongo):
     begin("thesecond", "n3")
     assert "is cut off" in mongo.cli("n3", "mongo restore --yes", cut_off(file)).err
     assert "nothing was changed" in mongo.must("n3", "mongo restore", file)
-    mongo.must("n3", "mongo restore --yes", file)
+    mongo.must("n3", f"restore {mongo.path} --yes", file)
     with pymongo.MongoClient(mongo.uri, username="shop", password="own", authSource="shop") as client:
         assert list(client.shop.orders.find()) == [{"_id": 7}]
     mongo.must("n3", "apply mongo start")

@@ -47,6 +47,7 @@ def test_a_killed_redis_master_is_measured_and_told(redis):
     redis.await_followed()
     assert "no failover" in redis.must("n2", f"timeline {redis.path}", redis.via())
     assert redis.cli("n2", f"drill {redis.path} --fault kill", redis.via()).code == 130
+    assert "nothing was changed" in redis.must("n2", f"drill {redis.path} --fault kill --yes --dry-run", redis.via())
     redis.await_settled()
     drill = begin(redis, "kill", f"--html={redis.run.directory}/page.html")
     reach(drill, "may end now")

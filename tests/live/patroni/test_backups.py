@@ -41,7 +41,7 @@ def test_a_backup_and_its_wal_are_restored(lab, repository):
     assert "never overwritten" in lab.cli("n1", "patroni restore --yes").err
     for time, value in ((early, "7"), (later, "8")):
         shutil.rmtree(lab.data("n1"))
-        assert "follows timeline 1 " in lab.must("n1", "patroni restore --yes --time", time)
+        assert "follows timeline 1 " in lab.must("n1", f"restore {lab.path} --yes --time", time)
         lab.start("n1")
         assert lab.sql("n1", "TABLE late; UPDATE late SET n = n + 10") == value
         archive(lab, "n1")

@@ -39,7 +39,7 @@ def test_etcd_keeps_its_keys_when_members_lose_their_data(lab):
     shutil.rmtree(lab.directory("n1") / "etcd/data")
     assert "no member leads" in lab.cli("n1", "apply etcd start --set ready_timeout=1").err
     assert "nothing was changed" in lab.must("n2", "etcd restore", next(lab.run.directory.glob("demo.etcd-*.db")))
-    lab.must("n2", "etcd restore --yes")
+    lab.must("n2", f"restore {ETCD} --yes")
     lab.must("n2", "apply etcd start")
     assert "kept" in lab.etcdctl("n2", "get", "key")
     assert "different clusters" in lab.cli("n3", "apply etcd start").err

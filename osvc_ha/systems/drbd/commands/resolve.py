@@ -124,7 +124,7 @@ def _do(
 ) -> None:
     plan = steps(actual, theirs.node, way, save, theirs.connection == STANDALONE)
     for step in plan:
-        click.echo(f"{'' if yes and not dry_run else 'would '}{step.do} {step.on}: {step.why}")
+        click.echo(f"{'' if yes and not dry_run else 'would '}{step.line}")
     if not go_on(f"Give up the copy of {config.res} on {ours.node}?", yes, dry_run):
         return
     with progress() as tell:

@@ -14,6 +14,7 @@ from osvc_ha.sentinel.connections import Command, Peer, Silence, links
 from osvc_ha.sentinel.protocol import Refusal
 from osvc_ha.systems.redis.config import Config
 from osvc_ha.systems.redis.plan import takeover
+from osvc_ha.systems.redis.plan.steps import URGENT
 from osvc_ha.systems.redis.state import Actual, Desired
 
 from .peers import sentinel_peer, server_peer
@@ -43,7 +44,7 @@ def level(config: Config, step: Step, host: Host) -> None:
         raise ApplyError(takeover.hindrance(actual, wanted))
     heir = takeover.chosen(actual, wanted)
     if heir and heir != takeover.heirs(actual, wanted)[0]:
-        _tell({_server(config, wanted, heir, host): (("CONFIG", "SET", "replica-priority", takeover.URGENT),)})
+        _tell({_server(config, wanted, heir, host): (("CONFIG", "SET", "replica-priority", URGENT),)})
         host.wait(lambda: takeover.is_noticed(_look(config, wanted, host), wanted, heir), REREAD_SECONDS, POLL)
 
 

@@ -8,6 +8,8 @@ from osvc_ha.planner.types import Follows, Step
 from osvc_ha.systems.redis.state import Desired
 
 Args = Tuple[Tuple[str, str], ...]
+# The replica-priority that Sentinel prefers to all others.
+URGENT = "1"
 
 
 def at_server(desired: Desired, node: str) -> Args:

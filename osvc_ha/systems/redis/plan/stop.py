@@ -32,10 +32,9 @@ from osvc_ha.systems.redis.state import Actual, Desired, Health, Seen, Sentinel
 
 from .roles import named_master
 from .status import tilted
-from .steps import at_sentinel, at_server, group_step, resolve
+from .steps import URGENT, at_sentinel, at_server, group_step, resolve
 
 OVERRIDE = "allow_stop_without_handover=true"
-URGENT = "1"
 # The part of handover_timeout that all HAProxies together may take. The promotion may take half: both end before the pause does.
 PROXY_SHARE = 0.2
 # The pause is longer than the wait under it.

@@ -32,7 +32,6 @@ from osvc_ha.systems.redis.state import Actual, Desired, Health, Sentinel, Serve
 from .roles import named_master
 from .status import tilted
 
-URGENT = "1"
 # Milliseconds after which a Sentinel that leads a failover reads a replica's INFO again (sentinelSendPeriodicCommands).
 READS_AGAIN = 1000
 
