@@ -232,7 +232,7 @@ class Host:
         return resource.getrlimit(resource.RLIMIT_NOFILE)[1]
 
     def listening(self) -> frozenset[Tuple[str, int]]:
-        """(address, port) of every listening TCP socket here; ``*`` for any address. Raises ObserveError when it cannot be told."""
+        """Return (address, port) of every listening TCP socket here; ``*`` for any address. Raises ObserveError when it cannot be told."""
         # A kernel without the inet_diag module, or a sandbox, refuses the quick question.
         with contextlib.suppress(OSError):
             return ask_kernel(SOCKET_SECONDS)

@@ -95,10 +95,10 @@ class FakeHost(Host):
         return stat.S_IFREG | self.modes.get(str(path), 0o600)
 
     def make_directory(self, path: Path, mode: int) -> None:
-        """Nothing: a directory is there as soon as a file is in it."""
+        """Do nothing: a directory is there as soon as a file is in it."""
 
     def remove_directory(self, path: Path) -> None:
-        """Nothing: an empty one is not there."""
+        """Do nothing: an empty one is not there."""
 
     def move(self, path: Path, to: Path) -> None:
         """Rename it and what is below."""
@@ -141,11 +141,11 @@ class FakeHost(Host):
             self.pids.discard(pid)
 
     def file_limit(self) -> int:
-        """As set."""
+        """Return the limit that the test has set."""
         return self.files_at_most
 
     def listening(self) -> frozenset[Tuple[str, int]]:
-        """``ports``."""
+        """Return ``ports``."""
         return frozenset(self.ports)
 
     def bindable(self, address: str, port: int) -> bool:

@@ -37,7 +37,10 @@ def of_source() -> str:
 
 
 def of_build() -> str:
-    """The same, with a digest of the files if they have uncommitted changes. pip skips a wheel whose version is already installed."""
+    """Return the same, with a digest of the files if they have uncommitted changes.
+
+    pip skips a wheel whose version is already installed.
+    """
     modified = _archived() is None and _git("status", "--porcelain", "--", *SHIPPED) and not of_source().startswith(UNKNOWN)
     return f"{of_source()}.modified.{_digest()}" if modified else of_source()
 

@@ -245,7 +245,7 @@ class SettledFeed(Feed):
     """A Feed that does not return a cluster which the daemon is still learning."""
 
     def read(self) -> Cluster:
-        """As for any Feed. ObserveError also while the daemon starts."""
+        """Read the cluster, as any Feed does. ObserveError also while the daemon starts."""
         # The status may be as old as the question: on a busy node the answer takes many seconds.
         asked = self._host.now()
         cluster = super().read()

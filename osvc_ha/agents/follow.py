@@ -270,13 +270,13 @@ class Pace:
         self.at = now
 
     def heard(self, now: float) -> None:
-        """Something happened."""
+        """Note that something has happened."""
         self._close_until = now + CLOSE_FOR
         self._gap = CLOSEST
         self.at = min(self.at, max(now, self._last + CLOSEST, min(self._last + self._least, self._paid - CREDIT)))
 
     def looked(self, now: float, cost: float) -> None:
-        """A glance ended."""
+        """Note that a check has ended."""
         # The minimum of the last costs counts: on a busy machine a look takes longer than its CPU time.
         self._costs.append(cost)
         # One look alone says nothing. The first is slow while a node starts its services, and events would wait twenty times as long.
@@ -334,13 +334,13 @@ class _Ear:
         self._trouble: Optional[Exception] = None
 
     def heard(self) -> float:
-        """When the last event ended (time.monotonic). Raises the error that ended the listening."""
+        """Return when the last event ended (time.monotonic). Raises the error that ended the listening."""
         if self._trouble is not None:
             raise self._trouble
         return self._heard
 
     def listen(self) -> None:
-        """Until the stream ends."""
+        """Read events until the stream ends."""
         events = Events()
         try:
             for chunk in iter(self._stream.read, b""):

@@ -73,7 +73,7 @@ class Om:
         return parse_json(self._ask("status", *(("--server", server) if server else ())), f"agent {self.version} status")
 
     def cluster_config(self) -> Dict[str, Dict[str, str]]:
-        """Section -> keyword -> value as written, without the cluster's secrets."""
+        """Map section -> keyword -> value as written, without the cluster's secrets."""
         text = self._ask("cluster_config")
         found = sections_in(text, "agent 3 cluster config") if self.version == "3" else _from_json(text)
         return {section: {key: value for key, value in keys.items() if not SECRET.search(key)} for section, keys in found.items()}
@@ -160,7 +160,7 @@ Configs = Callable[[Sequence[str]], Mapping[str, Sections]]
 
 
 def reading(host: Host) -> Tuple[str, Mapping[str, Any], Configs]:
-    """(agent, status document, function that reads configs by path). ObserveError when ``om`` is missing or fails."""
+    """Return (agent, status document, function that reads configs by path). ObserveError when ``om`` is missing or fails."""
     try:
         # Try 3 first: it answers in 0.04 s, while 2.1 needs 0.5 s to reject the command.
         status = _said(host, ("om", *WORDS["3"]["status"]))

@@ -45,7 +45,7 @@ class PeerConfigs:
         self._paused: Dict[str, float] = {}
 
     def config(self, path: str, mark: str, before: Tuple[str, Sections], ask: Callable[[], Sections]) -> Tuple[str, Sections]:
-        """(mark, config); ``before`` while no peer answers."""
+        """Return (mark, config); ``before`` while no peer answers."""
         began = self._host.monotonic()
         if before[0] == mark or any(began < self._paused.get(key, began) for key in (path, "")):
             return before

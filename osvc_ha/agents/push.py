@@ -62,7 +62,7 @@ def standby(word: str, is_standby: bool) -> str:
 
 
 def recomputed(instance: Mapping[str, Any]) -> Dict[str, Any]:
-    """status_group, avail, optional and overall for the present resources of an instance."""
+    """Return the status_group, avail, optional and overall for the present resources of an instance."""
     groups: Dict[str, str] = dict.fromkeys(instance.get("status_group") or {}, NA)
     avail = optional = overall = NA
     for rid, resource in _counted(instance):
@@ -120,7 +120,7 @@ Push = Callable[[str, Resources], None]
 
 @contextlib.contextmanager
 def pushing(host: Host) -> Iterator[Push]:
-    """A function that reports a service's resources (path, rid -> Health) in a thread, without waiting.
+    """Yield a function that reports a service's resources (path, rid -> Health) in a thread, without waiting.
 
     A new report replaces one that still waits. A failure is logged once.
     """

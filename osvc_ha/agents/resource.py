@@ -40,7 +40,7 @@ class LastStart(NamedTuple):
     host: Host
 
     def note(self, error: str) -> None:
-        """error: "" for a START that has ended well. A full disk is no error."""
+        """Record how the start has ended. error: "" for a START that has ended well. A full disk is no error."""
         with contextlib.suppress(HaError):
             if self.rid:
                 self.host.replace(self._folder / quote(self.rid, safe=""), f"{self._caller()}\n{error[:LONGEST]}", 0o600)

@@ -33,12 +33,12 @@ def config(host: Host, socket: Path, path: str) -> Sections:
 
 
 def peer_config(host: Host, socket: Path, path: str) -> Sections:
-    """The same for an object that this node does not have: the agent asks a peer by itself."""
+    """Return the same for an object that this node does not have: the agent asks a peer by itself."""
     return sections(_config(host, socket, path, "", peer_configs.SECONDS))
 
 
 def evaluated(host: Host, socket: Path, path: str, section: str, keywords: Iterable[str], local: str) -> Mapping[str, Any]:
-    """Keywords of a section, with references and scopes resolved for this node; lists stay lists.
+    """Return the keywords of a section, with references and scopes resolved for this node; lists stay lists.
 
     One question covers only one section, because the agent refuses it if any keyword cannot be evaluated.
     """
@@ -79,7 +79,7 @@ def instance_resources(host: Host, socket: Path, path: str, node: str) -> Mappin
 
 
 def sections(items: Iterable[Mapping[str, Any]], what: str = "value") -> Dict[str, Dict[str, Any]]:
-    """Keywords by section. ``nodes`` belongs to DEFAULT, and ``env.osvc.l4.port`` is ``osvc.l4.port`` in ``env``.
+    """Return the keywords by section. ``nodes`` belongs to DEFAULT, and ``env.osvc.l4.port`` is ``osvc.l4.port`` in ``env``.
 
     The agent's rule (om3, util/key): a resource's index may contain dots, its keywords may not, and a scope
     (``start@n1.example.com``) may.

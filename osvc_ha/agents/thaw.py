@@ -37,7 +37,10 @@ class Look(NamedTuple):
 
 
 class Thaw:
-    """timeout: after this silence a node without quorum begins to crash itself. say: gets a sentence for each change and each wait."""
+    """Removes the freezes that an agent has set by itself.
+
+    timeout: after this silence a node without quorum begins to crash itself. say: gets a sentence for each change and each wait.
+    """
 
     def __init__(self, om: Om, timeout: float, host: Host, say: Callable[[str], None]) -> None:
         self._om, self._timeout, self._host, self._say = om, timeout, host, say
@@ -59,7 +62,7 @@ class Thaw:
         return Look(cluster, reports, by_the_agent(cluster, reports, node.name))
 
     def run(self, seconds: float) -> str:
-        """Until the rejoin is over and no such freeze is left. Returns why one is left after these seconds, else ""."""
+        """Run until the rejoin is over and no such freeze is left. Returns why one is left after these seconds, else ""."""
         host = self._host
         give_up, heard, joined = host.monotonic() + seconds, host.monotonic(), host.monotonic()
         while True:

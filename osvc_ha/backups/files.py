@@ -40,7 +40,10 @@ def in_files(
     save: Callable[[Any, Path, Host], None],
     verify: Callable[[Any, Path, Path, Host], str],
 ) -> Backup:
-    """source: as in ``Backup``. save: (desired, file, host). verify: (config, file, folder, host)."""
+    """Describe backups that are kept as files.
+
+    source: as in ``Backup``. save: (desired, file, host). verify: (config, file, folder, host).
+    """
 
     def take(config: Any, cluster: Cluster, storage: Storage, host: Host) -> str:
         note(*embedded(storage.command))

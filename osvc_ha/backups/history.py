@@ -41,7 +41,7 @@ def _file(config: Any, word: str) -> Path:
 
 
 def read(config: Any, word: str, host: Host) -> Task:
-    """One whose process is gone has failed. A file that is damaged counts as none."""
+    """Read the record. One whose process is gone has failed. A file that is damaged counts as none."""
     task = _read(config, word, host)
     # Read again: it may have ended well meanwhile.
     if task.pid and identity(task.pid, host) != task.identity and (task := _read(config, word, host)).pid:

@@ -73,7 +73,7 @@ def set_aside(node: str, folder: Path) -> Order:
 
 
 def in_files(folder: Path, is_data: Callable[[str], bool], host: Host) -> Holding:
-    """By the size and the time of the data files, which are there whether or not a server runs."""
+    """Rank the survivors by the size and the time of the data files, which are there whether or not a server runs."""
     found = []
     for where, _, names in os.walk(folder):
         for name in filter(is_data, names):

@@ -46,7 +46,10 @@ class Task(NamedTuple):
 
 
 class Verdict(NamedTuple):
-    """path: the service. max_age: the seconds after which a backup is missed, 0 for never. since: when this node's server began."""
+    """Says how the backups of one service stand.
+
+    path: the service. max_age: the seconds after which a backup is missed, 0 for never. since: when this node's server began.
+    """
 
     path: str
     backup: Task
@@ -118,6 +121,6 @@ def max_age(service: Optional[Object]) -> float:
 
 
 def schedule_of(service: Object) -> str:
-    """When the agent runs the service's backup; "" for never."""
+    """Return when the agent runs the service's backup; "" for never."""
     schedule = filled(service.config.get("task#backup", {}).get("schedule", service.env.get("backup_schedule", "")), service).strip()
     return "" if schedule == "@0" else schedule

@@ -106,7 +106,7 @@ F = TypeVar("F", bound=Callable[..., Any])
 
 
 def source(function: F) -> F:
-    """--snapshot and --node: the source of the Cluster."""
+    """Add --snapshot and --node: the source of the Cluster."""
     function = click.option("--node", default="", help="Use this node's view of the snapshot. Default: the node that took it.")(function)
     return click.option(
         "--snapshot", type=click.Path(path_type=Path), help="Read the cluster from this file, and not from this node's agent."
@@ -114,7 +114,7 @@ def source(function: F) -> F:
 
 
 def keywords(function: F) -> F:
-    """--settings and --set: a system's keywords."""
+    """Add --settings and --set: a system's keywords."""
     function = sets(function)
     return click.option(
         "--settings", type=click.Path(path_type=Path), help=f"Keywords by system, in YAML. Default: {SETTINGS} when it is there."
@@ -122,7 +122,7 @@ def keywords(function: F) -> F:
 
 
 def sets(function: F) -> F:
-    """--set: single keywords."""
+    """Add --set: single keywords."""
     return click.option(
         "--set",
         "pairs",
@@ -133,13 +133,13 @@ def sets(function: F) -> F:
 
 
 def service(function: F) -> F:
-    """--service: the service whose resource has the keywords."""
+    """Add --service: the service whose resource has the keywords."""
     text = "Take the keywords from this service's resource. Default: the only service on this node with such a resource."
     return click.option("--service", "path", default="", metavar="PATH", help=text, shell_complete=complete_service)(function)
 
 
 def verb(function: F) -> F:
-    """VERB or --verb: the action."""
+    """Add VERB or --verb: the action."""
     choice = click.Choice([verb.value for verb in Verb])
     function = click.argument("verb_said", metavar="[VERB]", type=choice, required=False)(function)
     return click.option("--verb", "word", type=choice, help="The action that OpenSVC would request; the same as VERB.  [default: follow]")(
@@ -180,7 +180,7 @@ def one_system(function: Callable[[Asked], None]) -> click.Command:
 
 
 def of_system(name: str) -> Callable[[Callable[..., None]], Callable[..., None]]:
-    """The same options for a command of this system. The function gets the request, then its own options."""
+    """Add the same options for a command of this system. The function gets the request, then its own options."""
 
     def decorate(function: Callable[..., None]) -> Callable[..., None]:
         @functools.wraps(function)
@@ -302,7 +302,7 @@ def pairs_of(names: Sequence[str], pairs: Sequence[str]) -> dict[str, dict[str, 
 
 @functools.lru_cache(maxsize=1)
 def settings_in(path: Optional[Path], host: Host) -> Settings:
-    """Keywords by system, from the named file or the default one. A command reads the file once, because it may be a pipe."""
+    """Return the keywords by system, from the named file or the default one. A command reads the file once, because it may be a pipe."""
     return settings_from(path, host, SETTINGS)
 
 

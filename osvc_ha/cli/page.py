@@ -29,7 +29,7 @@ Ages = Dict[str, Dict[str, int]]
 
 
 def ages_in(agent: str, document: Mapping[str, Any], now: float) -> Ages:
-    """From either agent's status document. If a node's clock is ahead, its age is 0."""
+    """Read the ages from either agent's status document. If a node's clock is ahead, its age is 0."""
     found: Ages = {}
     for path, node, reported in _stamps(agent, document):
         looked = reported if isinstance(reported, float) else moment(str(reported))
@@ -61,7 +61,7 @@ OLD = 120
 
 
 def cluster_rows(cluster: Cluster, ages: Optional[Ages] = None, said: Sequence[str] = ()) -> dict[str, Any]:
-    """Nodes and services, as in `--format json`.
+    """Return the nodes and services, as in `--format json`.
 
     ages: seconds since each node evaluated its instances. said: warnings that contain their service's path.
     """

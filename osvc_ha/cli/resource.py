@@ -32,7 +32,7 @@ class Described(click.Command):
         return super().parse_args(ctx, args)
 
     def format_epilog(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        """Two tables."""
+        """Write the tables of verbs and keywords."""
         with formatter.section("Verbs"):
             formatter.write_dl(list(VERBS.items()))
         for name in [word for word in ctx.meta.get(__name__, ()) if word in SYSTEMS][:1]:

@@ -61,7 +61,7 @@ def _of_servers(path: str, local: str, stores: Sequence[Row], closed: Mapping[st
 
 
 def exit_code(states: Mapping[str, str]) -> int:
-    """0 only if everything that should run is serving."""
+    """Return 0 only if everything that should run is serving."""
     return next((code for state, code in EXIT.items() if state in states.values()), 0)
 
 
@@ -104,7 +104,10 @@ LAST_BACKUP = re.compile(rf"last good {BACKUP}: (\d+) (\w+) ago")
 def store_rows(
     cluster: Cluster, paths: Collection[str], listeners: Sequence[Listener], reports: Reports, evaluated: Evaluated, host: Host
 ) -> List[StoreRow]:
-    """As in `--format json`. The services are asked side by side, because each waits for a dead node."""
+    """Return the rows of the data services, as in `--format json`.
+
+    The services are asked side by side, because each waits for a dead node.
+    """
     stores = find_systems("backup")
     found = {
         path: (rid, name) for path in sorted(paths) for rid, name in resources_in(cluster.object(path).config).items() if name in stores

@@ -62,7 +62,7 @@ def confirmed(function: Callable[..., Any]) -> Callable[..., Any]:
 
 
 def output(function: F) -> F:
-    """--format json: a stable format, documented in docs/cli.md."""
+    """Add --format json: a stable format, documented in docs/cli.md."""
     return click.option("--format", "form", type=click.Choice(["text", "json"]), default="text", help="The output format.")(function)
 
 

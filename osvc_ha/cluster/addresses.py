@@ -83,12 +83,12 @@ def is_address(text: str) -> bool:
 
 
 def is_unspecified(address: str) -> bool:
-    """0.0.0.0 and ::, which mean every address of a node, and lead to none."""
+    """Recognise 0.0.0.0 and ::, which mean every address of a node, and lead to none."""
     return values.is_address(address) and ip_address(values.address(address)).is_unspecified
 
 
 def is_loopback(address: str) -> bool:
-    """127.0.0.0/8, ::1, the former mapped into IPv6, and the usual names for them."""
+    """Recognise 127.0.0.0/8, ::1, the former mapped into IPv6, and the usual names for them."""
     if values.is_address(address):
         return ip_address(values.address(address)).is_loopback
     return address.lower().rstrip(".").partition(".")[0] in ("localhost", "localhost6", "ip6-localhost")

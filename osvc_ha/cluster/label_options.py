@@ -22,7 +22,7 @@ BALANCES = ("roundrobin", "static-rr", "leastconn", "first", "source", "random")
 
 
 def port(text: str) -> int:
-    """1 to 65535, in plain digits."""
+    """Parse 1 to 65535, in plain digits."""
     number = int(text) if is_whole(text) else 0
     if not 1 <= number <= 65535:
         raise ConfigError("is not a port (1-65535)")
@@ -41,7 +41,7 @@ def check(text: str) -> Tuple[Check, str]:
 
 
 def balance(text: str) -> str:
-    """One of those algorithms of HAProxy that take no argument."""
+    """Parse one of those algorithms of HAProxy that take no argument."""
     if text not in BALANCES:
         raise ConfigError(f"is not a balance algorithm ({', '.join(BALANCES)})")
     return text
@@ -98,7 +98,7 @@ def certificate(text: str) -> str:
 
 
 def words(text: str, read: Callable[[str], str]) -> Tuple[str, ...]:
-    """Several values, with commas or spaces between them, each once."""
+    """Parse several values, with commas or spaces between them, each once."""
     found = []
     for word in text.replace(",", " ").split():
         try:
@@ -111,7 +111,7 @@ def words(text: str, read: Callable[[str], str]) -> Tuple[str, ...]:
 
 
 def networks(text: str) -> Tuple[str, ...]:
-    """IP networks and addresses."""
+    """Parse IP networks and addresses."""
     return words(text, network)
 
 
@@ -170,7 +170,7 @@ SHORTEST_TTL, LONGEST_TTL = 5, 86400
 
 
 def names(text: str) -> Tuple[str, ...]:
-    """DNS names, with commas or spaces between them."""
+    """Parse DNS names, with commas or spaces between them."""
     return words(text, str)
 
 
@@ -182,7 +182,7 @@ def target(text: str) -> str:
 
 
 def ttl(text: str) -> int:
-    """5 to 86400 seconds."""
+    """Parse 5 to 86400 seconds."""
     if not is_whole(text) or not SHORTEST_TTL <= int(text) <= LONGEST_TTL:
         raise ConfigError(f"is not a whole number of seconds ({SHORTEST_TTL}-{LONGEST_TTL})")
     return int(text)

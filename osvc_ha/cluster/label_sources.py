@@ -215,7 +215,10 @@ def _source(owner: Object, source: str, found: Mapping[str, str], family: Family
 
 
 def unquoted(value: str) -> str:
-    """Without quotes around it, as agent 3 reads a config. Agent 2.1 leaves the quotes, and no option has any in its value."""
+    """Return the value without quotes around it, as agent 3 reads a config.
+
+    Agent 2.1 leaves the quotes, and no option has any in its value.
+    """
     text = value.strip(" ")
     return text[1:-1].strip(" ") if len(text) > 1 and text[0] == text[-1] and text[0] in "\"'" else text
 

@@ -11,7 +11,7 @@ from osvc_ha.cluster.types import Cluster
 
 
 class Link(NamedTuple):
-    """From this node to another. round_trip: the median in milliseconds; None when no probe was answered."""
+    """Describes the link from this node to another. round_trip: the median in milliseconds; None when no probe was answered."""
 
     node: str
     round_trip: Optional[float]

@@ -54,7 +54,7 @@ def parse_json(text: Union[str, bytes], what: str) -> Dict[str, Any]:
 
 
 def kind_of(value: object) -> str:
-    """JSON's name for a value's type."""
+    """Return JSON's name for a value's type."""
     words = {dict: "an object", list: "a list", str: "a string", bool: "a boolean", int: "a number", float: "a number", type(None): "null"}
     return words.get(type(value), type(value).__name__)
 
@@ -70,7 +70,7 @@ def section(document: Mapping[str, Any], where: str, key: str) -> Mapping[str, A
 
 
 def some(document: Mapping[str, Any], where: str, key: str) -> Mapping[str, Any]:
-    """Like ``section``, where absent and null mean empty."""
+    """Read a section like ``section``, where absent and null mean empty."""
     return {} if document.get(key) is None else section(document, where, key)
 
 
@@ -106,7 +106,7 @@ def _text(value: object) -> str:
 
 
 def sections_by_path(configs: Mapping[str, Sections]) -> Dict[str, Dict[str, Dict[str, str]]]:
-    """Object configs under full paths, every value a string; a section that is not an object is left out."""
+    """Return the object configs under full paths, every value a string; a section that is not an object is left out."""
     return {
         full_path(path): {name: strings(keys) for name, keys in sections.items() if isinstance(keys, Mapping)}
         for path, sections in configs.items()

@@ -23,7 +23,7 @@ class Reason(NamedTuple):
 
 
 def state_of(service: Object, cluster: Cluster, reports: Reports) -> str:
-    """By its instances alone. STOPPED: nothing should run, because a person has stopped it or never started it."""
+    """Judge a service by its instances alone. STOPPED: nothing should run, because a person has stopped it or never started it."""
     instances = [instance for node, instance in service.instances.items() if node in cluster.alive() and instance.avail != "n/a"]
     failed = any(instance.state.endswith("failed") for instance in instances)
     if any(instance.up for instance in instances):

@@ -22,7 +22,7 @@ def referred(value: str, env: Mapping[str, str], words: Mapping[str, str] = _NO_
 
 
 def expanded(value: str, look_up: Callable[[str], Optional[str]], deepest: int = _DEEPEST) -> Tuple[str, int]:
-    """(the value with its references filled in, the characters that they add). Past MOST_ADDED the value is unchanged.
+    """Return (the value with its references filled in, the characters that they add). Past MOST_ADDED the value is unchanged.
 
     look_up: what stands between the braces -> its text; None leaves the reference.
     """

@@ -57,7 +57,7 @@ class Seedlist:
 
 
 def parse_seedlists(text: str) -> Tuple[Seedlist, ...]:
-    """``db=n1:27017,n2,n3/admin?replicaSet=rs0`` or ``db=prod/svc/mongo``, several of them. ConfigError: the end of a sentence."""
+    """Parse ``db=n1:27017,n2,n3/admin?replicaSet=rs0`` or ``db=prod/svc/mongo``, several of them. ConfigError: the end of a sentence."""
     return tuple(_parse(word) for word in text.split())
 
 

@@ -204,7 +204,8 @@ class Cluster:
         return tuple(node for node in self.members(path) if node != self.local)
 
     def untold(self, path: str) -> Tuple[str, ...]:
-        """Other living nodes of an object's scope without a report on their instance: their heartbeat is back, the report comes later."""
+        """Return other living nodes of an object's scope without a report on their instance: their heartbeat is back, the report comes
+        later."""
         found = self.object(path)
         return tuple(node for node in found.scope if node != self.local and node in self.alive() and node not in found.instances)
 
@@ -235,7 +236,7 @@ class Cluster:
 
 
 def full_path(path: str) -> str:
-    """``redis`` -> ``root/svc/redis``; ``svc/redis`` -> ``root/svc/redis``; ``prod/svc/redis`` stays.
+    """Convert ``redis`` -> ``root/svc/redis``; ``svc/redis`` -> ``root/svc/redis``; ``prod/svc/redis`` stays.
 
     Both agents shorten paths of the root namespace, and only equal forms compare.
     """

@@ -22,7 +22,7 @@ EVERY = 0.05
 
 
 class Body(Protocol):
-    """home: the resource's directory. beside: the directory of a server that it talks to."""
+    """Reads and disturbs what a resource runs. home: the resource's directory. beside: the directory of a server that it talks to."""
 
     def parts(self, home: Path) -> Tuple[str, ...]:
         """Return one word for each part. The word stays the same as long as the part does."""
@@ -83,7 +83,7 @@ class Mounts:
         return tuple(f"{row[0]} {row[4]}" for row in rows if row[4].startswith(f"{home}/"))
 
     def lasting(self, home: Path) -> Tuple[str, ...]:
-        """The same."""
+        """Return all parts, because each one has to last."""
         return self.parts(home)
 
     def describe(self, part: str) -> str:
@@ -113,7 +113,7 @@ class Mark:
         return ()
 
     def lasting(self, home: Path) -> Tuple[str, ...]:
-        """The same."""
+        """Return all parts, because each one has to last."""
         return self.parts(home)
 
     def describe(self, part: str) -> str:

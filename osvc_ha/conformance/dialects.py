@@ -18,8 +18,9 @@ NO_OTHER_WORDS = "info and check are verbs of the exec contract; the agent calls
 
 @dataclass(frozen=True)
 class Dialect:
-    """rid: the resource. words: verb of a case -> arguments of `om <path>`. section: system, program, keywords -> the options of rid.
+    """Calls a resource as one agent does.
 
+    rid: the resource. words: verb of a case -> arguments of `om <path>`. section: system, program, keywords -> the options of rid.
     change, drop: arguments that set and unset options. read: output of `om` -> (status, messages). cannot: cases that this agent has no
     command for, and why.
     """

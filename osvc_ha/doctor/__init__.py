@@ -77,6 +77,6 @@ def examine(facts: Facts, programs_only: bool = False) -> Tuple[Tuple[str, Findi
 
 
 def exit_code(findings: Tuple[Tuple[str, Finding], ...]) -> int:
-    """1 if a check fails, 6 if one only warns, else 0. An unknown result counts as no problem."""
+    """Return 1 if a check fails, 6 if one only warns, else 0. An unknown result counts as no problem."""
     verdicts = {finding.verdict for _, finding in findings}
     return FAILED if Verdict.FAIL in verdicts else WARNED if Verdict.WARN in verdicts else 0

@@ -16,7 +16,7 @@ from osvc_ha.registry import load_system
 
 
 def verdicts(cluster: Cluster, services: Mapping[str, Mapping[str, Tuple[Keywords, ...]]], host: Host) -> Iterator[Verdict]:
-    """services: as in ``Used``."""
+    """Yield the verdict on each service's backups. services: as in ``Used``."""
     for system in map(load_system, filter(history.has_backups, services)):
         # A derived default is in words.
         usual = {(keyword.name, keyword.default) for keyword in system.keywords}

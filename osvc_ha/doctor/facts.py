@@ -45,7 +45,10 @@ class Change:
 
 @dataclass(frozen=True)
 class Finding:
-    """found: one sentence. fix: the command that solves the problem, "" if there is none. changes: the same for `doctor --fix`."""
+    """Holds the result of one check.
+
+    found: one sentence. fix: the command that solves the problem, "" if there is none. changes: the same for `doctor --fix`.
+    """
 
     verdict: Verdict
     found: str
@@ -118,8 +121,9 @@ class AgentFacts:
 
 @dataclass(frozen=True)
 class Boot:
-    """after: the units that the agent's unit follows; None without one. first: its ExecStartPre. vpns: units of VPNs that run.
+    """Describes how the node starts its agent.
 
+    after: the units that the agent's unit follows; None without one. first: its ExecStartPre. vpns: units of VPNs that run.
     ssh: living node -> why root does not reach it. stored_names, served_names: in agent 3's certificate, and in the one that it serves.
     """
 
@@ -143,7 +147,10 @@ class Socket:
 
 @dataclass(frozen=True)
 class Program:
-    """name: as the keyword has it. said: its version output, "" if it is missing. launched: does a resource here run it itself?"""
+    """Describes an installed program.
+
+    name: as the keyword has it. said: its version output, "" if it is missing. launched: does a resource here run it itself?
+    """
 
     name: str
     said: str
@@ -184,7 +191,10 @@ class Taken:
 
 @dataclass(frozen=True)
 class Links:
-    """From this node to the living ones. too_large: node -> the MTU of the route there, if packets of that size vanish."""
+    """Describes the links from this node to the living ones.
+
+    too_large: node -> the MTU of the route there, if packets of that size vanish.
+    """
 
     measured: Tuple[Link, ...] = ()
     too_large: Mapping[str, int] = field(default_factory=dict)
@@ -248,7 +258,7 @@ class Check:
 
 
 def ok(found: str) -> Finding:
-    """No problem."""
+    """Return a finding without a problem."""
     return Finding(Verdict.OK, found)
 
 
@@ -268,7 +278,7 @@ def fail(found: str, fix: str, *changes: Change) -> Finding:
 
 
 def drop_in(unit: str, name: str, text: str) -> Change:
-    """Settings for a unit of systemd, in a file of our own."""
+    """Return the settings for a unit of systemd, in a file of our own."""
     return Change("systemctl daemon-reload", f"/etc/systemd/system/{unit}.service.d/osvc-ha-{name}.conf", text)
 
 

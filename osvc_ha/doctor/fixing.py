@@ -28,13 +28,16 @@ class Fix(NamedTuple):
 
 
 def fixes_in(findings: Findings, shared: bool) -> List[Fix]:
-    """shared: with the changes that the agents copy to all nodes."""
+    """List the fixes of these findings. shared: with the changes that the agents copy to all nodes."""
     found = (Fix(name, tuple(change for change in finding.changes if shared or not change.shared)) for name, finding in findings)
     return [fix for fix in found if fix.changes]
 
 
 def make(fix: Fix, host: Host, say: Callable[[Change], None]) -> Fix:
-    """Up to the first change that fails. It returns when the agent hears the same nodes as before, because a change may restart it."""
+    """Make a fix, up to the first change that fails.
+
+    It returns when the agent hears the same nodes as before, because a change may restart it.
+    """
     feed = Feed(host)
 
     def is_back(nodes: Set[str], former: int) -> bool:

@@ -32,7 +32,7 @@ PING_SECONDS = 3.0
 
 
 def read_links(cluster: Cluster, host: Host) -> Links:
-    """Of the nodes that the agent hears."""
+    """Probe the links to the nodes that the agent hears."""
     cluster = replace(cluster, resolved=resolve_addresses(unlabelled(cluster), host))
     measured = tuple(link for link in links_of(cluster) if link.node in cluster.alive())
     places = places_of(cluster)
@@ -71,7 +71,7 @@ SECONDS = 2.0
 
 
 def clock_of_v3(peer: str, port: int, host: Host) -> Optional[Bounds]:
-    """From the Date header of its listener. Works only in the main thread, because the deadline is a signal.
+    """Read a peer's clock from the Date header of its listener. Works only in the main thread, because the deadline is a signal.
 
     A signal is needed because the client's own time-out starts anew with every byte. The date has whole seconds. The certificate is not
     checked: nothing secret is sent, and only the date is used.
@@ -94,7 +94,7 @@ def clock_of_v3(peer: str, port: int, host: Host) -> Optional[Bounds]:
 
 
 def clock_of_v2(peer: str, socket: Path, host: Host) -> Optional[Bounds]:
-    """From the time stamp of its statistics. socket: our own agent's, which forwards the question."""
+    """Read a peer's clock from the time stamp of its statistics. socket: our own agent's, which forwards the question."""
     began = host.now()
     try:
         reported = raw.ask(host, socket, "daemon_stats", raw.NO_OBJECTS, nodes=peer)

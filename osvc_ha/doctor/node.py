@@ -30,7 +30,7 @@ NOBODY = "osvc-ha-doctor-asks"
 
 
 def taken(used: Used, host: Host) -> Tuple[Taken, ...]:
-    """Ports of our servers that a systemd unit uses: those of resources here, else the default ones."""
+    """Return the ports of our servers that a systemd unit uses: those of resources here, else the default ones."""
     found = []
     for system in map(load_system, SYSTEMS):
         here = used.services.get(system.name, {})

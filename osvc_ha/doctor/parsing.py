@@ -28,7 +28,7 @@ ARBITRATOR_SECONDS = 5.0
 
 
 def seconds(text: str) -> Optional[float]:
-    """``15``, ``6s``, ``1m30s`` in seconds; None for anything else."""
+    """Parse ``15``, ``6s``, ``1m30s`` in seconds; None for anything else."""
     parts = DURATION.findall(text)
     if not parts or "".join(number + unit for number, unit in parts) != text.strip():
         return None

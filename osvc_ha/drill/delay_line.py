@@ -45,7 +45,7 @@ class Line:
         self._order = itertools.count()
 
     def run(self) -> None:
-        """Until the standard input ends."""
+        """Run until the standard input ends."""
         unread = b""
         while True:
             wait = max(0.0, self._packets[0][0] - time.monotonic()) if self._packets else None

@@ -119,7 +119,10 @@ RB_AUTOBOOT = 0x01234567
 
 
 class Order(NamedTuple):
-    """kind: of FAULTS. node: the victim. peers: the other side of a fault of the network. seconds: the patience for each recovery."""
+    """Says which fault a drill makes, and where.
+
+    kind: of FAULTS. node: the victim. peers: the other side of a fault of the network. seconds: the patience for each recovery.
+    """
 
     kind: str
     node: str
@@ -131,7 +134,7 @@ class Order(NamedTuple):
 
 
 class Fault(NamedTuple):
-    """lasts: seconds, at least. of_node: it hits all services of the node. fatal: the node may reboot."""
+    """Describes one kind of fault. lasts: seconds, at least. of_node: it hits all services of the node. fatal: the node may reboot."""
 
     words: str
     make: Callable[[Target, Order, ExitStack], None]

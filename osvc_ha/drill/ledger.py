@@ -135,7 +135,7 @@ class Ledger:
         return max(longest, self.until - last)
 
     def first_ok_after(self, moment: float) -> Optional[float]:
-        """When the first success that began at or after ``moment`` was answered, None if there was none."""
+        """Return when the first success that began at or after ``moment`` was answered, None if there was none."""
         return next((op.end for op in self.ops if op.ok and op.at >= moment), None)
 
 

@@ -20,7 +20,10 @@ WIDTH = 16
 
 
 class Load(NamedTuple):
-    """option, where: as the command line names it. open: seconds for an operation -> a client. errors: what that raises."""
+    """Describes the clients of a drill.
+
+    option, where: as the command line names it. open: seconds for an operation -> a client. errors: what that raises.
+    """
 
     option: str
     where: str
@@ -30,7 +33,7 @@ class Load(NamedTuple):
 
     @contextmanager
     def opened(self, seconds: float = LONG) -> Iterator[Store]:
-        """A client. HaError for whatever fails in the context."""
+        """Yield a client. HaError for whatever fails in the context."""
         try:
             with closing(self.open(seconds)) as store:
                 yield store
@@ -46,21 +49,21 @@ class Load(NamedTuple):
 
 
 def of_database(target: Target, listener: Endpoint) -> Load:
-    """With the resource's own login."""
+    """Return the load for a database, with the resource's own login."""
     assert target.system
     drill = drill_of(target.system.name)
     return Load("--door", joined(*listener), lambda seconds: drill.store(target.config, *listener, seconds, target.host), drill.errors)
 
 
 def of_page(url: str) -> Load:
-    """Only GET: a drill cannot know what a web service would make of a write."""
+    """Return the load for a web page. Only GET: a drill cannot know what a web service would make of a write."""
     if "@" in url.partition("//")[2].partition("/")[0]:
         raise ConfigError("--url has a login, which the verdict would show; write that into ~/.netrc")
     return Load("--url", url, lambda seconds: _Page(url, seconds), (OSError, ValueError), writes=False)
 
 
 def of_volume(target: Target, mount: Path, victim: str) -> Load:
-    """On a node that runs the service; on the victim only while no other does."""
+    """Return the load for a volume. It writes on a node that runs the service; on the victim only while no other does."""
 
     def opened(seconds: float) -> Store:
         cluster = target.read()

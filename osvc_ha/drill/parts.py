@@ -35,8 +35,9 @@ class Store(Protocol):
 
 
 class Drill(NamedTuple):
-    """store: (config, address, port, seconds, host) -> a client. errors: what its library raises.
+    """Holds what a system offers for drills and timelines.
 
+    store: (config, address, port, seconds, host) -> a client. errors: what its library raises.
     log: config -> the log that tells of elections. stages: a pattern in its lines -> the stage. parse: such a line -> time and text.
     """
 
@@ -48,6 +49,6 @@ class Drill(NamedTuple):
 
 
 def drill_of(system: str) -> Drill:
-    """That of a system."""
+    """Return the Drill of a system."""
     found: Drill = load_part(system, "drill").DRILL
     return found

@@ -29,7 +29,7 @@ TOOK = re.compile(r"(.*?); (.*) \((\d+\.\d+) s\)\Z")
 
 
 class Event(NamedTuple):
-    """at: seconds since the epoch. stage: noticed, asked, promoted, proxy moved, DNS moved, or ""."""
+    """Holds one line of a timeline. at: seconds since the epoch. stage: noticed, asked, promoted, proxy moved, DNS moved, or ""."""
 
     at: float
     node: str
@@ -38,7 +38,7 @@ class Event(NamedTuple):
 
 
 def own_events(target: Target, node: str, followers: str) -> List[Event]:
-    """From this node's logs. followers: a pattern for theirs."""
+    """Read the events from this node's logs. followers: a pattern for theirs."""
     found = list(_of_server(drill_of(target.system.name), target.config, node)) if target.system else []
     # HAProxy's names have colons for slashes.
     named = re.compile(re.escape(target.path).replace("/", "[/:]") + r"(?![\w.-])")

@@ -55,11 +55,11 @@ class Verdict(NamedTuple):
         return found
 
     def document(self) -> Dict[str, Any]:
-        """For ``--format json``."""
+        """Return the document for ``--format json``."""
         return {**self._asdict(), "events": [event._asdict() for event in self.events], "stages": self.stages, "passed": self.passed}
 
     def rows(self) -> Iterator[Tuple[str, str]]:
-        """For people."""
+        """Yield the rows for people."""
         yield "verdict", "passed" if self.passed else f"failed: {self.lacks or 'acknowledged writes are missing'}"
         yield "leader", f"{self.leaders[0]}, then {self.leaders[1] or 'none'}"
         yield from ((f"outage of the {name}", f"{seconds:.2f} s") for name, seconds in self.outage.items())
@@ -70,7 +70,7 @@ class Verdict(NamedTuple):
         yield from (("warning", note) for note in self.notes)
 
     def page(self) -> str:
-        """HTML."""
+        """Return the report as HTML."""
         title = escape(f"Drill of {self.service}: {self.fault}")
         keys = " and ".join(f'<b class="{name}">{name}</b>' for name in self.rates)
         return f"""<!doctype html>
@@ -82,7 +82,7 @@ class Verdict(NamedTuple):
 
 
 def rates(ledger: Ledger, zero: float) -> List[Tuple[float, float]]:
-    """(seconds since zero, successes a second), in whole steps."""
+    """Return (seconds since zero, successes a second), in whole steps."""
     counts = Counter(int((op.end - ledger.since) / STEP) for op in ledger.ops if op.ok)
     steps = range(int((ledger.until - ledger.since) / STEP))
     return [(round(ledger.since - zero + (step + 0.5) * STEP, 2), round(counts[step] / STEP)) for step in steps]

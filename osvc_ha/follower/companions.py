@@ -20,7 +20,7 @@ class Companion(Protocol):
     """Some threads, with what they need to know from the follower's looks."""
 
     def follow(self, cluster: Cluster, followed: Sequence[Followed]) -> None:
-        """Called after each look of the follower, which logs an HaError."""
+        """Take over the new state. This is called after each look of the follower, which logs an HaError."""
 
     def look(self) -> None:
         """Make the threads look now. Any thread may call it."""
@@ -47,7 +47,7 @@ class Companions:
             raise failure
 
     def look(self) -> None:
-        """Every companion looks now."""
+        """Let every companion check now."""
         for companion in self._all:
             companion.look()
 

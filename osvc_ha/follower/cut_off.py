@@ -66,7 +66,7 @@ class _Guard(threading.Thread):
         self._wanted, self._host = wanted, host
 
     def run(self) -> None:
-        """A server that cannot be asked acknowledges nothing either, and its status says why."""
+        """Watch the master. A server that cannot be asked acknowledges nothing either, and its status says why."""
         while not self.ended.is_set():
             with contextlib.suppress(HaError, OSError):
                 if self._replication().get("role") == "master":
@@ -123,7 +123,7 @@ class CutOffMasters:
         self._guards: Dict[Tuple[object, ...], _Guard] = {}
 
     def follow(self, cluster: Cluster, followed: Sequence[Followed]) -> None:
-        """Not for a master that may write alone, nor with node_silence = 0."""
+        """Watch this node's masters. Not for a master that may write alone, nor with node_silence = 0."""
         groups = (desired(resource.config, cluster, Verb.FOLLOW) for resource in followed if resource.system.name == SYSTEM.name)
         wanted = {
             (desired.config, *desired.addresses.items()): desired
@@ -137,7 +137,7 @@ class CutOffMasters:
             self._guards[key].start()
 
     def look(self) -> None:
-        """Nothing: they look all the time."""
+        """Do nothing: they look all the time."""
 
     def stop(self) -> None:
         """End the threads."""

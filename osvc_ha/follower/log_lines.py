@@ -61,7 +61,7 @@ class _Journal(logging.Handler):
         self._fields = fields
 
     def emit(self, record: logging.LogRecord) -> None:
-        """A journal that is missing or busy holds up no failover: the line is in the log, too."""
+        """Send one record. A journal that is missing or busy holds up no failover: the line is in the log, too."""
         found = self._fields.of(record)
         known = {"MESSAGE": found.pop("message"), "PRIORITY": PRIORITIES.get(found["level"], 3), "SYSLOG_IDENTIFIER": "osvc-ha"}
         known.update({f"OSVC_HA_{key.upper()}": value for key, value in found.items()})
@@ -82,7 +82,7 @@ def begin_log(form: str, verbose: bool, service: str) -> Fields:
 
 
 def parse_line(line: str) -> Tuple[float, str, str]:
-    """(seconds since the epoch, logger, message) of a line in either form. ValueError for another line."""
+    """Return (seconds since the epoch, logger, message) of a line in either form. ValueError for another line."""
     if line.startswith("{"):
         try:
             found = json.loads(line)
@@ -94,5 +94,5 @@ def parse_line(line: str) -> Tuple[float, str, str]:
 
 
 def local_time(line: str) -> float:
-    """Of a line that begins as Python's logging writes it."""
+    """Return the time of a line that begins as Python's logging writes it."""
     return datetime.strptime(line[:23], "%Y-%m-%d %H:%M:%S,%f").timestamp()

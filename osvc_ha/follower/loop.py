@@ -70,7 +70,7 @@ def ignore(cluster: Cluster, followed: Sequence[Followed]) -> None:
 
 
 def nobody(cluster: Cluster) -> Sequence[Followed]:
-    """No siblings."""
+    """Return no siblings."""
     return ()
 
 

@@ -28,7 +28,10 @@ CLIENT_SECONDS = 2.0
 
 
 class Meter:
-    """port, directory: where to export; 0 and None for nowhere. A failure there is a warning, and the follower goes on."""
+    """Collects and exports the follower's metrics.
+
+    port, directory: where to export; 0 and None for nowhere. A failure there is a warning, and the follower goes on.
+    """
 
     def __init__(self, service: str, port: int, directory: Optional[Path], host: Host) -> None:
         self._service, self._port, self._directory, self._host = service, port, directory, host
@@ -83,7 +86,7 @@ class Meter:
 
     @contextmanager
     def exported(self) -> Iterator[None]:
-        """For as long as the context lasts."""
+        """Export the metrics for as long as the context lasts."""
         with ExitStack() as stack:
             if self._port:
                 _serve(self._port, self.page, stack)

@@ -38,14 +38,14 @@ class OldWorkers:
         self._cut: FrozenSet[Tuple[int, str, str]] = frozenset()
 
     def follow(self, cluster: Cluster, followed: Sequence[Followed]) -> None:
-        """The look before this call may have reloaded HAProxy."""
+        """Watch the old workers. The look before this call may have reloaded HAProxy."""
         self._config = next((resource.config for resource in followed if resource.system.name == "haproxy"), None)
         if self._config is not None and self._thread.ident is None:
             self._thread.start()
         self._woken.set()
 
     def look(self) -> None:
-        """Nothing: while there is an old worker, it looks all the time."""
+        """Do nothing: while there is an old worker, it looks all the time."""
 
     def stop(self) -> None:
         """End the thread."""

@@ -163,7 +163,7 @@ class Surveyor:
             self._thread.start()
 
     def look(self) -> None:
-        """Nothing: it probes all the time."""
+        """Do nothing: it probes all the time."""
 
     def stop(self) -> None:
         """End the thread."""

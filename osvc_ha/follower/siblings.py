@@ -84,6 +84,6 @@ def _variables(text: str) -> dict[str, str]:
 
 
 def resources_of(system: str, cluster: Cluster, service: str = "") -> Tuple[Tuple[str, str], ...]:
-    """(service, resource) for each resource of the system on this node, or only in one service."""
+    """Return (service, resource) for each resource of the system on this node, or only in one service."""
     here = ((path, owner) for path, owner in sorted(cluster.objects_here().items()) if path == service or not service)
     return tuple((path, rid) for path, service in here for rid, name in resources_in(service.config).items() if name == system)

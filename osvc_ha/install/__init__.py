@@ -131,13 +131,13 @@ def _answer(node: Node, wanted: Desired, actual: Actual, steps: Plan) -> Answer:
 
 
 def links_to_make(node: Node) -> Tuple[str, ...]:
-    """Missing or wrong links, one sentence each. The agent is not asked. May raise ObserveError."""
+    """Return the missing or wrong links, one sentence each. The agent is not asked. May raise ObserveError."""
     wanted, actual = _wanted(node, False), client.observe(node.places, None, node.host)
     return (*(f"{step.on}: {step.why}" for step in plan(actual, wanted, node.places)), *foreign(actual, wanted, node.places))
 
 
 def driver_state(node: Node) -> Tuple[Optional[Dict[str, str]], str]:
-    """Agent 2.1's import errors by driver (None with another agent), and a reason to restart its daemon. May raise ObserveError."""
+    """Return agent 2.1's import errors by driver (None with another agent), and a reason to restart its daemon. May raise ObserveError."""
     if node.python is None:
         return None, ""
     return drivers.import_errors(node.python, node.places.drivers, node.host), "".join(_old_daemon(node))

@@ -34,7 +34,7 @@ print(json.dumps(told))
 
 
 def import_errors(python: AgentPython, drivers: Iterable[str], host: Host) -> Dict[str, str]:
-    """Driver (``resource/app/haredis.py``) -> its import error in the agent's Python, "" if it has none.
+    """Map driver (``resource/app/haredis.py``) -> its import error in the agent's Python, "" if it has none.
 
     ObserveError when that Python does not run.
     """
@@ -59,7 +59,7 @@ def types_of(drivers: Iterable[str]) -> Tuple[str, ...]:
 
 
 def users_of(cluster: Cluster, drivers: Iterable[str]) -> Tuple[str, ...]:
-    """Objects with a config on this node that use one of these types. The daemon has loaded their drivers."""
+    """Return the objects with a config on this node that use one of these types. The daemon has loaded their drivers."""
     types = set(types_of(drivers))
     return tuple(
         path
@@ -77,7 +77,8 @@ def known_before(users: Iterable[str], changed: float, edited: Mapping[str, floa
 
 
 def met(path: str, var: Path, host: Host) -> float:
-    """When agent 2.1 created its directory for an object (full path) below ``var``, which happens when it first sees it; inf if unknown.
+    """Return when agent 2.1 created its directory for an object (full path) below ``var``, which happens when it first sees it; inf if
+    unknown.
 
     The config may have been edited later. In seconds since the epoch.
     """
@@ -93,7 +94,7 @@ def met(path: str, var: Path, host: Host) -> float:
 
 
 def newest(package: Path, links: Iterable[Path]) -> float:
-    """When the package or a link to it was last changed, in seconds since the epoch. May raise ObserveError."""
+    """Return when the package or a link to it was last changed, in seconds since the epoch. May raise ObserveError."""
     try:
         changed = [file.stat().st_mtime for file in package.rglob("*.py")]
         return max(changed + [link.lstat().st_mtime for link in links if link.is_symlink()])

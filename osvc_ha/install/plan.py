@@ -76,7 +76,7 @@ def foreign(actual: Actual, wanted: Desired, places: Places) -> Tuple[str, ...]:
 
 
 def notes(actual: Actual, wanted: Desired) -> Tuple[str, ...]:
-    """Information for the operator beside the steps."""
+    """Return the information for the operator beside the steps."""
     agent = actual.agent
     if actual.silence:
         return (f"the hook section and the node label are unchanged, because the agent does not answer: {actual.silence}",)

@@ -61,7 +61,10 @@ def play(lab: DrbdLab, scene: DrbdScene, number: int, writer: str = "n1", other:
 
 
 def judge(scene: DrbdScene, outage: float, acknowledged: int, lost: int, wrote_on: int, roles: str) -> SceneResult:
-    """wrote_on: what the old node acknowledged after the new node's first write. roles: of the new node and the old one, in the end."""
+    """Judge one scene.
+
+    wrote_on: what the old node acknowledged after the new node's first write. roles: of the new node and the old one, in the end.
+    """
     reasons = []
     if lost:
         reasons.append(f"{lost} acknowledged writes are lost")

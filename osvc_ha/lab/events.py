@@ -18,8 +18,9 @@ LOG_SECONDS = 15.0
 
 @dataclass(frozen=True)
 class Event:
-    """what: the event, as a clause. files: a glob for the logs that tell it. pattern: a regular expression for its line.
+    """Holds one event of the demo.
 
+    what: the event, as a clause. files: a glob for the logs that tell it. pattern: a regular expression for its line.
     instead: a regular expression for the lines that tell what happened in its place.
     """
 
@@ -40,7 +41,10 @@ class Way:
 
 @dataclass(frozen=True)
 class Findings:
-    """events: what happened as intended. faults: why a scene fails. remarks: what was slower than usual."""
+    """Collects the results of the demo.
+
+    events: what happened as intended. faults: why a scene fails. remarks: what was slower than usual.
+    """
 
     events: Tuple[str, ...] = ()
     faults: Tuple[str, ...] = ()

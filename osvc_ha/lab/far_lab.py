@@ -74,7 +74,7 @@ class Network:
         return ["nsenter", "--net", f"--target={self._homes[node]}", "--"]
 
     def heal(self) -> None:
-        """Every link as the profile has it."""
+        """Set every link as the profile has it."""
         for (source, target), trip in self.trips.items():
             self._set(source, target, trip / 2, self._loss)
 
@@ -113,7 +113,7 @@ class FarLab(Lab):
         super().__init__(run, Reserved(addresses, tuple(range(21000, 21016)), socket.socket()))
 
     def inside(self, node: str) -> list[str]:
-        """In the node's own network."""
+        """Return the prefix that runs a command in the node's own network."""
         return self.network.inside(node)
 
     def _settings(self, node: str, redis: Mapping[str, str], haproxy: Mapping[str, str]) -> dict[str, dict[str, str]]:
@@ -122,12 +122,12 @@ class FarLab(Lab):
         return {system: {**words, **TEMPLATES.get(system, {})} for system, words in kept.items()}
 
     def labels(self) -> Mapping[str, str]:
-        """Only the listener for writers, as in the templates."""
+        """Declare only the listener for writers, as in the templates."""
         return {name: value for name, value in super().labels().items() if not name.startswith("osvc.l4.read")}
 
     @contextlib.contextmanager
     def serving(self) -> Iterator[None]:
-        """While all servers and HAProxies run."""
+        """Run all servers and HAProxies while the context lasts."""
         self.start_front_doors()
         self.start(*self.nodes)
         yield
@@ -138,7 +138,8 @@ class FarLab(Lab):
         wait_until("two replicas", lambda: sorted(map(self.role, self.nodes)) == ["master", "slave", "slave"], PATIENCE)
 
     def writers(self, tag: str, node: str, rate: float) -> Tuple[Client, ...]:
-        """On a node, through its HAProxy: one that keeps its connection, and one that connects for each write and waits 10 s."""
+        """Start two writers on a node, through its HAProxy: one that keeps its connection, and one that connects for each write and waits
+        10 s."""
         reconnecting = self._writer(f"{tag}-{node}-anew", node, min(rate, self.most_connections), True)
         return self._writer(f"{tag}-{node}", node, rate, False), replace(reconnecting, persistent=False)
 
@@ -151,7 +152,7 @@ class FarLab(Lab):
         return survivors([client], self.addresses[self.await_master()], self.redis_port)[client.name]
 
     def kill(self, node: str) -> None:
-        """SIGKILL for a node's server."""
+        """Send SIGKILL for a node's server."""
         self.server(node).kill()
 
 
@@ -192,7 +193,7 @@ class FarPatroniLab(FarLab, PatroniLab):
 
     @contextlib.contextmanager
     def serving(self) -> Iterator[None]:
-        """While all servers and HAProxies run."""
+        """Run all servers and HAProxies while the context lasts."""
         with self.opened():
             self.start_etcd(*self.nodes)
             with super().serving():
@@ -200,7 +201,7 @@ class FarPatroniLab(FarLab, PatroniLab):
                 yield
 
     def kill(self, node: str) -> None:
-        """SIGKILL for a node's PostgreSQL and Patroni."""
+        """Send SIGKILL for a node's PostgreSQL and Patroni."""
         self.kill_both(node)
 
     def await_whole(self) -> None:

@@ -116,7 +116,7 @@ def _perform(lab: FarLab, fault: str, tag: str) -> List[Any]:
 
 
 def main(argv: Sequence[str]) -> int:
-    """In the namespace."""
+    """Play the scenes in the namespace."""
     system, profile, way, *faults = argv
     with Run("osvc_ha-far-") as run, contextlib.closing(Network(run, profile)) as network, (lab := LABS[system](run, network)).serving():
         for node in lab.nodes if way == "followers" else ():

@@ -63,7 +63,7 @@ class Visitor:
 
 
 def main(argv: Sequence[str]) -> int:
-    """records address port name ca rate method path."""
+    """Run a client with the arguments records address port name ca rate method path."""
     records, address, port, name, ca, rate, method, path = argv
     visitor = Visitor(address, int(port), name, ca, method, path)
     with open(records, "ab", buffering=0) as sink, ThreadPoolExecutor(MOST_AT_ONCE) as pool:

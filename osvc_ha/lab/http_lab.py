@@ -52,7 +52,7 @@ class HttpLab(Lab):
         }
 
     def bring_up(self, first: str = "") -> None:
-        """Traefik, its file and its follower on every node; the service runs nowhere yet."""
+        """Start Traefik, its file and its follower on every node; the service runs nowhere yet."""
         self.boot(*self.nodes)
 
     def boot(self, *nodes: str) -> None:
@@ -111,11 +111,11 @@ class HttpLab(Lab):
         wait_until("an answer through every node", lambda: all(visitor.operate(0).outcome is wanted for visitor in visitors * 2), PATIENCE)
 
     def visitor(self, node: str) -> Visitor:
-        """For single requests to a node."""
+        """Return a client for single requests to a node."""
         return Visitor(self.addresses[node], self.write_port, NAME, str(self.certificate))
 
     def client(self, name: str, node: str, rate: float) -> Client:
-        """Visitors who POST numbers through one node."""
+        """Start visitors who POST numbers through one node."""
         words = (self.addresses[node], str(self.write_port), NAME, str(self.certificate), str(rate), "POST", f"/{name}")
         return start_module(self.run, name, "osvc_ha.lab.http_client", words)
 

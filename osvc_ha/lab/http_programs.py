@@ -24,7 +24,7 @@ def why_no_traefik() -> str:
 
 
 def make_certificate(folder: Path, domain: str = DOMAIN) -> Tuple[Path, Path]:
-    """cert.pem and key.pem for every name of the domain and of its nodes n1 to n3. The certificate is its own CA."""
+    """Write cert.pem and key.pem for every name of the domain and of its nodes n1 to n3. The certificate is its own CA."""
     folder.mkdir(parents=True, exist_ok=True)
     certificate, key = folder / "cert.pem", folder / "key.pem"
     texts = self_signed("lab", (f"*.{node}{domain}" for node in ("", "n1.", "n2.", "n3.")))

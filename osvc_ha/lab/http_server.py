@@ -28,7 +28,7 @@ class Handler(BaseHTTPRequestHandler):
 
 
 class Server(ThreadingTCPServer):
-    """Not HTTPServer, which asks DNS for its own name before it listens."""
+    """Serves the demo's page. Not HTTPServer, which asks DNS for its own name before it listens."""
 
     allow_reuse_address = daemon_threads = True
     request_queue_size = 512

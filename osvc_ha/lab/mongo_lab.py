@@ -30,7 +30,7 @@ class MongoLab(Lab):
         return self.redis_port
 
     def labels(self) -> Mapping[str, str]:
-        """No labels: MongoDB's drivers find the primary without HAProxy."""
+        """Return no labels: MongoDB's drivers find the primary without HAProxy."""
         return {}
 
     def _settings(self, node: str, redis: Mapping[str, str], haproxy: Mapping[str, str]) -> dict[str, dict[str, str]]:

@@ -36,7 +36,7 @@ def kill_primary(lab: MongoLab) -> None:
 
 
 def kill_followed(lab: MongoLab) -> None:
-    """The same where the service has its followers, as in the template: that of the dead primary asks a secondary at once."""
+    """Do the same where the service has its followers, as in the template: that of the dead primary asks a secondary at once."""
     for node in lab.nodes:
         lab.start_member_watch(node)
     lab.await_followed()

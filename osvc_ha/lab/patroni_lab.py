@@ -107,7 +107,7 @@ class PatroniLab(Lab):
         return pid_in(self.data(node) / "postmaster.pid", self.host)
 
     def kill_both(self, node: str) -> None:
-        """SIGKILL for a node's PostgreSQL and Patroni."""
+        """Send SIGKILL for a node's PostgreSQL and Patroni."""
         # PostgreSQL first: while PostgreSQL lives, the follower only starts Patroni again. One pass, which spares that new Patroni.
         postmaster = self.postmaster(node)
         for pid in sorted(residents(self.directory(node) / "pg"), key=lambda pid: pid != postmaster):
@@ -138,7 +138,7 @@ class PatroniLab(Lab):
         return get_json(joined(self.addresses[node], self.ports["rest"]), route, self.host) is not None
 
     def role(self, node: str, port: int | None = None) -> str:
-        """master, slave, or "" without an answer."""
+        """Return master, slave, or "" without an answer."""
         with contextlib.suppress(ApplyError):
             return "slave" if self.sql(node, "SELECT pg_is_in_recovery()", port or 0) == "t" else "master"
         return ""

@@ -42,7 +42,7 @@ def why_no_postgres(given: Mapping[str, str]) -> str:
 
 
 def why_no_patroni(given: Mapping[str, str]) -> str:
-    """The same for Patroni with its etcd."""
+    """Return the same for Patroni with its etcd."""
     program, user = given.get("patroni", "patroni"), given.get("user", server_account())
     why = why_no_postgres(given) or next(filter(None, map(why_missing, (program, "etcd", "etcdctl"))), "")
     for path in () if why else (find_program(program), sys.executable, tempfile.gettempdir()):

@@ -107,22 +107,22 @@ class Process:
         return " | ".join(text.strip().splitlines()[-3:])[-500:]
 
     def pause(self) -> None:
-        """SIGSTOP: its sockets stay open and answer nothing. Returns when it has stopped."""
+        """Send SIGSTOP: its sockets stay open and answer nothing. Returns when it has stopped."""
         self._signal(signal.SIGSTOP)
         if self.alive:
             await_stopped(self.pid)
 
     def resume(self) -> None:
-        """SIGCONT."""
+        """Send SIGCONT."""
         self._signal(signal.SIGCONT)
 
     def kill(self) -> None:
-        """SIGKILL, as a crash; returns when it is gone. What is left of its group goes with it."""
+        """Send SIGKILL, as a crash; returns when it is gone. What is left of its group goes with it."""
         self._signal(signal.SIGKILL)
         self.wait(5.0)
 
     def terminate(self, seconds: float = 5.0) -> None:
-        """SIGTERM, and after the deadline SIGKILL; returns when it is gone. Works on a paused process."""
+        """Send SIGTERM, and after the deadline SIGKILL; returns when it is gone. Works on a paused process."""
         self.ask_to_end()
         self.wait(seconds)
         self.kill()

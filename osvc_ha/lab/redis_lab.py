@@ -187,11 +187,11 @@ class Lab:
             self.start_watch(node)
 
     def start_watch(self, node: str) -> None:
-        """The follower of one node's ingress."""
+        """Start the follower of one node's ingress."""
         self.watchers[node] = self._watch(node, "haproxy")
 
     def start_member_watch(self, node: str) -> None:
-        """The follower of one node's instance, as its service has it."""
+        """Start the follower of one node's instance, as its service has it."""
         self.member_watchers[node] = self._watch(node, self.system, "--runtime-dir", str(self._followed(node)))
 
     def await_followed(self, seconds: float = 30.0) -> None:
@@ -236,7 +236,7 @@ class Lab:
         return str(answer[0]) if isinstance(answer, list) else ""
 
     def role(self, node: str, port: Optional[int] = None) -> str:
-        """master, slave, or "" without an answer. port: the port of the node's HAProxy, to see where it leads."""
+        """Return master, slave, or "" without an answer. port: the port of the node's HAProxy, to see where it leads."""
         answer = self._ask(node, port or self.redis_port, ("ROLE",))
         return str(answer[0]) if isinstance(answer, list) else ""
 

@@ -146,7 +146,7 @@ def kill_master(lab: Lab) -> None:
 
 
 def kill_followed(lab: Lab) -> None:
-    """The same where the Redis service has its followers, as in the template: that of the dead master asks a Sentinel at once."""
+    """Do the same where the Redis service has its followers, as in the template: that of the dead master asks a Sentinel at once."""
     for node in lab.nodes:
         lab.start_member_watch(node)
     lab.await_followed()
@@ -190,7 +190,7 @@ def _said(lab: Lab, node: str) -> str:
 
 
 def drill(lab: Lab) -> None:
-    """The command that an operator has for this, with clients of its own. Its words stay in the file ``verdict``."""
+    """Run the command that an operator has for this, with clients of its own. Its words stay in the file ``verdict``."""
     command = lab.run.start("drill", [*lab.program("n1"), "drill", lab.path, "--yes", via(lab), *lab.source("n1")])
     lab.finish([command])
     assert command.log

@@ -75,7 +75,7 @@ def work(worker: Operates, rate: float, records: str) -> None:
 
 
 def ticks(rate: float, stop: int) -> Iterator[int]:
-    """Rising numbers from 1, each when it is due."""
+    """Yield rising numbers from 1, each when it is due."""
     due, number = time.monotonic(), 0
     while not select.select([stop], [], [], max(0.0, due - time.monotonic()))[0]:
         number += 1

@@ -38,7 +38,7 @@ def run_as(user: str) -> Tuple[str, ...]:
 
 
 def plain_environment(user: str) -> Dict[str, str]:
-    """For a server that takes settings from variables: none of the agent's or of an operator's shell."""
+    """Return the environment for a server that takes settings from variables: none of the agent's or of an operator's shell."""
     return {"PATH": PATH, "LC_ALL": "C.UTF-8", "HOME": "/", "USER": user}
 
 

@@ -26,7 +26,7 @@ _SERVERS: Dict[int, subprocess.Popen[bytes]] = {}
 
 @contextlib.contextmanager
 def command(argv: Sequence[str], env: Optional[Mapping[str, str]]) -> Iterator[subprocess.Popen[str]]:
-    """A program in a session of its own, with pipes to all its streams. ApplyError when it cannot be started.
+    """Yield a program in a session of its own, with pipes to all its streams. ApplyError when it cannot be started.
 
     Unless the body succeeds, its whole session is killed: its children hold our pipes and its locks. A process that sleeps in the kernel (a
     dead disk, a dead NFS server) cannot be killed; it is left behind after a second, because waiting for it would hang us too.
@@ -100,7 +100,10 @@ def launched(argv: Sequence[str], log: Path, env: Optional[Mapping[str, str]], u
 
 
 def exit_code(pid: int) -> Optional[int]:
-    """Of a server that has just ended, negative for a signal. None when another process has started it, or when it still runs."""
+    """Return the exit code of a server that has just ended, negative for a signal.
+
+    None when another process has started it, or when it still runs.
+    """
     child = _SERVERS.get(pid)
     # Its other threads may outlive the main one for a moment.
     with contextlib.suppress(subprocess.TimeoutExpired):

@@ -8,7 +8,7 @@ from osvc_ha.machine import distance
 
 
 def connect(address: str, seconds: float) -> socket.socket:
-    """To the path of a unix socket, or to host:port. OSError when that fails. ``seconds``: of this and of each wait after it."""
+    """Connect to the path of a unix socket, or to host:port. OSError when that fails. ``seconds``: of this and of each wait after it."""
     if address.startswith("/"):
         peer = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
         peer.settimeout(seconds)

@@ -121,7 +121,7 @@ def _listed(pids: Sequence[int]) -> str:
 
 
 class Idle:
-    """For how long a process has done nothing: a server that saves, or recovers, is waited for as long as it works."""
+    """Measures for how long a process has done nothing: a server that saves, or recovers, is waited for as long as it works."""
 
     def __init__(self, host: Host, every: float = 0.0) -> None:
         """every: seconds between two looks, since each reads /proc."""
@@ -132,7 +132,7 @@ class Idle:
         """That found no work, since the last one that did."""
 
     def seconds(self, work: Callable[[], object]) -> float:
-        """Since the last sign of work. work: what it has done so far, false when that cannot be told."""
+        """Return the seconds since the last sign of work. work: what it has done so far, false when that cannot be told."""
         if self._host.monotonic() - self._looked >= self._every:
             done = work()
             self._looked = self._host.monotonic()

@@ -42,7 +42,7 @@ class TimedHost(Host):
         text: str = "",
         env: Optional[Mapping[str, str]] = None,
     ) -> Completed:
-        """As any Host, within the time that is left."""
+        """Run a program as any Host, within the time that is left."""
         left = self._until - time.monotonic()
         return super().run(argv, max(LEAST_SECONDS, min(seconds, left)), text, env)
 
@@ -53,7 +53,7 @@ class TooLate(BaseException):
 
 @contextlib.contextmanager
 def alarm(seconds: float, words: str, code: int) -> Iterator[None]:
-    """TooLate in the body after so many seconds, and once a second from then on: a ``finally`` may have swallowed the first.
+    """Raise TooLate in the body after so many seconds, and once a second from then on: a ``finally`` may have swallowed the first.
 
     After five of them the process prints ``words`` and ends with ``code``. In the main thread only.
     """

@@ -42,7 +42,7 @@ class Api(NamedTuple):
 
     @contextlib.contextmanager
     def stream(self, method: str, route: str, body: object, headers: Optional[Mapping[str, str]] = None) -> Iterator[Tuple[int, IO[bytes]]]:
-        """The status, and the answer as it arrives."""
+        """Yield the status, and the answer as it arrives."""
         # Not at the top: it is slow to import, and a stopped server is not asked.
         import http.client
 

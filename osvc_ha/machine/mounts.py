@@ -15,7 +15,7 @@ def plain(word: str) -> str:
 
 
 def mount_points(text: str) -> Iterator[Tuple[str, str]]:
-    """(``major:minor``, mount point) of each row; lines that are no rows are skipped."""
+    """Yield (``major:minor``, mount point) of each row; lines that are no rows are skipped."""
     for line in text.splitlines():
         words = line.split()
         if len(words) > 4:

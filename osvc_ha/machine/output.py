@@ -22,13 +22,13 @@ def note(*secrets: str) -> None:
 
 
 def note_names(names: Collection[str]) -> None:
-    """The names of the cluster's nodes and services. Output needs them, also if a password is such a name."""
+    """Remember the names of the cluster's nodes and services. Output needs them, also if a password is such a name."""
     global _names
     _names = frozenset(names)
 
 
 def forget() -> None:
-    """As in a new process. For tests."""
+    """Forget all secrets and names. For tests."""
     _noted.clear()
     note_names(())
 
@@ -64,7 +64,7 @@ class _Filtered:
         return len(text)
 
     def writelines(self, lines: Any) -> None:
-        """As ``write``."""
+        """Write several lines, as ``write`` does."""
         for line in lines:
             self.write(line)
 
@@ -78,7 +78,7 @@ def filter_streams() -> None:
 
 
 def unfiltered_stdout() -> Any:
-    """Standard output for a command whose purpose is to print a secret."""
+    """Return the standard output for a command whose purpose is to print a secret."""
     return getattr(sys.stdout, "unfiltered", sys.stdout)
 
 

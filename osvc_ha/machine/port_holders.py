@@ -25,7 +25,10 @@ SERVICE = "OPENSVC_SVCPATH"
 
 
 class Holder(NamedTuple):
-    """said: the program, its process and unit. way_out: what frees the port. unit: of systemd, "" when it has none that can be disabled."""
+    """Describes the process that holds a port.
+
+    said: the program, its process and unit. way_out: what frees the port. unit: of systemd, "" when it has none that can be disabled.
+    """
 
     said: str
     way_out: str
@@ -43,7 +46,7 @@ def who_listens(port: int, host: Host, address: str = "") -> str:
 
 
 def holder(port: int, host: Host, address: str = "") -> Optional[Holder]:
-    """The same in its parts."""
+    """Return the same in its parts."""
     try:
         pids = _pids_at(address, port, host)
     except ObserveError:

@@ -30,7 +30,10 @@ LARGEST = 1 << 16
 
 
 def ask_kernel(seconds: float) -> frozenset[Listening]:
-    """(address, port) of every listening TCP socket; ``*`` for any address. OSError where the kernel does not answer such questions."""
+    """Return (address, port) of every listening TCP socket; ``*`` for any address.
+
+    OSError where the kernel does not answer such questions.
+    """
     found: set[Listening] = set()
     with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW | socket.SOCK_CLOEXEC, NETLINK_SOCK_DIAG) as kernel:
         kernel.settimeout(seconds)

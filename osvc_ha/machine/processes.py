@@ -64,7 +64,7 @@ def pid_in(file: Path, host: Host) -> int:
 
 
 def command_line(pid: int, host: Host) -> Tuple[str, ...]:
-    """Program and arguments; empty for a process that has ended, reaped or not, and for a thread of the kernel.
+    """Return the program and arguments; empty for a process that has ended, reaped or not, and for a thread of the kernel.
 
     The kernel shows none during an exec, which is waited for. HAProxy's master makes one after each start and reload.
     """
@@ -93,7 +93,7 @@ def identity(pid: int, host: Host) -> str:
 
 
 def started(pid: int, host: Host) -> str:
-    """The same as ``identity``, but also of a zombie."""
+    """Return the same as ``identity``, but also of a zombie."""
     fields = _stat(pid, host)
     return fields[BEGUN] if fields else ""
 

@@ -17,7 +17,7 @@ ROUND_TRIPS = 9
 
 @dataclass(frozen=True)
 class Login:
-    """psql: the program. ca: a file; with it, the server has to show a certificate for its address."""
+    """Holds a login to PostgreSQL. psql: the program. ca: a file; with it, the server has to show a certificate for its address."""
 
     psql: str
     role: str

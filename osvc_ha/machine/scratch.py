@@ -22,7 +22,7 @@ SECONDS, END_SECONDS = 86400.0, 10.0
 
 @contextmanager
 def folder(host: Host, parent: Path = PARENT, prefix: str = "osvc-ha-") -> Iterator[Path]:
-    """A new folder, which is removed afterwards."""
+    """Yield a new folder, which is removed afterwards."""
     made = Path(tempfile.mkdtemp(prefix=prefix, dir=parent))
     try:
         yield made

@@ -23,7 +23,10 @@ SIZES = "SELECT count(*) || ' databases, ' || pg_size_pretty(sum(pg_database_siz
 
 
 class Scratch(NamedTuple):
-    """data: where the backup is restored. The socket and the settings are beside it. programs, user, role: as the keywords."""
+    """Runs a PostgreSQL for one verification.
+
+    data: where the backup is restored. The socket and the settings are beside it. programs, user, role: as the keywords.
+    """
 
     data: Path
     programs: str

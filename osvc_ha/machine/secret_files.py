@@ -28,7 +28,10 @@ def one_line(text: str) -> str:
 
 
 def login_in(text: str) -> Tuple[str, str]:
-    """User and password in a file with the line `user:password`. Without a colon the password is "". ConfigError as ``one_line``."""
+    """Return the user and password in a file with the line `user:password`.
+
+    Without a colon the password is "". ConfigError as ``one_line``.
+    """
     user, _, password = one_line(text).partition(":")
     note(password)
     return user, password

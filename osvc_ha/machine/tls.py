@@ -39,7 +39,10 @@ def client_context(ca: str, certificate: str = "", key: str = "") -> ssl.SSLCont
 
 
 def as_servers_verify(context: ssl.SSLContext) -> ssl.SSLContext:
-    """From 3.13 on, Python refuses certificates without some extensions, such as a CA without keyUsage. The servers accept them."""
+    """Relax a context to the servers' rules.
+
+    From 3.13 on, Python refuses certificates without some extensions, such as a CA without keyUsage. The servers accept them.
+    """
     import ssl
 
     context.verify_flags &= ~ssl.VERIFY_X509_STRICT
@@ -60,7 +63,7 @@ def utf16_trouble(keyword: str, file: str) -> str:
 
 @contextmanager
 def readable(file: str) -> Iterator[str]:
-    """A path at which OpenSSL can read this PEM file, also in a child process of our account."""
+    """Yield a path at which OpenSSL can read this PEM file, also in a child process of our account."""
     if not is_utf16(file):
         yield file
         return
@@ -70,7 +73,7 @@ def readable(file: str) -> Iterator[str]:
 
 @contextmanager
 def in_memory(text: str) -> Iterator[str]:
-    """The path of a file with this text, which is on no disk. Some builds of Python, such as conda-forge's, lack memfd_create."""
+    """Yield the path of a file with this text, which is on no disk. Some builds of Python, such as conda-forge's, lack memfd_create."""
     if hasattr(os, "memfd_create"):
         handle = os.memfd_create("pem")
     else:

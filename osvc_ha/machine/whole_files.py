@@ -25,7 +25,7 @@ PIECE = 65536
 
 
 def read_text(path: Path, lossy: bool) -> str:
-    """OSError and UnicodeDecodeError as Python raises them; ObserveError past the limit. lossy: as ``decoded``."""
+    """Read a whole file. OSError and UnicodeDecodeError as Python raises them; ObserveError past the limit. lossy: as ``decoded``."""
     raw = bytearray()
     with open(path, "rb", buffering=0) as source:
         while piece := source.read(PIECE):

@@ -25,8 +25,9 @@ OM_SECONDS = 660.0
 
 @dataclass(frozen=True)
 class Target:
-    """system, config: of its database; None for another service. read: the cluster now. recorded: that is a snapshot.
+    """Holds the service that a command works on.
 
+    system, config: of its database; None for another service. read: the cluster now. recorded: that is a snapshot.
     command: (node, words) -> the command line that runs osvc-ha with these words there. resource: a system's name, and maybe a service ->
     that of this node.
     """

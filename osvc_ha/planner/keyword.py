@@ -43,13 +43,13 @@ def keywords_of(config: Any) -> Tuple[Keyword, ...]:
 
 
 def declared(config: Any) -> Tuple[Tuple[str, Keyword], ...]:
-    """(field, keyword) of a Config."""
+    """Return (field, keyword) of a Config."""
     found = ((field.name, field.metadata["keyword"]) for field in fields(config) if "keyword" in field.metadata)
     return tuple((name, replace(keyword, name=keyword.name or name)) for name, keyword in found)
 
 
 def value(text: str, read: Callable[[str], ValueT], default: str = "", empty: Any = "", type: str = "text", **more: Any) -> ValueT:
-    """Anything. read: what is written -> the value; Unfit ends the sentence ``<keyword>=<value> ...``.
+    """Declare a keyword of any type. read: what is written -> the value; Unfit ends the sentence ``<keyword>=<value> ...``.
 
     default: as it is written. empty: the value when nothing is written and there is no default. more: further fields of Keyword.
     """
@@ -62,7 +62,7 @@ def value(text: str, read: Callable[[str], ValueT], default: str = "", empty: An
 
 
 def dependent(text: str, read: Callable[[str, Mapping[str, Any]], ValueT], empty: Any = "", type: str = "text", **more: Any) -> ValueT:
-    """Return what is read in the light of the keywords before it, which ``read`` gets by their fields."""
+    """Declare a keyword for what is read in the light of the keywords before it, which ``read`` gets by their fields."""
     about = Keyword(more.pop("name", ""), text, type=type, read=read, **more)
     made: Any = field(default=empty, metadata={"keyword": about})
     found: ValueT = made
@@ -70,7 +70,7 @@ def dependent(text: str, read: Callable[[str, Mapping[str, Any]], ValueT], empty
 
 
 def text(text: str, shape: re.Pattern[str], right: str, default: str = "", **more: Any) -> str:
-    """Return a text of that shape. right: what it should be, for the refusal."""
+    """Declare a keyword for a text of that shape. right: what it should be, for the refusal."""
     return value(text, shaped(shape, right), default, **more)
 
 
@@ -86,18 +86,18 @@ def shaped(shape: re.Pattern[str], right: str) -> Callable[[str], str]:
 
 
 def number(text: str, default: int, least: int, most: int, **more: Any) -> int:
-    """Return a whole number within these."""
+    """Declare a keyword for a whole number within these."""
     return value(text, lambda written: whole(written, least, most), str(default), type="number", least=least, most=most, **more)
 
 
 def seconds(text: str, default: int, least: int, most: int, **more: Any) -> float:
-    """Return a time."""
+    """Declare a keyword for a time."""
     read = lambda written: float(whole(written, least, most))  # noqa: E731
     return value(text, read, str(default), type="number", least=least, most=most, unit="s", **more)
 
 
 def number_or_auto(text: str, least: int, most: int, **more: Any) -> Optional[int]:
-    """Return a whole number within these, or ``auto``, the default, which is None."""
+    """Declare a keyword for a whole number within these, or ``auto``, the default, which is None."""
 
     def read(written: str) -> Optional[int]:
         return None if written == AUTO else whole(written, least, most)
@@ -106,12 +106,12 @@ def number_or_auto(text: str, least: int, most: int, **more: Any) -> Optional[in
 
 
 def flag(text: str, default: bool = False, **more: Any) -> bool:
-    """true or false, as people write them."""
+    """Declare a keyword for true or false, as people write them."""
     return value(text, truth, str(default).lower(), type="flag", **more)
 
 
 def choice(text: str, *choices: str, **more: Any) -> str:
-    """One of these words. The first is the default."""
+    """Declare a keyword for one of these words. The first is the default."""
 
     def read(written: str) -> str:
         if written not in choices:
@@ -122,54 +122,54 @@ def choice(text: str, *choices: str, **more: Any) -> str:
 
 
 def file(text: str, default: str = "", **more: Any) -> str:
-    """Return a path."""
+    """Declare a keyword for a path."""
     return value(text, shaped(FILE, A_FILE), default, type="file", **more)
 
 
 def folder(text: str, default: str = "", **more: Any) -> str:
-    """Return a path, which loses a slash at its end."""
+    """Declare a keyword for a path, which loses a slash at its end."""
     read = shaped(FILE, A_FILE)
     return value(text, lambda written: read(written).rstrip("/"), default, type="file", **more)
 
 
 def folder_or_auto(text: str, default: str) -> str:
-    """The same, or the word ``auto``."""
+    """Declare a keyword for a folder, or the word ``auto``."""
     read = shaped(FILE, f"auto or {A_FILE}")
     return value(text, lambda written: written if written == AUTO else read(written).rstrip("/"), default, type="file")
 
 
 def files(text: str, **more: Any) -> Tuple[str, ...]:
-    """Paths, separated by spaces."""
+    """Declare a keyword for paths, separated by spaces."""
     return many(text, shaped(FILE, A_FILE), **more)
 
 
 def many(text: str, read: Callable[[str], ValueT], default: str = "", by: Optional[str] = None, **more: Any) -> Tuple[ValueT, ...]:
-    """Several of what ``read`` takes. by: what separates them; None for spaces."""
+    """Declare a keyword for several of what ``read`` takes. by: what separates them; None for spaces."""
     return value(text, lambda written: tuple(read(word) for word in written.split(by)), default, (), type="list" if by else "words", **more)
 
 
 def program(text: str, default: str) -> str:
-    """Return a program by name or path."""
+    """Declare a keyword for a program by name or path."""
     return value(text, shaped(PROGRAM, "a program name or path"), default, type="program")
 
 
 def command(text: str) -> Tuple[str, ...]:
-    """Return a command with its arguments, quoted as in a shell."""
+    """Declare a keyword for a command with its arguments, quoted as in a shell."""
     return value(text, lambda written: tuple(shlex.split(written)), empty=(), type="command")
 
 
 def user(text: str, **more: Any) -> str:
-    """Return whom to log in as; empty for nobody."""
+    """Declare a keyword for whom to log in as; empty for nobody."""
     return value(text, shaped(USER, "a user name"), type="user", **more)
 
 
 def account(text: str, default: str = "", **more: Any) -> str:
-    """Return an account of the operating system."""
+    """Declare a keyword for an account of the operating system."""
     return value(text, shaped(ACCOUNT, "the name of an account"), default, type="user", **more)
 
 
 def service(text: str, default: str = "", required: bool = True) -> str:
-    """Return the path of the service that a resource is in, which the agents give. default: in words."""
+    """Declare a keyword for the path of the service that a resource is in, which the agents give. default: in words."""
     read = shaped(SERVICE, "a service path, such as prod/svc/db")
     return value(text, read, default, type="service", required=required, derived=bool(default))
 

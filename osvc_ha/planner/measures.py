@@ -58,14 +58,14 @@ class Group(NamedTuple):
     takes_writes: bool = True
 
     def measures(self, local: str) -> Measures:
-        """As the follower on that node exports it. A lag that is unknown is left out."""
+        """Return the metrics as the follower on that node exports it. A lag that is unknown is left out."""
         found = {"leader": self.leader == local, "has_leader": bool(self.leader), "quorum": self.quorum, "members_expected": self.expected}
         numbers = {**found, f"lag_{self.unit}": self.lags.get(local), "members_healthy": self.healthy}
         return tuple(Measure(name, max(0, value)) for name, value in numbers.items() if value is not None)
 
 
 def spoken(seconds: float) -> str:
-    """``40 s``, ``12 min``, ``3 h``, ``9 days``."""
+    """Return ``40 s``, ``12 min``, ``3 h``, ``9 days``."""
     for unit, length in UNITS.items():
         if seconds >= 2 * length:
             return f"{seconds // length:.0f} {unit}"

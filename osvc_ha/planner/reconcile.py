@@ -20,7 +20,7 @@ AGAIN_SECONDS, LONGEST_REST = 0.25, 1.0
 
 @dataclass(frozen=True)
 class Outcome:
-    """steps: what was done, or would be, in order. notes: warnings for the operator.
+    """Holds the result of a verb. steps: what was done, or would be, in order. notes: warnings for the operator.
 
     actual: the state at the last look, for ``judge``; None when there was no look.
     """
@@ -44,7 +44,7 @@ class Health:
         return {"status": self.status.value, "messages": list(self.lines), "facts": [list(fact) for fact in self.facts]}
 
     def through(self, change: Callable[[str], str]) -> Health:
-        """The same status, with each line and each fact's value changed."""
+        """Return the same status, with each line and each fact's value changed."""
         return Health(self.status, tuple(map(change, self.lines)), tuple((name, change(value)) for name, value in self.facts))
 
 

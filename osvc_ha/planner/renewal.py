@@ -9,7 +9,10 @@ from .types import Follows, Plan, Step
 
 
 class Renewal(NamedTuple):
-    """server: its name in messages. unfit: why it must not take the file, as the end of a sentence; "" when it may."""
+    """Describes a certificate that a server has to load again.
+
+    server: its name in messages. unfit: why it must not take the file, as the end of a sentence; "" when it may.
+    """
 
     server: str
     file: str

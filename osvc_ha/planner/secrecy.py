@@ -56,7 +56,7 @@ def private_keys(text: str) -> Iterator[str]:
 
 
 def in_document(document: object, path: str = "") -> Iterator[Tuple[str, str]]:
-    """(dotted path, secret) for the secrets in parsed JSON or YAML."""
+    """Yield (dotted path, secret) for the secrets in parsed JSON or YAML."""
     if isinstance(document, dict):
         for key, value in document.items():
             yield from in_document(value, f"{path}.{key}" if path else str(key))

@@ -24,7 +24,10 @@ class Tried(NamedTuple):
 
 
 class Tuning(NamedTuple):
-    """Those of this node's server, by their keys in [env]. process: changes with each start. reserved: keys that may not be set."""
+    """Holds the settings of this node's server, by their keys in [env].
+
+    process: changes with each start. reserved: keys that may not be set.
+    """
 
     asked: Mapping[str, str] = {}
     tried: Mapping[str, Tried] = {}

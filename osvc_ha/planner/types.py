@@ -134,16 +134,16 @@ class Keyword:
 
 
 def no_guard(actual: object, desired: object, plan: Plan) -> None:
-    """A system whose plans are never dangerous."""
+    """Accept every plan, for a system whose plans are never dangerous."""
 
 
 def no_notes(actual: object, desired: object) -> Tuple[str, ...]:
-    """Return a system with nothing to add to its status."""
+    """Return no warning."""
     return ()
 
 
 def no_facts(actual: object, desired: object) -> Facts:
-    """Return a system whose status says it all."""
+    """Return no fact."""
     return ()
 
 

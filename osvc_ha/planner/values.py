@@ -25,7 +25,7 @@ def is_whole(text: str) -> bool:
 
 
 def truth(text: str) -> bool:
-    """true, yes, on, 1 or false, no, off, 0, in any case."""
+    """Parse true, yes, on, 1 or false, no, off, 0, in any case."""
     word = text.strip().lower()
     if word not in TRUE and word not in FALSE:
         raise Unfit("is neither true nor false")
@@ -106,7 +106,10 @@ def _spelled(text: str) -> str:
 
 
 def endpoint(text: str, port: int = 0) -> Tuple[str, int]:
-    """``host:port``, an IPv6 address in brackets when a port follows. port: the one that is meant when none is written; 0: it has to be."""
+    """Parse ``host:port``, an IPv6 address in brackets when a port follows.
+
+    port: the one that is meant when none is written; 0: it has to be.
+    """
     word = text.strip()
     if word.count(":") > 1 and not word.startswith("["):
         name, number = word, ""
@@ -123,12 +126,12 @@ def endpoint(text: str, port: int = 0) -> Tuple[str, int]:
 
 
 def joined(name: str, port: int) -> str:
-    """``host:port`` as servers and URIs want it: an IPv6 address in brackets."""
+    """Return ``host:port`` as servers and URIs want it: an IPv6 address in brackets."""
     return f"[{name}]:{port}" if ":" in name else f"{name}:{port}"
 
 
 def hba_range(who: str) -> str:
-    """As pg_hba.conf takes it: an address has to be a range, of one."""
+    """Spell an address as pg_hba.conf takes it: an address has to be a range, of one."""
     return f"{address(who)}/{128 if ':' in address(who) else 32}" if is_address(who) else who
 
 

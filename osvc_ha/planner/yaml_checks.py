@@ -17,7 +17,10 @@ MERGE = "tag:yaml.org,2002:merge"
 
 
 def refuse_unfit(text: str, compose: Callable[[str], Any]) -> None:
-    """Unfit names the line and the key, and never a value. compose: text -> PyYAML's tree of nodes; its errors are passed on."""
+    """Refuse YAML that would be misread.
+
+    Unfit names the line and the key, and never a value. compose: text -> PyYAML's tree of nodes; its errors are passed on.
+    """
     if len(text) > LONGEST:
         raise Unfit(f"has more than {LONGEST} characters; check that it is the right file")
     root = compose(text)

@@ -19,7 +19,10 @@ NAMELESS = ("driver_info",) if "driver_info" in inspect.signature(redis.Redis).p
 
 
 class Failure(ApplyError):
-    """cause: the error of redis-py, or of the socket. sent: the server has not answered, and may have done the command."""
+    """Reports a failed call to Redis.
+
+    cause: the error of redis-py, or of the socket. sent: the server has not answered, and may have done the command.
+    """
 
     def __init__(self, peer: Peer, error: redis.RedisError, sent: bool = False) -> None:
         super().__init__(f"{peer}: {error}")

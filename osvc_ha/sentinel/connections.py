@@ -106,7 +106,7 @@ class Link:
             self.advance()
 
     def due(self, give_up: float) -> float:
-        """When this exchange is given up, if a near one is at ``give_up``."""
+        """Return when this exchange is given up, if a near one is at ``give_up``."""
         return distance.allow(give_up, self._trips, self.peer.host)
 
     def _connect(self) -> None:

@@ -25,7 +25,7 @@ Address = Tuple[int, Tuple[object, ...]]
 
 
 def context(tls: Tls) -> ssl.SSLContext:
-    """(ca, cert, key) files -> a client context. ObserveError names the files that cannot be read.
+    """Convert (ca, cert, key) files -> a client context. ObserveError names the files that cannot be read.
 
     Without a CA no server's certificate is verified, and without a certificate none is shown, as in HAProxy's checks.
     """
@@ -75,7 +75,7 @@ def waits_to(error: OSError, tls: Optional[Tls]) -> str:
 
 
 def resolve(host: str, port: int) -> Address:
-    """(family, socket address). Names are looked up in a thread, because getaddrinfo has no time-out."""
+    """Return (family, socket address). Names are looked up in a thread, because getaddrinfo has no time-out."""
     try:
         return (socket.AF_INET6 if ip_address(host).version == 6 else socket.AF_INET), (host, port)
     except ValueError:

@@ -48,7 +48,7 @@ def read_answers(links: Links, group: Group, seconds: float) -> Mapping[Peer, An
 
 
 def group_of(found: RedisGroup, credentials: Path, host: Host) -> Group:
-    """With the logins from the files that the labels name in ``credentials``. ObserveError when one cannot be read."""
+    """Return a group with the logins from the files that the labels name in ``credentials``. ObserveError when one cannot be read."""
     user, secret = login(found.auth, credentials, host)
     sentinel_user, sentinel_secret = login(f"{found.auth}.sentinel" if found.auth else "", credentials, host)
     # A label names one file for certificate and key, and no CA: see endpoints.context.
@@ -59,7 +59,10 @@ def group_of(found: RedisGroup, credentials: Path, host: Host) -> Group:
 
 
 def login(name: str, credentials: Path, host: Host) -> Tuple[str, str]:
-    """User and password from a file of ``credentials``. No other file is read, or a label could send any file of this node away."""
+    """Return the user and password from a file of ``credentials``.
+
+    No other file is read, or a label could send any file of this node away.
+    """
     path = credentials / name
     text = host.read(path) if name and path.parent == credentials else None
     if not (text or "").strip():

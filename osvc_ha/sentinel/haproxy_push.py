@@ -20,7 +20,7 @@ GRANTED, REVOKED = 1, 2
 
 
 def group_id(path: str, group: str) -> str:
-    """HAProxy's name for a Sentinel group, with the service, because two services may have groups of one name."""
+    """Return HAProxy's name for a Sentinel group, with the service, because two services may have groups of one name."""
     return f"{full_path(path).replace('/', ':')}:{group}"
 
 
@@ -67,7 +67,7 @@ def cut_old_workers(host: Host, master_socket: str, backend: str, server: str) -
 
 
 def cut_sessions(host: Host, master_socket: str, servers: Collection[Tuple[str, str]]) -> int:
-    """The same for several servers, each (backend, server).
+    """Do the same for several servers, each (backend, server).
 
     An old worker checks no servers any more (haproxy: stop_proxy), so these sessions would stay with a former master until
     hard-stop-after. ObserveError when the master process does not answer; a worker that ends meanwhile is no error.
@@ -90,7 +90,7 @@ def _leads_to(session: str) -> Tuple[str, str]:
 
 
 def old_workers(text: str) -> Tuple[int, ...]:
-    """Pids under ``# old workers`` in the master's ``show proc``."""
+    """Return the pids under ``# old workers`` in the master's ``show proc``."""
     _, _, rest = text.partition("# old workers\n")
     rows = (line.split() for line in rest.partition("\n#")[0].splitlines())
     return tuple(int(row[0]) for row in rows if row and row[0].isdecimal())

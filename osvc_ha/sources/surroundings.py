@@ -91,7 +91,7 @@ def load_cluster(path: Path, host: Host, local: str = "") -> Tuple[Cluster, Cont
 
 
 def load_snapshot(path: Path, host: Host, local: str = "") -> Tuple[Cluster, Containers, str]:
-    """The same, and the time at which the snapshot was taken; "" if the file has none. One read, because the file may be a pipe."""
+    """Return the same, and the time at which the snapshot was taken; "" if the file has none. One read, because the file may be a pipe."""
     from osvc_ha.cluster.snapshot import cluster_from_snapshot, containers_from_snapshot
 
     document = load_json(path, host)

@@ -14,7 +14,10 @@ PATIENT = 2
 
 
 def blackout(facts: Facts) -> Finding:
-    """An agent freezes its node when a peer is late, and the freeze spreads (docs/boot.md)."""
+    """Check that the cluster comes back after a blackout.
+
+    An agent freezes its node when a peer is late, and the freeze spreads (docs/boot.md).
+    """
     agent = facts.agent
     if agent is None:
         return unknown(facts.silence)
@@ -80,7 +83,7 @@ def pid_file(facts: Facts) -> Finding:
 
 
 def ssh(facts: Facts) -> Finding:
-    """`restart`, `drill`, `timeline`, `backup` and the rotations run osvc-ha on other nodes."""
+    """Check ssh to the other nodes. `restart`, `drill`, `timeline`, `backup` and the rotations run osvc-ha on other nodes."""
     if facts.agent is None or facts.boot is None:
         return unknown(facts.silence or "not tried")
     refused = facts.boot.ssh
@@ -98,7 +101,10 @@ def ssh(facts: Facts) -> Finding:
 
 
 def certificate(facts: Facts) -> Finding:
-    """Agent 3 names only the first node in it (daemon/listener/certs.go), and a node can join only through a node that is named."""
+    """Check the names in the cluster's certificate.
+
+    Agent 3 names only the first node in it (daemon/listener/certs.go), and a node can join only through a node that is named.
+    """
     if facts.agent is None:
         return unknown(facts.silence)
     if facts.agent.kind != "3":

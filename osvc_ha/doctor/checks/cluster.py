@@ -121,7 +121,10 @@ def ready_period(facts: Facts) -> Finding:
 
 
 def split_action(facts: Facts) -> Finding:
-    """On agent 3, `disabled` lets the minority keep running what the majority starts. 2.1 only has crash and reboot (nodedict.py)."""
+    """Check what a node without quorum does.
+
+    On agent 3, `disabled` lets the minority keep running what the majority starts. 2.1 only has crash and reboot (nodedict.py).
+    """
     agent = facts.agent
     if agent is None:
         return unknown(facts.silence)
@@ -134,7 +137,7 @@ def split_action(facts: Facts) -> Finding:
 
 
 def stonith(facts: Facts) -> Finding:
-    """Return both agents start the service even if the fencing command fails (2.1: measured; om3: orchestration_started.go)."""
+    """Check fencing. Both agents start even if the fencing command fails (2.1: measured; om3: orchestration_started.go)."""
     agent = facts.agent
     if agent is None:
         return unknown(facts.silence)

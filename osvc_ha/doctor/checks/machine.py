@@ -121,7 +121,10 @@ def agent_ports(facts: Facts) -> Finding:
 
 
 def files(facts: Facts) -> Finding:
-    """Resources inherit the limits of the agent's daemon. Redis needs 10032 files, and HAProxy lowers maxconn to what is possible."""
+    """Check the limit of open files.
+
+    Resources inherit the limits of the agent's daemon. Redis needs 10032 files, and HAProxy lowers maxconn to what is possible.
+    """
     if facts.files is None:
         return unknown("the agent's daemon is not running, or its limits cannot be read")
     unit = UNITS[facts.agent.kind if facts.agent else "3"]
@@ -149,7 +152,10 @@ def secrets(facts: Facts) -> Finding:
 
 
 def kernel(facts: Facts) -> Finding:
-    """redis-server warns of the same at its start: somaxconn below tcp-backlog, vm.overcommit_memory not 1, huge pages `always`."""
+    """Check the kernel's settings.
+
+    redis-server warns of the same at its start: somaxconn below tcp-backlog, vm.overcommit_memory not 1, huge pages `always`.
+    """
     backlog, overcommit, pages = (facts.sysctls.get(name) for name in (SOMAXCONN, OVERCOMMIT, HUGE_PAGES))
     if backlog is None and overcommit is None and pages is None:
         return unknown("/proc/sys cannot be read")

@@ -14,7 +14,7 @@ INSTALL = "osvc-ha install"
 
 
 def installed(facts: Facts) -> Finding:
-    """`osvc-ha install` links hooks, templates and drivers (docs/install.md)."""
+    """Check the installation. `osvc-ha install` links hooks, templates and drivers (docs/install.md)."""
     if facts.to_install:
         first, more = facts.to_install[0], len(facts.to_install) - 1
         return fail(first + (f", and {more} more" if more else ""), INSTALL)
@@ -60,7 +60,7 @@ def _missing(agent: AgentFacts) -> Tuple[Tuple[str, str, str, Tuple[str, ...]], 
 
 
 def _left_by_2(agent: AgentFacts) -> Finding:
-    """Return a service created for 2.1, on a node that now has agent 3: it silently runs without these resources."""
+    """Find a service created for 2.1, on a node that now has agent 3: it silently runs without these resources."""
     left = [f"{rid} of {path}" for path, rids in agent.native.items() for rid in rids]
     if left:
         said = f"agent 3 ignores {', '.join(left)}: the type is a driver for agent 2.1"
@@ -107,7 +107,7 @@ def _code(version: str) -> str:
 
 
 def hook(facts: Facts) -> Finding:
-    """Return the daemons wake the followers with it. Both agents separate events by spaces; with a comma an event never matches."""
+    """Check the hook that wakes the followers. Both agents separate events by spaces; with a comma an event never matches."""
     if facts.agent is None:
         return unknown(facts.silence)
     wanted = {"events": EVENTS[facts.agent.kind], "command": str(STABLE / "hooks" / "placement")}
@@ -119,7 +119,10 @@ def hook(facts: Facts) -> Finding:
 
 
 def watcher(facts: Facts) -> Finding:
-    """Without a follower, this node's HAProxy does not learn of placement changes. The follower records each look (docs/watch.md)."""
+    """Check that a follower runs.
+
+    Without a follower, this node's HAProxy does not learn of placement changes. The follower records each look (docs/watch.md).
+    """
     if facts.agent is not None and facts.agent.idle:
         return ok("not running, because its service is stopped here")
     dead = [watcher for watcher in facts.watchers if not watcher.alive]

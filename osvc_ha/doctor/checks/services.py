@@ -6,7 +6,10 @@ from osvc_ha.doctor.facts import Facts, Finding, fail, ok, unknown, warn
 
 
 def own_name(facts: Facts) -> Finding:
-    """Debian's installer maps a machine's name to 127.0.1.1. Agent 3 then sends its heartbeats from there (daemon/hb/hbucast/hbtx.go)."""
+    """Check the node's own name.
+
+    Debian's installer maps a machine's name to 127.0.1.1. Agent 3 then sends its heartbeats from there (daemon/hb/hbucast/hbtx.go).
+    """
     line, fix = facts.own_name
     if not line:
         return ok("resolves to an address that the other nodes can reach, or is not in /etc/hosts")
@@ -16,7 +19,10 @@ def own_name(facts: Facts) -> Finding:
 
 
 def taken(facts: Facts) -> Finding:
-    """Debian's packages start their servers after the installation and at each boot. The service's own server then cannot start."""
+    """Check that no systemd unit has our ports.
+
+    Debian's packages start their servers after the installation and at each boot. The service's own server then cannot start.
+    """
     wanted = [port for port in facts.taken if port.service]
     for claim in wanted or facts.taken:
         said = f"port {claim.port} of {claim.server}{f' in {claim.service}' if claim.service else ''} is used by {claim.who}"
@@ -50,7 +56,7 @@ def labels(facts: Facts) -> Finding:
 
 
 def env(facts: Facts) -> Finding:
-    """Return both agents accept any name with --env."""
+    """Check that each value of [env] is used: both agents accept any name with --env."""
     if facts.agent is None:
         return unknown(facts.silence)
     if facts.unused:
@@ -61,7 +67,7 @@ def env(facts: Facts) -> Finding:
 
 
 def backups(facts: Facts) -> Finding:
-    """As in the status of each service. A service without backups is its owner's choice."""
+    """Judge the backups as in the status of each service. A service without backups is its owner's choice."""
     if facts.agent is None:
         return unknown(facts.silence)
     for verdict in facts.backups:
@@ -76,7 +82,10 @@ def backups(facts: Facts) -> Finding:
 
 
 def podman(facts: Facts) -> Finding:
-    """Agent 3 expects one object from `podman container inspect --format '{{json .}}'` (rescontainerocibase/executor_args.go)."""
+    """Check that the agent can read Podman's output.
+
+    Agent 3 expects one object from `podman container inspect --format '{{json .}}'` (rescontainerocibase/executor_args.go).
+    """
     if facts.agent is None:
         return unknown(facts.silence)
     if facts.agent.kind != "3" or not facts.lists:

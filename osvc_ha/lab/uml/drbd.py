@@ -76,7 +76,7 @@ class DrbdLab(Lab):
         self.start_over(self.names)
 
     def start_over(self, running: Collection[str] = ()) -> None:
-        """As after ``make``, whatever happened since: power off, the kept disks, nothing cut, no notes, boot, up.
+        """Reset the lab to be as after ``make``, whatever happened since: power off, the kept disks, nothing cut, no notes, boot, up.
 
         running: nodes that need no boot. DRBD is down there, and everything else is as after a boot.
         """
@@ -97,7 +97,7 @@ class DrbdLab(Lab):
             self.await_alive(name, *self.names)
 
     def promote(self, name: str, more: str = "", seconds: float = 90.0) -> Completed:
-        """Primary by a START of the driver, and mounted; its own words when it is refused. more: options of the driver.
+        """Make a node Primary by a START of the driver, and mounted; its own words when it is refused. more: options of the driver.
 
         Where no fence handler is, the driver refuses, and drbdadm does it.
         """
@@ -105,11 +105,11 @@ class DrbdLab(Lab):
         return self.nodes[name].run(f"{start} && mount /dev/drbd0 /srv/data", seconds)
 
     def primary(self, name: str, seconds: float = 90.0) -> Completed:
-        """Past the driver: what DRBD and the fence handler say alone."""
+        """Promote a node past the driver: what DRBD and the fence handler say alone."""
         return self.nodes[name].run("drbdadm primary r0 && mount /dev/drbd0 /srv/data", seconds)
 
     def make_drbd(self) -> None:
-        """Metadata, both sides up, a first full sync from n1, and a filesystem; n1 is Secondary in the end, as n2 is."""
+        """Make metadata, both sides up, a first full sync from n1, and a filesystem; n1 is Secondary in the end, as n2 is."""
         first, second = self.names[:2]
         for name in (first, second):
             self.nodes[name].must("drbdadm create-md --force r0 && drbdadm up r0")
@@ -119,7 +119,7 @@ class DrbdLab(Lab):
         self.nodes[first].must("mkfs.ext4 -q /dev/drbd0 && drbdadm secondary r0")
 
     def start_writer(self, name: str, first: int = 1, ready: bool = True) -> None:
-        """Rising numbers with fsync on the filesystem mounted at /srv/data. ready: return when one was acknowledged."""
+        """Write rising numbers with fsync on the filesystem mounted at /srv/data. ready: return when one was acknowledged."""
         writing.begin(self.nodes[name], FOLDER, first, self.write_pause)
         if ready:
             self.until(f"{name}: a write acknowledged", lambda: bool(self.acknowledged(name) & {first}), bool, 20.0)
@@ -138,7 +138,10 @@ class DrbdLab(Lab):
                 self.reconnect(other)
 
     def reconnect(self, name: str, seconds: float = 60.0) -> None:
-        """Until it hears its peer. DRBD may have dropped the connection on the good side too, when the two met as Primaries; it may yet."""
+        """Connect a node until it hears its peer.
+
+        DRBD may have dropped the connection on the good side too, when the two met as Primaries; it may yet.
+        """
 
         def role() -> str:
             if self.drbd(name, "cstate") == "StandAlone":

@@ -43,7 +43,7 @@ class Heart:
         self._socket.bind(("0.0.0.0", HEARTBEAT_PORT))
 
     def beat(self) -> None:
-        """One datagram to each, and what came from them until the next is due."""
+        """Send one datagram to each, and what came from them until the next is due."""
         for address in self._others.values():
             try:
                 self._socket.sendto(self._local.encode(), (address, HEARTBEAT_PORT))
@@ -61,7 +61,7 @@ class Heart:
                 self._heard[node] = time.monotonic()
 
     def cluster(self) -> Cluster:
-        """As an agent on this node would tell it."""
+        """Return the cluster as an agent on this node would tell it."""
         now = time.monotonic()
         alive = {node: node == self._local or now - at < self._seconds for node, at in self._heard.items()}
         nodes = {node: Node(node, alive[node], labels=self._labels[node]) for node in alive}
@@ -71,7 +71,7 @@ class Heart:
 
 
 def main(file: str, local: str, seconds: float, addresses: Mapping[str, str]) -> None:
-    """Until killed."""
+    """Run until killed."""
     heart = Heart(local, seconds, addresses)
     os.makedirs(os.path.dirname(file), exist_ok=True)
     while True:

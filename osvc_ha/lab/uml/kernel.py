@@ -39,14 +39,14 @@ long ptrace(int request, int pid, long what, struct iovec *data)
 
 
 def make_library(directory: Path) -> None:
-    """Once, before a kernel is started with ``environment`` of the same directory."""
+    """Build the library once, before a kernel is started with ``environment`` of the same directory."""
     done = Host().run(["tcc", "-shared", "-nostdlib", "-o", str(directory / LIBRARY), "-"], text=PTRACE)
     if done.code:
         raise ApplyError(f"tcc: {done.words}")
 
 
 def environment(directory: Path) -> dict[str, str]:
-    """For a kernel whose memory is a file in this directory."""
+    """Return the variables for a kernel whose memory is a file in this directory."""
     return {**os.environ, "TMPDIR": str(directory), "LD_PRELOAD": str(directory / LIBRARY)}
 
 

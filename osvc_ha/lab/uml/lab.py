@@ -39,7 +39,7 @@ SNAPSHOT = "/run/osvc_ha/cluster.json"
 
 
 def missing() -> tuple[str, ...]:
-    """Debian packages that a lab needs and this machine lacks."""
+    """Return the Debian packages that a lab needs and this machine lacks."""
     path = os.environ.get("PATH", os.defpath) + ":/usr/sbin:/sbin"
     absent = {package for program, package in PROGRAMS.items() if shutil.which(program, path=path) is None}
     return tuple(sorted(absent | (set() if any(MODULES.glob("*/kernel/drivers/block/drbd/drbd.ko")) else {"user-mode-linux"})))
@@ -147,7 +147,7 @@ class Lab:
         return guest.files(self.names, self._handlers, self._fencing)
 
     def more(self, name: str) -> list[str]:
-        """More words for a node's kernel."""
+        """Return more words for a node's kernel."""
         return []
 
     def _argv(self, name: str, address: str, tree: Path) -> list[str]:
@@ -185,13 +185,13 @@ class Lab:
             list(pool.map(self.start_daemons, names))
 
     def start_daemons(self, name: str) -> None:
-        """Heartbeat and remote shell; returns when the heartbeat has written its first snapshot."""
+        """Start the heartbeat and remote shell; returns when the heartbeat has written its first snapshot."""
         node = self.nodes[name]
         self.start_heart(name)
         node.must(f"{guest.python('lab.uml.remote', 'setsid')} >/run/remote.log 2>&1 & echo $! >/run/remote.pid")
 
     def start_heart(self, name: str) -> None:
-        """The cluster's stand-in on one node."""
+        """Start the cluster's stand-in on one node."""
         known = " ".join(f"{node}={address}" for node, address in guest.addresses(self.names).items())
         argv = f"{guest.python('lab.uml.heartbeat', 'setsid')} {SNAPSHOT} {name} {self._beat_seconds:g} {known}"
         start = f"{argv} >/run/heart.log 2>&1 & echo $! >/run/heart.pid"
@@ -227,7 +227,7 @@ class Lab:
         self._tell_hub()
 
     def heal(self, *cables: str) -> None:
-        """Mend these, or all."""
+        """Repair these links, or all."""
         self._cut = self._cut - set(cables) if cables else set()
         self._tell_hub()
 

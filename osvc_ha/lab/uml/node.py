@@ -141,7 +141,10 @@ class Node:
         self._forget()
 
     def freeze(self) -> None:
-        """It stops, and does not know it; ``thaw`` lets it go on. The kernel's own process alone: it panics if its children are woken."""
+        """Freeze the node.
+
+        It stops, and does not know it; ``thaw`` lets it go on. The kernel's own process alone: it panics if its children are woken.
+        """
         self._signal(signal.SIGSTOP)
 
     def thaw(self) -> None:
@@ -156,7 +159,7 @@ class Node:
         self.kill()
 
     def reboot(self, seconds: float = BOOT_SECONDS) -> None:
-        """At once, with nothing written back: what a reset button does. Returns when it takes commands again."""
+        """Reboot the node at once, with nothing written back: what a reset button does. Returns when it takes commands again."""
         self.kill()
         self.boot()
         self.await_ready(seconds)

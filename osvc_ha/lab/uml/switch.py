@@ -47,7 +47,7 @@ class Cables:
 
 
 def tcp_ports(frame: bytes) -> Tuple[int, ...]:
-    """Source and destination of a frame with TCP in IPv4; nothing for any other."""
+    """Return the source and destination of a frame with TCP in IPv4; nothing for any other."""
     if frame[12:14] != IPV4 or len(frame) < 34 or frame[23] != TCP:
         return ()
     start = 14 + (frame[14] & 15) * 4
@@ -69,7 +69,7 @@ class Hub:
         self._wake.register(0, selectors.EVENT_READ, ("words", ""))
 
     def run(self) -> None:
-        """Until standard input ends."""
+        """Run until standard input ends."""
         self._answer(READY)
         while True:
             for key, _ in self._wake.select():

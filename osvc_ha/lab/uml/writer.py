@@ -14,7 +14,7 @@ import time
 
 
 def main(file: str, acknowledged: str, number: int, pause: float) -> None:
-    """Until it is killed, or a write fails. pause: seconds between two writes."""
+    """Run until it is killed, or a write fails. pause: seconds between two writes."""
     sink = os.open(file, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o644)
     while True:
         os.write(sink, f"{number}\n".encode())

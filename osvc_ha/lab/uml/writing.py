@@ -9,7 +9,7 @@ END = "kill -9 $(cat /run/writer.pid)"
 
 
 def begin(node: Node, folder: str, first: int, pause: float = 0.0) -> None:
-    """Rising numbers with fsync, in a file of this folder of the node. pause: seconds between two writes."""
+    """Write rising numbers with fsync, in a file of this folder of the node. pause: seconds between two writes."""
     argv = f"{python('lab.uml.writer', 'setsid')} {folder}/numbers /ctl/acknowledged {first} {pause:g}"
     node.must(f"{argv} >/ctl/writer.log 2>&1 & echo $! >/run/writer.pid")
 

@@ -97,7 +97,7 @@ def _writes(config: Sections, domain: str) -> bool:
 
 
 def zone_text(zone: str, records: Iterable[Record], whole: bool = False) -> str:
-    """Records in RFC 1035's master format. Load balancers and proxies do not exist there, and become comments."""
+    """Return the records in RFC 1035's master format. Load balancers and proxies do not exist there, and become comments."""
     lines = [f"$ORIGIN {zone}."]
     if whole:
         lines += [f"@ 300 IN SOA ns.{zone}. hostmaster.{zone}. 1 3600 600 604800 60", f"@ 300 IN NS ns.{zone}.", "ns 300 IN A 192.0.2.1"]

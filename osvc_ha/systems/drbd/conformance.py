@@ -45,11 +45,11 @@ class Role:
         return ("Primary",) if line and line.group(1) == "Primary" else ()
 
     def lasting(self, home: Path) -> Tuple[str, ...]:
-        """The same."""
+        """Return all parts, because each one has to last."""
         return self.parts(home)
 
     def describe(self, part: str) -> str:
-        """For a report."""
+        """Describe the resource for a report."""
         return f"{RES} is {part}"
 
     def end(self, home: Path) -> None:
@@ -58,7 +58,7 @@ class Role:
             must(_drbdadm(home), "secondary", RES)
 
     def hang(self, home: Path, beside: Path) -> ContextManager[None]:
-        """Not possible."""
+        """Say that DRBD cannot be made to hang."""
         raise Failed("something that can hang", NO_PROGRAM)
 
 

@@ -14,7 +14,7 @@ from .state import Actual, Desired
 
 
 def verify(config: Config, file: Path, folder: Path, host: Host) -> str:
-    """The restore compares the file's checksum, and the hash reads every revision."""
+    """Verify a snapshot. The restore compares the file's checksum, and the hash reads every revision."""
     with copies.opened(config, file, host, folder) as copy:
         copy.ask("endpoint", "hashkv")
         return f"{len(copy.names())} keys"

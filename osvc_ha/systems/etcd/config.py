@@ -43,7 +43,7 @@ class Config:
     ready_timeout: float = keyword.seconds("Seconds that each step of a start may take.", 60, 1, 3600)
 
     def file(self, name: str) -> Path:
-        """One of the files named above."""
+        """Return one of the files named above."""
         return Path(self.directory, name)
 
     def member(self, node: str) -> str:
@@ -51,7 +51,7 @@ class Config:
         return f"{short_name(self.path)}@{node}"
 
     def url(self, address: str, port: int) -> str:
-        """Of a member."""
+        """Return the URL of a member."""
         return f"http{'s' if self.tls_files else ''}://{joined(address, port)}"
 
     @property

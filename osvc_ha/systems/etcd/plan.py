@@ -36,7 +36,7 @@ FRESH_SECONDS = 600.0
 
 
 def step(do: str, on: str, why: str, desired: Desired, patience: float = 0.0, **args: str) -> Step:
-    """Any step. None gives a role, so an event may cause each."""
+    """Make a step. None gives a role, so an event may cause each."""
     return Step(do, on, why, tuple(args.items()), needs=Follows.MEMBERSHIP, context=desired, patience=patience)
 
 
@@ -270,7 +270,7 @@ def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
 
 
 def facts(actual: Actual, desired: Desired) -> Facts:
-    """Members, leader, size and alarms."""
+    """Return the members, leader, size and alarms."""
     here = actual.answers.get(desired.local)
     if here is None or not actual.pid:
         return ()

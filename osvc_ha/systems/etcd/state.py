@@ -42,12 +42,12 @@ class Answer(NamedTuple):
 
 
 def parse_member(reported: Mapping[str, Any]) -> Member:
-    """From the member list."""
+    """Read a member from the member list."""
     return Member(reported["ID"], reported.get("name", ""), "".join(reported.get("peerURLs", ())[:1]), reported.get("isLearner", False))
 
 
 def parse_answer(reported: Mapping[str, Any]) -> Answer:
-    """From a member's status."""
+    """Read an answer from a member's status."""
     head, alarms = reported.get("header", {}), (line.partition("alarm:")[2].strip() for line in reported.get("errors", ()))
     size, used = int(reported.get("dbSize", 0)), int(reported.get("dbSizeInUse", 0))
     who = head.get("cluster_id", ""), head.get("member_id", ""), reported.get("leader", "")
@@ -132,7 +132,7 @@ class Desired:
 
 
 def options(desired: Desired) -> Tuple[str, ...]:
-    """etcd's options, without those that count only at a member's first start."""
+    """Return etcd's options, without those that count only at a member's first start."""
     config = desired.config
     found = {
         "name": config.member(desired.local),

@@ -141,7 +141,10 @@ class Config:
     slack: int = 0
 
     def at_distance(self, round_trip: int) -> Config:
-        """With time for this round trip, and for one lost packet. A keyword that differs from its default stays as it is."""
+        """Return the Config with time for this round trip, and for one lost packet.
+
+        A keyword that differs from its default stays as it is.
+        """
         usual = Config()
         longer = {name: getattr(self, name) + 3 * round_trip for name in LONGER if getattr(self, name) == getattr(usual, name)}
         return replace(self, round_trip=round_trip, slack=round_trip if self.check_interval == usual.check_interval else 0, **longer)

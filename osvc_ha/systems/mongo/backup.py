@@ -19,7 +19,7 @@ OWN = ("admin", "config", "local")
 
 
 def verify(config: Config, file: Path, folder: Path, host: Host) -> str:
-    """Restored as `mongo restore` does it. Then each collection is compared with its indexes."""
+    """Verify a backup by restoring it as `osvc-ha restore` does. Then each collection is compared with its indexes."""
     backups.refuse_unfit(file)
     peer = Peer(str(folder / "mongod.sock"), 0)
 

@@ -11,7 +11,10 @@ from osvc_ha.machine.hang_up import can_hang_up
 
 
 def examine(resources: Iterable[Mapping[str, str]], agent: str, host: Host) -> Optional[Finding]:
-    """Tried on a connection of the doctor's own, because `ss` ends well also where the kernel refuses."""
+    """Check that this node can end connections.
+
+    Tried on a connection of the doctor's own, because `ss` ends well also where the kernel refuses.
+    """
     if can_hang_up(host):
         return ok("connections to a lost node can be ended")
     return warn(

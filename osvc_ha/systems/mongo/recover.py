@@ -30,7 +30,7 @@ def refusal(config: Config, cluster: Cluster, host: Host) -> str:
 
 
 def holding(config: Config, cluster: Cluster, host: Host) -> Holding:
-    """force-reconfig compares the survivors' oplogs itself, so the rank decides nothing."""
+    """Describe this node's data. force-reconfig compares the survivors' oplogs itself, so the rank decides nothing."""
     view = observe(config, cluster, host).views[cluster.local]
     if not view.optime:
         return in_files(Path(config.directory), lambda name: name.endswith(".wt"), host)

@@ -98,7 +98,7 @@ class Config:
     remove_data: bool = keyword.flag("true: unprovisioning removes the data directory. false: it stays.")
 
     def file(self, name: str) -> Path:
-        """One of the files named above."""
+        """Return one of the files named above."""
         return Path(self.directory, name)
 
     def patronictl(self, words: str) -> str:

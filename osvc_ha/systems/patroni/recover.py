@@ -14,7 +14,7 @@ from .config import Config
 
 
 def refusal(config: Config, cluster: Cluster, host: Host) -> str:
-    """While etcd knows the cluster, Patroni decides who leads."""
+    """Say why a recovery is refused. While etcd knows the cluster, Patroni decides who leads."""
     actual = observe(config, cluster, host)
     if actual.stored.leader:
         return f"{actual.stored.leader} leads"

@@ -43,7 +43,7 @@ class Config:
     ready_timeout: float = keyword.seconds("Seconds that it may take to answer after its start.", 30, 1, 500)
 
     def file(self, name: str) -> Path:
-        """One of the files named above."""
+        """Return one of the files named above."""
         return Path(self.directory, name)
 
 

@@ -15,7 +15,7 @@ from .state import MARK, PREPARED, PREPARES, Actual, Desired, files, pooling
 
 
 def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
-    """It listens at this node's address."""
+    """Return the desired state: PgBouncer listens at this node's address."""
     return Desired(verb, config, address_of(cluster.node(cluster.local), cluster.resolved) if cluster.objects else "")
 
 
@@ -51,7 +51,7 @@ def guard(actual: Actual, desired: Desired, plan: Plan) -> None:
 
 
 def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
-    """A database that is down is its own service's trouble, so here it is a warning only."""
+    """Return the warnings. A database that is down is its own service's trouble, so here it is a warning only."""
     behind = actual.no_server and f"PostgreSQL does not answer at server_port={desired.config.server_port}: {actual.no_server}"
     found = (actual.unfit, behind, _unprepared(actual, desired.config), *_not_in_force(actual, desired.config))
     return tuple(filter(None, found)) if actual.pid else ()

@@ -22,8 +22,9 @@ PREPARES, PREPARED = (1, 21), "max_prepared_statements"
 
 @dataclass(frozen=True)
 class Actual:
-    """unfit: what is wrong with the password's file. silent, no_server: why its console, or the listener, does not answer.
+    """Describes PgBouncer as it is.
 
+    unfit: what is wrong with the password's file. silent, no_server: why its console, or the listener, does not answer.
     version: of the process, else of the program; empty when it is unknown. in_force: the settings that its console shows.
     """
 
@@ -39,7 +40,7 @@ class Actual:
 
 @dataclass(frozen=True)
 class Desired:
-    """address: this node's; "" while no agent answers."""
+    """Describes PgBouncer as it should be. address: this node's; "" while no agent answers."""
 
     verb: Verb
     config: Config

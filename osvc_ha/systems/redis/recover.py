@@ -15,7 +15,7 @@ from .state import Health
 
 
 def refusal(config: Config, cluster: Cluster, host: Host) -> str:
-    """A server on a node whose agent alone is down may still be the master of a majority."""
+    """Say why a recovery is refused. A server on a node whose agent alone is down may still be the master of a majority."""
     actual = observe(config, cluster, host)
     for node in set(actual.servers) - set(cluster.alive()):
         if {actual.servers[node].health, actual.sentinels[node].health} - {Health.ABSENT, Health.SILENT}:

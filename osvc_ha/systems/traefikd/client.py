@@ -74,7 +74,7 @@ def environment(config: Config, host: Host) -> Given:
 
 
 def variables_in(text: str) -> Dict[str, str]:
-    """NAME=VALUE lines, with or without quotes, `export` and comments. Unfit names the number of any other line."""
+    """Parse NAME=VALUE lines, with or without quotes, `export` and comments. Unfit names the number of any other line."""
     found = {}
     for number, line in enumerate(map(str.strip, text.splitlines()), 1):
         if line and not line.startswith("#"):

@@ -76,7 +76,7 @@ class Config:
     ready_timeout: float = keyword.seconds("Seconds that Traefik may take to answer after its start.", 30, 1, 3600)
 
     def file(self, name: str) -> Path:
-        """One of the files in ``state``."""
+        """Return one of the files in ``state``."""
         return Path(self.directory, name)
 
 

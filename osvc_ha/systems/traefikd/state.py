@@ -53,7 +53,7 @@ class Actual:
 
 @dataclass(frozen=True)
 class Desired:
-    """settings: the text of the static configuration. rank: this node's place among all, by name."""
+    """Describes Traefik as it should be. settings: the text of the static configuration. rank: this node's place among all, by name."""
 
     verb: Verb
     config: Config
@@ -67,7 +67,7 @@ def is_ours(text: str) -> bool:
 
 
 def settings_text(config: Config, local: str, addresses: Sequence[str]) -> str:
-    """Traefik's static configuration on one node. addresses: those of all nodes."""
+    """Return Traefik's static configuration on one node. addresses: those of all nodes."""
     names = (config.domain, f"{local.partition('.')[0]}.{config.domain}")
     flat: Dict[str, Any] = {
         "global.checkNewVersion": False,

@@ -83,7 +83,7 @@ REJECT = 0x0200
 
 
 def local_addresses(host: Host) -> Tuple[str, ...]:
-    """IPv4 first, in the kernel's order. Empty without a default route, or without psutil."""
+    """List this node's addresses, IPv4 first, in the kernel's order. Empty without a default route, or without psutil."""
     try:
         import psutil
     except ImportError:
@@ -105,7 +105,7 @@ def local_addresses(host: Host) -> Tuple[str, ...]:
 
 
 def default_interfaces(routes_4: str, routes_6: str) -> Tuple[str, ...]:
-    """Interfaces with a default route in the tables of /proc/net, the lowest metric first."""
+    """Return the interfaces with a default route in the tables of /proc/net, the lowest metric first."""
     found = []
     for words in (line.split() for line in routes_4.splitlines()[1:]):
         if len(words) > 7 and words[1] == words[7] == "00000000":
@@ -183,7 +183,7 @@ def apply(config: Config, step: Step, host: Host) -> None:
 
 
 def apply_all(config: Config, plan: Plan, host: Host) -> None:
-    """The steps on this node's files one by one, and all changes of the zone in one call of the provider.
+    """Do the steps on this node's files one by one, and all changes of the zone in one call of the provider.
 
     ApplyError contains the provider's message. Changes are skipped when another process of this node has written since they were
     planned: the next look plans again.

@@ -67,7 +67,7 @@ class Refusal(HaError):
 
     @classmethod
     def of(cls, what: str, status: int, reported: object, ray: str) -> Refusal:
-        """From an answer's body. A proxy on the way may have replaced Cloudflare's JSON."""
+        """Read the error from an answer's body. A proxy on the way may have replaced Cloudflare's JSON."""
         codes, words = _errors(reported)
         said = "; ".join(words) or "no reason given"
         request = f", request {ray}" if ray else ""
@@ -111,7 +111,7 @@ def _errors(reported: object) -> tuple[tuple[int, ...], list[str]]:
 
 
 def explained(refusal: Refusal, right: str, where: str, verified: Callable[[], Optional[str]]) -> Refusal:
-    """The same error with advice. verified: asks Cloudflare about the token, which costs one call."""
+    """Return the same error with advice. verified: asks Cloudflare about the token, which costs one call."""
     way = _way_out(refusal, right, where, verified)
     return Refusal(f"{refusal}: {way}", refusal.status, refusal.codes, refusal.said) if way else refusal
 
@@ -156,7 +156,7 @@ class Calls:
         return self._tried(what, right, ask, (Throttled, NoAnswer))
 
     def send(self, what: str, right: str, ask: Ask) -> Any:
-        """The same for a call that writes, repeated only after 429. After NoAnswer, check whether it succeeded."""
+        """Do the same for a call that writes, repeated only after 429. After NoAnswer, check whether it succeeded."""
         return self._tried(what, right, ask, (Throttled,))
 
     def pause(self, tried: int) -> None:

@@ -53,7 +53,7 @@ class Reading:
         self._known: dict[str, Tuple[str, Any, Record]] = {}
 
     def split(self, rows: Iterable[Mapping[str, Any]]) -> Tuple[list[Record], list[Record]]:
-        """(ours, all others)."""
+        """Return (ours, all others)."""
         ours: list[Record] = []
         others: list[Record] = []
         kept: dict[str, Tuple[str, Any, Record]] = {}
@@ -110,7 +110,7 @@ def body(record: Record) -> dict[str, Any]:
 
 
 def ident_of(change: Change) -> str:
-    """Cloudflare's id of the record that a change updates or deletes."""
+    """Return Cloudflare's id of the record that a change updates or deletes."""
     return change.record.ident or (change.before.ident if change.before is not None else "")
 
 

@@ -59,7 +59,7 @@ class Zone:
         return tuple(sorted(self.rrsets.get(key, ())))
 
     def canonical(self, key: Key) -> Dict[str, int]:
-        """The same in the plan's spelling, each with its TTL."""
+        """Return the same in the plan's spelling, each with its TTL."""
         return {_canonical(key[1], value): ttl for value, ttl in self.rrsets.get(key, {}).items()}
 
     def owner(self, key: Key, cluster_id: str) -> Optional[Owner]:
@@ -94,7 +94,7 @@ class Zone:
         return reported
 
     def orphans(self, cluster_id: str) -> Tuple[Key, ...]:
-        """RRsets that somebody deleted by hand, while our mark is still there. Only known if the whole zone was read."""
+        """Return RRsets that somebody deleted by hand, while our mark is still there. Only known if the whole zone was read."""
         found = (registered(*key, self.name) for key in self.rrsets) if self.complete else ()
         return tuple(sorted(key for key in found if key and key not in self.rrsets and self.owner(key, cluster_id) is Owner.OURS))
 

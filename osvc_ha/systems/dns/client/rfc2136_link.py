@@ -183,7 +183,7 @@ class Link:
         return self._on_one(work, (Silent, Unanswered))
 
     def writing(self, work: Callable[[Wire], ResultT]) -> ResultT:
-        """The same for a write. Once something was sent to a server, no other server is tried: the write may have succeeded."""
+        """Do the same for a write. Once something was sent to a server, no other server is tried: the write may have succeeded."""
         return self._on_one(work, (Silent,))
 
     def _on_one(self, work: Callable[[Wire], ResultT], passing: Tuple[type[Exception], ...]) -> ResultT:

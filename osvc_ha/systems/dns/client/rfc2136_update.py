@@ -78,7 +78,7 @@ def edits_of(changes: Iterable[Change], zone: Zone, cluster_id: str) -> Tuple[Li
 
 
 def orphans_of(changes: Iterable[Change], zone: Zone, cluster_id: str) -> List[Edit]:
-    """Edits that delete our leftover marks, except where the record is about to be created again."""
+    """Return the edits that delete our leftover marks, except where the record is about to be created again."""
     coming = {(change.record.name, change.record.type) for change in changes}
     left = [(key, zone.mark_of(key)) for key in zone.orphans(cluster_id) if key not in coming]
     return [Edit(key, mark_key, (), (), 0, zone.values(mark_key), marked=False) for key, mark_key in left]
@@ -146,7 +146,7 @@ def by_name(edits: Iterable[Edit]) -> List[List[Edit]]:
 
 
 def messages(groups: Sequence[List[Edit]], zone: str, cluster_id: str) -> Iterator[Tuple[List[Edit], dns.update.UpdateMessage]]:
-    """As few UPDATE messages as possible. 64 KiB hold about 250 new or 350 changed records, so one is nearly always enough."""
+    """Return as few UPDATE messages as possible. 64 KiB hold about 250 new or 350 changed records, so one is nearly always enough."""
     edits: List[Edit] = []
     size = 0
     for group in groups:

@@ -74,7 +74,10 @@ OVERRIDE = "allow_mass_change=true"
 
 
 def guard_changes(actual: Actual, desired: Desired, plan: Plan, entries: Callable[[], Mapping[Key, Entry]]) -> None:
-    """UnsafePlan names what is refused and how to allow it. Steps that only change files of this node are always allowed."""
+    """Refuse dangerous changes.
+
+    UnsafePlan names what is refused and how to allow it. Steps that only change files of this node are always allowed.
+    """
     changes = [change_of(step) for step in plan if step.do in CHANGES]
     if not changes:
         return

@@ -139,7 +139,7 @@ def _outlook(actual: Actual, desired: Desired) -> Outlook:
 
 
 def keys_wanted(actual: Actual, desired: Desired) -> Tuple[Key, ...]:
-    """(name, type) of every record that this cluster may write. A server that refuses a zone transfer is asked for each of them."""
+    """Return (name, type) of every record that this cluster may write. A server that refuses a zone transfer is asked for each of them."""
     entries = outlook(replace(actual, listing=Listing(())), desired).entries
     return tuple((name, type_) for (name, of), _ in entries for type_ in (("A", "AAAA") if of == ADDRESS else (of,)))
 

@@ -24,7 +24,7 @@ PROXIED_PORTS = frozenset({80, 8080, 8880, 2052, 2082, 2086, 2095, 443, 2053, 20
 
 
 def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
-    """Names from placement, labels and keywords. A name that is not valid becomes a problem and stops no other."""
+    """Return the names from placement, labels and keywords. A name that is not valid becomes a problem and stops no other."""
     problems: List[str] = []
     config = with_ingress(config, cluster, problems)
     asked, wrong = names_asked(cluster)

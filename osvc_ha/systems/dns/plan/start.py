@@ -17,14 +17,14 @@ from osvc_ha.systems.dns.state.wanted import Desired
 
 
 def take_over(actual: Actual, desired: Desired) -> Plan:
-    """START on a node that does not write yet: create the mark file."""
+    """Plan START on a node that does not write yet: create the mark file."""
     config = desired.config
     why = f"OpenSVC placed {config.path} on {desired.local}, so this node now writes the DNS records"
     return () if actual.holds else (Step("hold", str(config.mark_file), why),)
 
 
 def hand_over(actual: Actual, desired: Desired) -> Plan:
-    """STOP: remove the mark file."""
+    """Plan STOP: remove the mark file."""
     why = "this node no longer writes DNS records; the records stay (osvc-ha dns remove deletes them)"
     return (Step("release", str(desired.config.mark_file), why),) if actual.holds else ()
 

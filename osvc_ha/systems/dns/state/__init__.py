@@ -102,7 +102,7 @@ class Listing:
 
 @dataclass(frozen=True)
 class Turn:
-    """Since when (seconds since the epoch) a node is alive or silent, or an ingress node in or out."""
+    """Records since when (seconds since the epoch) a node is alive or silent, or an ingress node in or out."""
 
     well: bool
     since: float

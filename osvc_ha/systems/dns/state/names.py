@@ -22,7 +22,7 @@ _CHARACTERS = frozenset("abcdefghijklmnopqrstuvwxyz0123456789-_")
 
 
 def absolute(name: str, domain: str) -> str:
-    """``redis`` -> ``redis.<domain>``; ``@`` -> the domain. A name that ends with a dot or with the domain is already absolute.
+    """Convert ``redis`` -> ``redis.<domain>``; ``@`` -> the domain. A name that ends with a dot or with the domain is already absolute.
 
     ConfigError for an invalid name. Its text continues a sentence that begins with the name.
     """
@@ -147,7 +147,7 @@ PORT = 53
 
 
 def parse_servers(text: str) -> Tuple[Server, ...]:
-    """``ns1.example.com, 192.0.2.1:5353, [2001:db8::1]:53, 2001:db8::1`` as (host, port) pairs. The default port is 53."""
+    """Parse ``ns1.example.com, 192.0.2.1:5353, [2001:db8::1]:53, 2001:db8::1`` as (host, port) pairs. The default port is 53."""
     found = tuple(_server(word) for word in text.replace(",", " ").split())
     if not found:
         raise Unfit("contains no server; write <host>:<port>, with an IPv6 address in brackets")

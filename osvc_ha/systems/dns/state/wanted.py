@@ -107,7 +107,7 @@ Key = Tuple[str, str]
 
 
 def key_of(record: Record) -> Key:
-    """(name, family)."""
+    """Return (name, family)."""
     return record.name, family(record.type)
 
 

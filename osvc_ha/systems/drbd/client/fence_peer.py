@@ -140,7 +140,7 @@ class Inquiry:
         return next((process.pid for process in found if minors.intersection(process.argv[2:3])), 0)
 
     def evidence(self) -> Evidence:
-        """As it is now."""
+        """Read the evidence as it is now."""
         case = self._case
         disk, trouble = self._disk(), ""
         cluster: Optional[Cluster] = None
@@ -243,7 +243,7 @@ class Inquiry:
 
 @dataclass(frozen=True)
 class State:
-    """Of the peer, as its drbdadm printed it."""
+    """Holds the state of the peer, as its drbdadm printed it."""
 
     role: str
     disks: FrozenSet[str]
@@ -251,7 +251,10 @@ class State:
 
 
 def parse_state(text: str) -> State:
-    """From the lines of DRBD; a remote shell may print others around them. Of ``LOCAL/PEER``, the first is the peer's own."""
+    """Read the state from the lines of DRBD; a remote shell may print others around them.
+
+    Of ``LOCAL/PEER``, the first is the peer's own.
+    """
     pairs = [words[0] for words in (line.strip().split("/") for line in text.splitlines()) if len(words) == 2]
     gi = "\n".join(line for line in text.splitlines() if IDENTIFIERS.match(line.strip()))
     role = next((word for word in pairs if word in ROLES), "")
@@ -272,7 +275,7 @@ def decide(case: Case, host: Host) -> Answer:
 
 
 def log(case: Case, found: Answer, evidence: Evidence, took: float, host: Host) -> None:
-    """One line. If it cannot be written, the answer stays the same."""
+    """Write one line. If it cannot be written, the answer stays the same."""
     file = case.directory / f"{case.resource}.fence.log"
     at = datetime.fromtimestamp(host.now(), timezone.utc).isoformat(timespec="milliseconds")
     line = {"at": at, "took": round(took, 3), "code": found.code, "why": found.why, **asdict(evidence), "word": evidence.word.value}

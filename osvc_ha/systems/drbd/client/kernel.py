@@ -37,7 +37,7 @@ BLOCK = Path("/sys/block")
 
 @dataclass
 class Memory:
-    """Of the last look at a resource: ``shown``, what `drbdsetup show` printed; ``shape``, its minors.
+    """Holds the result of the last look at a resource: ``shown``, what `drbdsetup show` printed; ``shape``, its minors.
 
     role_only: since then only its role was changed, so ``shown`` still holds. files: what `drbdadm dump` said, and when.
     """
@@ -58,7 +58,7 @@ MEMORIES: WeakKeyDictionary[Host, Memory] = WeakKeyDictionary()
 
 
 def memory(config: Config, host: Host) -> Memory:
-    """Empty for another resource than last time."""
+    """Return what is remembered. Empty for another resource than last time."""
     found = MEMORIES.get(host)
     if found is None or found.config != config:
         found = MEMORIES[host] = Memory(config)

@@ -134,7 +134,7 @@ def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
 
 
 def look(config: Config, local: str, host: Host, states: bool = False) -> Actual:
-    """The same for a step that waits. states: only what changes by itself."""
+    """Read the same for a step that waits. states: only what changes by itself."""
     doubts, marks = Doubts(), Marks(config, host)
     # Read before the kernel is asked, so that a mark is removed only if it is older than the kernel's answer.
     mark = doubts.ask(marks.split)
@@ -169,7 +169,10 @@ def look(config: Config, local: str, host: Host, states: bool = False) -> Actual
 
 
 def versions(proc: str, host: Host, drbdadm: str = "drbdadm") -> Versions:
-    """Of the kernel's module. proc: the text of /proc/drbd, "" where it is not loaded. ObserveError when it is unknown."""
+    """Read the versions of the kernel's module.
+
+    proc: the text of /proc/drbd, "" where it is not loaded. ObserveError when it is unknown.
+    """
     if proc:
         return Versions(parse_version(proc))
     done = ask(host, (drbdadm, "--version"))

@@ -37,7 +37,7 @@ CONFLICT = re.compile(r"conflicting use of (\w+)")
 
 
 def write_config(config: Config, step: Step, host: Host) -> None:
-    """The new .res. ApplyError, with nothing written, when drbdadm would reject it."""
+    """Write the new .res. ApplyError, with nothing written, when drbdadm would reject it."""
     # Two services may be provisioned at the same time.
     with host.lock(Path(config.runtime_dir) / "res-files.lock", SECONDS):
         why = _invalid(config, step.payload, host) or _conflict(config, step.payload, host)
@@ -48,7 +48,7 @@ def write_config(config: Config, step: Step, host: Host) -> None:
 
 
 def remove_config(config: Config, step: Step, host: Host) -> None:
-    """The .res that we wrote."""
+    """Remove the .res that we wrote."""
     host.remove(Path(config.file))
     memory(config, host).files = None
 
@@ -124,7 +124,10 @@ def drbdadm(config: Config, host: Host, *words: str, seconds: float = SECONDS) -
 
 
 def create_metadata(config: Config, step: Step, host: Host) -> None:
-    """Where there is none. Without --force: drbdmeta then refuses a disk with a file system, and asks before it overwrites metadata."""
+    """Create the metadata where there is none.
+
+    Without --force: drbdmeta then refuses a disk with a file system, and asks before it overwrites metadata.
+    """
     seen = look(config, step.context.local, host)
     others = seen.configured.copies - 1 if seen.configured is not None else 0
     # By default, drbdadm of 9 leaves room only for the peers that the file has now.
@@ -152,7 +155,10 @@ def adjust(config: Config, step: Step, host: Host) -> None:
 
 
 def connect(config: Config, step: Step, host: Host) -> None:
-    """A plain connect, which never discards. It is marked before: if the peer dies first, only the mark knows that it was StandAlone."""
+    """Make a plain connect, which never discards.
+
+    It is marked before: if the peer dies first, only the mark knows that it was StandAlone.
+    """
     marks = Marks(config, host)
     # unmet false: only diskless peers were StandAlone, and those have no data to compare.
     if step.arg("unmet") != "false" and marks.split() is None:
@@ -161,7 +167,7 @@ def connect(config: Config, step: Step, host: Host) -> None:
 
 
 def down(config: Config, step: Step, host: Host) -> None:
-    """Out of the kernel."""
+    """Take the resource out of the kernel."""
     drbdadm(config, host, "down")
 
 
@@ -198,7 +204,7 @@ def promote(config: Config, step: Step, host: Host) -> None:
 
 
 def demote(config: Config, step: Step, host: Host) -> None:
-    """`secondary` by drbdsetup, which reads no file. While the device is held open, it is tried again until demote_timeout."""
+    """Run `secondary` by drbdsetup, which reads no file. While the device is held open, it is tried again until demote_timeout."""
     minors = step.arg("minors").split()
     # 8.4 takes a minor, any of the resource; 9 takes the name.
     nine = (host.read(Path("/proc/drbd")) or "").startswith("version: 9")
@@ -246,7 +252,10 @@ def _processes(minors: Tuple[int, ...], host: Host) -> Tuple[Holder, ...]:
 
 
 def first_sync(config: Config, step: Step, host: Host) -> None:
-    """The one use of --force: only if every disk is seen to be empty right before. Secondary again at once: START decides who writes."""
+    """Begin the first sync.
+
+    The one use of --force: only if every disk is seen to be empty right before. Secondary again at once: START decides who writes.
+    """
     desired: Desired = step.context
     local = desired.local
 

@@ -105,12 +105,12 @@ def testify(eyes: Eyes, fenced: Fenced, peer: str, by: str, lineage: Lineage, no
 
 
 def written(answer: Testimony) -> str:
-    """As one line."""
+    """Return the record as one line."""
     return json.dumps(asdict(answer))
 
 
 def read(text: str) -> Optional[Testimony]:
-    """From the output of a remote shell, which may hold banners and warnings of ssh too. None without an answer."""
+    """Read the record from the output of a remote shell, which may hold banners and warnings of ssh too. None without an answer."""
     for line in reversed(text.splitlines()):
         try:
             found = json.loads(line)
@@ -149,7 +149,7 @@ def refusal(config: Config, local: str, host: Host) -> str:
 
 
 def unfence(resource: str, nodes: Tuple[str, ...], notes: Path, reach: Optional[Reach], host: Host) -> Tuple[str, ...]:
-    """Here, then (unless ``reach`` is None) on every other node. Returns a sentence for each node where it failed.
+    """Remove the fence here, then (unless ``reach`` is None) on every other node. Returns a sentence for each node where it failed.
 
     A failure does no harm: the generation of the data shows that the record is old (marks.py), and the mark of a split brain is removed
     by the first look that sees all copies identical.

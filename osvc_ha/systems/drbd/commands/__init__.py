@@ -51,7 +51,7 @@ def command() -> None:
 
 
 def seen_by(function: F) -> F:
-    """--snapshot, --notes: other places for the state of the cluster and the records of fenced nodes."""
+    """Add --snapshot, --notes: other places for the state of the cluster and the records of fenced nodes."""
     noted = "Where fenced nodes are recorded."
     function = click.option("--notes", type=click.Path(path_type=Path), default="/var/lib/osvc_ha/drbd", help=noted)(function)
     file = "Read the cluster from this file, which something replaces all the time, instead of from the agent."

@@ -25,7 +25,7 @@ Tell = Callable[[str, float], None]
 
 
 def confirmed(function: F) -> F:
-    """--yes and --dry-run."""
+    """Add --yes and --dry-run."""
     function = shape.dry_run(function)
     return click.option("--yes", is_flag=True, help="Do it without asking. Without a terminal and without this, it is only shown.")(
         function
@@ -33,19 +33,19 @@ def confirmed(function: F) -> F:
 
 
 def config_of(res: str, **more: Any) -> Config:
-    """For a resource by its name alone: no service is asked about. ConfigError for what is no name."""
+    """Return the Config for a resource by its name alone: no service is asked about. ConfigError for what is no name."""
     if not RESOURCE.match(res):
         raise ConfigError(f"{res}: not a resource name; use letters, digits, dot, dash and underscore, 64 at most")
     return Config(path="", res=res, **more)
 
 
 def local_name() -> str:
-    """As OpenSVC spells it."""
+    """Return this node's name as OpenSVC spells it."""
     return node_name(os.uname().nodename)
 
 
 def alone(config: Config, local: str) -> Desired:
-    """No cluster: for what is judged by DRBD's own words."""
+    """Return no cluster: for what is judged by DRBD's own words."""
     return Desired(Verb.FOLLOW, config, local, (), (), False, ())
 
 

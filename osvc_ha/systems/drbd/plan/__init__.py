@@ -111,5 +111,5 @@ def plan(actual: Actual, desired: Desired) -> Plan:
 
 
 def guard(actual: Actual, desired: Desired, plan: Plan) -> None:
-    """UnsafePlan where only a person can go on, with the sentence that says how."""
+    """Raise UnsafePlan where only a person can go on, with the sentence that says how."""
     refuse_unresolved("drbd", plan)

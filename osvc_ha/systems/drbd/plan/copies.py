@@ -82,7 +82,7 @@ def disk_way(resource: Resource, disk: str, quorum: Optional[bool] = None) -> st
 
 
 def progress(peer: Peer, volume: PeerVolume) -> str:
-    """``resync from n2 43.8 % done, 12 s left``."""
+    """Return ``resync from n2 43.8 % done, 12 s left``."""
     resync = "resync from" if volume.replication in RECEIVING else "resync to"
     what = "verify with" if volume.replication in VERIFYING else resync
     done = "" if volume.done is None else f" {volume.done:g} % done"
@@ -129,12 +129,12 @@ def verifying(resource: Resource) -> bool:
 
 
 def differing(resource: Resource) -> int:
-    """KiB known to be out of sync, over all volumes and peers."""
+    """Return the KiB known to be out of sync, over all volumes and peers."""
     return sum(volume.out_of_sync for peer in resource.peers for volume in peer.volumes)
 
 
 def verify_result(actual: Actual) -> str:
-    """After a verify, in one sentence; it begins with ``identical`` when the copies are."""
+    """Return the result after a verify, in one sentence; it begins with ``identical`` when the copies are."""
     resource = actual.resource
     assert resource is not None
     name, count = resource.name, differing(resource)

@@ -92,7 +92,7 @@ class Answer:
 
 
 def answer(evidence: Evidence) -> Answer:
-    """OUTDATED, FENCED or REFUSED. The first rule that applies decides."""
+    """Return OUTDATED, FENCED or REFUSED. The first rule that applies decides."""
     return _own_state(evidence) or _peers_answer(evidence) or _votes(evidence)
 
 

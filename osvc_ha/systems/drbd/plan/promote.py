@@ -98,7 +98,7 @@ def _local_refusal(actual: Actual, resource: Resource) -> str:
 
 
 def still_fenced(node: str, res: str) -> str:
-    """Of a node that may have old data."""
+    """Describe the fence of a node that may have old data."""
     return f"{node} was fenced from {res} and not resynced since, so its data is old"
 
 

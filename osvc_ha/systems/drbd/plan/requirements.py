@@ -41,7 +41,7 @@ def module_refusal(versions: Versions, node: str) -> str:
 
 
 def no_module(versions: Versions, node: str) -> str:
-    """The same without the way out."""
+    """Return the same without the way out."""
     return f"{node} has no drbd module for its kernel{f' {versions.release}' if versions.release else ''}"
 
 
@@ -144,7 +144,7 @@ def _fencing_refusal(configured: Configured, running: Optional[Configured], res:
 
 
 def config_notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
-    """Risky settings in the files, one sentence each."""
+    """Return the risky settings in the files, one sentence each."""
     configured = actual.configured
     if configured is None:
         return ()

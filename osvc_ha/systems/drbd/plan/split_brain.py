@@ -91,7 +91,7 @@ class Opinion:
 
 
 def opinion(victim: Side, keep: Side) -> Opinion:
-    """By the generation identifiers of both nodes. The worst volume decides."""
+    """Judge a split brain by the generation identifiers of both nodes. The worst volume decides."""
     if not victim.generations or not keep.generations or None in (*victim.generations, *keep.generations):
         unknown = keep if not keep.generations or None in keep.generations else victim
         because = f" ({unknown.trouble})" if unknown.trouble else ""

@@ -15,7 +15,7 @@ from .split_brain import marked
 
 
 def plan_start(actual: Actual, desired: Desired) -> Plan:
-    """Empty while this node is Primary (the passive side: while it is up and connecting)."""
+    """Return nothing while this node is Primary (the passive side: while it is up and connecting)."""
     if desired.config.mode == GUARD:
         return _guard(actual, desired)
     resource = actual.resource

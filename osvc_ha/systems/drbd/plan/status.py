@@ -80,7 +80,7 @@ def _peer_notes(actual: Actual, resource: Resource, peer: Peer) -> List[str]:
 
 
 def facts(actual: Actual, desired: Desired) -> Facts:
-    """Role, disks, each peer, and what protects against a split brain."""
+    """Return the role, disks, each peer, and what protects against a split brain."""
     resource, configured = actual.resource, actual.configured
     if resource is None:
         return (("role", "not in the kernel"),)

@@ -178,7 +178,7 @@ class Configured:
 
 @dataclass(frozen=True)
 class Versions:
-    """Of the kernel's module, such as ``(8, 4, 11)``; () when this node has none. ``loaded``: it runs.
+    """Holds the version of the kernel's module, such as ``(8, 4, 11)``; () when this node has none. ``loaded``: it runs.
 
     release: of a kernel without the module (`uname -r`). said: the message of modinfo about it.
     """

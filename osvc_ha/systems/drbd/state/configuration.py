@@ -19,7 +19,7 @@ MINOR = re.compile(r"(?:.*\bminor |/dev/drbd)([0-9]+)\Z")
 
 @dataclass
 class Section:
-    """``words { statements; sections }``. A statement without a value is a flag, with the value ""."""
+    """Holds ``words { statements; sections }``. A statement without a value is a flag, with the value ""."""
 
     words: Tuple[str, ...] = ()
     values: Dict[str, str] = field(default_factory=dict)

@@ -13,21 +13,21 @@ MAJOR = 147
 
 
 def mounts_of(mountinfo: str, minors: Iterable[int]) -> Tuple[Holder, ...]:
-    """Mounts of these minors, from one /proc/PID/mountinfo, each mount point once."""
+    """Return the mounts of these minors, from one /proc/PID/mountinfo, each mount point once."""
     wanted = {f"{MAJOR}:{minor}" for minor in minors}
     points = dict.fromkeys(point for device, point in mount_points(mountinfo) if device in wanted)
     return tuple(Holder(f"it is mounted on {point}; umount {point}") for point in points)
 
 
 def swaps_of(swaps: str, minors: Iterable[int]) -> Tuple[Holder, ...]:
-    """Swap areas, from /proc/swaps."""
+    """Return the swap areas, from /proc/swaps."""
     devices = {f"/dev/drbd{minor}" for minor in minors}
     used = [line.split()[0] for line in swaps.splitlines() if line.split() and line.split()[0] in devices]
     return tuple(Holder(f"it is used as swap; swapoff {device}") for device in used)
 
 
 def stacked_on(names: Mapping[int, Iterable[str]]) -> Tuple[Holder, ...]:
-    """Devices built on top (LVM, another DRBD): minor -> the entries of /sys/block/drbdN/holders."""
+    """Return the devices built on top (LVM, another DRBD): minor -> the entries of /sys/block/drbdN/holders."""
     found = sorted({name for entries in names.values() for name in entries})
     return tuple(Holder(f"{name} is built on it; deactivate that first (vgchange -an for LVM)") for name in found)
 

@@ -77,7 +77,7 @@ class Verdict(Enum):
 
 
 def compare(goes: Generations, stays: Generations) -> Verdict:
-    """As DRBD compares two nodes when they meet (``drbd_uuid_compare``, drbd_receiver.c, 8.4.11).
+    """Compare as DRBD compares two nodes when they meet (``drbd_uuid_compare``, drbd_receiver.c, 8.4.11).
 
     Its rules for a node that crashed are left out: they lead to the same answers later.
     """
@@ -108,13 +108,13 @@ class Lineage:
 
     @classmethod
     def of(cls, text: str) -> Lineage:
-        """From its text."""
+        """Read the value from its text."""
         current, _, before = text.partition("/")
         return cls(*(frozenset(filter(None, part.split(","))) for part in (current, before)))
 
 
 def parse_lineage(text: str) -> Lineage:
-    """From the lines of all volumes. Empty for any other text."""
+    """Read the lineage from the lines of all volumes. Empty for any other text."""
     try:
         words = [line.split(":")[:2] for line in text.split()]
         current, before = (frozenset(_without_role(word[at]) for word in words) for at in (0, 1))
@@ -125,14 +125,20 @@ def parse_lineage(text: str) -> Lineage:
 
 @dataclass(frozen=True)
 class Superblock:
-    """kind: "ext", "xfs", "lvm", or "" for any other. written: seconds since the epoch, None when it has no such time."""
+    """Describes what a device holds.
+
+    kind: "ext", "xfs", "lvm", or "" for any other. written: seconds since the epoch, None when it has no such time.
+    """
 
     kind: str = ""
     written: Optional[int] = None
 
 
 def parse_superblock(block: bytes) -> Superblock:
-    """From the first 4096 bytes of a device. ext keeps s_wtime, set by each mount and unmount, and now and then; XFS keeps no time."""
+    """Read the superblock from the first 4096 bytes of a device.
+
+    ext keeps s_wtime, set by each mount and unmount, and now and then; XFS keeps no time.
+    """
     ext = block[EXT_AT:]
     if ext[56:58] == EXT_MAGIC and len(ext) > 0x274:
         high = ext[0x274]

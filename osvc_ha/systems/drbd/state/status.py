@@ -35,7 +35,7 @@ NAMELESS = ("peer", "")
 
 
 def parse_events(text: str, name: str) -> Optional[Resource]:
-    """``drbdsetup events2 --now --statistics``: the resource, None when the kernel has none of that name.
+    """Parse ``drbdsetup events2 --now --statistics``: the resource, None when the kernel has none of that name.
 
     ObserveError for a text that is cut short, or a state that DRBD does not have. 8.4 calls its only peer ``peer``, or "" while StandAlone.
     """
@@ -71,7 +71,7 @@ def parse_events(text: str, name: str) -> Optional[Resource]:
 
 
 def parse_status(text: str, name: str) -> Optional[Resource]:
-    """``drbdsetup status --json``: the resource, None when the kernel has none of that name. ObserveError for any other text."""
+    """Parse ``drbdsetup status --json``: the resource, None when the kernel has none of that name. ObserveError for any other text."""
     try:
         document = json.loads(text)
     except (ValueError, RecursionError) as error:
@@ -207,13 +207,13 @@ Row = Tuple[str, str, str, str, str, int]
 
 
 def parse_version(text: str) -> Tuple[int, ...]:
-    """``version: 8.4.11 (api:1/proto:86-101)`` -> (8, 4, 11); () without one."""
+    """Convert ``version: 8.4.11 (api:1/proto:86-101)`` -> (8, 4, 11); () without one."""
     found = VERSION.match(text)
     return tuple(int(part) for part in found.group(1).split(".") if len(part) < 9) if found else ()
 
 
 def parse_code(text: str) -> Tuple[int, ...]:
-    """``drbdadm --version``, which also knows a module that is not loaded yet -> (8, 4, 11); () when there is none."""
+    """Convert ``drbdadm --version``, which also knows a module that is not loaded yet -> (8, 4, 11); () when there is none."""
     found = CODE.search(text)
     code = int(found.group(1), 16) if found else 0
     return (code >> 16, (code >> 8) & 255, code & 255) if code else ()
@@ -260,7 +260,7 @@ def shape_of(shown: Configured, sizes: Mapping[int, int]) -> Optional[Shape]:
 
 
 def same_shape(resource: Resource) -> Optional[Shape]:
-    """The same from events2. None unless it has one peer."""
+    """Do the same from events2. None unless it has one peer."""
     return tuple((volume.number, volume.minor, volume.size) for volume in resource.volumes) or None if len(resource.peers) == 1 else None
 
 
@@ -312,7 +312,7 @@ UNKNOWN = "unknown"
 
 
 def parse_reason(text: str, name: str, minors: tuple[int, ...]) -> str:
-    """From ``dmesg``: why the connection was dropped last, "" when the log has no reason, or the two have connected since.
+    """Read from ``dmesg``: why the connection was dropped last, "" when the log has no reason, or the two have connected since.
 
     It completes a sentence. The only decision that rests on it is to leave a mark of a split brain.
     """

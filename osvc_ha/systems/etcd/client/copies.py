@@ -28,7 +28,7 @@ CLIENTS, PEERS = "unix://clients:0", "unix://peers:0"
 
 
 class Copy(NamedTuple):
-    """home: the folder of that etcd."""
+    """Describes a copy of etcd's data. home: the folder of that etcd."""
 
     config: Config
     home: Path

@@ -31,7 +31,7 @@ def find(config: Config, host: Host) -> int:
 
 
 def has_data(config: Config, host: Host) -> bool:
-    """As etcd decides it: by its write-ahead log."""
+    """Tell whether there is data, as etcd decides it: by its write-ahead log."""
     return bool(host.names(config.file(DATA) / "member" / "wal"))
 
 

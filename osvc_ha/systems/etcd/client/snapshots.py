@@ -51,7 +51,7 @@ def run(host: Host, *argv: str) -> str:
 
 
 def save(desired: Desired, file: Path, host: Host, url: str = "") -> None:
-    """A snapshot of that member, by default of this node's."""
+    """Save a snapshot of that member, by default of this node's."""
     tls = (f"--{option}={value}" for option, value in zip(("cacert", "cert", "key"), desired.config.tls_files or ()))
     run(host, desired.config.etcdctl, f"--endpoints={url or desired.url(desired.local)}", *tls, "snapshot", "save", str(file))
 
@@ -91,7 +91,7 @@ def describe(config: Config, file: Path, host: Host) -> Tuple[int, int]:
 
 
 def own_revision(config: Config, host: Host) -> int:
-    """Of this node's database. A copy is read, because a member that runs has locked the file."""
+    """Return the revision of this node's database. A copy is read, because a member that runs has locked the file."""
     with scratch.folder(host) as folder:
         return describe(config, Path(shutil.copy(own_database(config), folder)), host)[0]
 

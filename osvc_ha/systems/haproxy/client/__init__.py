@@ -30,7 +30,7 @@ PEM, KEY = "-----BEGIN CERTIFICATE-----", "PRIVATE KEY-----"
 
 
 def credentials(config: Config, host: Host) -> Tuple[Mapping[str, str], Mapping[str, str], Mapping[str, str]]:
-    """(path -> check lines that log in, file with a certificate and its key -> digest, path -> why it cannot be used)."""
+    """Return (path -> check lines that log in, file with a certificate and its key -> digest, path -> why it cannot be used)."""
     logins: Dict[str, str] = {}
     certificates: Dict[str, str] = {}
     refused: Dict[str, str] = {}

@@ -33,7 +33,7 @@ def changed_names(config: Config, answer: str, text: str, host: Host) -> Tuple[M
 
 
 def remember(config: Config, answer: str, moved: Mapping[str, str], host: Host) -> None:
-    """That the worker of this report was started for these names."""
+    """Record that the worker of this report was started for these names."""
     before = [line.split(" ", 2)[1:] for line in (host.read(config.names_file, lossy=True) or "").splitlines()]
     known = {**{words[0]: words[1] for words in before if len(words) == 2}, **moved}
     host.replace(config.names_file, "".join(f"{_line(answer, name, now)}\n" for name, now in known.items()))

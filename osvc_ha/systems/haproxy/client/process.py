@@ -29,7 +29,7 @@ def _ours(config: Config) -> Ours:
 
 
 def master_pid(config: Config, host: Host) -> int:
-    """Pid of our master process as the pid file says, 0 when it does not run."""
+    """Return the pid of our master process as the pid file says, 0 when it does not run."""
     return processes.confirm(processes.pid_in(config.pid_file, host), _ours(config), host)
 
 
@@ -62,7 +62,10 @@ def stray_master(config: Config, host: Host) -> int:
 
 
 def living_master(config: Config, host: Host) -> int:
-    """Pid of our master process, never 0, because a signal to 0 would reach ourselves. ObserveError or ApplyError when there is none."""
+    """Return the pid of our master process, never 0, because a signal to 0 would reach ourselves.
+
+    ObserveError or ApplyError when there is none.
+    """
     pid = master_pid(config, host)
     # Its socket is closed for a moment in a reload.
     if not pid and host.wait(lambda: bool(said(host, config.master_socket, PROCESSES)), ASKED_SECONDS):
@@ -81,7 +84,7 @@ def said(host: Host, socket: Path, words: str) -> str:
 
 
 def ask(config: Config, host: Host) -> str:
-    """HAProxy's own report, empty when it does not run. ObserveError when it is not clear whether it runs.
+    """Return HAProxy's own report, empty when it does not run. ObserveError when it is not clear whether it runs.
 
     It runs when its process lives or its socket answers. The pid file alone is not enough: it can be lost, and systemd or a container
     writes none here.
@@ -102,7 +105,7 @@ def ask(config: Config, host: Host) -> str:
 
 
 def end(config: Config, host: Host, pid: int, seconds: float) -> None:
-    """SIGTERM, and after so many seconds SIGKILL. With 0 seconds it is SIGKILL at once. The workers end with their master.
+    """Send SIGTERM, and after so many seconds SIGKILL. With 0 seconds it is SIGKILL at once. The workers end with their master.
 
     Pid 0 does nothing: another program keeps that HAProxy.
     """

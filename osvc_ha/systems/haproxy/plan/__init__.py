@@ -200,7 +200,7 @@ def _at(config: Config, cluster: Cluster, listener: Listener) -> Optional[Config
 
 
 def plan(actual: Actual, desired: Desired) -> Plan:
-    """Steps from one look at HAProxy to what is wanted."""
+    """Return the steps from one look at HAProxy to what is wanted."""
     desired = _at_distance(actual, desired)
     theirs = others(actual, desired)
     if theirs:
@@ -276,7 +276,7 @@ def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
 
 
 def measures(actual: Actual, desired: Desired) -> Measures:
-    """For each listener, whether it refuses clients and why."""
+    """Report, for each listener, whether it refuses clients and why."""
     desired = _at_distance(actual, desired)
     usable = {fragment.key: fragment for fragment in judge(actual, desired)[0] if _is_listener(fragment)}
     served = {key.rpartition(":")[0] for key in usable}

@@ -43,7 +43,7 @@ DOUBT = " observe layer4 error-limit 1 on-error sudden-death"
 
 
 def known_addresses(cluster: Cluster) -> Tuple[Mapping[str, str], Mapping[str, str]]:
-    """Node -> address, and for nodes without one: node -> what to do about it."""
+    """Map node -> address, and for nodes without one: node -> what to do about it."""
     known: dict[str, str] = {}
     unknown: dict[str, str] = {}
     for name, node in cluster.nodes.items():
@@ -62,7 +62,7 @@ def redis_groups(cluster: Cluster) -> Tuple[RedisGroup, ...]:
 
 
 def groups_of(listeners: Iterable[Listener], addresses: Mapping[str, str]) -> Tuple[RedisGroup, ...]:
-    """The same, where the listeners and the nodes' addresses are known."""
+    """Return the same, where the listeners and the nodes' addresses are known."""
     found: dict[str, RedisGroup] = {}
     for listener in listeners:
         if not listener.check.has_sentinels:

@@ -253,7 +253,8 @@ def _placed(fragment: Fragment, placed: Placements) -> Fragment:
 
 
 def limits(actual: Actual, desired: Desired, fragments: Iterable[Fragment]) -> Tuple[int, int, int]:
-    """(clients of one listener at most, questions of HAProxy to itself, connections in all): as asked, or fewer when files are too few."""
+    """Return (clients of one listener at most, questions of HAProxy to itself, connections in all): as asked, or fewer when files are too
+    few."""
     found = tuple(fragments)
     usual = desired.maxconn or MOST_CONNECTIONS
     # Listeners that share a port share its limit, too.

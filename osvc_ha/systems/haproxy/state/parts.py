@@ -121,5 +121,5 @@ class Desired:
 
 
 def digest_of(text: str) -> str:
-    """Sixteen hex digits that name a text."""
+    """Return sixteen hex digits that name a text."""
     return hashlib.sha256(text.encode()).hexdigest()[:16]

@@ -26,8 +26,9 @@ ADMIN = {"ready": 0, "maint": FORCED_MAINT, "drain": FORCED_DRAIN}
 
 
 class Servers(NamedTuple):
-    """admin: (backend, server) -> admin state. down: those that fail their check. undecided: those whose first checks go on.
+    """Holds the state of HAProxy's servers.
 
+    admin: (backend, server) -> admin state. down: those that fail their check. undecided: those whose first checks go on.
     early: those that a grant has opened while their first checks go on.
     """
 
@@ -38,7 +39,7 @@ class Servers(NamedTuple):
 
 
 def parse_runtime(reply: str) -> Tuple[str, Mapping[Tuple[str, str], str], FrozenSet[Tuple[str, str]]]:
-    """Reply to ``show info;show servers state`` -> (loaded digest, (backend, server) -> admin state, those that are down).
+    """Convert reply to ``show info;show servers state`` -> (loaded digest, (backend, server) -> admin state, those that are down).
 
     ObserveError when a part is missing, because a truncated answer does not mean that HAProxy is empty.
     """

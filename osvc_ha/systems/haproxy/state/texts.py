@@ -60,7 +60,7 @@ def may_share(item: str, other: str) -> bool:
 
 
 def share(fragments: Iterable[str]) -> Tuple[str, ...]:
-    """Fragments as they stand in the file."""
+    """Return fragments as they stand in the file."""
     found = tuple(fragments)
     fronts: Dict[Tuple[str, ...], List[Front]] = {}
     for text in found:
@@ -75,7 +75,7 @@ def share(fragments: Iterable[str]) -> Tuple[str, ...]:
 
 
 def unshare(parts: Iterable[str]) -> Iterator[str]:
-    """Parts of a file as fragments with frontends of their own."""
+    """Yield parts of a file as fragments with frontends of their own."""
     for part in parts:
         if f"\n#{FRONTEND}" in part:
             title, _, rest = part.partition("\n")

@@ -43,7 +43,7 @@ TABLE = tuple(_table())
 
 
 def crc64(data: bytes, before: int = 0) -> int:
-    """CRC-64 with ECMA's polynomial, as Go computes it. before: that of the bytes in front of these."""
+    """Return the CRC-64 with ECMA's polynomial, as Go computes it. before: that of the bytes in front of these."""
     value = before ^ ONES
     for byte in data:
         value = TABLE[(value ^ byte) & 0xFF] ^ value >> 8
@@ -51,7 +51,7 @@ def crc64(data: bytes, before: int = 0) -> int:
 
 
 class Archive:
-    """levels: (database, collection) -> the validationLevel that it has to get back, once all has been read."""
+    """Reads a dump. levels: (database, collection) -> the validationLevel that it has to get back, once all has been read."""
 
     def __init__(self, file: Path) -> None:
         self.levels: Dict[Tuple[str, str], str] = {}
@@ -61,7 +61,7 @@ class Archive:
 
     @contextmanager
     def piped(self, host: Host) -> Iterator[Path]:
-        """A named pipe from which it can be read once."""
+        """Yield a named pipe from which it can be read once."""
         errors: List[HaError] = []
 
         def feed() -> None:

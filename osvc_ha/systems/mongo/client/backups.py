@@ -42,7 +42,7 @@ def source(actual: Actual, desired: Desired) -> str:
 
 
 def save(desired: Desired, file: Path, host: Host) -> None:
-    """From this node's member."""
+    """Save a dump from this node's member."""
     peer = member_peer(desired.config, desired.member_at(desired.local), host)
     for left in reversed(range(TRIES)):
         try:
@@ -78,7 +78,7 @@ def refuse_unfit(file: Path) -> None:
 
 
 def restore(desired: Desired, node: str, file: Path, host: Host) -> None:
-    """Into the primary on that node. The backup has the users too, ours with its old password, so that is set again."""
+    """Restore a dump into the primary on that node. The backup has the users too, ours with its old password, so that is set again."""
     config = desired.config
     password = read_password(config.password_file, host) if config.username else ""
     try:

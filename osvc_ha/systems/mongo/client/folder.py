@@ -27,7 +27,7 @@ PACKAGE = "MongoDB's package mongodb-org-server brings the account mongod or mon
 
 
 def configuration(config: Config) -> Path:
-    """mongod.conf."""
+    """Return the text of mongod.conf."""
     return Path(config.directory) / "mongod.conf"
 
 
@@ -50,14 +50,14 @@ def disk(config: Config, name: str, others: Iterable[str], runs: bool, process: 
 
 
 def write_config(config: Config, step: Step, host: Host) -> None:
-    """mongod.conf, and the data directory, for its own account alone."""
+    """Write mongod.conf, and the data directory, for its own account alone."""
     name, _, _ = step.arg("host").rpartition(":")
     host.replace(configuration(config), rendered(config, name.strip("[]"), step.context.hosts.values(), host), 0o600, 0o700)
     host.make_directory(Path(config.data), 0o700)
 
 
 def remove_directory(config: Config, step: Step, host: Host) -> None:
-    """Data, configuration, log, socket, pid file, and the member list for DNS. Whatever else is in ``directory`` is not ours."""
+    """Remove the data, configuration, log, socket, pid file, and the member list for DNS. Whatever else is in ``directory`` is not ours."""
     host.remove(seedlist_file(Path(config.seedlists), config.path))
     host.remove_tree(Path(config.data))
     for name in (*OWN_FILES, Path(config.socket).name):
@@ -108,7 +108,7 @@ def hand_over(config: Config, host: Host) -> None:
 
 
 def copy_secrets(config: Config, host: Host) -> None:
-    """For a mongod with an account of its own."""
+    """Copy the secrets for a mongod with an account of its own."""
     for keyword in COPIED if config.user else ():
         source = str(getattr(config, keyword))
         if source and (config.tls or keyword == "keyfile"):

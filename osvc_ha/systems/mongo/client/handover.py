@@ -79,7 +79,7 @@ def _copies_from(peer: Peer, source: str, ask: bool) -> bool:
 
 
 def step_down(config: Config, step: Step, host: Host) -> None:
-    """replSetStepDown: mongod refuses while no electable secondary has caught up, and hands over to one that has."""
+    """Send replSetStepDown: mongod refuses while no electable secondary has caught up, and hands over to one that has."""
     seconds, catch_up = int(step.arg("seconds")), int(step.arg("catch_up"))
     try:
         with session(own_peer(config, step.arg("host"), host), catch_up + 5.0) as talk:

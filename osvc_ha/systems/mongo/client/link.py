@@ -125,7 +125,7 @@ class Aside:
         return result  # type: ignore[return-value]
 
     def end(self, last: Optional[Callable[[], None]] = None) -> None:
-        """After all that it was given, and this. Nobody waits for it."""
+        """End after all that it was given, and this. Nobody waits for it."""
         if last is not None:
             self._jobs.put(last)
         self._jobs.put(None)
@@ -150,7 +150,10 @@ _lock = threading.Lock()
 
 
 def take(peer: Peer) -> Optional[Kept]:
-    """One that nobody else uses. One that has lost its server would wait half a second before it looks for it again, so it is closed."""
+    """Return one that nobody else uses.
+
+    One that has lost its server would wait half a second before it looks for it again, so it is closed.
+    """
     with _lock:
         spent = [pooled for pooled in _idle if time.monotonic() - pooled.made > OLDEST_SECONDS or not pooled.client.nodes]
         _idle[:] = [pooled for pooled in _idle if not any(pooled is other for other in spent)]
@@ -161,7 +164,7 @@ def take(peer: Peer) -> Optional[Kept]:
 
 
 def give_back(pooled: Kept) -> None:
-    """After a conversation without trouble."""
+    """Keep a client for reuse, after a conversation without trouble."""
     with _lock:
         _idle.append(pooled)
 
@@ -188,7 +191,7 @@ def unreached(peer: Peer, seconds: float = 0.5) -> Optional[Trouble]:
 
 
 def probe(peer: Peer, aside: Aside, give_up: float) -> None:
-    """A connection, and its end; of several addresses the first that takes one. Trouble when there is none by then."""
+    """Try a connection, and its end; of several addresses the first that takes one. Trouble when there is none by then."""
     began = time.monotonic()
     try:
         places = aside.do(lambda: _addresses(peer), give_up - began)
@@ -273,7 +276,7 @@ class Session:
             raise
 
     def together(self, jobs: Sequence[Callable[[Session], None]]) -> None:
-        """Questions whose order does not matter. A kept client has a connection for each, so all take one round trip."""
+        """Send questions whose order does not matter. A kept client has a connection for each, so all take one round trip."""
 
         def beside(job: Callable[[Session], None]) -> None:
             aside = Aside()
@@ -320,7 +323,7 @@ def is_writable(hello: Mapping[str, Any]) -> bool:
 
 @contextlib.contextmanager
 def session(peer: Peer, seconds: float = LOOK_SECONDS, login: bool = True) -> Iterator[Session]:
-    """A conversation that is over after so many seconds and its round trips, but for the last words of a command that failed.
+    """Yield a conversation that is over after so many seconds and its round trips, but for the last words of a command that failed.
 
     Trouble when it cannot begin.
 
@@ -386,7 +389,7 @@ def _client(peer: Peer, place: str, seconds: float, login: bool, keeps: bool) ->
 
 
 def options_of(peer: Peer, seconds: float, login: bool) -> Mapping[str, Any]:
-    """For a MongoClient."""
+    """Return the options for a MongoClient."""
     import pymongo
 
     milliseconds = max(1, int(seconds * 1000))

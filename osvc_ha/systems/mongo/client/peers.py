@@ -24,7 +24,7 @@ from .rendering import presentable
 
 
 def peer_at(config: Config, at: str, host: Host) -> Peer:
-    """``host:port`` -> whom to ask, and as whom."""
+    """Convert ``host:port`` -> whom to ask, and as whom."""
     name, _, port = at.rpartition(":")
     return _with_login(Peer(name.strip("[]"), int(port), auth_source=config.auth_source, tls=_tls(config, host)), config, host)
 
@@ -52,7 +52,7 @@ def socket_peer(config: Config, host: Host) -> Peer:
 
 
 def keyfile_peer(config: Config, peer: Peer, host: Host) -> Optional[Peer]:
-    """The same, logging in as members do among themselves: as long as a set has no user, nobody else is let in from another node.
+    """Return the same, logging in as members do among themselves: as long as a set has no user, nobody else is let in from another node.
 
     The user __system, whose password is the keyfile without its white space (the manual, "Internal Authentication").
     """
@@ -70,7 +70,7 @@ def keys_in(text: str) -> list[str]:
 
 
 def member_peer(config: Config, at: str, host: Host) -> Peer:
-    """With the keyfile's rights, where there is one."""
+    """Return a peer with the keyfile's rights, where there is one."""
     peer = peer_at(config, at, host)
     return keyfile_peer(config, peer, host) or peer
 

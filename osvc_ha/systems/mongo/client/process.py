@@ -81,7 +81,7 @@ def launch(config: Config, step: Step, host: Host) -> None:
 
 
 def refuse_crashed(config: Config, host: Host) -> None:
-    """Ended when the mongod that we have started has failed since. Started again, it would fail again until the wait is over."""
+    """Raise Ended when the mongod that we have started has failed since. Started again, it would fail again until the wait is over."""
     pid = processes.pid_in(Path(config.directory) / "mongod.pid", host)
     if not host.alive(pid) and exit_code(pid):
         start = Start(config.mongod, host, logs(config, host))
@@ -143,7 +143,7 @@ def wait_process(config: Config, step: Step, host: Host) -> None:
 
 
 def stop(config: Config, step: Step, host: Host) -> None:
-    """The shutdown command; where it cannot be given, SIGTERM; then wait for the end.
+    """Send the shutdown command; where it cannot be given, SIGTERM; then wait for the end.
 
     A primary without a successor refuses the command, unless the override keyword is set or no member is to stay.
     """
@@ -203,7 +203,7 @@ def rotate(config: Config, step: Step, host: Host) -> None:
 
 
 def hush(config: Config, step: Step, host: Host) -> None:
-    """Not in mongod.conf: a mongod older than 6.3 does not know the parameter, and would not start."""
+    """Make the log quiet. Not in mongod.conf: a mongod older than 6.3 does not know the parameter, and would not start."""
     _tell(config, step, host, "setParameter", **{CONNECTION_LINES: False})
 
 

@@ -265,7 +265,7 @@ def mapping(reply: Mapping[str, Any]) -> Dict[str, Any]:
 
 
 def plain(value: Any) -> Any:
-    """Dates and Timestamps as seconds since the epoch, and ObjectIds as text: what the pure side understands."""
+    """Convert dates and Timestamps as seconds since the epoch, and ObjectIds as text: what the pure side understands."""
     if isinstance(value, Mapping):
         return mapping(value)
     if isinstance(value, (list, tuple)):

@@ -98,7 +98,7 @@ class Race:
     since: float = 0.0
 
     def hear(self, stamp: Tuple[int, int], words: str, code: int, now: float) -> None:
-        """What came of an attempt."""
+        """Note what came of an attempt."""
         if (stamp, words) != (self.stamp, self.words):
             self.stamp, self.words, self.since = stamp, words, now
         self.code = code
@@ -124,7 +124,7 @@ class _Change:
         self._race = Race()
 
     def make(self) -> None:
-        """Until it is there and committed."""
+        """Repeat the change until it is there and committed."""
         give_up = self._host.monotonic() + self._limit
         while True:
             done, words = self._attempt(give_up)
@@ -218,7 +218,7 @@ ALREADY_INITIALIZED, USER_EXISTS = 23, 51003
 
 
 def initiate(config: Config, step: Step, host: Host) -> None:
-    """replSetInitiate with this member alone; then wait until it is primary.
+    """Send replSetInitiate with this member alone; then wait until it is primary.
 
     Nothing when it is no longer this node's to do: whoever has begun the set meanwhile, or is to, is for ``wait-ready`` to find.
     """
@@ -264,7 +264,10 @@ def _await_primary(peer: Peer, host: Host) -> None:
 
 
 def create_users(config: Config, step: Step, host: Host) -> None:
-    """The user osvc_ha logs in as, with the role root, on a set that has no user yet. Nothing where somebody else is primary after all."""
+    """Create the user osvc_ha logs in as, with the role root, on a set that has no user yet.
+
+    Nothing where somebody else is primary after all.
+    """
     peer = own_peer(config, step.arg("host"), host)
     try:
         password = read_password(config.password_file, host)

@@ -13,7 +13,7 @@ SECONDS = 60.0
 
 
 def set_password(desired: Desired, password: str, host: Host) -> None:
-    """At the primary that this node's member knows. Sessions that have logged in go on."""
+    """Set the password at the primary that this node's member knows. Sessions that have logged in go on."""
     config = desired.config
     with session(member_peer(config, desired.member_at(desired.local), host), SECONDS) as talk:
         primary = talk.hello().get("primary")

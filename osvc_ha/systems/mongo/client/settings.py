@@ -26,7 +26,7 @@ from .peers import member_peer, own_peer
 
 
 class Parameters(Tuner):
-    """By getParameter and setParameter. Names are compared in lower case, as agents may pass them on."""
+    """Reads and sets mongod's parameters by getParameter and setParameter. Names are compared in lower case, as agents may pass them on."""
 
     prefix, reserved = "mongod.", f"password|^(tls|ssl|clusterauth)mode$|^quiet$|^{CONNECTION_LINES.lower()}$"
 
@@ -100,7 +100,7 @@ SECONDS = 10.0
 
 
 def renewals(wanted: Desired, host: Host) -> Tuple[Renewal, ...]:
-    """Empty while it shows the certificate of ``tls_cert_key``, and where somebody else has configured it."""
+    """Return nothing while it shows the certificate of ``tls_cert_key``, and where somebody else has configured it."""
     config = wanted.config
     text = host.read(configuration(config), lossy=True) if config.tls else None
     files = config.tls_files

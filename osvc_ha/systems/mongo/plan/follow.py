@@ -28,7 +28,7 @@ MB = 1024 * 1024
 
 
 def plan(actual: Actual, desired: Desired) -> Plan:
-    """On every node: the log, the parameters, and the members that clients find. On one node: one change of the set."""
+    """Plan on every node: the log, the parameters, and the members that clients find. On one node: one change of the set."""
     own = (*rotate(actual, desired), *hush(actual, desired), *actual.tuning.steps(desired))
     return (*own, *tell(actual, desired), *_follow(actual, desired), *renewal_steps(actual.renewals, desired))
 

@@ -63,7 +63,7 @@ def _host(config: Config, node: Node, cluster: Cluster) -> str:
 
 
 def old_names(actual: Actual, desired: Desired) -> str:
-    """That the set has one of our members under an old name, as a sentence with the command that changes it; or ""."""
+    """Say that the set has one of our members under an old name, as a sentence with the command that changes it; or ""."""
     config = newest(actual, desired)
     if config is None:
         return ""

@@ -33,7 +33,7 @@ def refusal(actual: Actual, desired: Desired) -> str:
 
 
 def other_set(view: MemberView, desired: Desired) -> str:
-    """That this mongod belongs to another replica set, as a sentence; or ""."""
+    """Say that this mongod belongs to another replica set, as a sentence; or ""."""
     name, host = desired.config.replica_set, desired.member_at(view.node)
     if not (view.initiated and view.set_name and view.set_name != name):
         return ""
@@ -57,7 +57,7 @@ def stranger(view: MemberView, desired: Desired) -> str:
 
 
 def two_sets(actual: Actual, desired: Desired) -> str:
-    """That two sets of the same name exist, each initiated for itself, as a sentence; or ""."""
+    """Say that two sets of the same name exist, each initiated for itself, as a sentence; or ""."""
     ids = {view.config.id: view.node for view in of_set(actual, desired) if view.config is not None and view.config.id}
     if len(ids) < 2:
         return ""
@@ -69,7 +69,7 @@ def two_sets(actual: Actual, desired: Desired) -> str:
 
 
 def stale(node: str, actual: Actual, desired: Desired) -> str:
-    """That a member is too far behind to ever catch up, with the way out; or ""."""
+    """Say that a member is too far behind to ever catch up, with the way out; or ""."""
     view = actual.views[node]
     head = actual.views.get(primary(actual, desired))
     oldest = head.oldest if head is not None and head.node != node else 0.0
@@ -100,7 +100,7 @@ def blocked(node: str, actual: Actual, desired: Desired) -> str:
 
 
 def late(actual: Actual, desired: Desired) -> str:
-    """That it is not known yet whether this node reaches its own mongod by its member's name, as a sentence; or "".
+    """Say that it is not known yet whether this node reaches its own mongod by its member's name, as a sentence; or "".
 
     A member joins only under a name that works. For one that has joined, its place in the set proves the name.
     """
@@ -140,7 +140,7 @@ def leaderless(actual: Actual, desired: Desired) -> str:
 
 
 def lost(actual: Actual, desired: Desired) -> str:
-    """That too few voters are left to elect a primary, as a sentence with the way out; or "".
+    """Say that too few voters are left to elect a primary, as a sentence with the way out; or "".
 
     Voters that only do not answer may go on without this node: it may be the one that is cut off.
     """
@@ -163,7 +163,10 @@ def lost(actual: Actual, desired: Desired) -> str:
 
 
 def unready(actual: Actual, desired: Desired) -> str:
-    """That a majority of the voters runs, but too few of them can serve yet, as a sentence; or "". A forced reconfig does not help then."""
+    """Say that a majority of the voters runs, but too few of them can serve yet, as a sentence; or "".
+
+    A forced reconfig does not help then.
+    """
     config = _without_primary(actual, desired)
     if config is None or lost(actual, desired):
         return ""
@@ -192,13 +195,13 @@ def _how(member: Member, actual: Actual, desired: Desired) -> str:
 
 
 def electing(actual: Actual, desired: Desired) -> bool:
-    """No primary, but enough voters to elect one: the set does so within election_timeout."""
+    """Recognise a set with no primary, but enough voters to elect one: the set does so within election_timeout."""
     config = configuration(actual, desired)
     return config is not None and not led(actual, desired) and keeps_majority(config, actual, desired)
 
 
 def unread(actual: Actual, desired: Desired) -> str:
-    """That there is a primary which this node cannot query, as a sentence; or ""."""
+    """Say that there is a primary which this node cannot query, as a sentence; or ""."""
     teller, head = named(actual, desired)
     view = actual.views.get(head)
     if view is None:

@@ -31,7 +31,7 @@ BY_NAME = re.compile(r"\b(?:target|destination|dst)=(/[^\s,]*)")
 
 
 def plan(actual: Actual, desired: Desired) -> Plan:
-    """mongod.conf for the current keywords, and the data directory, while no mongod runs."""
+    """Plan mongod.conf for the current keywords, and the data directory, while no mongod runs."""
     if (actual.disk.config and actual.disk.data_folder) or actual.runs:
         return ()
     lacking = f"folder {desired.config.data}" if actual.disk.config else "mongod.conf for the current keywords"

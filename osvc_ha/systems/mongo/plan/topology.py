@@ -45,7 +45,7 @@ def primary(actual: Actual, desired: Desired) -> str:
 
 
 def named(actual: Actual, desired: Desired) -> Tuple[str, str]:
-    """(reporting node, primary) when a member reports a primary on one of our nodes that cannot be queried from here; else ("", "").
+    """Return (reporting node, primary) when a member reports a primary on one of our nodes that cannot be queried from here; else ("", "").
 
     A reported node that answers says itself what it is. One that refuses connections is no primary: the member has not noticed yet.
     """
@@ -115,7 +115,7 @@ def place_of(host: str, actual: Actual, desired: Desired) -> str:
 
 
 def host_of(node: str, actual: Actual, desired: Desired) -> str:
-    """host:port of a node's member: its name in the set, else the name with which it would be added."""
+    """Return host:port of a node's member: its name in the set, else the name with which it would be added."""
     config, me = newest(actual, desired), actual.views[node].me
     return me if config is not None and me and config.at(me) is not None else desired.member_at(node)
 

@@ -213,11 +213,14 @@ class Desired:
     launches: bool = False
 
     def member_at(self, node: str) -> str:
-        """host:port of a node's member."""
+        """Return host:port of a node's member."""
         return at_port(self.hosts[node], self.config.port)
 
     def priority(self, node: str) -> int:
-        """Equal, or by scope order. A node appended to the scope changes no other priority. Never 0, which means "never primary"."""
+        """Return a member's priority: equal, or by scope order.
+
+        A node appended to the scope changes no other priority. Never 0, which means "never primary".
+        """
         if node not in self.scope:
             return 1
         return max(1, HIGHEST - self.scope.index(node)) if self.config.prefer_first else HIGHEST
@@ -227,5 +230,5 @@ HIGHEST = 100
 
 
 def at_port(host: str, port: int) -> str:
-    """host:port, an IPv6 address in brackets."""
+    """Return host:port, an IPv6 address in brackets."""
     return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"

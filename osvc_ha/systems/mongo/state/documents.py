@@ -37,9 +37,10 @@ class Change:
     now: int = field(default=0, compare=False)
 
     def text(self) -> str:
-        """As a step carries it:
+        """Spell the change as a step carries it:
 
-        ``add h:1=1795971431``, ``vote h:1=99``, ``priority h:1=99 i:1=98``, ``remove h:1``."""
+        ``add h:1=1795971431``, ``vote h:1=99``, ``priority h:1=99 i:1=98``, ``remove h:1``.
+        """
         numbers = ((self.host, self.now),) if self.now else self.priorities
         reported = [f"{host}={number}" for host, number in numbers]
         return " ".join([self.do, *(reported or [self.host])])
@@ -54,7 +55,7 @@ class Change:
 
 
 def parse_config(document: Mapping[str, Any]) -> SetConfig:
-    """replSetGetConfig's ``config``. ObserveError when it is no configuration."""
+    """Parse replSetGetConfig's ``config``. ObserveError when it is no configuration."""
     try:
         members = tuple(_member(entry) for entry in document["members"])
         # No term before 4.4.
@@ -80,7 +81,7 @@ def _member(entry: Mapping[str, Any]) -> Member:
 
 
 def first_config(name: str, host: str, priority: int, election_timeout: int) -> Document:
-    """For replSetInitiate: one member. Later steps add the others. election_timeout: milliseconds.
+    """Return the configuration for replSetInitiate: one member. Later steps add the others. election_timeout: milliseconds.
 
     heartbeatTimeoutSecs: a new primary accepts no writes until every member has said what it has, or its heartbeat has timed out (catch-up
     mode). With the default, a node without power would cost 10 s, however short the election was. And a secondary that still takes that

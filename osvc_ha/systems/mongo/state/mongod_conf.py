@@ -20,7 +20,7 @@ RECONNECTS = {
 
 
 def render_mongod(config: Config, host: str, ipv6: bool = False, withhold: bool = False, reconnects: bool = True) -> str:
-    """mongod.conf, as YAML. host: the member's own name, without port. It has no secret, only the path of the keyfile.
+    """Return mongod.conf, as YAML. host: the member's own name, without port. It has no secret, only the path of the keyfile.
 
     ipv6: a name resolves to IPv6 addresses only. withhold: the certificate is for servers only, so mongod shows it to no other member.
     reconnects: with RECONNECTS, which a file of an earlier version of osvc_ha lacks.
@@ -46,7 +46,7 @@ def render_mongod(config: Config, host: str, ipv6: bool = False, withhold: bool 
 
 
 def bind(config: Config, host: str) -> str:
-    """net.bindIp. Without localhost if the member has a loopback address: test nodes on one machine cannot all use localhost."""
+    """Return net.bindIp. Without localhost if the member has a loopback address: test nodes on one machine cannot all use localhost."""
     return config.bind or (host if is_loopback(host) else f"{host},localhost")
 
 

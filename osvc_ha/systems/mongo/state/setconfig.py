@@ -127,7 +127,7 @@ def same_host(first: str, other: str) -> bool:
 
 @lru_cache(maxsize=1024)
 def spelled(at: str) -> str:
-    """host:port in one spelling, for comparing."""
+    """Return host:port in one spelling, for comparing."""
     name, _, port = at.rpartition(":")
     try:
         return f"{host(name)}:{port}"

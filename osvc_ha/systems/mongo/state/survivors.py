@@ -42,7 +42,10 @@ class Report:
 
 @dataclass(frozen=True)
 class Remains:
-    """``survivors``: host:port of the members that are left, as a person says. ``reports``: what each member reports."""
+    """Describes what is left of a set.
+
+    ``survivors``: host:port of the members that are left, as a person says. ``reports``: what each member reports.
+    """
 
     survivors: Tuple[str, ...]
     reports: Tuple[Report, ...]
@@ -139,7 +142,10 @@ def _priority(member: Optional[Member]) -> float:
 
 
 def leader(remains: Remains) -> str:
-    """host:port of the survivor that gets the configuration: it has the newest data and can be primary. UnsafePlan if there is none."""
+    """Return host:port of the survivor that gets the configuration: it has the newest data and can be primary.
+
+    UnsafePlan if there is none.
+    """
     words = refusal(remains)
     if words:
         raise UnsafePlan(f"{words}; nothing was changed")

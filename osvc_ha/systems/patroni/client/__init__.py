@@ -25,7 +25,7 @@ DO = {**disk.DO, **handover.DO, **members.DO, **process.DO, **repository.DO, **s
 
 
 def parse_here(keywords: Mapping[str, str]) -> Config:
-    """``parse``, with this node's directory for `programs = auto`."""
+    """Run ``parse``, with this node's directory for `programs = auto`."""
     config = parse(keywords)
     return replace(config, programs=programs_for(config.programs, config.file(DATA)))
 

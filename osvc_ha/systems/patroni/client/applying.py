@@ -21,7 +21,10 @@ SAME = "check that its follower runs, that all nodes have the same settings, and
 
 
 class Survey(NamedTuple):
-    """due: each running member's values that need a restart. trouble: why none may restart now. behind: who lacks a value in its files."""
+    """Describes which members need a restart.
+
+    due: each running member's values that need a restart. trouble: why none may restart now. behind: who lacks a value in its files.
+    """
 
     actual: Actual
     due: Dict[str, List[Difference]]
@@ -52,7 +55,7 @@ def survey(config: Config, cluster: Cluster, host: Host) -> Survey:
 
 
 def restart(config: Config, cluster: Cluster, nodes: List[str], host: Host, report: Callable[[str], None]) -> None:
-    """ApplyError at the first member that does not come back, and when a value is not in force at the end."""
+    """Restart the members in turn. ApplyError at the first member that does not come back, and when a value is not in force at the end."""
     wanted = desired(config, cluster, Verb.START)
     leader = _await(config, cluster, host).actual.stored.leader
     for node in nodes:

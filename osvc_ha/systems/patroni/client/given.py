@@ -36,8 +36,9 @@ ABSENT = object()
 
 
 def read_given(config: Config, host: Host, address: str = "") -> Given:
-    """After a mistake in them, the settings are those that Patroni runs with: a stop has to find the cluster all the same.
+    """Read the settings and secrets.
 
+    After a mistake in them, the settings are those that Patroni runs with: a stop has to find the cluster all the same.
     address: what a new certificate is checked for.
     """
     try:

@@ -39,7 +39,7 @@ SECONDS = 60.0
 
 @contextlib.contextmanager
 def catalogs(config: Config, source: Path, host: Host) -> Iterator[Path]:
-    """The copy's data directory, in which the database template1 can be opened."""
+    """Yield the copy's data directory, in which the database template1 can be opened."""
     account(config.user)
     data = Path(tempfile.mkdtemp(prefix="osvc_ha-import-"))
     try:
@@ -120,7 +120,10 @@ REMEDIES = {
 
 
 class Opened(NamedTuple):
-    """settings: of the files. weak: roles whose passwords are stored as MD5. locales: (database, a locale that it needs)."""
+    """Holds what the opened copy has shown.
+
+    settings: of the files. weak: roles whose passwords are stored as MD5. locales: (database, a locale that it needs).
+    """
 
     settings: Dict[str, str]
     weak: List[str]

@@ -68,7 +68,7 @@ def ask_all(desired: Desired, given: Given) -> Tuple[Dict[str, Answer], Tuple[st
 
 
 def login(config: Config, host: Host) -> Login:
-    """As the superuser, at a member's own port. HaError when its password cannot be read."""
+    """Return the login as the superuser, at a member's own port. HaError when its password cannot be read."""
     return Login(f"{config.programs}/psql", config.role, read_password(config.password_file, host), ca=config.tls_ca)
 
 
@@ -91,7 +91,7 @@ def others(desired: Desired, answers: Mapping[str, Answer], host: Host) -> Dict[
 
 
 def strays(desired: Desired, answers: Mapping[str, Answer], host: Host) -> Tuple[str, ...]:
-    """A Patroni that is dead or hangs cannot demote its PostgreSQL, nor report it."""
+    """Find PostgreSQL servers without their Patroni. A Patroni that is dead or hangs cannot demote its PostgreSQL, nor report it."""
 
     def is_primary(node: str) -> bool:
         with suppress(HaError):

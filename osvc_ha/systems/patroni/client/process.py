@@ -32,12 +32,12 @@ ERROR = re.compile(
 
 
 def program(config: Config) -> str:
-    """Patroni's path; "" when it is not installed."""
+    """Return Patroni's path; "" when it is not installed."""
     return shutil.which(config.patroni, path=os.path.dirname(sys.executable)) or shutil.which(config.patroni) or ""
 
 
 def find(config: Config, host: Host) -> int:
-    """Patroni's pid; 0 when it does not run. An editor has the same file on its command line, and for a moment so has a child."""
+    """Return Patroni's pid; 0 when it does not run. An editor has the same file on its command line, and for a moment so has a child."""
     names, file = {"patroni", Path(config.patroni).name}, str(config.file(YML))
     found = processes.search(
         lambda process: process.argv[-1] == file and len(process.argv) > 1 and Path(process.argv[-2]).name in names, host
@@ -58,7 +58,7 @@ def _works_on_data(config: Config, process: processes.Process) -> bool:
 
 
 def last_error(config: Config) -> str:
-    """From the log, which Patroni and PostgreSQL share."""
+    """Return the last error from the log, which Patroni and PostgreSQL share."""
     return last_of(config.file(LOG), _matters)
 
 
@@ -99,7 +99,7 @@ def _end(desired: Desired, step: Step, host: Host) -> None:
 
 
 def end_postgres(config: Config, seconds: float, host: Host) -> None:
-    """What a dead, hung or paused Patroni leaves running. seconds: for a fast shutdown."""
+    """End what a dead, hung or paused Patroni leaves running. seconds: for a fast shutdown."""
 
     def left() -> List[int]:
         return [other.pid for other in processes.search(lambda process: _works_on_data(config, process), host, ("postgres",))]

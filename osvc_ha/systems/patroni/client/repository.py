@@ -45,7 +45,7 @@ def run(config: Config, host: Host, word: str, *more: str, seconds: float = READ
 
 
 def backup_options(desired: Desired, kind: str, host: Host) -> Tuple[str, ...]:
-    """A backup names its service, so that no other one takes the stanza for its own."""
+    """Return pgBackRest's options for a backup. A backup names its service, so that no other one takes the stanza for its own."""
     version = re.search(r"(\d+)\.(\d+)", host.run(["pgbackrest", "version"], env=plain_environment("")).out)
     named = version and (int(version[1]), int(version[2])) >= ANNOTATES
     return (f"--type={kind}", "--start-fast", *((f"--annotation={OWNER}={desired.owner}",) if named else ()))
@@ -82,7 +82,7 @@ class Stanza:
         )
 
     def timelines(self, system: str) -> List[Timeline]:
-        """Of this database. One that began before WAL was archived has no history file."""
+        """List the timelines of this database. One that began before WAL was archived has no history file."""
         found = {backup.timeline: Timeline(backup.timeline) for backup in self.backups if backup.system == system}
         for repository, folder in self._archives(system):
             for name, entry in sorted(self._list(repository, folder).items(), reverse=True):
@@ -165,7 +165,7 @@ def _back_up(desired: Desired, step: Step, host: Host) -> None:
 
 
 def other_owner(own: Stanza, actual: Actual, desired: Desired) -> str:
-    """Whose the stanza is, in words; "" when it is unused or this service's. An older backup does not name its service."""
+    """Return whose the stanza is, in words; "" when it is unused or this service's. An older backup does not name its service."""
     if own.owner or not own.backups:
         return "" if own.owner in ("", desired.owner) else f"belongs to {own.owner}"
     known = own.name == short_name(desired.config.path) or actual.stored.raw.get(INITIALIZE) == own.backups[-1].system

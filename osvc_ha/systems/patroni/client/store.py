@@ -33,7 +33,7 @@ def keys_of(desired: Desired, given: Given, prefix: str = "") -> Keys:
 
 
 def open_keys(desired: Desired, host: Host) -> Keys:
-    """The same, where the settings are not read yet."""
+    """Do the same, where the settings are not read yet."""
     return keys_of(desired, read_given(desired.config, host))
 
 

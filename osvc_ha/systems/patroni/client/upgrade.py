@@ -24,7 +24,10 @@ SETTINGS = ("postgresql.base.conf", "postgresql.auto.conf", "patroni.dynamic.jso
 
 
 def versions(config: Config, old: Config, host: Host) -> Tuple[int, int]:
-    """Of the data, and of ``programs``. ConfigError unless that is an upgrade. old: with the programs of the data."""
+    """Return the major versions of the data, and of ``programs``.
+
+    ConfigError unless that is an upgrade. old: with the programs of the data.
+    """
     data = (host.read(config.file(DATA) / "PG_VERSION") or "").strip()
     before, after = (major_of(other.programs, host) for other in (old, config))
     if data != str(before):
@@ -56,7 +59,7 @@ def led_last(actual: Actual, wanted: Desired, old: Config, host: Host) -> bool:
 
 
 def upgrade(actual: Actual, wanted: Desired, old: Config, aside: Path, really: bool, host: Host) -> None:
-    """really: else only pg_upgrade's checks."""
+    """Run pg_upgrade. really: else only pg_upgrade's checks."""
     config = wanted.config
     data, new, control = config.file(DATA), config.file(f"{DATA}.upgrading"), read_control(old, config.file(DATA), host)
 

@@ -42,7 +42,10 @@ RESTART = "restart"
 
 
 class Difference(NamedTuple):
-    """wants: "" for the default. cause: RESTART, or the end of a sentence. lowered: the leader has to restart first."""
+    """Describes a setting that is not in force.
+
+    wants: "" for the default. cause: RESTART, or the end of a sentence. lowered: the leader has to restart first.
+    """
 
     name: str
     has: str
@@ -74,7 +77,7 @@ def _parameters(document: Mapping[str, Any]) -> Dict[str, Any]:
 
 
 def differences(wanted: Mapping[str, str], server: InForce) -> List[Difference]:
-    """Of one member. They include what waits for a restart and is not in the keywords."""
+    """List the differences of one member. They include what waits for a restart and is not in the keywords."""
     found = []
     for name in sorted({*wanted, *server.parameters}) if server.parameters else ():
         parameter = server.parameters.get(name, Parameter())

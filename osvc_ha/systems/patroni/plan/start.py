@@ -60,7 +60,7 @@ def newest(said: Mapping[str, Position], desired: Desired) -> str:
 
 
 def listed(said: Mapping[str, Position]) -> str:
-    """For a message."""
+    """Join names for a message."""
     return "; ".join(f"{node} has {position}" for node, position in sorted(said.items()))
 
 

@@ -17,7 +17,7 @@ RACE_SECONDS = 10.0
 
 
 def step(do: str, on: str, why: str, desired: Desired, **more: Any) -> Plan:
-    """Any step. None gives a role, so an event may cause each."""
+    """Make a step. None gives a role, so an event may cause each."""
     return (Step(do, on, why, needs=Follows.MEMBERSHIP, context=desired, **more),)
 
 

@@ -78,7 +78,10 @@ def _as_move(found: Plan, desired: Desired) -> Plan:
 
 
 def unprovision(actual: Actual, desired: Desired) -> Plan:
-    """The last member deletes the cluster's keys: a later service of the same name would wait for ever for their leader."""
+    """Plan the removal of a member.
+
+    The last member deletes the cluster's keys: a later service of the same name would wait for ever for their leader.
+    """
     config, why = desired.config, "the service is unprovisioned"
     running = stop(actual, desired)
     if running:

@@ -31,7 +31,7 @@ class Answer(NamedTuple):
 
 
 def parse_answer(reported: Mapping[str, Any]) -> Answer:
-    """From `GET /health`. Before version 4 a primary is called master."""
+    """Read the answer from `GET /health`. Before version 4 a primary is called master."""
     log, tags = reported.get("xlog") or {}, reported.get("tags") or {}
     return Answer(
         reported.get("state", "unknown"),

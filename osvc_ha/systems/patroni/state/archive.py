@@ -27,7 +27,10 @@ class Fork(NamedTuple):
 
 
 class Timeline(NamedTuple):
-    """forks: its ancestors, the oldest first. begun: when its history file was archived, in whole seconds since the epoch."""
+    """Describes one timeline in the archive.
+
+    forks: its ancestors, the oldest first. begun: when its history file was archived, in whole seconds since the epoch.
+    """
 
     number: int
     forks: Tuple[Fork, ...] = ()
@@ -78,7 +81,10 @@ def system_of(stanza: Mapping[str, Any], entry: Mapping[str, Any]) -> str:
 
 
 def backups_in(stanza: Mapping[str, Any]) -> Tuple[Backup, ...]:
-    """From `pgbackrest info`, the oldest first. Before version 2.38 it has no positions, so the last WAL file stands for the end."""
+    """List the backups from `pgbackrest info`, the oldest first.
+
+    Before version 2.38 it has no positions, so the last WAL file stands for the end.
+    """
     found = []
     for backup in stanza.get("backup", ()):
         first, last, stop = backup["archive"]["start"], backup["archive"]["stop"], (backup.get("lsn") or {}).get("stop")

@@ -62,7 +62,7 @@ class Checked(NamedTuple):
 
 @dataclass(frozen=True)
 class Stored:
-    """raw: key -> value, without the cluster's prefix."""
+    """Holds the cluster's keys in etcd. raw: key -> value, without the cluster's prefix."""
 
     raw: Mapping[str, str]
 

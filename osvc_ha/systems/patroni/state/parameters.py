@@ -104,7 +104,7 @@ def rules_in(text: str) -> Tuple[str, ...]:
 
 
 def in_force_of(row: str) -> InForce:
-    """From the answer to QUESTION; empty when that has failed."""
+    """Read the settings from the answer to QUESTION; empty when that has failed."""
     try:
         parameters, rules, errors = json.loads(row)
         return InForce({name: Parameter(**fields) for name, fields in parameters.items()}, rules_in(rules), tuple(errors))
@@ -137,7 +137,10 @@ MAPS = "bootstrap.dcs.postgresql.pg_ident"
 
 
 class Placed(NamedTuple):
-    """dcs: for etcd. own: for the section `postgresql` of patroni.yml. rules, maps: lines for pg_hba.conf and pg_ident.conf."""
+    """Holds the settings, sorted by where they belong.
+
+    dcs: for etcd. own: for the section `postgresql` of patroni.yml. rules, maps: lines for pg_hba.conf and pg_ident.conf.
+    """
 
     dcs: Document
     own: Document
@@ -146,7 +149,7 @@ class Placed(NamedTuple):
 
 
 def place(settings: Mapping[str, Any], launch: bool) -> Placed:
-    """launch: there is a patroni.yml of ours. Without one, settings can only go to etcd."""
+    """Sort the settings by where they belong. launch: there is a patroni.yml of ours. Without one, settings can only go to etcd."""
     written = at(settings, "postgresql.parameters") or {}
     moved = {name: value for name, value in written.items() if (name.lower() in IN_ETCD if launch else not is_private(name, value))}
     slots = {"use_slots": settings["postgresql"]["use_slots"]} if "use_slots" in settings.get("postgresql", {}) else {}

@@ -87,7 +87,7 @@ def _tls(config: Config) -> Document:
 
 
 def postgresql(actual: Actual, desired: Desired) -> Document:
-    """That section of patroni.yml. What comes from `bootstrap.dcs` wins over our defaults, and yields to the keywords."""
+    """Return that section of patroni.yml. What comes from `bootstrap.dcs` wins over our defaults, and yields to the keywords."""
     given = actual.given
     placed, ours = place(given.settings, True), _tls(desired.config).get("postgresql", {})
     ours = merged(_postgresql(given.password, placed, desired), ours)

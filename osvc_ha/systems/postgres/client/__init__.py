@@ -27,7 +27,7 @@ __all__ = ["apply", "observe"]
 
 
 def parse_here(keywords: Mapping[str, str]) -> Config:
-    """``parse``, with this node's directory for `programs = auto`."""
+    """Run ``parse``, with this node's directory for `programs = auto`."""
     config = parse(keywords)
     return replace(config, programs=programs_for(config.programs, Path(config.directory)))
 

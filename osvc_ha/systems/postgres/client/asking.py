@@ -29,7 +29,7 @@ from osvc_ha.systems.postgres.state.replies import (
 
 
 def uid(config: Config) -> int:
-    """Of the account; -1 when there is none."""
+    """Return the user id of the account; -1 when there is none."""
     try:
         return pwd.getpwnam(config.user).pw_uid
     except KeyError:
@@ -47,8 +47,9 @@ def environment(config: Config, more: Mapping[str, str] = {}) -> Dict[str, str]:
 
 
 def server_environment(config: Config) -> Dict[str, str]:
-    """And what a postmaster gives its children: the kernel may end a backend that takes all memory, whatever the postmaster's own score is.
+    """Return the server's environment.
 
+    And what a postmaster gives its children: the kernel may end a backend that takes all memory, whatever the postmaster's own score is.
     PostgreSQL's manual has the two variables under Linux Memory Overcommit.
     """
     return environment(config, {"PG_OOM_ADJUST_FILE": "/proc/self/oom_score_adj", "PG_OOM_ADJUST_VALUE": "0"})
@@ -78,7 +79,7 @@ def ask(config: Config, host: Host) -> Answer:
 
 
 def lacking(answer: Answer, host: Host) -> Tuple[Tuple[str, str], ...]:
-    """Databases that take no connections here, each with the locale that this node lacks."""
+    """Return the databases that take no connections here, each with the locale that this node lacks."""
     # C and its kin are part of the C library.
     needed = [(database, locale) for database, locale in answer.locales if locale.partition(".")[0] not in ("C", "POSIX")]
     if not needed:
@@ -116,7 +117,7 @@ def _probe(config: Config) -> Answer:
 
 
 def password_variable(config: Config, host: Host) -> Dict[str, str]:
-    """For psql, where the file has one; the socket may let it in without."""
+    """Return the password variable for psql, where the file has one; the socket may let it in without."""
     with contextlib.suppress(ConfigError, ObserveError):
         found = read_password(config.password_file, host)
         return {"PGPASSWORD": found} if found else {}

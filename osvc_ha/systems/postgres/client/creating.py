@@ -27,7 +27,8 @@ LOOPBACK = {"127.0.0.1/32", "::1/128"}
 
 
 def initdb(config: Config, step: Step, host: Host) -> None:
-    """Beside its place, renamed when it is whole and on disk: one that was cut short is never taken for a database."""
+    """Create the data directory beside its place, renamed when it is whole and on disk: one that was cut short is never taken for a
+    database."""
     place = Path(config.directory)
     half = place.with_name(f".{place.name}.initdb")
     if not mounted(config, host):
@@ -88,7 +89,7 @@ def _rename(half: Path, place: Path) -> None:
 
 
 def remove_data(config: Config, step: Step, host: Host) -> None:
-    """The whole data directory; tablespaces elsewhere stay."""
+    """Remove the whole data directory; tablespaces elsewhere stay."""
     found = running(config, host)
     if found.postmaster or found.orphans or not mounted(config, host):
         raise ApplyError(f"{config.directory} was not removed: a server uses it, or the volume is gone")

@@ -24,7 +24,10 @@ from .directory import text_on_disk
 
 
 def machine(config: Config, directory: Directory, found: Found, host: Host) -> Machine:
-    """Asked only while no server runs here. ObserveError when the kernel does not tell which ports are taken."""
+    """Read the facts of this node.
+
+    Asked only while no server runs here. ObserveError when the kernel does not tell which ports are taken.
+    """
     major, trouble = _programs(config, host)
     noted = directory.pid_file.pid if directory.pid_file is not None else 0
     holder = lock_holder(config, host)
@@ -133,7 +136,7 @@ def processes(config: Config, host: Host) -> Tuple[Process, ...]:
 
 
 def running(config: Config, host: Host, noted: int = 0) -> Found:
-    """They, sorted out."""
+    """Return the server's processes, sorted by their role."""
     return sort_out(processes(config, host), config.directory, noted)
 
 
@@ -150,7 +153,7 @@ def served_instead(config: Config, pid: int, host: Host) -> str:
 
 
 def unit_of(pid: int, host: Host) -> str:
-    """Debian's unit, if it has started this process; else "". systemd writes the name of an instance with its dashes escaped."""
+    """Return Debian's unit, if it has started this process; else "". systemd writes the name of an instance with its dashes escaped."""
     found = DEBIANS.search(text_of(pid, "cgroup", host))
     return found.group(1).replace("\\x2d", "-") if found else ""
 

@@ -33,7 +33,7 @@ def read(path: str) -> Optional[str]:
 
 
 def space(path: str) -> Dict[str, int]:
-    """Bytes of the file system, where it tells."""
+    """Return the bytes of the file system, where it tells."""
     with contextlib.suppress(OSError):
         found = os.statvfs(path)
         return {"free": found.f_bavail * found.f_frsize, "size": found.f_blocks * found.f_frsize}
@@ -50,7 +50,10 @@ def links(path: str, names: List[str]) -> List[Tuple[str, str, bool]]:
 
 
 def peek(path: str) -> Dict[str, Any]:
-    """``names``: some of them, null where there is no directory. The rest only of a data directory. OSError when it cannot be read."""
+    """Describe a directory.
+
+    ``names``: some of them, null where there is no directory. The rest only of a data directory. OSError when it cannot be read.
+    """
     try:
         names = sorted(os.listdir(path))
     except FileNotFoundError:

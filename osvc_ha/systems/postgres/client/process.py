@@ -103,7 +103,7 @@ def launch(config: Config, step: Step, host: Host) -> None:
 
 
 def wait(config: Config, step: Step, host: Host) -> None:
-    """For a server that an earlier start, or somebody else, has launched."""
+    """Wait for a server that an earlier start, or somebody else, has launched."""
     start = Start("postgres", host, ServerLogs(config, host))
     start.adopt(running(config, host).postmaster)
     _await(config, start, host)
@@ -164,7 +164,7 @@ class ServerLogs(Logs):
         self._config = config
 
     def lines(self) -> List[str]:
-        """Of the collector, where the log says no more than where that writes."""
+        """Return the lines of the collector, where the log says no more than where that writes."""
         own = super().lines()
         return own if any(map(CAUSE.search, own)) else self._collected() or own
 
@@ -184,7 +184,10 @@ class ServerLogs(Logs):
 
 
 def stop(config: Config, step: Step, host: Host) -> None:
-    """Until no process of it is left, so that the volume can go. Ended otherwise than fast, it recovers at the next start."""
+    """Stop the server, and wait until no process of it is left, so that the volume can go.
+
+    Ended otherwise than fast, it recovers at the next start.
+    """
 
     def postmaster() -> Sequence[int]:
         return list(filter(None, [running(config, host).postmaster]))
@@ -195,18 +198,21 @@ def stop(config: Config, step: Step, host: Host) -> None:
 
 
 def end_orphans(config: Config, step: Step, host: Host) -> None:
-    """They end by themselves when they notice, and never begin anything new. What they committed is in the WAL."""
+    """End the children of a dead postmaster.
+
+    They end by themselves when they notice, and never begin anything new. What they committed is in the WAL.
+    """
     end(f"postgres {config.directory}", lambda: running(config, host).orphans, host, (signal.SIGQUIT, KILL_SECONDS))
 
 
 def await_end(config: Config, step: Step, host: Host) -> None:
-    """One that is shutting down already."""
+    """Wait for a server that is shutting down already."""
     if not host.wait(lambda: not running(config, host).postmaster, max(END_SECONDS, config.stop_timeout), POLL):
         raise ApplyError("the server is still shutting down; stop the service to end it")
 
 
 def remove_pid_file(config: Config, step: Step, host: Host) -> None:
-    """Looks once more: not if any process works there, the file names another by now, or the volume is gone."""
+    """Remove a stale pid file. Looks once more: not if any process works there, the file names another by now, or the volume is gone."""
     file = Path(config.directory) / "postmaster.pid"
     pid = noted(config, host).pid
     found = running(config, host, pid)
@@ -216,7 +222,7 @@ def remove_pid_file(config: Config, step: Step, host: Host) -> None:
 
 
 def remove_lock(config: Config, step: Step, host: Host) -> None:
-    """Looks once more, at the holder."""
+    """Remove a stale lock file. Looks once more, at the holder."""
     file = Path(f"{config.socket}.lock")
     holder = lock_holder(config, host)
     if holder > 0 and holder in running(config, host).others:

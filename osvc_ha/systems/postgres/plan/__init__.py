@@ -150,7 +150,7 @@ def plan_provision(actual: Actual, desired: Desired) -> Plan:
 
 
 def unprovision(actual: Actual, desired: Desired) -> Plan:
-    """STOP, then remove the data with remove_data=true."""
+    """Plan STOP, then remove the data with remove_data=true."""
     return (*plan_stop(actual, desired), *_remove(actual, desired))
 
 

@@ -30,7 +30,7 @@ def missing(actual: Actual, desired: Desired) -> str:
 
 
 def stray(actual: Actual, desired: Desired) -> str:
-    """Data that would be read or written outside of the volume, as a sentence, or ""."""
+    """Return the data that would be read or written outside of the volume, as a sentence, or ""."""
     where = desired.config.directory
     for link in actual.directory.links:
         name = f"{where}/{link.name}".rstrip("/")

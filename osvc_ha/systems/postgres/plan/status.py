@@ -31,7 +31,7 @@ def waiting(actual: Actual) -> str:
 
 
 def locale_words(locale: str, database: str, node: str) -> str:
-    """That no client can connect to a database, and the way out."""
+    """Say that no client can connect to a database, and the way out."""
     return (
         f"no client can connect to the database {database}: {node or 'this node'} does not have its locale {locale}; create the locale "
         "(Debian: uncomment it in /etc/locale.gen, and run locale-gen), then stop and start the service"
@@ -115,7 +115,7 @@ def _not_in_force(actual: Actual, desired: Desired) -> Iterator[str]:
 
 
 def facts(actual: Actual, desired: Desired) -> Facts:
-    """Process, port, version, role, connections and free space."""
+    """Return the process, port, version, role, connections and free space."""
     answer, found = actual.answer, actual.directory
     reported = [("process", str(actual.postmaster)), ("port", str(actual.noted.port or desired.config.port))]
     if answer.kind is Kind.ANSWERS:

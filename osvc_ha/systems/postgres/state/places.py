@@ -59,7 +59,7 @@ def is_below(path: str, folder: str) -> bool:
 
 
 def parse_places(mountinfo: str, fstab: str) -> Places:
-    """From /proc/self/mountinfo and /etc/fstab. Other lines are skipped."""
+    """Read the mounts from /proc/self/mountinfo and /etc/fstab. Other lines are skipped."""
     mounts = []
     for line in mountinfo.splitlines():
         words, _, rest = line.partition(" - ")
@@ -70,7 +70,7 @@ def parse_places(mountinfo: str, fstab: str) -> Places:
 
 
 def left_behind(files: Mapping[str, str], places: Places, home: str, config_file: str) -> Tuple[str, ...]:
-    """``name=path`` of the settings whose files stay on this node.
+    """Return ``name=path`` of the settings whose files stay on this node.
 
     Files beside a ``config_file`` outside of the volume are meant to stay, and left out. The pid file of Debian's own cluster is not there.
     """

@@ -38,7 +38,10 @@ class Process:
 
 @dataclass(frozen=True)
 class Found:
-    """postmaster: 0 for none. children: its own. orphans: children of a dead one. others: postmasters of other directories."""
+    """Holds the processes of one server.
+
+    postmaster: 0 for none. children: its own. orphans: children of a dead one. others: postmasters of other directories.
+    """
 
     postmaster: int = 0
     children: Tuple[Process, ...] = ()
@@ -47,7 +50,10 @@ class Found:
 
 
 def sort_out(processes: Iterable[Process], directory: str, noted: int = 0) -> Found:
-    """directory: the data directory. noted: the pid in postmaster.pid, which decides while a new child has no title yet."""
+    """Sort processes by their role.
+
+    directory: the data directory. noted: the pid in postmaster.pid, which decides while a new child has no title yet.
+    """
     everybody = tuple(sorted(processes, key=lambda process: process.pid))
     pids = {process.pid for process in everybody}
     heads = [process for process in everybody if not process.is_child and (process.here or process.names(directory))]
@@ -102,8 +108,9 @@ PHASES = frozenset({"starting", "stopping", "ready", "standby"})
 
 @dataclass(frozen=True)
 class PidFile:
-    """pid: 0 if unknown. started: seconds since the epoch. phase: starting, stopping, ready, standby or "".
+    """Holds the content of postmaster.pid.
 
+    pid: 0 if unknown. started: seconds since the epoch. phase: starting, stopping, ready, standby or "".
     ``ready``: the server accepts writes. ``standby``: it is a hot standby.
     """
 
@@ -116,7 +123,7 @@ class PidFile:
 
 
 def parse_pid_file(text: str) -> PidFile:
-    """Accepts any text. Missing lines, as in a file that is just being written, leave the defaults."""
+    """Parse postmaster.pid, whatever text it has. Missing lines, as in a file that is just being written, leave the defaults."""
     lines = text.split("\n")
     phase = _line(lines, 7)
     return PidFile(

@@ -126,7 +126,7 @@ def locale_lacking(words: str) -> str:
 
 
 def parse_locales(text: str) -> frozenset[str]:
-    """`locale -a`, in one spelling."""
+    """Parse `locale -a`, in one spelling."""
     return frozenset(map(spelled, text.split()))
 
 
@@ -156,7 +156,7 @@ def parse_refusal(message: bytes) -> Answer:
 
 
 def parse_major(text: str) -> str:
-    """``postgres (PostgreSQL) 15.14 (Debian …)`` -> ``15``; "" for anything else."""
+    """Convert ``postgres (PostgreSQL) 15.14 (Debian …)`` -> ``15``; "" for anything else."""
     found = VERSION.search(text)
     return found.group(1) if found else ""
 

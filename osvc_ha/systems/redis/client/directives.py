@@ -24,7 +24,7 @@ from .peers import ACT_SECONDS, LOOK_SECONDS, sentinel_peer, server_peer, tell
 
 
 class Directives(Tuner):
-    """By CONFIG GET and CONFIG SET."""
+    """Reads and sets Redis' directives by CONFIG GET and CONFIG SET."""
 
     prefix = "redis."
     reserved = (
@@ -48,7 +48,7 @@ class Directives(Tuner):
         return parse_info(str(info)).get("run_id", ""), found
 
     def write(self, name: str, value: str) -> str:
-        """Also into redis.conf, so that it holds from the next start on."""
+        """Write also into redis.conf, so that it holds from the next start on."""
         if name in AT_START:
             if {words[0] for words in _values(value)} <= set(self.read([name])[1][name].split(",")):
                 return ""

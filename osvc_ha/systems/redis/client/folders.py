@@ -56,7 +56,7 @@ def logs_in(config: Config, sentinel: str, host: Host) -> bool:
 
 
 def logs_in_to_sentinels(config: Config, sentinel: str, host: Host) -> bool:
-    """The same for the login by which the Sentinels reach each other."""
+    """Do the same for the login by which the Sentinels reach each other."""
     return _has_login(config, sentinel, "sentinel-%s ", config.sentinel_username, config.sentinel_password_file, host)
 
 
@@ -138,7 +138,10 @@ BLOCK = 65536
 
 
 def torn_file(folder: Path) -> str:
-    """Such a file in the server's folder, or "". Redis 7 and later append to an incr file, which has only commands; none ends in a zero."""
+    """Return such a file in the server's folder, or "".
+
+    Redis 7 and later append to an incr file, which has only commands; none ends in a zero.
+    """
     for file in folder.glob("*/*.incr.aof"):
         with suppress(OSError), open(file, "rb") as source:
             source.seek(-1, os.SEEK_END)
@@ -210,7 +213,10 @@ def _replaced(dump: str) -> str:
 
 
 def write_server_config(config: Config, step: Step, host: Host) -> None:
-    """redis.conf, mode 0600: it holds the password. So nobody else enters its folder: in a container, CONFIG REWRITE makes it 0644."""
+    """Write redis.conf, mode 0600: it holds the password.
+
+    So nobody else enters its folder: in a container, CONFIG REWRITE makes it 0644.
+    """
     folder = server_directory(config)
     own = [pair for pair in step.args if pair[0] != "host"]
     text = render_server(config, step.arg("host"), str(folder), read_password(config.password_file, host), own)
@@ -218,7 +224,7 @@ def write_server_config(config: Config, step: Step, host: Host) -> None:
 
 
 def write_sentinel_config(config: Config, step: Step, host: Host) -> None:
-    """sentinel.conf, mode 0600, only where there is none or an empty one."""
+    """Write sentinel.conf, mode 0600, only where there is none or an empty one."""
     folder = sentinel_directory(config)
     text = render_sentinel(config, step.arg("host"), str(folder), read_password(config.sentinel_password_file, host))
     host.replace(folder / "sentinel.conf", text, 0o600, 0o700)
@@ -233,7 +239,7 @@ def give_folder(folder: Path, user: str) -> None:
 
 
 def remove_directory(config: Config, step: Step, host: Host) -> None:
-    """Configurations, data and logs of this node's servers; whatever else is in ``directory`` is not ours."""
+    """Remove the configurations, data and logs of this node's servers; whatever else is in ``directory`` is not ours."""
     for folder in (server_directory(config), sentinel_directory(config)):
         host.remove_tree(folder)
     host.remove_directory(Path(config.directory))

@@ -22,14 +22,14 @@ DAMAGED = ("reading the append only file", "redis-check-aof")
 
 
 class ServerLogs(Logs):
-    """Those in the folder of a redis-server or a Sentinel."""
+    """Reads the logs in the folder of a redis-server or a Sentinel."""
 
     def __init__(self, folder: Path, port: int, host: Host) -> None:
         super().__init__(host, *(folder / name for name in ("launch.log", "redis.log", "sentinel.log")), port=port)
         self._folder = folder
 
     def last_words(self) -> str:
-        """For a damaged append-only file, with the command that repairs it."""
+        """Return why the server has ended. For a damaged append-only file, with the command that repairs it."""
         words = super().last_words()
         damage = [line for line in words.split(" / ") if any(sign in line for sign in DAMAGED)]
         files = [*self._folder.glob("*/*.aof.manifest"), *self._folder.glob("*.aof")] if damage else []

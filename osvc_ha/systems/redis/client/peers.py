@@ -17,12 +17,12 @@ PASSING = ("LOADING", "BUSY")
 
 
 def server_peer(config: Config, at: str, host: Host) -> Peer:
-    """``host:port`` of a redis-server -> whom to ask, with the password read from its file."""
+    """Convert ``host:port`` of a redis-server -> whom to ask, with the password read from its file."""
     return _peer(config, at, config.username, _password(config.password_file, host))
 
 
 def sentinel_peer(config: Config, at: str, host: Host) -> Peer:
-    """The same for a Sentinel."""
+    """Return the same for a Sentinel."""
     return _peer(config, at, config.sentinel_username, _password(config.sentinel_password_file, host))
 
 

@@ -139,7 +139,7 @@ def wait_process(config: Config, step: Step, host: Host) -> None:
 
 
 def end_server(config: Config, step: Step, host: Host) -> None:
-    """SIGTERM, on which Redis saves its data, and wait for the end."""
+    """Send SIGTERM, on which Redis saves its data, and wait for the end."""
     _end(server_peer(config, step.arg("at"), host), server_directory(config) / "redis.pid", step.on, host)
     with contextlib.suppress(ApplyError):
         note_dump(server_directory(config), host)
@@ -190,7 +190,7 @@ READDRESS_SECONDS = 60.0
 
 
 def former_addresses(wanted: Desired, host: Host) -> Iterator[Tuple[str, str]]:
-    """("server" or "sentinel", address) for each configuration that has another address than the node."""
+    """Yield ("server" or "sentinel", address) for each configuration that has another address than the node."""
     config, now = wanted.config, wanted.addresses[wanted.local]
     for what in ("server", "sentinel"):
         was = announced(host.read(_file(config, what), lossy=True) or "")
@@ -199,7 +199,10 @@ def former_addresses(wanted: Desired, host: Host) -> Iterator[Tuple[str, str]]:
 
 
 def readdress(config: Config, step: Step, host: Host) -> None:
-    """A process that still runs at the former address is ended first: two servers would write the same files."""
+    """Give the configurations the node's new address.
+
+    A process that still runs at the former address is ended first: two servers would write the same files.
+    """
     what, former = step.arg("what"), step.arg("former")
     file = _file(config, what)
     pid = processes.pid_in(file.with_suffix(".pid"), host)
@@ -261,7 +264,8 @@ def _way_out(process: Union[Server, Sentinel], keyword: str, obstacle: str, at: 
 
 
 def known_strangers(config: Config, actual: Actual, address: str, cluster: Cluster, host: Host) -> Actual:
-    """With the sentence that names whoever holds a port of ours and was started with a configuration that is not in our folder."""
+    """Return the Actual with the sentence that names whoever holds a port of ours and was started with a configuration that is not in our
+    folder."""
     ours = f"{Path(config.directory)}/"
     here, watcher = actual.here, actual.watcher
     if here.file and not here.file.startswith(ours):

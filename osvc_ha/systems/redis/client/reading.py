@@ -31,7 +31,7 @@ def channel(config: Config) -> str:
 def observe_group(
     config: Config, local: str, addresses: Mapping[str, str], host: Host, dead: Collection[str] = (), silent: Collection[str] = ()
 ) -> Actual:
-    """Servers and Sentinels, all asked at once; what does not answer is part of the reading.
+    """Return the servers and Sentinels, all asked at once; what does not answer is part of the reading.
 
     dead: nodes whose heartbeat is lost. silent: nodes that are not asked.
     """

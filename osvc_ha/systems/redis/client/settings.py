@@ -81,7 +81,7 @@ LINGER_SECONDS = 3.0
 
 
 def set_server(config: Config, step: Step, host: Host) -> None:
-    """CONFIG SET, one at a time: Redis 6.2 takes no more, and none before it has loaded its data."""
+    """Send CONFIG SET, one at a time: Redis 6.2 takes no more, and none before it has loaded its data."""
     pairs = tuple(pair for pair in step.args if pair[0] != "at")
     _set(server_peer(config, step.arg("at"), host), pairs, config, host)
 
@@ -104,13 +104,13 @@ def _loading(peer: Peer) -> bool:
 
 
 def set_sentinel(config: Config, step: Step, host: Host) -> None:
-    """SENTINEL SET."""
+    """Send SENTINEL SET."""
     pairs = [pair for pair in step.args if pair[0] != "at"]
     tell(sentinel_peer(config, step.arg("at"), host), *(("SENTINEL", "SET", config.group, *pair) for pair in pairs))
 
 
 def set_login(config: Config, step: Step, host: Host) -> None:
-    """The login to the servers, of a replica or a Sentinel, or that to the other Sentinels; kept, for all may restart without us."""
+    """Set the login to the servers, of a replica or a Sentinel, or that to the other Sentinels; kept, for all may restart without us."""
     if step.arg("what") == "peer":
         pairs = (("sentinel-user", config.sentinel_username), ("sentinel-pass", read_password(config.sentinel_password_file, host)))
         tell(sentinel_peer(config, step.arg("at"), host), *(("SENTINEL", "CONFIG", "SET", *pair) for pair in pairs))
@@ -128,7 +128,7 @@ def set_login(config: Config, step: Step, host: Host) -> None:
 
 
 def monitor(config: Config, step: Step, host: Host) -> None:
-    """REMOVE if it monitors the group already, then MONITOR and every setting, in one go.
+    """Send REMOVE if it monitors the group already, then MONITOR and every setting, in one go.
 
     The master is the one named in the step, else the one that the node's own server leads or follows by now.
     """
@@ -152,7 +152,7 @@ def _followed(config: Config, step: Step, host: Host) -> Tuple[str, str]:
 
 
 def reset(config: Config, step: Step, host: Host) -> None:
-    """SENTINEL RESET of this one group: its replicas and other Sentinels are found anew, the dead are not."""
+    """Send SENTINEL RESET of this one group: its replicas and other Sentinels are found anew, the dead are not."""
     tell(sentinel_peer(config, step.arg("at"), host), ("SENTINEL", "RESET", config.group))
 
 

@@ -53,7 +53,7 @@ def _mark(peer: Peer) -> Peer:
 
 
 def pause(config: Config, step: Step, host: Host) -> None:
-    """CLIENT PAUSE WRITE; Redis ends it by itself."""
+    """Send CLIENT PAUSE WRITE; Redis ends it by itself."""
     tell(server_peer(config, step.arg("at"), host), ("CLIENT", "PAUSE", str(int(float(step.arg("seconds")) * 1000)), "WRITE"))
 
 
@@ -89,7 +89,7 @@ def _roles(peers: Tuple[Peer, ...]) -> Dict[Peer, Tuple[str, ...]]:
 
 
 def failover(config: Config, step: Step, host: Host) -> None:
-    """SENTINEL FAILOVER, unless that Sentinel names another master by now. One that is in progress already is as good.
+    """Send SENTINEL FAILOVER, unless that Sentinel names another master by now. One that is in progress already is as good.
 
     The pause now has to last until the old master is a replica, or until we notice that it will not be.
     """
@@ -116,7 +116,7 @@ def promoted(config: Config, step: Step, host: Host) -> None:
 
 
 def demote(config: Config, step: Step, host: Host) -> None:
-    """REPLICAOF the one other master, if Sentinel is behind it: some Sentinel leads a failover from here, or names it."""
+    """Send REPLICAOF the one other master, if Sentinel is behind it: some Sentinel leads a failover from here, or names it."""
     wanted: Desired = step.context
     give_up = host.monotonic() + distance.allow(RISEN_SECONDS, 6, *wanted.addresses.values())
     while True:

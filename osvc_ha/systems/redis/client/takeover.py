@@ -62,7 +62,7 @@ def _tell(commands: Mapping[Peer, tuple[Command, ...]]) -> None:
 
 
 def ask(config: Config, step: Step, host: Host) -> None:
-    """SENTINEL FAILOVER at the first Sentinel that accepts it. Nothing, if the old master serves again or has been replaced."""
+    """Send SENTINEL FAILOVER at the first Sentinel that accepts it. Nothing, if the old master serves again or has been replaced."""
     wanted: Desired = step.context
     old = step.arg("old")
     if old in wanted.dead and _is_back(_server(config, wanted, old, host)):

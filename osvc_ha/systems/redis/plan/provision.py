@@ -20,7 +20,7 @@ TARGET = re.compile(r"(?:(?<=[^\s:=,]:)|(?:target|dst|destination)=)(/[^:,\s]*)"
 
 
 def plan(actual: Actual, desired: Desired) -> Plan:
-    """First configurations, or a new address in them, where nothing runs. Refused while a secret is missing or open to others."""
+    """Plan first configurations, or a new address in them, where nothing runs. Refused while a secret is missing or open to others."""
     steps = _first_configurations(actual, desired)
     words = (hindrance(actual) or desired.unmounted) if steps else ""
     return (resolve(desired, words),) if words else steps
@@ -61,7 +61,7 @@ def _first_configurations(actual: Actual, desired: Desired) -> Plan:
 
 
 def unprovision(actual: Actual, desired: Desired) -> Plan:
-    """STOP, then remove the directory. While a container still runs it is kept: the agent asks again when the container is gone."""
+    """Plan STOP, then remove the directory. While a container still runs it is kept: the agent asks again when the container is gone."""
     stopped = stop.plan(actual, desired)
     disk = actual.disk
     running = any(process.health is not Health.ABSENT for process in (actual.here, actual.watcher))

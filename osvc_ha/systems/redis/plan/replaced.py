@@ -42,7 +42,7 @@ from .stop import handover_plan, release
 
 @dataclass(frozen=True)
 class Next:
-    """steps: to do now. over: look no more until the next event."""
+    """Says how the plan goes on. steps: to do now. over: look no more until the next event."""
 
     steps: Plan = ()
     over: bool = False
@@ -56,7 +56,10 @@ def leaders(node: str, view: View) -> Tuple[str, ...]:
 def next_steps(
     view: View, desired: Desired, begun: Collection[str] = (), led: Collection[str] = (), proxies: Tuple[Proxy, ...] = ()
 ) -> Next:
-    """begun: the steps, by name, since the event. led: the ``leaders`` of all looks since then. proxies: the HAProxies of this node."""
+    """Plan the next steps.
+
+    begun: the steps, by name, since the event. led: the ``leaders`` of all looks since then. proxies: the HAProxies of this node.
+    """
     node = desired.local
     role = next((claim.role for claim in view.claims if claim.node == node), "")
     held = "pause" in begun and "release" not in begun

@@ -120,7 +120,7 @@ def is_astray(sentinel: Sentinel, desired: Desired) -> bool:
 
 
 def astray(address: str, desired: Desired) -> str:
-    """The same as a sentence."""
+    """Return the same as a sentence."""
     return (
         f"the master was last at {address}, which is no node's address and does not answer; if its node's osvc_ha_address has changed, "
         f"start {desired.config.path} there too; if that node is lost, {CHOOSE}"

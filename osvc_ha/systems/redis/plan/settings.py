@@ -18,7 +18,7 @@ from .steps import Args, at_sentinel, at_server
 
 
 def server_settings(desired: Desired, node: str) -> Args:
-    """CONFIG SET pairs of a redis-server, in the order in which state.Server holds them."""
+    """Return the CONFIG SET pairs of a redis-server, in the order in which state.Server holds them."""
     return (
         ("min-replicas-to-write", str(desired.min_replicas)),
         ("min-replicas-max-lag", str(desired.config.min_replicas_max_lag)),
@@ -29,7 +29,7 @@ def server_settings(desired: Desired, node: str) -> Args:
 
 
 def sentinel_settings(desired: Desired, quorum: int) -> Args:
-    """SENTINEL SET pairs, in the order in which state.Sentinel holds them."""
+    """Return the SENTINEL SET pairs, in the order in which state.Sentinel holds them."""
     return (
         ("quorum", str(quorum)),
         ("down-after-milliseconds", str(desired.config.down_after)),
@@ -38,7 +38,10 @@ def sentinel_settings(desired: Desired, quorum: int) -> Args:
 
 
 def server_drift(server: Server, desired: Desired) -> Iterator[Step]:
-    """CONFIG SET for settings that differ. All of them for a server that is about to start, since its old configuration is not read."""
+    """Yield CONFIG SET for settings that differ.
+
+    All of them for a server that is about to start, since its old configuration is not read.
+    """
     wanted = server_settings(desired, server.node)
     actual = (str(server.min_replicas), str(server.max_lag), str(server.priority), server.announce)
     if server.handover:
@@ -51,7 +54,7 @@ def server_drift(server: Server, desired: Desired) -> Iterator[Step]:
 
 
 def sentinel_drift(sentinel: Sentinel, desired: Desired, quorum: int) -> Iterator[Step]:
-    """SENTINEL SET for settings that differ."""
+    """Yield SENTINEL SET for settings that differ."""
     have = (str(sentinel.quorum), str(sentinel.down_after), str(sentinel.failover_timeout))
     wanted = tuple(pair for pair, value in zip(sentinel_settings(desired, quorum), have) if pair[1] != value)
     if wanted:
@@ -65,7 +68,7 @@ def sentinel_drift(sentinel: Sentinel, desired: Desired, quorum: int) -> Iterato
 
 
 def monitor_step(sentinel: Sentinel, desired: Desired, why: str, master: str = "") -> Step:
-    """SENTINEL MONITOR, with all settings. Without ``master``: the one that the node's own redis-server has by then."""
+    """Plan SENTINEL MONITOR, with all settings. Without ``master``: the one that the node's own redis-server has by then."""
     node = sentinel.node
     settings = sentinel_settings(desired, desired.most_quorum)
     known = desired.addresses[master] if master else ""
@@ -73,7 +76,7 @@ def monitor_step(sentinel: Sentinel, desired: Desired, why: str, master: str = "
 
 
 def server_login(server: Server, desired: Desired) -> Iterator[Step]:
-    """masterauth and masteruser, where they differ from the keywords."""
+    """Plan masterauth and masteruser, where they differ from the keywords."""
     if not server.logs_in and not server.handover:
         yield Step(
             "set-login",

@@ -88,7 +88,7 @@ def hindrance(actual: Actual, desired: Desired) -> str:
 
 
 def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
-    """The same for the log."""
+    """Return the same for the log."""
     return tuple(filter(None, (hindrance(actual, desired),)))
 
 

@@ -303,15 +303,15 @@ class Desired:
         return self.config.quorum or len(self.scope) // 2 + 1
 
     def priority(self, node: str) -> int:
-        """replica-priority, in scope order. Never 0, which means "never promote"."""
+        """Return the replica-priority, in scope order. Never 0, which means "never promote"."""
         return 10 * (self.scope.index(node) + 1)
 
     def server_at(self, node: str) -> str:
-        """host:port of a node's redis-server."""
+        """Return host:port of a node's redis-server."""
         return joined(self.addresses[node], self.config.port)
 
     def sentinel_at(self, node: str) -> str:
-        """host:port of a node's Sentinel."""
+        """Return host:port of a node's Sentinel."""
         return joined(self.addresses[node], self.config.sentinel_port)
 
 

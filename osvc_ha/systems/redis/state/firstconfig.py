@@ -19,7 +19,7 @@ EVERY_ADDRESS = "bind * -::*"
 
 
 def render_server(config: Config, host: str, directory: str, password: str, settings: Iterable[Tuple[str, str]]) -> str:
-    """redis.conf. It starts as a replica without a master (rule 2 of the plans). AOF is on, so that writes survive a crash."""
+    """Return redis.conf. It starts as a replica without a master (rule 2 of the plans). AOF is on, so that writes survive a crash."""
     return _text(
         (
             *_listen(config, host, config.port),
@@ -40,7 +40,7 @@ def render_server(config: Config, host: str, directory: str, password: str, sett
 
 
 def render_sentinel(config: Config, host: str, directory: str, password: str) -> str:
-    """sentinel.conf, which monitors no group yet. Sentinel resolves and announces host names, or neither (redis#9103)."""
+    """Return sentinel.conf, which monitors no group yet. Sentinel resolves and announces host names, or neither (redis#9103)."""
     names = () if is_address(host) else BY_NAME
     return _text(
         (

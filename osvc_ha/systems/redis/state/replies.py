@@ -37,13 +37,13 @@ class Names:
 
 
 def parse_info(text: str) -> dict[str, str]:
-    """``INFO`` as one flat mapping; no key occurs in two sections."""
+    """Parse ``INFO`` as one flat mapping; no key occurs in two sections."""
     pairs = (line.partition(":") for line in text.splitlines() if line and not line.startswith("#"))
     return {key: value for key, _, value in pairs}
 
 
 def parse_pairs(reply: Reply) -> dict[str, str]:
-    """``[k, v, k, v]``, as CONFIG GET and SENTINEL MASTER answer, as a mapping; empty for anything else."""
+    """Parse ``[k, v, k, v]``, as CONFIG GET and SENTINEL MASTER answer, as a mapping; empty for anything else."""
     if not isinstance(reply, Sequence) or isinstance(reply, str):
         return {}
     words = [str(word) for word in reply]
@@ -100,7 +100,7 @@ def _good(replica: str, max_lag: int) -> bool:
 
 
 def parse_sentinel(node: str, master: Reply, address: Reply, replicas: Reply, sentinels: Reply, names: Names) -> Sentinel:
-    """SENTINEL MASTER, get-master-addr-by-name, REPLICAS and SENTINELS -> Sentinel.
+    """Convert SENTINEL MASTER, get-master-addr-by-name, REPLICAS and SENTINELS -> Sentinel.
 
     The master is what get-master-addr-by-name says: during a failover SENTINEL MASTER still has the old address.
     """

@@ -122,7 +122,7 @@ def candidate(actual: Actual, desired: Desired) -> Optional[str]:
 
 
 def version_for(actual: Actual, desired: Desired) -> Optional[Version]:
-    """As the keyword says, as Traefik does, or as it did when the file was written."""
+    """Return the version as the keyword says, as Traefik does, or as it did when the file was written."""
     return desired.version or actual.version or contents_of(actual.text).version
 
 

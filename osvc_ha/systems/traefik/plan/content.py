@@ -13,7 +13,10 @@ from .guards import decide, of_other_routers, of_routes, of_strange_nodes, verdi
 
 
 class Content(NamedTuple):
-    """known: what the file remembers of Traefik's API. notes: the routes that are dropped, closed, or kept in spite of a mistake."""
+    """Holds the content of the generated file.
+
+    known: what the file remembers of Traefik's API. notes: the routes that are dropped, closed, or kept in spite of a mistake.
+    """
 
     routes: Tuple[Route, ...]
     refusals: Tuple[Refusal, ...]
@@ -22,7 +25,7 @@ class Content(NamedTuple):
 
 
 def content(actual: Actual, desired: Desired, version: Version) -> Content:
-    """While the API does not answer, what it said last still holds."""
+    """Return the content of the file. While the API does not answer, what it said last still holds."""
     kept = tuple(_kept(actual, desired))
     stays = (f"{path}: its last good routes stay until this is fixed" for path in dict.fromkeys(route.path for route in kept))
     asked, doubles = _without_doubles((*desired.routes, *kept))

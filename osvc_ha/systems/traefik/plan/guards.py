@@ -50,7 +50,10 @@ API = "traefik"
 
 
 class Decided(NamedTuple):
-    """routes: with their ways. passable: the routes whose connections another node may pass to this one, with their entry point."""
+    """Holds what the guards have decided.
+
+    routes: with their ways. passable: the routes whose connections another node may pass to this one, with their entry point.
+    """
 
     routes: Tuple[Route, ...]
     passable: Tuple[Tuple[Route, EntryPoint], ...]
@@ -58,7 +61,7 @@ class Decided(NamedTuple):
 
 
 def decide(routes: Sequence[Route], desired: Desired, known: Known, sources: Tuple[str, ...], version: Version) -> Decided:
-    """sources: the addresses from which this node connects to the others."""
+    """Decide how each route is passed on. sources: the addresses from which this node connects to the others."""
     ways = _Ways(routes, desired, known, sources, version)
     for route in routes:
         if not route.url and desired.addresses:
@@ -239,7 +242,10 @@ def of_routes(routes: Sequence[Route], passable: Sequence[Tuple[Route, EntryPoin
 
 
 def of_strange_nodes(passable: Sequence[Tuple[Route, EntryPoint]], desired: Desired) -> Tuple[List[Refusal], List[str]]:
-    """Traefik skips the PROXY header of a node that it does not trust, such as a new one, and takes that node for the client."""
+    """Return the refusals for nodes that Traefik does not trust.
+
+    Traefik skips the PROXY header of a node that it does not trust, such as a new one, and takes that node for the client.
+    """
     refusals, notes = [], []
     for route, point in passable:
         strange = tuple(number for number in desired.numbers if number in desired.addresses.values() and not is_within(number, point.proxy))
@@ -254,7 +260,8 @@ def of_strange_nodes(passable: Sequence[Tuple[Route, EntryPoint]], desired: Desi
 
 
 def of_other_routers(view: View, ours: Sequence[Refusal], routes: Sequence[Route], desired: Desired) -> Tuple[List[Refusal], List[str]]:
-    """For the routers in force that no refusal covers yet: of files, of other containers, or with older labels than the config's."""
+    """Return the refusals for the routers in force that no refusal covers yet: of files, of other containers, or with older labels than the
+    config's."""
     covered: Dict[Tuple[str, str], Refusal] = {(refusal.rule, refusal.proof): refusal for refusal in ours}
     foreseen = {(name, refusal.proof) for refusal in ours for name in mentioned_in(refusal.rule)}
     offered = frozenset(name for route in routes if not route.url and not route.passed for name in mentioned_in(route.rule))

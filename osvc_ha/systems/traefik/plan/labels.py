@@ -57,13 +57,16 @@ class Labels(NamedTuple):
 
 
 def enabled(text: str) -> bool:
-    """A label that is true or false, as Traefik reads it. Unfit for anything else."""
+    """Read a label that is true or false, as Traefik reads it. Unfit for anything else."""
     return truth(_SHORT.get(text.strip().lower(), text))
 
 
 def labels_of(owner: Object, node: str) -> Iterator[Tuple[str, Labels]]:
-    """(resource, labels) of each container with labels of Traefik, as the agent starts it on that node, and ("env", labels) of a service
-    that is no container, for HTTP and for TCP. ConfigError for an open quote, and for labels beyond a limit."""
+    """Yield (resource, labels) of each container with labels of Traefik, as the agent starts it on that node, and ("env", labels) of a
+    service that is no container, for HTTP and for TCP.
+
+    ConfigError for an open quote, and for labels beyond a limit.
+    """
     fill = _filler(node, owner)
     env = {key: fill(value) for key, value in owner.env.items() if key[: len(PREFIX)].lower() == PREFIX}
     if env:
@@ -123,7 +126,7 @@ def _words(args: str) -> List[str]:
 
 
 def sort_labels(labels: Mapping[str, str], protocol: str = "http") -> Labels:
-    """``traefik.http.routers.shop.rule`` -> routers["shop"]["rule"]."""
+    """Convert ``traefik.http.routers.shop.rule`` -> routers["shop"]["rule"]."""
     found: Dict[str, Dict[str, Dict[str, str]]] = {ROUTERS: {}, SERVICES: {}, MIDDLEWARES: {}}
     enable, other = "", False
     for key, value in labels.items():

@@ -56,7 +56,10 @@ FindEntrance = Callable[[str, int], Entrance]
 
 
 class Found(NamedTuple):
-    """routes: without their nodes. wrong: has a mistake hidden a route that somebody wants? middlewares: of its containers."""
+    """Holds the routes that the labels ask for.
+
+    routes: without their nodes. wrong: has a mistake hidden a route that somebody wants? middlewares: of its containers.
+    """
 
     routes: Tuple[Route, ...] = ()
     problems: Tuple[str, ...] = ()

@@ -21,8 +21,9 @@ from .routes import Entrance, routes_of
 
 
 class Ways(NamedTuple):
-    """routes: of all services. addresses: other node -> address. wrong: service with a mistake in its labels -> the others that run it.
+    """Holds the ways to each service.
 
+    routes: of all services. addresses: other node -> address. wrong: service with a mistake in its labels -> the others that run it.
     own: this node's address. here: service -> how it is on this node. middlewares: those in the labels of all services.
     """
 

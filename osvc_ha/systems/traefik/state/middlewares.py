@@ -46,12 +46,15 @@ class Verdict(NamedTuple):
 
 
 def qualified(name: str, provider: str = DOCKER) -> str:
-    """``name@provider``. A name without one belongs to the provider of whoever names it."""
+    """Return ``name@provider``. A name without one belongs to the provider of whoever names it."""
     return name if "@" in name else f"{name}@{provider}"
 
 
 def judge(names: Iterable[str], table: Table, neutral: Collection[str] = ()) -> Verdict:
-    """neutral: the names that the operator vouches for. ConfigError for too many middlewares, or a network that is none."""
+    """Judge whether middlewares depend on the client's address.
+
+    neutral: the names that the operator vouches for. ConfigError for too many middlewares, or a network that is none.
+    """
     allow: List[str] = []
     unknown: List[str] = []
     guard, inexact, behind = "", False, False

@@ -25,7 +25,10 @@ _ROUTER = re.compile(r'^    "osvc-([^"]+)": (\{"rule": .*)$', re.MULTILINE)
 
 
 class Contents(NamedTuple):
-    """version: None when the file does not say it. service: whose resource wrote it, "" when it was made by hand."""
+    """Holds what a generated file says.
+
+    version: None when the file does not say it. service: whose resource wrote it, "" when it was made by hand.
+    """
 
     version: Optional[Version] = None
     service: str = ""
@@ -95,7 +98,7 @@ EVERYBODY = ("0.0.0.0/0", "::/0")
 
 
 def view_of(entry_points: Any, everything: Any) -> Optional[View]:
-    """From the answers at /api/entrypoints and /api/rawdata; None when one is missing or has another shape."""
+    """Read Traefik's state from the answers at /api/entrypoints and /api/rawdata; None when one is missing or has another shape."""
     try:
         points = tuple(_entry_point(entry_point) for entry_point in entry_points if not entry_point["address"].endswith("/udp"))
         routers, middlewares = (_theirs(everything.get(kind, {})) for kind in ("routers", "middlewares"))

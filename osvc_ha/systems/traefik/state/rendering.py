@@ -77,7 +77,7 @@ def remark(route: Route) -> str:
 
 
 def as_json(value: Any) -> str:
-    """On one line."""
+    """Return a value as JSON, on one line."""
     # Between two braces of JSON there is a quote, so two together stand in a text.
     return json.dumps(value, ensure_ascii=False).replace("{{", "{\\u007b")
 
@@ -233,7 +233,7 @@ def render(
 
 
 def dotted(version: Version) -> str:
-    """As people write it."""
+    """Spell a version as people write it."""
     return ".".join(map(str, version))
 
 
@@ -261,7 +261,7 @@ class _File:
             self.routers[f"{ALIVE}-by"] = {**self.routers[ALIVE], "rule": f"Host(`{name_for(local, settings)}`)"}
 
     def add(self, route: Route, contested: bool) -> None:
-        """Everything that one route needs. contested: might another service here answer in its place?"""
+        """Add everything that one route needs. contested: might another service here answer in its place?"""
         name, common = name_of(route), options_of(route)
         self._remarks[name] = remark(route)
         guards = dict(map(allow_list, route.allow))
@@ -297,7 +297,7 @@ class _File:
         self.routers[name] = {"rule": rule, **common, **tls, "middlewares": list(steps), "service": NOBODY}
 
     def add_refusal(self, refusal: Refusal) -> None:
-        """A router just above the one that it protects."""
+        """Add a router just above the one that it protects."""
         old = refusal.version_2 or self._version < MATCHERS_OF_3
         whom = any_of("ClientIP", refusal.clients) or _mark_like(".", old)
         unless = f" && !{_mark_like(f' {refusal.proof}$', old)}" if refusal.proof else ""
@@ -308,7 +308,7 @@ class _File:
         self.routers[f"osvc-refuse-{short(repr(entry))}"] = {**entry, "service": NOBODY if refusal.clients else self._refusal}
 
     def add_search(self) -> None:
-        """The way to containers that only their own node knows: one node is asked after the other, until one has it."""
+        """Add the way to containers that only their own node knows: one node is asked after the other, until one has it."""
         nodes = sorted(self._addresses, reverse=True)
         if not self._settings.search or not nodes or self._version < RETRIES_STATUS:
             return
@@ -445,5 +445,5 @@ def _contested(routes: Sequence[Route]) -> Set[Tuple[str, str]]:
 
 
 def below(priority: int) -> int:
-    """Just below the router of the instance here. 0 would mean the length of the rule."""
+    """Return the priority just below the router of the instance here. 0 would mean the length of the rule."""
     return priority - 1 or -1

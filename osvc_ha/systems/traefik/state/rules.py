@@ -29,7 +29,7 @@ DEEPEST = 8
 
 
 def refuse_broken(rule: str) -> None:
-    """Unfit, with the end of a sentence, for a rule that could mean something else inside of parentheses, or in a file of YAML."""
+    """Raise Unfit, with the end of a sentence, for a rule that could mean something else inside of parentheses, or in a file of YAML."""
     if len(rule) > LONGEST:
         raise Unfit(f"has {len(rule)} characters; {LONGEST} are the most")
     if not rule.isprintable():
@@ -77,7 +77,10 @@ def any_of(matcher: str, values: Iterable[str]) -> str:
 
 
 def by_pattern(rule: str, of_version_2: bool) -> str:
-    """The same rule with HostRegexp in place of Host. Traefik passes no connection on whose server name is in a Host of any router."""
+    """Return the same rule with HostRegexp in place of Host.
+
+    Traefik passes no connection on whose server name is in a Host of any router.
+    """
 
     def replaced(call: re.Match[str]) -> str:
         names = "|".join(".*".join(map(re.escape, name.rstrip(".").split("*"))) for name in _hosts_of(call))

@@ -75,7 +75,7 @@ def of_process(pid: int, place: str, bound: Dict[str, str]) -> Iterator[Held]:
 
 
 def of_kernel(place: str) -> Iterator[Held]:
-    """Loop devices and swap on files there."""
+    """Yield loop devices and swap on files there."""
     for name in names("/sys/block"):
         backing = text(f"/sys/block/{name}/loop/backing_file").strip()
         if backing and inside(backing, place):

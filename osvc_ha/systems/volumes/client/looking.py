@@ -23,7 +23,7 @@ CLIENTS = {Kind.GLUSTERFS: "glusterfs", Kind.CEPH_FUSE: "ceph-fuse"}
 
 
 def program(name: str, asked: object) -> list[str]:
-    """One of the programs beside this file, in this Python, with nothing of its surroundings."""
+    """Return one of the programs beside this file, in this Python, with nothing of its surroundings."""
     return [sys.executable, "-I", "-S", str(Path(__file__).with_name(name)), json.dumps(asked)]
 
 
@@ -50,7 +50,7 @@ def touch(config: Config, host: Host, superblock: bool = False) -> Touched:
 
 
 def lock_of(mount: str) -> Path:
-    """Held by the child that touches this mount point."""
+    """Return the lock that is held by the child that touches this mount point."""
     return LOCKS / f"{hashlib.sha256(mount.encode()).hexdigest()[:16]}.lock"
 
 

@@ -26,7 +26,7 @@ DIRTY = "valuable metadata changes in a log"
 
 
 def check(config: Config, step: Step, host: Host) -> None:
-    """By its own program, as far as the keyword fsck lets it."""
+    """Check the filesystem by its own program, as far as the keyword fsck lets it."""
     if config.kind is Kind.XFS:
         _read_xfs(config, host)
     else:
@@ -45,7 +45,7 @@ def _preen(config: Config, host: Host) -> None:
 
 
 def remember(config: Config, words: str, host: Host) -> None:
-    """For the status, until the filesystem has changed. If it cannot be written, the next start checks again."""
+    """Keep the result for the status, until the filesystem has changed. If it cannot be written, the next start checks again."""
     with contextlib.suppress(ApplyError, ObserveError):
         digest = touch(config, host, superblock=True).device.superblock
         host.replace(damage_of(config), f"{digest}\n{words}\n", 0o600)
@@ -65,7 +65,7 @@ def last_of(done: Completed) -> str:
 
 
 def make(config: Config, step: Step, host: Host) -> None:
-    """A filesystem, by a program that refuses where it finds one."""
+    """Make a filesystem, by a program that refuses where it finds one."""
     # mkfs.ext4 asks before it overwrites, and without a terminal it does not; mkfs.xfs refuses.
     done = host.run([f"mkfs.{config.kind.value}", "-q", config.device], seconds=config.fsck_timeout)
     if done.code:
@@ -79,7 +79,7 @@ UNREPLAYED = re.compile(r"skipping journal recovery|valuable metadata changes in
 
 
 def make_directory(config: Config, step: Step, host: Host) -> None:
-    """The mount point, and the directories above it."""
+    """Make the mount point, and the directories above it."""
     done = host.run(["mkdir", "-p", "-m", "0755", step.on])
     if done.code:
         raise ApplyError(f"mkdir {step.on}: {done.words}")

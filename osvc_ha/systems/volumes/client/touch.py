@@ -36,7 +36,7 @@ TAGS = {"UUID": "by-uuid", "LABEL": "by-label", "PARTUUID": "by-partuuid", "PART
 
 
 def real_place(path: str) -> str:
-    """Without symbolic links above it. The last part is not looked at: something that hangs may be mounted there."""
+    """Return the path without symbolic links above it. The last part is not looked at: something that hangs may be mounted there."""
     return os.path.join(os.path.realpath(os.path.dirname(path)), os.path.basename(path))
 
 
@@ -60,7 +60,7 @@ def client_of(path: str, program: str) -> Dict[str, Any]:
 
 
 def begun(pid: str) -> int:
-    """When a process was started, in clock ticks since the boot: proc_pid_stat(5)."""
+    """Return when a process was started, in clock ticks since the boot: proc_pid_stat(5)."""
     with open(f"/proc/{pid}/stat", "rb") as source:
         return int(source.read().rpartition(b")")[2].split()[19])
 
@@ -129,7 +129,7 @@ def space_of(path: str) -> int:
 
 
 def write(path: str) -> None:
-    """A small file, on disk, and away again."""
+    """Write a small file, on disk, and away again."""
     handle = os.open(path, os.O_CREAT | os.O_WRONLY | os.O_TRUNC | os.O_CLOEXEC, 0o600)
     try:
         os.write(handle, b"osvc_ha\n")
@@ -140,7 +140,7 @@ def write(path: str) -> None:
 
 
 def touch(asked: Dict[str, Any], path: str) -> Dict[str, Any]:
-    """In the child. What the caller shows of an error is its name and the system's words."""
+    """Touch the volume, in the child. What the caller shows of an error is its name and the system's words."""
     device = device_of(asked["device"], asked["sort"])
     if asked["superblock"]:
         device["superblock"] = superblock(asked["device"])

@@ -173,7 +173,7 @@ def _at_last(config: Config, place: str, host: Host) -> Completed:
 
 
 def detach(config: Config, step: Step, host: Host) -> None:
-    """Lazily: it is out of sight, and who has it open goes on."""
+    """Unmount lazily: the mount is hidden, and whoever has it open goes on."""
     done = _umount(config, step.on, host, "-l")
     if done.code:
         raise ApplyError(f"umount -l {step.on}: {_words(done, step.on)}")

@@ -36,7 +36,7 @@ from .status import by_hand, facts, no_quorum, notes
 
 
 def plan_start(actual: Actual, desired: Desired) -> Plan:
-    """Empty when the right thing is mounted and answers."""
+    """Return nothing when the right thing is mounted and answers."""
     config = desired.config
     if actual.mount is None:
         return _mount_anew(actual, desired)
@@ -149,7 +149,7 @@ def _mounting(actual: Actual, config: Config) -> Plan:
 
 
 def plan_stop(actual: Actual, config: Config) -> Plan:
-    """Empty when nothing of ours is mounted."""
+    """Return nothing when nothing of ours is mounted."""
     place = actual.place.path
     if actual.mount is None or not is_ours(actual, config):
         return ()
@@ -216,5 +216,5 @@ def plan(actual: Actual, desired: Desired) -> Plan:
 
 
 def guard(actual: Actual, desired: Desired, plan: Plan) -> None:
-    """UnsafePlan where only a person can go on, with the sentence that says how."""
+    """Raise UnsafePlan where only a person can go on, with the sentence that says how."""
     refuse_unresolved("volumes", plan)

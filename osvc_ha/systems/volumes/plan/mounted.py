@@ -11,7 +11,10 @@ from osvc_ha.systems.volumes.state import Actual, Mount
 
 
 def is_ours(actual: Actual, config: Config) -> bool:
-    """By device, volume or folder. Where that is unknown, it counts as ours, because a stop that leaves it mounted would be worse."""
+    """Recognise our mount by device, volume or folder.
+
+    Where that is unknown, it counts as ours, because a stop that leaves it mounted would be worse.
+    """
     mount = actual.mount
     if mount is None:
         return False
@@ -94,7 +97,7 @@ def what_is_there(mount: Mount) -> str:
 
 
 def hangs(actual: Actual, config: Config) -> str:
-    """Of a mount that does not answer."""
+    """Return the warning of a mount that does not answer."""
     stuck = f" (process {actual.answer.stuck} waits in the kernel)" if actual.answer.stuck else ""
     return f"{actual.place.path} has not answered within {config.probe_seconds} s{stuck}"
 

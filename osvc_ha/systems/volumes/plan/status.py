@@ -16,7 +16,7 @@ FULL = 97
 
 
 def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
-    """Warnings."""
+    """Return the warnings."""
     config = desired.config
     found = list(_of_mount(actual, config)) if is_ours(actual, config) else []
     if config.kind is Kind.LOCAL and desired.moves:

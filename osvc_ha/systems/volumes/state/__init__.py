@@ -44,8 +44,10 @@ class Actual:
 
 @dataclass(frozen=True)
 class Desired:
-    """mounted: None when it may be either. others: living nodes where OpenSVC has the service up, this one not counted; in a flex
-    service, none. moves: the service may run on other nodes than this one.
+    """Describes the mount as it should be.
+
+    mounted: None when it may be either. others: living nodes where OpenSVC has the service up, this one not counted; in a flex service,
+    none. moves: the service may run on other nodes than this one.
     """
 
     verb: Verb

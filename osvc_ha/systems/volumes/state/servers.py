@@ -116,7 +116,7 @@ def _number(element: Xml.Element, path: str) -> int:
 
 
 def parse_info(text: str, name: str) -> Volume:
-    """`volume info NAME --xml`. ObserveError when there is no such volume."""
+    """Parse `volume info NAME --xml`. ObserveError when there is no such volume."""
     root = _parsed(text)
     found = next((element for element in root.iter("volume") if _text(element, "name") == name), None)
     if found is None:
@@ -139,13 +139,13 @@ def _needed(size: int, quorum: str, options: Mapping[str, str]) -> int:
 
 
 def parse_up(text: str) -> frozenset[str]:
-    """`volume status NAME --xml`: the bricks that run. A server that is gone is not in it."""
+    """Parse `volume status NAME --xml`: the bricks that run. A server that is gone is not in it."""
     nodes = ((_text(node, "hostname"), _text(node, "path"), _text(node, "status")) for node in _parsed(text).iter("node"))
     return frozenset(f"{host}:{path}" for host, path, status in nodes if status == "1" and path.startswith("/"))
 
 
 def parse_heal(text: str) -> Tuple[Optional[int], Optional[int]]:
-    """`volume heal NAME info summary --xml`: entries that wait, and entries in split-brain; None when no brick could be asked.
+    """Parse `volume heal NAME info summary --xml`: entries that wait, and entries in split-brain; None when no brick could be asked.
 
     Each brick counts those that it knows of, so the largest number is the nearest.
     """
@@ -158,11 +158,11 @@ def parse_heal(text: str) -> Tuple[Optional[int], Optional[int]]:
 
 
 def parse_count(text: str) -> Optional[int]:
-    """`volume heal NAME statistics heal-count`, which has no XML: the largest number; None when no brick is counted."""
+    """Parse `volume heal NAME statistics heal-count`, which has no XML: the largest number; None when no brick is counted."""
     counts = [int(line.rpartition(":")[2]) for line in text.split("\n") if COUNTED.match(line.strip())]
     return max(counts, default=None)
 
 
 def parse_split(text: str) -> Tuple[str, ...]:
-    """`volume heal NAME info split-brain --xml`: the files, sorted."""
+    """Parse `volume heal NAME info split-brain --xml`: the files, sorted."""
     return tuple(sorted({(file.text or "").strip() for file in _parsed(text).iter("file")} - {""}))

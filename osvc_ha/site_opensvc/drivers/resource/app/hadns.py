@@ -8,7 +8,7 @@ KEYWORDS = register(DRIVER_BASENAME, "dns", __name__)
 
 
 class AppHadns(HaDriver):
-    """See docs/systems/dns.md."""
+    """Runs the DNS system on agent 2.1. See docs/systems/dns.md."""
 
     system_name = "dns"
     keywords = KEYWORDS

@@ -8,7 +8,7 @@ KEYWORDS = register(DRIVER_BASENAME, "follow", __name__)
 
 
 class AppHafollow(HaDriver):
-    """See docs/systems/follow.md."""
+    """Runs a follower on agent 2.1. See docs/systems/follow.md."""
 
     system_name = "follow"
     keywords = KEYWORDS

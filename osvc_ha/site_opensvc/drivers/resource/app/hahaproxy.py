@@ -8,7 +8,7 @@ KEYWORDS = register(DRIVER_BASENAME, "haproxy", __name__)
 
 
 class AppHahaproxy(HaDriver):
-    """See docs/systems/haproxy.md."""
+    """Runs HAProxy on agent 2.1. See docs/systems/haproxy.md."""
 
     system_name = "haproxy"
     keywords = KEYWORDS

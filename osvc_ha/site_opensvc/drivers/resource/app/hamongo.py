@@ -8,7 +8,7 @@ KEYWORDS = register(DRIVER_BASENAME, "mongo", __name__)
 
 
 class AppHamongo(HaDriver):
-    """See docs/systems/mongo.md."""
+    """Runs a MongoDB member on agent 2.1. See docs/systems/mongo.md."""
 
     system_name = "mongo"
     keywords = KEYWORDS

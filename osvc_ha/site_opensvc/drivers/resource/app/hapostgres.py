@@ -8,7 +8,7 @@ KEYWORDS = register(DRIVER_BASENAME, "postgres", __name__)
 
 
 class AppHapostgres(HaDriver):
-    """See docs/systems/postgres.md."""
+    """Runs PostgreSQL on agent 2.1. See docs/systems/postgres.md."""
 
     system_name = "postgres"
     keywords = KEYWORDS

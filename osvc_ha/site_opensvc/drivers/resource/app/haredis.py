@@ -8,7 +8,7 @@ KEYWORDS = register(DRIVER_BASENAME, "redis", __name__)
 
 
 class AppHaredis(HaDriver):
-    """See docs/systems/redis.md."""
+    """Runs a Redis member on agent 2.1. See docs/systems/redis.md."""
 
     system_name = "redis"
     keywords = KEYWORDS

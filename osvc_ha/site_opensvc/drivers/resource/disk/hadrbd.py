@@ -8,7 +8,7 @@ KEYWORDS = register(DRIVER_BASENAME, "drbd", __name__, DRIVER_GROUP)
 
 
 class DiskHadrbd(HaDisk):
-    """See docs/systems/drbd.md."""
+    """Runs a DRBD resource on agent 2.1. See docs/systems/drbd.md."""
 
     system_name = "drbd"
     keywords = KEYWORDS

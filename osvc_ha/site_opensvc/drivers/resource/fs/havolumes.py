@@ -8,7 +8,7 @@ KEYWORDS = register(DRIVER_BASENAME, "volumes", __name__, DRIVER_GROUP)
 
 
 class FsHavolumes(HaDriver):
-    """See docs/systems/volumes.md."""
+    """Mounts a volume on agent 2.1. See docs/systems/volumes.md."""
 
     system_name = "volumes"
     keywords = KEYWORDS
