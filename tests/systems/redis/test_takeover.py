@@ -55,9 +55,22 @@ def test_a_master_that_only_hangs_is_not_replaced(dying):
 def test_the_replica_with_the_most_data_is_chosen(dying):
     """Though Sentinel would prefer n2."""
     made = dying(n3={"offset": 101})
-    assert does(made)[0] == ["level grp", "ask n2", "attach grp"]
+    assert does(made)[0] == ["level grp", "ask n3", "attach grp"]
     assert heir(made) == "n3" and heir(dying()) == "n2"
     assert takeover.heirs(made.actual, made.desired) == ("n2", "n3")
+
+
+@pytest.mark.parametrize(("priority", "read_ago", "asked"), [(30, 500, ""), (30, 5000, "n3"), (1, 500, "n3 n2 n1")])
+def test_only_a_sentinel_that_will_know_the_preference_is_asked(dying, priority, read_ago, asked):
+    """A far Sentinel chooses before the replica's answer arrives. A second follower, which finds the preference set, waits too."""
+    made = dying(n3={"offset": 101, "priority": 1})
+
+    def reading(sentinel):
+        seen = (dataclasses.replace(replica, priority=priority, read_ago=read_ago) for replica in sentinel.replicas)
+        return dataclasses.replace(sentinel, replicas=tuple(seen))
+
+    actual = dataclasses.replace(made.actual, sentinels={node: reading(sentinel) for node, sentinel in made.actual.sentinels.items()})
+    assert plan(actual, made.desired)[0].arg("sentinels") == asked
 
 
 @pytest.mark.parametrize(("more", "chosen"), [({}, "n3"), ({"offset": 101}, "n2")])

@@ -117,7 +117,7 @@ def _in_force(info: str, settings: Mapping[str, str]) -> InForce:
 
 
 def _users(reply: Reply) -> Dict[str, List[str]]:
-    """Return whether a user has the flag sanitize-payload depends on whether it was read from a file."""
+    """Map each user to its rules, without the flag sanitize-payload, which depends on whether the user was read from a file."""
     lines = (str(line).split() for line in (reply if isinstance(reply, list) else ()))
     return {words[1]: [word for word in words[2:] if word != "sanitize-payload"] for words in lines if len(words) > 1}
 

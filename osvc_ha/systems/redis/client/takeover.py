@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from typing import List
+from typing import List, Tuple
 
 from osvc_ha.host import Host
 from osvc_ha.machine import distance
@@ -30,7 +30,7 @@ BACK_SECONDS = 0.01
 
 
 def level(config: Config, step: Step, host: Host) -> None:
-    """Wait until the replicas' links have ended. If Sentinel would not choose the fullest one, prefer that, and have it noticed."""
+    """Wait until the replicas' links have ended. If Sentinel would not choose the fullest one, prefer that one."""
     wanted: Desired = step.context
     found: List[Actual] = []
 
@@ -45,7 +45,20 @@ def level(config: Config, step: Step, host: Host) -> None:
     heir = takeover.chosen(actual, wanted)
     if heir and heir != takeover.heirs(actual, wanted)[0]:
         _tell({_server(config, wanted, heir, host): (("CONFIG", "SET", "replica-priority", URGENT),)})
-        host.wait(lambda: takeover.is_noticed(_look(config, wanted, host), wanted, heir), REREAD_SECONDS, POLL)
+
+
+def _await_informed(config: Config, wanted: Desired, host: Host) -> Tuple[str, ...]:
+    """Return the Sentinels that may be asked after ``level``; none when the master needs no replacement any more."""
+    give_up = host.monotonic() + distance.allow(REREAD_SECONDS, 2, *wanted.addresses.values())
+    while takeover.gone(actual := _look(config, wanted, host), wanted):
+        if found := takeover.informed(actual, wanted):
+            return found
+        if host.monotonic() >= give_up:
+            if takeover.any_will_do(actual, wanted):
+                return takeover.sentinels(actual, wanted)
+            raise ApplyError("no Sentinel has read yet which replica has the most data, so the Sentinels are left to decide by themselves")
+        host.sleep(POLL)
+    return ()
 
 
 def _look(config: Config, wanted: Desired, host: Host) -> Actual:
@@ -64,11 +77,11 @@ def _tell(commands: Mapping[Peer, tuple[Command, ...]]) -> None:
 def ask(config: Config, step: Step, host: Host) -> None:
     """Send SENTINEL FAILOVER at the first Sentinel that accepts it. Nothing, if the old master serves again or has been replaced."""
     wanted: Desired = step.context
-    old = step.arg("old")
+    old, nodes = step.arg("old"), step.arg("sentinels").split() or _await_informed(config, wanted, host)
     if old in wanted.dead and _is_back(_server(config, wanted, old, host)):
         raise ApplyError(f"{old} answers again, and stays the master")
     refused: List[str] = []
-    for node in step.arg("sentinels").split():
+    for node in nodes:
         # Only what may have changed since the last look: a container engine restarts a server within milliseconds.
         view = observe_authority(config, wanted.addresses, host, only={node, old} - set(wanted.dead))
         vote = next(vote for vote in view.votes if vote.sentinel == node)

@@ -7,7 +7,8 @@
 *Why nothing that was acknowledged and replicated is lost.* Only a replica that had its master until the end is asked for, and of those the
 one with the most data. A write that any of them holds is therefore in the new master. Sentinel itself would look at priorities first and at
 offsets second. So where the offsets differ, the fullest replica gets the best priority. Sentinel reads INFO again between accepting
-SENTINEL FAILOVER and choosing, if its last reading is older than 1 s (sentinelSendPeriodicCommands); ``level`` waits for that. A replica
+SENTINEL FAILOVER and choosing, if its last reading is older than 1 s (sentinelSendPeriodicCommands). It does not wait for the answer, so
+only the Sentinel on that replica's own node is sure to get it in time. Another Sentinel is asked only when it knows the priority. A replica
 cannot simply copy from a fuller one: without a master itself, that one answers -NOMASTERLINK.
 
 *Who decides.* Sentinel. ``ask`` is refused by one that names another master, and ignored where a failover runs already (-INPROG).
@@ -31,6 +32,7 @@ from osvc_ha.systems.redis.state import Actual, Desired, Health, Sentinel, Serve
 
 from .roles import named_master
 from .status import tilted
+from .steps import URGENT
 
 # Milliseconds after which a Sentinel that leads a failover reads a replica's INFO again (sentinelSendPeriodicCommands).
 READS_AGAIN = 1000
@@ -42,14 +44,16 @@ def plan(actual: Actual, desired: Desired) -> Plan:
     if not dead or hindrance(actual, desired):
         return ()
     group, old = desired.config.group, (("old", dead),)
-    asked = sentinels(actual, desired)
+    asked = informed(actual, desired) if is_level(actual, desired) else ()
+    first = (*asked, *sentinels(actual, desired))[0]
     level = Step(
         "level", group, f"the replica with the most data of {dead} is to be chosen, once all have read what it sent", context=desired
     )
-    words = f"redis-server on {dead} has died: ask the Sentinel on {asked[0]} to make another one the master"
+    words = f"redis-server on {dead} has died: ask the Sentinel on {first} to make another one the master"
     return (
         *(() if is_level(actual, desired) else (level,)),
-        Step("ask", asked[0], words, (*old, ("sentinels", " ".join(asked))), context=desired),
+        # Without Sentinels, the step waits for one that would choose rightly.
+        Step("ask", first, words, (*old, ("sentinels", " ".join(asked))), context=desired),
         Step("attach", group, "let the other replicas follow the new master as soon as there is one", old, context=desired),
     )
 
@@ -123,10 +127,13 @@ def _fullest(actual: Actual, nodes: Tuple[str, ...]) -> Tuple[str, ...]:
 
 
 def sentinels(actual: Actual, desired: Desired) -> Tuple[str, ...]:
-    """Return those that can begin the failover now, in the order in which every follower asks: the dead master's own comes last."""
-    dead = gone(actual, desired)
+    """Return those that can begin the failover now, in the order in which every follower asks.
+
+    The Sentinel of the chosen replica comes first, and the dead master's own comes last.
+    """
+    dead, heir = gone(actual, desired), chosen(actual, desired)
     able = [node for node in desired.scope if _able(actual.sentinels[node], dead)]
-    return tuple(sorted(able, key=lambda node: node == dead))
+    return tuple(sorted(able, key=lambda node: (node != heir, node == dead)))
 
 
 def _able(sentinel: Sentinel, dead: str) -> bool:
@@ -147,8 +154,17 @@ def is_reading(actual: Actual, desired: Desired) -> bool:
     return gone(actual, desired) not in desired.dead and any(actual.servers[node].link_up for node in heirs(actual, desired))
 
 
-def is_noticed(actual: Actual, desired: Desired, heir: str) -> bool:
-    """Will the Sentinel that is asked first choose by this replica's present priority? It has read it, or reads it before it chooses."""
-    asked = next(iter(sentinels(actual, desired)), "")
-    seen = next((seen for seen in actual.sentinels[asked].replicas if seen.where == heir), None) if asked else None
-    return seen is None or seen.priority == actual.servers[heir].priority or seen.read_ago > READS_AGAIN
+def informed(actual: Actual, desired: Desired) -> Tuple[str, ...]:
+    """Return those of ``sentinels`` that will choose by the chosen replica's present priority."""
+    heir = chosen(actual, desired)
+
+    def knows(node: str) -> bool:
+        seen = next((seen for seen in actual.sentinels[node].replicas if seen.where == heir), None)
+        return seen is not None and (str(seen.priority) == URGENT or (node == heir and seen.read_ago > READS_AGAIN))
+
+    return tuple(node for node in sentinels(actual, desired) if heir and (str(actual.servers[heir].priority) != URGENT or knows(node)))
+
+
+def any_will_do(actual: Actual, desired: Desired) -> bool:
+    """Have all replicas the same data, so that no choice loses a write?"""
+    return len({actual.servers[node].offset for node in heirs(actual, desired)}) == 1
