@@ -19,6 +19,7 @@ from osvc_ha.lab.report import Case, Entry
 
 CURRENT = Path(__file__).with_name("current.json")
 PAGE = Path(__file__).resolve().parents[2] / "docs" / "bench.md"
+LONGEST_LIST = 20
 HEAD = """# Promises and figures
 
 `make bench` measures all of this; that takes several hours. Some parts need the agents ([how to have
@@ -82,7 +83,11 @@ def render(benches: Mapping[str, ModuleType], current: Mapping[str, Any]) -> str
             if cases := [case for case in left if case.name in found["figures"]]:
                 parts.append(_table(how, cases, found["figures"]))
                 left = [case for case in left if case not in cases]
-        if left:
+        if len(left) == len(bench.FIGURES) > LONGEST_LIST:
+            parts.append(
+                f"None of the {len(left)} figures of `{name}` is recorded. `tests/bench/run.py --list` prints the limits.\n"
+            )
+        elif left:
             parts.append("Not measured:\n\n" + "".join(f"- {case.name}\n" for case in left))
     return "\n".join(parts)
 

@@ -45,16 +45,17 @@ VARIABLE = re.compile(r"""(?:export\s+)?([A-Za-z_]\w*)\s*=\s*(["']?)(.*?)\2(?:\s
 
 def certificate(config: Config, host: Host) -> Given:
     """Return the operator's certificate, if the other nodes would take it."""
-    if not config.tls_cert or not config.domain:
+    files = config.tls_files
+    if not files or not config.domain:
         return Given()
     try:
-        key = read_secret("tls_key", Path(config.tls_key), host, "put the certificate's key there")
-        chain = host.read(Path(config.tls_cert))
+        key = read_secret("tls_key", Path(files.key), host, "put the certificate's key there")
+        chain = host.read(Path(files.cert))
         if chain is None:
             raise Unfit("does not exist; copy the certificate to every node")
         refuse_unfit(chain, key, f"hop.{config.domain}")
     except Unfit as error:
-        return Given(trouble=f"tls_cert={config.tls_cert} {error}")
+        return Given(trouble=f"tls_cert={files.cert} {error}")
     except HaError as error:
         return Given(trouble=str(error))
     return Given(certificate_text(chain, key))

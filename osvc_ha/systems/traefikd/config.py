@@ -6,13 +6,13 @@ import re
 from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Tuple
+from typing import Optional, Tuple
 
 from osvc_ha.cluster.our_resources import HTTP_PORT, HTTPS_PORT
 from osvc_ha.planner import keyword
 from osvc_ha.planner.errors import ConfigError
 from osvc_ha.planner.reader import read
-from osvc_ha.planner.values import address, domain_of, endpoint, joined, network
+from osvc_ha.planner.values import Tls, address, domain_of, endpoint, joined, network
 
 OPTION = re.compile(r"(?:--)?([A-Za-z][\w-]*(?:\.[\w-]+)*)=(\S*)\Z")
 WORD = re.compile(r"[A-Za-z0-9][\w.-]*\Z")
@@ -74,6 +74,11 @@ class Config:
         "More of Traefik's static settings, as NAME=VALUE separated by spaces, such as `log.level=INFO`. They win over ours.", _option
     )
     ready_timeout: float = keyword.seconds("Seconds that Traefik may take to answer after its start.", 30, 1, 3600)
+
+    @property
+    def tls_files(self) -> Optional[Tls]:
+        """The files that the keywords name; None where Traefik gets its certificate by ACME."""
+        return Tls(cert=self.tls_cert, key=self.tls_key) if self.tls_cert else None
 
     def file(self, name: str) -> Path:
         """Return one of the files in ``state``."""
