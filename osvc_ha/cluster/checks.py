@@ -105,8 +105,8 @@ REPMGR = f"""    option tcp-check
 """
 
 PATRONI = "    option httpchk GET /{}\n    http-check expect status 200\n"
-# Patroni answers 200 as soon as it has the leader key. The role in its answer is PostgreSQL's own.
-PATRONI_PROMOTED = """    http-check expect ! string '"role": "replica"'\n"""
+# Patroni answers 200 as long as it believes that it has the leader key: before the promotion, and during a demotion.
+PATRONI_PROMOTED = """    http-check expect ! string '"role": "replica"'\n    http-check expect ! string '"state": "stop'\n"""
 
 # A login as the user osvc_ha without a password, and a goodbye. A connection that ends before its login counts as broken, and after 100 in
 # a row the server refuses this node, clients and all (max_connect_errors). A login that is refused does not count.

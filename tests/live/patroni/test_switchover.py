@@ -1,5 +1,6 @@
 """`osvc-ha switchover` for PostgreSQL."""
 
+import signal
 from contextlib import suppress
 
 import pytest
@@ -47,3 +48,24 @@ def test_a_waiting_client_gets_the_new_leader_only_after_its_promotion(lab):
     wait_until("an answer", is_answered, 60)
     assert answers == ["f"]
     lab.finish([stop])
+
+
+@pytest.mark.timeout(400)
+def test_a_leader_that_demotes_itself_gets_no_waiting_client(lab):
+    """Its shutdown waits for a replica that it does not reach, as after a partition, and Patroni still answers /primary with 200."""
+    lab.give("haproxy", leader_wait=30)
+    old, heir = lab.begin("n1", "n2")
+    lab.await_complete()
+    lab.start_front_doors()
+    lab.await_sql(heir, "SELECT pg_is_in_recovery()", "f", lab.write_port)
+    sender = int(lab.sql(old, "SELECT pid FROM pg_stat_replication"))
+    lab.kill(sender, number=signal.SIGSTOP)
+    lab.run.start("switchover", [*lab.program(old), "switchover", lab.path, "--yes", *lab.source(old)])
+
+    def is_left_out():
+        rows = lab.host.exchange(str(lab.runtime_socket(heir)), "show stat\n").splitlines()
+        return any(f":main,{old}," in row and ",L7RSP," in row for row in rows)
+
+    wait_until("a check that fails by the answer's text", is_left_out, 60, 0.1)
+    lab.kill(sender, number=signal.SIGCONT)
+    assert lab.await_master(old, 120) == heir
