@@ -1,5 +1,6 @@
 """What is done, and what is refused, in a cluster of three whose leader is n1."""
 
+import dataclasses
 import json
 from dataclasses import replace
 
@@ -138,6 +139,16 @@ def test_e14_etcd_gets_a_certificate_and_no_password():
     """An upgrade of etcd has locked out clients that log in."""
     text = files(seen(given=Given(copies={"etcd-ca.pem": "", "etcd.pem": ""})), wanted(Verb.START, etcd_ca="/ca"))["patroni.yml"]
     assert set(json.loads(text.removeprefix(MARK))["etcd3"]) == {"hosts", "protocol", "cacert", "cert"}
+
+
+def test_a_starting_patroni_asks_the_etcd_of_its_own_node_first():
+    """It keeps that order while it runs. One that was started without the order needs no new file."""
+    desired = dataclasses.replace(wanted(Verb.START), local="n2")
+    written = files(seen(pid=0), desired)
+    etcd = json.loads(written["patroni.yml"].removeprefix(MARK))["etcd3"]
+    assert etcd["use_proxies"] and etcd["hosts"] == [desired.etcd[node] for node in ("n2", "n1", "n3")]
+    assert files(seen(pid=7, files=written), desired) == written
+    assert "use_proxies" not in files(seen(pid=7, files={}), desired)["patroni.yml"]
 
 
 def tags_of(verb, trips, **changed):

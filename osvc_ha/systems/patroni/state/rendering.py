@@ -45,7 +45,7 @@ def _member(actual: Actual, desired: Desired) -> Document:
         "scope": config.scope,
         "name": desired.local,
         "restapi": {"listen": rest, "connect_address": rest, "authentication": {"username": "patroni", "password": password}},
-        "etcd3": {"hosts": list(desired.etcd.values()), "protocol": "https" if config.etcd_ca else "http", **tls},
+        "etcd3": {**_etcd_members(actual, desired), "protocol": "https" if config.etcd_ca else "http", **tls},
         "watchdog": {"mode": "off"},
         **({"tags": {PRIORITY: NEAR_PRIORITY}} if _is_preferred(actual, desired) else {}),
         "postgresql": {},
@@ -84,6 +84,18 @@ def _tls(config: Config) -> Document:
             "authentication": {role: {"sslmode": "verify-full", "sslrootcert": ca} for role in ("superuser", "replication")},
         },
     }
+
+
+def _etcd_members(actual: Actual, desired: Desired) -> Document:
+    """Patroni picks a member at random, and a far one adds round trips to each step of an election. With use_proxies it keeps the order.
+
+    It then learns of new members only at its next start, so the list must already survive a lost member.
+    """
+    # A running Patroni would ignore the change, so its file stays as an earlier release has written it.
+    unchanged = actual.pid and '"use_proxies"' not in actual.files.get(YML, "")
+    if unchanged or desired.local not in desired.etcd or len(desired.etcd) < 3:
+        return {"hosts": list(desired.etcd.values())}
+    return {"hosts": [desired.etcd[node] for node in sorted(desired.etcd, key=lambda node: node != desired.local)], "use_proxies": True}
 
 
 def postgresql(actual: Actual, desired: Desired) -> Document:
