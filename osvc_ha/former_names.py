@@ -57,7 +57,7 @@ MODULES = {
     "machine.http_api": ".http_json",
     "machine.port_holders": ".contained",
     "machine.ports": "doctor.sockets",
-    "machine.unix_http": "http_unix",
+    "machine.http_client": "http_unix .unix_http",
     "machine.wakeups": "follower.wakeups",
     "machine.whole_files": ".text",
     "operations.holder": "drill.live.holder drill.live.remote",

@@ -206,7 +206,7 @@ class Host:
     def request(self, path: str, method: str, route: str, seconds: float = SOCKET_SECONDS) -> Tuple[int, str]:
         """Ask by HTTP at a unix socket or host:port, within ``seconds``. Returns the status and the body. ObserveError as ``exchange``."""
         # Not at the top: http.client takes time to import, and agent 2.1 is never asked by HTTP.
-        from osvc_ha.machine.unix_http import ask
+        from osvc_ha.machine.http_client import ask
 
         return ask(path, method, route, seconds)
 

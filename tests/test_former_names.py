@@ -12,7 +12,7 @@ FORMER = {
     "authority": ("osvc_ha.sentinel.authority", "authority"),
     "fast_path": ("osvc_ha.follower.fast_path", "FastPaths"),
     "frontdoor": ("osvc_ha.sentinel.haproxy_push", "grant"),
-    "http_unix": ("osvc_ha.machine.unix_http", "ask"),
+    "http_unix": ("osvc_ha.machine.http_client", "ask"),
     "redis_dial": ("osvc_ha.sentinel.endpoints", "resolve"),
     "redis_groups": ("osvc_ha.sentinel.groups", "read_answers"),
     "redis_link": ("osvc_ha.sentinel.connections", "Links"),

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from osvc_ha.host import Host
-from osvc_ha.machine import unix_http as http_unix
+from osvc_ha.machine import http_client as http_unix
 from osvc_ha.planner.errors import ObserveError
 
 Behaviour = Callable[[socket.socket], None]

@@ -26,7 +26,7 @@ from osvc_ha.host import Host
 from osvc_ha.planner.errors import HaError, ObserveError
 
 if TYPE_CHECKING:
-    from osvc_ha.machine.unix_http import Stream
+    from osvc_ha.machine.http_client import Stream
 
 # What following needs for both agents: a bell that wakes the thread, and the last look at the cluster.
 
@@ -356,7 +356,7 @@ class _Ear:
 
 def _opened(agent_socket: AgentSocket) -> Stream:
     """Return a stream whose subscription is active, so that it contains every change from now on."""
-    from osvc_ha.machine.unix_http import Stream
+    from osvc_ha.machine.http_client import Stream
 
     for kinds in (KINDS, ()):
         query = urlencode([("replay", "true"), *(("filter", kind) for kind in kinds)])

@@ -269,5 +269,5 @@ class Lab:
 
     def await_listeners(self, seconds: float = 30.0) -> None:
         """Wait until every node accepts writers and readers. START waits for the group, but not for every HAProxy."""
-        doors = [(node, port, role) for node in self.nodes for port, role in ((self.write_port, "master"), (self.read_port, "slave"))]
-        wait_until("the listener of every node", lambda: all(self.role(node, port) == role for node, port, role in doors), seconds)
+        ports = [(node, port, role) for node in self.nodes for port, role in ((self.write_port, "master"), (self.read_port, "slave"))]
+        wait_until("the listener of every node", lambda: all(self.role(node, port) == role for node, port, role in ports), seconds)

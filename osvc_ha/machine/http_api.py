@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import json
+import socket
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from typing import IO, Any, Dict, NamedTuple, Optional, Tuple
@@ -11,6 +12,7 @@ from urllib.parse import urlsplit
 
 from osvc_ha.host import Host
 from osvc_ha.machine import distance
+from osvc_ha.machine.connect import reach
 from osvc_ha.machine.tls import client_context
 from osvc_ha.planner.errors import ObserveError
 from osvc_ha.planner.values import Tls
@@ -44,32 +46,30 @@ class Api(NamedTuple):
     def stream(self, method: str, route: str, body: object, headers: Optional[Mapping[str, str]] = None) -> Iterator[Tuple[int, IO[bytes]]]:
         """Yield the status, and the answer as it arrives."""
         # Not at the top: it is slow to import, and a stopped server is not asked.
-        import http.client
+        from osvc_ha.machine import http_client
 
         place = urlsplit(self.url)
         host = place.hostname or ""
         # An answer of etcd needs a round trip among its members, too.
         seconds = distance.allow(self.seconds, 3, host)
         try:
-            peer = http.client.HTTPConnection(place.netloc, timeout=seconds)
-            if place.scheme == "https":
-                peer = http.client.HTTPSConnection(place.netloc, timeout=seconds, context=client_context(*self.tls))
-            with contextlib.closing(peer):
-                peer.connect()
-                distance.note(host, distance.of_connection(peer.sock))
-                peer.request(method, route, None if body is None else json.dumps(body).encode(), dict(headers or {}))
-                with peer.getresponse() as answer:
-                    yield answer.status, answer
+            context = client_context(*self.tls) if place.scheme == "https" else None
+            with contextlib.ExitStack() as ends:
+                peer = ends.enter_context(reach(host, place.port or (443 if context else 80), seconds))
+                # The headers and the body are two writes, and the second must not wait for a round trip.
+                peer.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+                peer = ends.enter_context(context.wrap_socket(peer, server_hostname=host)) if context else peer
+                sent = None if body is None else json.dumps(body).encode()
+                answer = ends.enter_context(http_client.send(peer, place.netloc, method, route, headers or {}, sent))
+                yield answer.status, answer
         except ConnectionRefusedError as error:
             raise Closed(f"{self.url}: {error.strerror}") from error
         except FileNotFoundError as error:
             raise ObserveError(f"{self.url}: a file for TLS is missing: {' '.join(dict.fromkeys(filter(None, self.tls)))}") from error
-        except (OSError, http.client.HTTPException) as error:
+        except http_client.ERRORS as error:
             distance.note_silence(host)
             raise ObserveError(f"{self.url}: {error}") from error
 
-
-# One question to a server's API by plain HTTP, without the time that an HTTP library takes to import.
 
 GET_SECONDS = 1.0
 

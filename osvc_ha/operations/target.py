@@ -86,7 +86,7 @@ class Target:
 
     def _instances(self, cluster: Cluster, group: bool) -> Iterator[str]:
         service = cluster.object(self.path)
-        # etcd has a quorum too, and a node without its ingress is a door less.
+        # etcd has a quorum too, and a node without its ingress serves no client.
         everywhere = group or (service.topology == "flex" and resources_in(service.config))
         yield from (f"{name} is down" for name, node in cluster.nodes.items() if not node.alive)
         for node in service.scope:

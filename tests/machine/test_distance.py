@@ -33,7 +33,7 @@ NEAR = {
     "host.py": "its callers give the deadline",
     "machine/certificates.py": "this node's servers",
     "machine/hang_up.py": "itself",
-    "machine/unix_http.py": "its callers give the deadline",
+    "machine/http_client.py": "its callers give the deadline",
     "sources/containers.py": "this node's container engine",
     "systems/dns/": "the provider, with the keyword's time-out",
     "systems/mongo/drill.py": "a client, with the time-outs of an application",

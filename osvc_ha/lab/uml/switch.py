@@ -62,10 +62,10 @@ class Hub:
         self._sockets: Dict[str, socket.socket] = {}
         self._wake = selectors.DefaultSelector()
         for node in nodes:
-            door = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET)
-            door.bind(os.path.join(directory, f"{node}.sw"))
-            door.listen(4)
-            self._wake.register(door, selectors.EVENT_READ, ("door", node))
+            listener = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+            listener.bind(os.path.join(directory, f"{node}.sw"))
+            listener.listen(4)
+            self._wake.register(listener, selectors.EVENT_READ, ("listener", node))
         self._wake.register(0, selectors.EVENT_READ, ("words", ""))
 
     def run(self) -> None:
@@ -78,7 +78,7 @@ class Hub:
                     if not self._obey():
                         return
                 elif isinstance(key.fileobj, socket.socket):
-                    (self._admit if sort == "door" else self._forward)(key.fileobj, node)
+                    (self._admit if sort == "listener" else self._forward)(key.fileobj, node)
 
     def _answer(self, words: str) -> None:
         os.write(1, f"{words}\n".encode())
@@ -90,9 +90,9 @@ class Hub:
             self._answer(line)
         return bool(given)
 
-    def _admit(self, door: socket.socket, node: str) -> None:
+    def _admit(self, listener: socket.socket, node: str) -> None:
         """A node that was killed and boots again connects anew."""
-        fresh, _ = door.accept()
+        fresh, _ = listener.accept()
         fresh.setblocking(False)
         if node in self._sockets:
             self._drop(node)

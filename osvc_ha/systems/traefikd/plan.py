@@ -2,7 +2,7 @@
 
 Theory.
 
-1. *A Traefik that serves is never restarted for its settings.* They change on all nodes at the same moment, and so all doors would close
+1. *A Traefik that serves is never restarted for its settings.* They change on all nodes at the same moment, and so all ports would close
    together. They are written only while it does not run; until then a warning asks for a restart.
 2. *A certificate is checked, then copied.* Traefik takes the copy over while it runs. A wrong renewal leaves the last copy in force.
 3. *A failed order is repeated.* Traefik orders only when its dynamic configuration changes. The nodes share the name of the challenge for

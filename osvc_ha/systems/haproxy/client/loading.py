@@ -194,7 +194,7 @@ def _runs(config: Config, host: Host, *digests: str) -> bool:
 def _await_checks(config: Config, host: Host) -> None:
     """Wait for the first checks, and until a Redis master has kept its role for ``claim``.
 
-    Before that the status would be a guess, and a reload would close a door that only a grant has opened.
+    Before that the status would be a guess, and a reload would close a listener that only a grant has opened.
     """
     seconds = min(2 * config.patience / 1000, FIRST_CHECK_SECONDS) + 2 * config.claim / 1000
     host.wait(lambda: not is_undecided(said(host, config.runtime_socket, LOOK)), seconds, every=0.05)

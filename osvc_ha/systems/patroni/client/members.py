@@ -144,7 +144,7 @@ def _wake(desired: Desired, step: Step, host: Host) -> None:
 
 WATCH_SECONDS = 60.0
 # A replica stops streaming after wal_receiver_timeout, which is node_silence. No clocks are compared.
-DEAF = "SELECT pg_is_in_recovery() AND NOT EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming' AND conninfo <> '')"
+NOT_STREAMING = "SELECT pg_is_in_recovery() AND NOT EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming' AND conninfo <> '')"
 LED = "leader "
 
 
@@ -164,7 +164,7 @@ def unheard(config: Config, cluster: Cluster, node: str, host: Host) -> Tuple[in
 
     def hears_nothing(other: str) -> bool:
         with suppress(HaError):
-            return login(config, host).ask(wanted.addresses[other], config.port, DEAF, host) == "t"
+            return login(config, host).ask(wanted.addresses[other], config.port, NOT_STREAMING, host) == "t"
         return False
 
     return sum(of_each(hears_nothing, set(wanted.asked) - {node}).values()), len(wanted.scope)

@@ -71,7 +71,7 @@ class ReadBack:
     no_login: Tuple[str, ...] = ()
 
 
-__all__ = ["NEVER", "Actual", "Desired", "Disk", "Door", "Health", "ReadBack", "Seen", "Sentinel", "Server", "servers"]
+__all__ = ["NEVER", "Actual", "Desired", "Disk", "Health", "Proxy", "ReadBack", "Seen", "Sentinel", "Server", "servers"]
 
 NEVER = 2**31
 """More seconds than any time limit has."""

@@ -159,7 +159,9 @@ class _Ways:
         if not route.entry_points or self._hop.name in route.entry_points:
             return self._hop
         # The port of the nodes can belong to another entry point only inside of a container, which publishes it as another one.
-        found = [one for name in route.entry_points if (one := self._points.get(name)) and one.port not in (0, self._desired.settings.port)]
+        found = [
+            point for point in map(self._points.get, route.entry_points) if point and point.port not in (0, self._desired.settings.port)
+        ]
         return min(found, key=lambda entry_point: entry_point.redirects, default=None)
 
     def _shut_out(self, route: Route) -> List[str]:

@@ -1,4 +1,4 @@
-"""Plain HTTP to a unix socket or to host:port: ``ask`` for an answer that ends, ``Stream`` for one that does not."""
+"""The HTTP client of all checks: ``ask`` for an answer that ends, ``Stream`` for one that does not, ``send`` on any connection."""
 
 from __future__ import annotations
 
@@ -6,9 +6,9 @@ import contextlib
 import math
 import socket
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from http.client import BadStatusLine, HTTPConnection, HTTPException, HTTPResponse, IncompleteRead, RemoteDisconnected
-from typing import Any, Tuple
+from typing import Any, Optional, Tuple
 
 from osvc_ha.cluster.alphabets import shown
 from osvc_ha.machine.connect import connect
@@ -16,6 +16,7 @@ from osvc_ha.planner.errors import ObserveError
 
 LARGEST_ANSWER = 64 * 1024 * 1024
 LARGEST_CHUNK = 262144
+ERRORS = (OSError, HTTPException)
 
 
 def ask(path: str, method: str, route: str, seconds: float) -> Tuple[int, str]:
@@ -91,11 +92,16 @@ def _connected(path: str, seconds: float) -> Iterator[_Peer]:
         yield peer
 
 
-def _sent(peer: _Peer, method: str, route: str, accept: str) -> HTTPResponse:
-    connection = HTTPConnection("localhost" if peer.family == socket.AF_UNIX else peer.path)
+def send(peer: socket.socket, name: str, method: str, route: str, headers: Mapping[str, str], body: Optional[bytes] = None) -> HTTPResponse:
+    """Send the only request of a connection, and wait for the answer's headers. name: the server's. Raises one of ERRORS."""
+    connection = HTTPConnection(name)
     connection.sock = peer
-    connection.request(method, route, headers={"Accept": accept, "Connection": "close"})
+    connection.request(method, route, body, {**headers, "Connection": "close"})
     return connection.getresponse()
+
+
+def _sent(peer: _Peer, method: str, route: str, accept: str) -> HTTPResponse:
+    return send(peer, "localhost" if peer.family == socket.AF_UNIX else peer.path, method, route, {"Accept": accept})
 
 
 def _body(response: HTTPResponse) -> str:
@@ -106,7 +112,7 @@ def _body(response: HTTPResponse) -> str:
 def _in_words(path: str) -> Iterator[None]:
     try:
         yield
-    except (OSError, HTTPException) as error:
+    except ERRORS as error:
         raise ObserveError(f"{path}: {_words(error)}") from error
 
 
