@@ -48,11 +48,12 @@ class Sec:
 
     def read(self, key: str) -> str:
         """Return the value of a key; "" if the key or the object does not exist."""
-        value = self._read(key)
+        value = self.read_plain(key)
         note(value)
         return value
 
-    def _read(self, key: str) -> str:
+    def read_plain(self, key: str) -> str:
+        """Return the value of a key, without hiding it in our output."""
         if self._agent_socket.agent == "2.1":
             return str(self._ask("GET", key=key).get("data") or "")
         status, body = self._host.request(
@@ -66,6 +67,10 @@ class Sec:
     def write(self, key: str, value: str, word: str = "add") -> None:
         """Store a value. The object is created if it does not exist. word: `change` for a key that exists."""
         note(value)
+        self.put(key, value, word)
+
+    def put(self, key: str, value: str, word: str = "change") -> None:
+        """Store a value, without hiding it in our output."""
         if not self.exists():
             self._om("create")
             self._host.wait(self.exists, KNOWN_SECONDS, every=0.2)

@@ -17,7 +17,7 @@ from osvc_ha.machine.secret_files import read_password, trouble
 from osvc_ha.operations import rolling, rotation
 from osvc_ha.operations import switchover as switching
 from osvc_ha.operations.holder import hold
-from osvc_ha.operations.records import PART, Action, Result, offering
+from osvc_ha.operations.records import PART, Action, Result, offering, operations_of
 from osvc_ha.operations.target import Target
 from osvc_ha.planner.errors import ConfigError
 
@@ -100,9 +100,15 @@ def rotate_password(target: Target, file: str, finish: bool, step: str, seconds:
 
     \b
     osvc-ha rotate-password prod/svc/db --new /root/new --yes
+    osvc-ha rotate-password prod/svc/shop --yes
 
-    docs/security.md says when clients have to change.
+    An application gets generated passwords for all of its bindings. docs/security.md says when clients have to change.
     """
+    if logins := target.system and operations_of(target.system.name).logins:
+        if file:
+            raise ConfigError(f"--new: the passwords of {target.path} are generated; leave the option out")
+        rotate, use = logins
+        return use(target, sys.stdin.read()) if step else show(form, rotate(target, finish, yes, seconds, shape.progress()), yes)
     # The former spelling names the system.
     named = click.get_current_context().command_path.split()[1:-1]
     able = {system: steps for system, steps in offering("rotation").items() if named in ([], [system])}

@@ -10,8 +10,9 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any, Dict, List, Optional, Tuple
 
-from osvc_ha.cluster.types import Cluster, full_path
-from osvc_ha.planner.values import is_whole
+from osvc_ha.cluster.types import Cluster, Object, filled, full_path
+from osvc_ha.planner.errors import Unfit
+from osvc_ha.planner.values import is_whole, truth
 
 RESOURCE_PREFIX = "container#"
 # The time of shlex grows with the square of a word's length.
@@ -104,15 +105,34 @@ def containers_in(entries: Iterable[Any]) -> Tuple[Container, ...]:
 
 
 def names_of_resources(cluster: Cluster) -> Dict[str, str]:
-    """Map container name to object path, for every container resource. Both agents form the names like this."""
-    names: Dict[str, str] = {}
-    for path, found in cluster.objects.items():
-        namespace, _, name = path.split("/")
-        prefix = name if namespace == "root" else f"{namespace}..{name}"
-        for rid, keys in found.config.items():
-            if rid.startswith(RESOURCE_PREFIX):
-                names[keys.get("name") or f"{prefix}.{rid.replace('#', '.')}"] = path
-    return names
+    """Map container name to object path, for every container resource."""
+    return {
+        _name_of(found, rid): path for path, found in cluster.objects.items() for rid in found.config if rid.startswith(RESOURCE_PREFIX)
+    }
+
+
+def _name_of(service: Object, rid: str) -> str:
+    """Both agents form the names like this."""
+    namespace, _, name = service.path.split("/")
+    given = service.config[rid].get("name")
+    return filled(given, service) if given else f"{name if namespace == 'root' else f'{namespace}..{name}'}.{rid.replace('#', '.')}"
+
+
+def lasting_containers(service: Object) -> Dict[str, str]:
+    """Map resource to container name, for the containers that run as long as the service does."""
+    return {
+        rid: _name_of(service, rid)
+        for rid, keys in service.config.items()
+        if rid.startswith(RESOURCE_PREFIX) and not is_on(service, keys, "disable") and is_on(service, keys, "detach", True)
+    }
+
+
+def is_on(service: Object, keys: Mapping[str, str], keyword: str, default: bool = False) -> bool:
+    """Is this switch of a section true?"""
+    try:
+        return truth(filled(keys[keyword], service)) if keyword in keys else default
+    except Unfit:
+        return default
 
 
 def owner_of(container: Container, resources: Mapping[str, str]) -> str:

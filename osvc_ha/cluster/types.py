@@ -220,6 +220,15 @@ class Cluster:
             return False
         return not self.object(path).instances[self.local].frozen and not self.node(self.local).frozen
 
+    def standbys(self, path: str, after: str = "") -> Tuple[str, ...]:
+        """Return the nodes where OpenSVC could start a service now, in scope order. after: go round the scope from this node."""
+        service = self.object(path)
+        first = service.scope.index(after) + 1 if after in service.scope else 0
+        found = (service.instances.get(node) for node in (*service.scope[first:], *service.scope[:first]) if node != after)
+        idle = (instance for instance in found if instance and instance.state == "idle" and instance.provisioned and not instance.frozen)
+        nodes = (self.node(instance.node) for instance in idle if not instance.up)
+        return tuple(node.name for node in nodes if node.alive and not node.frozen)
+
     def is_last(self, path: str) -> bool:
         """Is every other instance being purged or unprovisioned? A stopped instance still has data."""
         found = self.objects.get(full_path(path))

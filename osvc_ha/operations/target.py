@@ -7,9 +7,8 @@ from dataclasses import dataclass
 from typing import Any, List, Optional, Tuple
 
 from osvc_ha.agents.raw import short
-from osvc_ha.cluster.addresses import address_of
 from osvc_ha.cluster.labels import discover
-from osvc_ha.cluster.listeners import binds_of
+from osvc_ha.cluster.stores import reached_at
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.follower.siblings import resources_in
 from osvc_ha.host import Host
@@ -123,8 +122,5 @@ class Target:
         cluster, group = self.read(), self.system and self.system.failover.neighbours
         for listener in discover(cluster).listeners:
             if listener.path == self.path and (listener.check.single_writer or not group) and not listener.check.replicas:
-                there = cluster.node(node)
-                return binds_of(listener, there, cluster.resolved)[0] if listener.bind else address_of(
-                    there, cluster.resolved
-                ), listener.port
+                return reached_at(listener, cluster, node)
         raise ConfigError(f"{self.path}: has no listener for writers; add one (docs/labels.md)")

@@ -5,6 +5,7 @@ from __future__ import annotations
 import inspect
 import socket
 from collections.abc import Sequence
+from contextlib import closing
 from typing import Any, List
 
 import redis
@@ -90,3 +91,11 @@ def call(peer: Peer, seconds: float, *command: str) -> Any:
         return session.call(*command)
     finally:
         session.close()
+
+
+def change_users(peer: Peer, seconds: float, *commands: Command) -> None:
+    """Run ACL commands on one server, and keep their result for its next start."""
+    with closing(Session(peer, seconds)) as session:
+        for command in commands:
+            session.call(*command)
+        session.call(*(("ACL", "SAVE") if session.call("CONFIG", "GET", "aclfile")[1] else ("CONFIG", "REWRITE")))

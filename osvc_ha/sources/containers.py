@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import json
 import re
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import Any, Dict, List, Optional, Tuple
 
@@ -13,10 +15,10 @@ from osvc_ha.cluster.label_sources import is_ours
 from osvc_ha.cluster.listeners import Problem
 from osvc_ha.cluster.reading import parse_json
 from osvc_ha.host import Host
-from osvc_ha.planner.errors import ObserveError
+from osvc_ha.planner.errors import ApplyError, ObserveError
 
 SOCKETS = ("/var/run/docker.sock", "/run/podman/podman.sock")
-SECONDS = 2.0
+SECONDS, COMMAND_SECONDS = 2.0, 15.0
 # The API version of Docker 20.10, which Podman 3 and later support too. Docker 29 requires a newer one, and names it.
 USUAL = (1, 41)
 REFUSED = frozenset({400, 404})
@@ -121,3 +123,10 @@ def _numbers(text: object) -> Optional[Tuple[int, int]]:
 
 def _text(version: Tuple[int, int]) -> str:
     return f"{version[0]}.{version[1]}"
+
+
+def inspect(engine: str, kind: str, name: str, host: Host) -> Any:
+    """Return what the engine knows of a container, network or image; nothing if there is none, or the engine does not answer."""
+    with suppress(ApplyError, ValueError, LookupError, TypeError):
+        return json.loads(host.run([engine, kind, "inspect", name], COMMAND_SECONDS).out)[0]
+    return {}

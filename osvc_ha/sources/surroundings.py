@@ -92,13 +92,21 @@ def load_cluster(path: Path, host: Host, local: str = "") -> Tuple[Cluster, Cont
 
 def load_snapshot(path: Path, host: Host, local: str = "") -> Tuple[Cluster, Containers, str]:
     """Return the same, and the time at which the snapshot was taken; "" if the file has none. One read, because the file may be a pipe."""
-    from osvc_ha.cluster.snapshot import cluster_from_snapshot, containers_from_snapshot
+    from osvc_ha.cluster.snapshot import containers_from_snapshot
+
+    cluster, document = snapshot_file(path, host, local)
+    return cluster, containers_from_snapshot(document), str(document.get("taken") or "")
+
+
+def snapshot_file(path: Path, host: Host, local: str = "") -> Tuple[Cluster, Dict[str, Any]]:
+    """Return the Cluster of a snapshot, and the whole document."""
+    from osvc_ha.cluster.snapshot import cluster_from_snapshot
 
     document = load_json(path, host)
     if document is None:
         raise ObserveError(f"{path}: no such file; create one with `osvc-ha snapshot`")
     try:
-        return cluster_from_snapshot(document, local), containers_from_snapshot(document), str(document.get("taken") or "")
+        return cluster_from_snapshot(document, local), document
     except ObserveError as error:
         raise ObserveError(f"{path}: {error}") from error
     except RecursionError as error:

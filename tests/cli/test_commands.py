@@ -184,6 +184,6 @@ def _labels() -> dict[str, str]:
 def test_password_prints_the_password(osvc_ha, monkeypatch) -> None:
     """The filter that removes it from all other output lets it pass."""
     monkeypatch.setattr("osvc_ha.agents.service_login.find_agent", lambda: None)
-    monkeypatch.setattr("osvc_ha.agents.service_login.Sec._read", lambda *_: "0123456789abcdef0123")
+    monkeypatch.setattr("osvc_ha.agents.service_login.Sec.read_plain", lambda *_: "0123456789abcdef0123")
     assert osvc_ha("password", "prod/svc/redis").out == "0123456789abcdef0123\n"
     assert "0123456789" not in osvc_ha("labels", "--snapshot", "/0123456789abcdef0123").err

@@ -22,7 +22,7 @@ MISTAKES = {
     "no such option": ("plan haproxy --snaphot x", 2, "usage", "No such option"),
     "a word missing": ("plan", 2, "usage", "Missing argument 'SYSTEM'"),
     "no such verb": ("plan haproxy --verb restart", 2, "usage", "'restart' is not one of"),
-    "no such system": ("plan haprxoy --snapshot {good}", 2, "config", "haprxoy: no such system; there are dns, drbd"),
+    "no such system": ("plan haprxoy --snapshot {good}", 2, "config", "haprxoy: no such system; there are application, dns, drbd"),
     "no such keyword": ("plan haproxy --snapshot {good} --set bnid=x", 2, "config", "unknown keyword bnid; known are path, config_file"),
     "a bad value": ("plan haproxy --snapshot {good} --set workers=0", 2, "config", "workers=0 is not a whole number from 1 to 1000"),
     "set without a value": ("plan haproxy --snapshot {good} --set bind", 2, "config", "--set bind: write KEYWORD=VALUE"),

@@ -147,7 +147,7 @@ def test_agent_3_hears_up_at_the_end_of_a_start_that_ended_well(
     assert osvc_ha("resource", "follow", "start", *follower).code == 0
     done = osvc_ha("resource", "follow", "status", *follower)
     assert (done.code, done.err) == (0, "no majority yet\n")
-    monkeypatch.setattr(os, "getppid", lambda: 1)
+    monkeypatch.setattr(os, "getppid", os.getpid)
     assert osvc_ha("resource", "follow", "status", *follower).code == 2
 
 

@@ -39,12 +39,14 @@ USUAL = {
 LABEL = "osvc.l4."
 # What the first configuration of a server in a container has to hold.
 FIRST = {
+    "app": "engine directory subnets haproxy",
     "http-traefik": " ".join({one.name for one in load_system("traefikd").keywords} - {"path", "traefik", "ready_timeout"}),
     "redis-sentinel": "group sentinel_port username password_file sentinel_username sentinel_password_file tls tls_ca tls_cert tls_key",
     "mongodb-replicaset": "replica_set domain allow_addresses bind keyfile username password_file tls tls_ca tls_cert_key oplog_mb",
 }
 # The door that a service has as it is created: its port, the server's, the check, the group, and where Sentinel is.
 DOORS = {
+    "app": (6380, 16380, "tcp", "cache", 26379),
     "redis-sentinel": (16379, 6380, "redis", "cache", 26380),
     "redis": (6379, 6380, "redis", "cache", 26380),
     "mongodb-replicaset": (17017, 6380, "mongo-primary", "cache", 26379),
@@ -99,7 +101,9 @@ def test_triggers_name_keywords_that_exist(template: Any) -> None:
             system = load_system(words[2])
             pairs = dict(word.partition("=")[::2] for word in words if "=" in word)
             assert set(pairs) <= {keyword.name for keyword in system.keywords}, rid
-            if rid.startswith("container#"):
+            if template.name == "app":
+                assert pairs.items() <= template.given("app#1application").items()
+            elif rid.startswith("container#"):
                 member = template.given("app#1member")
                 assert pairs.pop("launch") == "false"
                 assert pairs == {key: member[key] for key in pairs}
@@ -164,7 +168,7 @@ CONTAINERS = {
 def test_containers_start_parked_and_one_form_excludes_the_other(template: Any) -> None:
     """Processes and containers never run both, and a container has its folder under the same path."""
     folders = CONTAINERS.get(template.source, {})
-    assert {rid for rid in template.sections if rid.startswith("container#")} == set(folders)
+    assert {rid for rid in template.sections if rid.startswith("container#") and template.name != "app"} == set(folders)
     for rid, folder in folders.items():
         section = template.sections[rid]
         assert section["disable"] == template.given("app#1member")["launch"] == "{env.processes}"

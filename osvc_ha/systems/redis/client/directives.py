@@ -7,6 +7,7 @@ import re
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from typing import Dict, List, Tuple
 
+from osvc_ha.cluster.bindings import OURS
 from osvc_ha.host import Host
 from osvc_ha.machine.tuner import Tuner
 from osvc_ha.planner.tuning import InForce
@@ -99,6 +100,7 @@ def read_back(actual: Actual, wanted: Desired, host: Host) -> ReadBack:
     return ReadBack(
         settings={node: _in_force(str(info), parse_pairs(pairs)) for node, (info, pairs, _) in reported.items() if isinstance(pairs, list)},
         users={node: _digests(users) for node, (_, _, users) in reported.items() if isinstance(users, list)},
+        bound={node: _passwords(users) for node, (_, _, users) in reported.items() if isinstance(users, list)},
         tls={name: file for name, file in own.items() if name.startswith("tls-") and name.endswith("-file")},
         no_login=tuple(
             what for what, peer in ours if peer in answers and {"on", "nopass"} <= {*_users(answers[peer][-1]).get("default", ())}
@@ -126,4 +128,23 @@ def _digests(reply: Reply) -> Dict[str, str]:
     return {name: hashlib.sha256(" ".join(sorted(rules)).encode()).hexdigest() for name, rules in _users(reply).items()}
 
 
-DO = {"tune": _apply, "untune": _apply}
+def _bound(reply: Reply) -> Dict[str, List[str]]:
+    return {name: rules for name, rules in _users(reply).items() if name.startswith(OURS)}
+
+
+def _passwords(reply: Reply) -> Dict[str, Tuple[str, ...]]:
+    return {name: tuple(sorted(rule for rule in rules if rule.startswith("#"))) for name, rules in _bound(reply).items()}
+
+
+def _copy_users(config: Config, step: Step, host: Host) -> None:
+    """A binding tells the master first. So the master is read last, and this undoes no change that is under way."""
+    # Not at the top: a status check does without redis-py.
+    from osvc_ha.sentinel.blocking import change_users
+
+    here, master = (server_peer(config, step.arg(name), host) for name in ("at", "master"))
+    own, wanted = (_bound(tell(peer, USERS)[0]) for peer in (here, master))
+    changed = (("ACL", "SETUSER", name, "reset", *rules) for name, rules in wanted.items() if own.get(name) != rules)
+    change_users(here, ACT_SECONDS, *changed, *(("ACL", "DELUSER", name) for name in own.keys() - wanted.keys()))
+
+
+DO = {"tune": _apply, "untune": _apply, "copy-users": _copy_users}

@@ -8,7 +8,7 @@ from collections.abc import Callable, Mapping
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import UnsafePlan
 from osvc_ha.planner.types import Step
-from osvc_ha.sentinel.blocking import call
+from osvc_ha.sentinel.blocking import call, change_users
 from osvc_ha.sentinel.connections import Command
 from osvc_ha.sentinel.protocol import Reply
 from osvc_ha.systems.redis.plan.steps import at_sentinel, at_server
@@ -34,10 +34,8 @@ def _check(desired: Desired, password: str, host: Host) -> None:
 def _set_user(desired: Desired, password: str, host: Host, *rules: str) -> None:
     """By its hash, because Redis quotes a rule that it refuses."""
     rule = f"#{hashlib.sha256(password.encode()).hexdigest()}"
-    _, (_, file) = _tell(
-        desired, host, ("ACL", "SETUSER", desired.config.username or "default", *rules, rule), ("CONFIG", "GET", "aclfile")
-    )
-    _tell(desired, host, ("ACL", "SAVE") if file else ("CONFIG", "REWRITE"))
+    peer = server_peer(desired.config, desired.server_at(desired.local), host)
+    change_users(peer, SECONDS, ("ACL", "SETUSER", desired.config.username or "default", *rules, rule))
 
 
 def _use(desired: Desired, password: str, host: Host) -> None:

@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Union
 
-from osvc_ha.planner.types import Step
+from osvc_ha.planner.types import Follows, Step
 from osvc_ha.systems.redis.state import Actual, Desired, Health, Sentinel, Server
 
 from .steps import Args, at_sentinel, at_server
@@ -110,3 +110,12 @@ def _new_login(actual: Actual, desired: Desired, what: str, where: str, keyword:
                 f"the Sentinel on {node} still logs in to {where} with an old password; it gets the one in {keyword}",
                 (("what", what), *at_sentinel(desired, node)),
             )
+
+
+def bound_users(actual: Actual, desired: Desired) -> Iterator[Step]:
+    """Plan that this node's replica gets the users of bindings from its master. It may have been down while they changed."""
+    bound, node, master = actual.read_back.bound, actual.local, actual.here.master
+    if actual.masters() == (master,) and bound.keys() >= {node, master} and bound[node] != bound[master]:
+        args = (*at_server(desired, node), ("master", desired.server_at(master)))
+        why = f"redis-server on {node} has other logins of applications than its master {master}"
+        yield Step("copy-users", node, why, args, needs=Follows.MEMBERSHIP, patience=desired.config.ready_timeout)

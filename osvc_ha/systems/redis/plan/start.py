@@ -10,7 +10,7 @@ from osvc_ha.systems.redis.state import Actual, Desired, Health, Sentinel
 
 from . import provision
 from .roles import Move, Part, named_master, part, related
-from .settings import monitor_step, sentinel_drift, sentinel_logins, server_drift, server_login
+from .settings import bound_users, monitor_step, sentinel_drift, sentinel_logins, server_drift, server_login
 from .status import missing, unready
 from .steps import at_sentinel, at_server, group_step, resolve
 
@@ -40,6 +40,7 @@ def plan(actual: Actual, desired: Desired) -> Plan:
         *(watcher if late else ()),
         *_watch(role, actual, desired),
         *_sentinel_settings(actual, desired),
+        *bound_users(actual, desired),
     )
     if not steps and not unready(actual, desired):
         return ()

@@ -63,12 +63,14 @@ class ReadBack:
 
     users: name -> a digest of its rules and passwords. tls: directive -> the file that this node's server uses.
     no_login: "redis-server" and "Sentinel", where that of this node lets everybody in.
+    bound: the users of bindings -> the hashes of their passwords, which every version writes alike.
     """
 
     settings: Mapping[str, InForce] = field(default_factory=dict)
     users: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
     tls: Mapping[str, str] = field(default_factory=dict)
     no_login: Tuple[str, ...] = ()
+    bound: Mapping[str, Mapping[str, Tuple[str, ...]]] = field(default_factory=dict, repr=False)
 
 
 __all__ = ["NEVER", "Actual", "Desired", "Disk", "Health", "Proxy", "ReadBack", "Seen", "Sentinel", "Server", "servers"]

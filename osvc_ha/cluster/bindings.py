@@ -1,0 +1,198 @@
+"""Bindings: the stores that an application uses, from ``osvc.bind.NAME`` in its [env]. Pure. docs/applications.md has the labels."""
+
+from __future__ import annotations
+
+import hashlib
+import re
+from collections.abc import Callable, Iterator, Mapping
+from typing import Any, Dict, NamedTuple, Tuple
+
+from osvc_ha.cluster.alphabets import shown
+from osvc_ha.cluster.listeners import Listener
+from osvc_ha.cluster.stores import POSTGRES, REDIS, Store, store_of
+from osvc_ha.cluster.types import Cluster, Object, settings_of, short_name
+from osvc_ha.planner.errors import ConfigError, Unfit
+from osvc_ha.planner.keyword import SERVICE, shaped
+from osvc_ha.planner.values import truth
+
+PREFIX = "osvc.bind."
+# In a store's [env]: the other namespaces that may bind it.
+ALLOW = "osvc.allow_bind"
+# Every role and user that a binding makes begins with this.
+OURS = "osvc_bind."
+# It becomes a host name, and a part of the name of a sec object.
+NAME = re.compile(r"(?!localhost\Z)[a-z]([a-z0-9-]{0,28}[a-z0-9])?\Z")
+# None of these needs quoting in SQL, a URI or a Redis command.
+WORD = shaped(re.compile(r"\w[\w-]{0,47}\Z", re.ASCII), "a name of at most 48 letters, digits, _ and -")
+PATH = shaped(SERVICE, "a service, such as prod/svc/pg")
+RESERVED = ("postgres", "template0", "template1", "admin", "config", "local")
+# PostgreSQL's limit for a role, and OpenSVC's for an object.
+LONGEST = 63
+MOST = 32
+OPTIONS: Mapping[str, Callable[[str], Any]] = {
+    "database": WORD,
+    "extensions": lambda text: tuple(map(WORD, _words(text))),
+    "read_only": truth,
+    "password": truth,
+    "variable": shaped(re.compile(r"[A-Za-z_]\w*\Z", re.ASCII), "the name of a variable"),
+    "share": lambda text: tuple(map(PATH, _words(text))),
+    "drop_on_purge": truth,
+}
+
+
+class Binding(NamedTuple):
+    """Holds the labels of one binding. path: the application. database: "" for the default. share: who else may use the database."""
+
+    path: str
+    name: str
+    store: str
+    database: str = ""
+    extensions: Tuple[str, ...] = ()
+    read_only: bool = False
+    password: bool = True
+    variable: str = ""
+    share: Tuple[str, ...] = ()
+    drop_on_purge: bool = False
+
+    @property
+    def label(self) -> str:
+        """The key in [env]."""
+        return PREFIX + self.name
+
+    @property
+    def key(self) -> str:
+        """Names the binding in the whole cluster, and in the marks that it leaves in a store."""
+        return f"{self.path}:{self.name}"
+
+    @property
+    def sec(self) -> str:
+        """The object with its login."""
+        namespace, _, name = self.path.split("/")
+        return f"{namespace}/sec/{_fitted(f'{name}-bind-{self.name}', LONGEST)}"
+
+    def user(self, generation: int) -> str:
+        """Return the user after so many rotations. Two users take turns, so the old one can serve until its clients have changed."""
+        return f"{_fitted(f'{OURS}{short_name(self.path)}.{self.name}', LONGEST - 2)}.{'ab'[generation % 2]}"
+
+
+class Access(NamedTuple):
+    """Holds a binding with its store. database: "" for all of a Redis. owner: the application that the database belongs to."""
+
+    binding: Binding
+    store: Store
+    database: str
+    owner: str
+
+    @property
+    def digest(self) -> str:
+        """Changes with everything that the store has to be told."""
+        told = (self.store.path, self.store.identity, self.database, self.owner, self.binding.extensions, self.binding.read_only)
+        return hashlib.sha256(repr(told).encode()).hexdigest()[:16]
+
+    def taken(self, owner: str) -> ConfigError:
+        """Return the refusal of a database that is somebody else's. owner: "" where no binding has made it."""
+        what, label = f"the database {self.database} of {self.store.path}" if self.database else self.store.path, self.binding.label
+        other = "give each application its own number with" if self.store.kind is REDIS else "choose another name with"
+        if not owner:
+            return ConfigError(f"{label}: {what} was not made by a binding, and stays as it is; {other} {label}.database")
+        return ConfigError(f"{label}: {what} is used by {owner}; {other} {label}.database, or name {self.binding.path} in `share` there")
+
+    def foreign(self, user: str) -> ConfigError:
+        """Return the refusal of a role or user that a person has made."""
+        return ConfigError(f"{self.binding.label}: {self.store.path} has a role or user {user} that this binding did not make; rename it")
+
+
+def bindings_of(service: Object) -> Tuple[Tuple[Binding, ...], Tuple[str, ...]]:
+    """Return a service's bindings, and a sentence for each one that is written wrongly."""
+    written: Dict[str, Dict[str, str]] = {}
+    for key, value in settings_of(service, PREFIX).items():
+        name, _, option = key.partition(".")
+        if value:
+            written.setdefault(name, {})[option] = value
+    if len(written) > MOST:
+        return (), (f"{service.path} has {len(written)} bindings; {MOST} are the most",)
+    found, mistakes = [], []
+    for name, options in sorted(written.items()):
+        try:
+            found.append(_binding(service.path, name, options))
+        except ConfigError as error:
+            mistakes.append(str(error))
+    return tuple(found), tuple(mistakes)
+
+
+def _binding(path: str, name: str, options: Mapping[str, str]) -> Binding:
+    label, values = PREFIX + shown(name), {}
+    if not NAME.match(name):
+        raise ConfigError(f"{label}: the name becomes a host name; use at most 30 lower-case letters, digits and -")
+    if "" not in options:
+        raise ConfigError(f"{label} is missing, and only its options are set; set it to a store, such as prod/svc/pg")
+    for option, text in options.items():
+        if option and option not in OPTIONS:
+            raise ConfigError(f"{label}.{shown(option)}: no such option; there are {', '.join(OPTIONS)}")
+        try:
+            values[option] = OPTIONS.get(option, PATH)(text)
+        except Unfit as error:
+            raise ConfigError(f"{label}{option and '.'}{option}={shown(text)} {error}") from None
+    share = tuple(beside(path, other) for other in values.pop("share", ()))
+    return Binding(path, name, beside(path, values.pop("")), share=share, **values)
+
+
+def beside(path: str, other: str) -> str:
+    """Return the full path of a service that another one names. A short name is in the same namespace."""
+    return "/".join((*path.split("/")[: max(0, 2 - other.count("/"))], other))
+
+
+def access_of(binding: Binding, cluster: Cluster, listeners: Mapping[str, Listener]) -> Access:
+    """Find a binding's store and database. listeners: from ``store_listeners``. ConfigError when the store cannot serve the binding."""
+    try:
+        store = store_of(binding.store, cluster, listeners)
+    except ConfigError as error:
+        raise ConfigError(f"{binding.label}: {error}") from None
+    database = _database(binding, store)
+    for refusal in (*forbidden(binding, cluster), *_unfit(binding, store, database)):
+        raise ConfigError(refusal)
+    sharing = (other for other in others_of(binding, store, cluster) if binding.path in other.share)
+    return Access(binding, store, database, next(sharing, binding).path)
+
+
+def others_of(binding: Binding, store: Store, cluster: Cluster) -> Iterator[Binding]:
+    """Yield the bindings of other applications to the same database."""
+    for path, service in sorted(cluster.objects.items()):
+        for other in bindings_of(service)[0] if path != binding.path and PREFIX in service.label_text else ():
+            if other.store == store.path and _database(other, store) == _database(binding, store):
+                yield other
+
+
+def forbidden(binding: Binding, cluster: Cluster) -> Iterator[str]:
+    """Yield the refusal of a store in another namespace."""
+    namespace = binding.path.partition("/")[0]
+    if not {namespace, "*"} & {binding.store.partition("/")[0], *_words(cluster.object(binding.store).env.get(ALLOW, ""))}:
+        yield f"{binding.label}: {binding.store} is in another namespace; add {namespace} to {ALLOW} in that store's [env]"
+
+
+def _database(binding: Binding, store: Store) -> str:
+    if binding.database or store.kind is REDIS:
+        return binding.database
+    namespace, _, name = binding.path.split("/")
+    return re.sub(r"\W", "_", _fitted(name if store.path.startswith(f"{namespace}/") else f"{namespace}_{name}", 48))
+
+
+def _unfit(binding: Binding, store: Store, database: str) -> Iterator[str]:
+    if binding.extensions and (store.kind is not POSTGRES or binding.read_only):
+        yield f"{binding.label}.extensions: only a binding that writes to PostgreSQL takes it; remove it"
+    if not binding.password and store.kind is not REDIS:
+        yield f"{binding.label}.password=false: only a binding to Redis takes it; remove it"
+    if store.kind is REDIS and not re.fullmatch("([1-9][0-9]{0,3})?", database):
+        yield f"{binding.label}.database={database}: write a number from 1, because every client can reach Redis' database 0"
+    if database.lower() in RESERVED:
+        yield f"{binding.label}: {database} is the name of a server's own database; choose another with {binding.label}.database"
+    if store.tls and store.kind is not POSTGRES:
+        yield f"{binding.label}: {store.path} has tls=true, and a binding has no certificate for it; give the application a login by hand"
+
+
+def _words(text: str) -> list[str]:
+    return text.replace(",", " ").split()
+
+
+def _fitted(name: str, room: int) -> str:
+    return name if len(name) <= room else f"{name[: room - 9]}-{hashlib.sha256(name.encode()).hexdigest()[:8]}"

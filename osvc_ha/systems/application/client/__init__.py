@@ -1,0 +1,152 @@
+"""Reads an application's logins, files, network and processes, and does single steps."""
+
+from __future__ import annotations
+
+import json
+import os
+import signal
+import sys
+from collections.abc import Callable, Mapping
+from typing import Dict, List
+
+from osvc_ha.cluster.types import Cluster
+from osvc_ha.host import Host
+from osvc_ha.machine import processes
+from osvc_ha.machine.accounts import account, own_folder, plain_environment
+from osvc_ha.machine.daemon import Start, after, end
+from osvc_ha.machine.logs import Logs
+from osvc_ha.planner.errors import ApplyError
+from osvc_ha.planner.types import Step, Verb
+from osvc_ha.systems.application.config import BINDINGS, ENV, HEALTH, HOSTS, LOADED, LOG, LUA, NONE, PROXY, STARTED, WATCHED, Config
+from osvc_ha.systems.application.plan import desired
+from osvc_ha.systems.application.state import Actual
+from osvc_ha.systems.application.state.rendering import KEYS
+
+from . import logins, network
+
+WATCHER = f"{__name__}.watcher"
+PID = "proxy.pid"
+START_SECONDS, END_SECONDS = 30.0, 5.0
+Do = Callable[[Config, Step, Host], None]
+
+
+def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
+    """Return this node's state. The logins are tried only where the application runs."""
+    files = _read(config, host)
+    bound = logins.observe(desired(config, cluster, Verb.FOLLOW), STARTED in files, host)
+    group = not files or os.stat(config.directory).st_gid == _group(config)
+    if config.engine == NONE:
+        return Actual(bound, files, group=group)
+    proxy = processes.confirm(processes.pid_in(config.file(PID), host), lambda process: _is_proxy(process, config), host)
+    return Actual(bound, files, network.observe(config, host), proxy, next(iter(_watchers(config, host)), 0), group)
+
+
+def _read(config: Config, host: Host) -> Dict[str, str]:
+    keys = (f"{BINDINGS}/{name}/{key}" for name in host.names(config.file(BINDINGS)) for key in KEYS)
+    names = (*keys, ENV, HOSTS, STARTED, PROXY, LUA, LOADED, WATCHED, HEALTH)
+    return {name: text for name in names if (text := host.read(config.file(name), lossy=True)) is not None}
+
+
+def _group(config: Config) -> int:
+    return account(config.user).pw_gid if config.user else os.getegid()
+
+
+def _is_proxy(process: processes.Process, config: Config) -> bool:
+    return process.has(str(config.file(PROXY)), "-f") and process.has(str(config.file(PID)), "-p")
+
+
+def _proxies(config: Config, host: Host) -> List[int]:
+    """An earlier proxy runs on until its last session ends."""
+    return [process.pid for process in processes.search(lambda process: _is_proxy(process, config), host)]
+
+
+def _watchers(config: Config, host: Host) -> List[int]:
+    return [process.pid for process in processes.search(lambda process: process.argv[-2:] == (WATCHER, str(config.file(WATCHED))), host)]
+
+
+def _write(config: Config, step: Step, host: Host) -> None:
+    """Only the directory keeps other accounts out, because a container reads the files under any user id."""
+    own_folder(config.file(""), "", 0o710)
+    try:
+        os.chown(config.directory, -1, _group(config))
+        os.chmod(config.directory, 0o710)  # noqa: S103
+    except OSError as error:
+        raise ApplyError(f"{config.directory}: cannot be closed to other accounts: {error.strerror}") from error
+    own_folder(config.file(BINDINGS), "", 0o755)
+    for name, text in json.loads(step.payload).items():
+        if text is None:
+            _remove_file(config, name, host)
+        else:
+            own_folder(config.file(name).parent, "", 0o755)
+            host.replace(config.file(name), text, 0o644)
+
+
+def _remove_file(config: Config, name: str, host: Host) -> None:
+    host.remove(config.file(name))
+    host.remove_directory(config.file(name).parent)
+
+
+def _load(config: Config, step: Step, host: Host) -> None:
+    """HAProxy returns when it listens. If it refuses the file, the earlier process goes on."""
+    text, earlier = host.read(config.file(PROXY)) or "", map(str, _proxies(config, host))
+    done = host.run([config.haproxy, "-D", "-f", str(config.file(PROXY)), "-p", str(config.file(PID)), "-sf", *earlier], START_SECONDS)
+    if done.code:
+        raise ApplyError(done.words)
+    host.replace(config.file(LOADED), text, 0o600)
+
+
+def _end(config: Config, step: Step, host: Host) -> None:
+    end("proxy", lambda: _proxies(config, host), host, (signal.SIGTERM, END_SECONDS))
+
+
+def _connect(config: Config, step: Step, host: Host) -> None:
+    # The proxy would go on listening in the namespace that is replaced.
+    _end(config, step, host)
+    network.connect(config, host)
+
+
+def _end_watcher(config: Config, host: Host) -> None:
+    end("watcher", lambda: _watchers(config, host), host, (signal.SIGTERM, END_SECONDS))
+    host.remove(config.file(HEALTH))
+
+
+def _watch(config: Config, step: Step, host: Host) -> None:
+    _end_watcher(config, host)
+    host.replace(config.file(WATCHED), step.payload, 0o600)
+    # With the variables of the agent's action, `om` would take the watcher's order for the daemon's own.
+    variables = {**plain_environment("root"), **{name: os.environ[name] for name in ("OSVC_ROOT_PATH", "PATH") if name in os.environ}}
+    start = Start("the watcher", host, Logs(host, config.file(LOG)))
+    start.launch((sys.executable, "-I", "-m", WATCHER, str(config.file(WATCHED))), config.file(LOG), variables)
+    if not start.wait(lambda: host.read(config.file(HEALTH)) is not None, after(START_SECONDS, host)):
+        raise ApplyError(f"the watcher has not begun within {START_SECONDS:g} s: {start.logs.last_words()}")
+
+
+def _stop(config: Config, step: Step, host: Host) -> None:
+    _end_watcher(config, host)
+    host.remove(config.file(STARTED))
+
+
+def _remove(config: Config, step: Step, host: Host) -> None:
+    for name in (PID, LOG, *_read(config, host)):
+        _remove_file(config, name, host)
+    host.remove_directory(config.file(BINDINGS))
+    host.remove_directory(config.file(""))
+
+
+DO: Mapping[str, Do] = {
+    **logins.DO,
+    "connect": _connect,
+    "write": _write,
+    "load": _load,
+    "watch": _watch,
+    "mark": lambda config, step, host: host.replace(config.file(STARTED), ""),
+    "stop": _stop,
+    "end": _end,
+    "disconnect": lambda config, step, host: network.disconnect(config, host),
+    "remove": _remove,
+}
+
+
+def apply(config: Config, step: Step, host: Host) -> None:
+    """Do one step."""
+    DO[step.do](config, step, host)

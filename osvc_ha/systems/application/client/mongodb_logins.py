@@ -1,0 +1,97 @@
+"""The Dialect of MongoDB. A role that nobody has marks whose data a database holds: its one privilege names the application."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import Any, Optional
+
+from pymongo import MongoClient
+from pymongo.errors import OperationFailure, PyMongoError
+
+from osvc_ha.cluster.bindings import OURS, Access
+from osvc_ha.cluster.stores import Store
+from osvc_ha.host import Host
+from osvc_ha.machine import distance
+from osvc_ha.planner.errors import ApplyError
+from osvc_ha.planner.values import joined
+
+CHECK_SECONDS, SECONDS = 3.0, 15.0
+MARK = f"{OURS}owner"
+AUTHENTICATION_FAILED = 18
+MAJORITY = {"w": "majority"}
+
+
+@contextmanager
+def _client(store: Store, user: str, password: str, source: str, seconds: float) -> Iterator[Any]:
+    limit = int(1000 * distance.allow(seconds, 4, *(address for address, _ in store.members.values())))
+    options: Any = dict.fromkeys(("connectTimeoutMS", "socketTimeoutMS", "serverSelectionTimeoutMS"), limit)
+    options.update({"username": user, "password": password, "authSource": source} if user else {})
+    try:
+        client: Any = MongoClient(joined(*store.at), directConnection=True, **options)
+        with client:
+            yield client
+    except PyMongoError as error:
+        raise ApplyError(str(error).partition(", ")[0]) from error
+
+
+@contextmanager
+def _database(access: Access, admin: str) -> Iterator[Any]:
+    with _client(access.store, access.store.admin, admin, access.store.database, SECONDS) as client:
+        yield client[access.database]
+
+
+def refusal(store: Store, user: str, password: str, database: str, host: Host) -> str:
+    """Log in through the listener."""
+    with _client(store, user, password, database, CHECK_SECONDS) as client:
+        try:
+            client[database].command("ping")
+        except OperationFailure as error:
+            if error.code != AUTHENTICATION_FAILED:
+                raise
+            return "authentication failed"
+    return ""
+
+
+def _owner(database: Any) -> str:
+    roles = database.command("rolesInfo", MARK, showPrivileges=True)["roles"]
+    return "".join(privilege["resource"].get("collection", "") for role in roles for privilege in role["privileges"])
+
+
+def _maker_of(database: Any, user: str) -> Optional[str]:
+    """Return whose mark a user has; "" for a person's user, and None without the user."""
+    return next((found.get("customData", {}).get("osvc_ha", "") for found in database.command("usersInfo", user)["users"]), None)
+
+
+def grant(access: Access, user: str, password: str, admin: str, host: Host) -> None:
+    """Mark the database, and make the user in it."""
+    with _database(access, admin) as database:
+        owner, maker = _owner(database), _maker_of(database, user)
+        if owner != access.owner and (owner or database.list_collection_names()):
+            raise access.taken(owner)
+        if maker not in (None, access.binding.key):
+            raise access.foreign(user)
+        if not owner:
+            named = {"resource": {"db": access.database, "collection": access.owner}, "actions": ["find"]}
+            database.command("createRole", MARK, privileges=[named], roles=[], writeConcern=MAJORITY)
+        fields = {
+            "pwd": password,
+            "roles": ["read" if access.binding.read_only else "readWrite"],
+            "customData": {"osvc_ha": access.binding.key},
+        }
+        database.command("updateUser" if maker else "createUser", user, **fields, writeConcern=MAJORITY)
+
+
+def revoke(access: Access, user: str, admin: str, host: Host) -> None:
+    """Remove the user. Its sessions lose their rights."""
+    with _database(access, admin) as database:
+        if _maker_of(database, user) == access.binding.key:
+            database.command("dropUser", user, writeConcern=MAJORITY)
+
+
+def drop(access: Access, admin: str, host: Host) -> None:
+    """Drop the database, and then the mark."""
+    with _database(access, admin) as database:
+        if _owner(database) == access.owner:
+            database.command("dropDatabase", writeConcern=MAJORITY)
+            database.command("dropRole", MARK, writeConcern=MAJORITY)

@@ -1,0 +1,163 @@
+"""Watches an application's containers, as a process of its own. It starts nothing: it tells OpenSVC, which restarts or moves.
+
+An agent takes an unhealthy container for up, and sees a dead one only at its next evaluation. It also forgets its restarts after each
+one that works, so it would never move a container that dies again and again.
+"""
+
+from __future__ import annotations
+
+import json
+import logging
+import sys
+import threading
+from collections.abc import Mapping
+from dataclasses import dataclass
+from pathlib import Path
+from typing import List
+
+from osvc_ha.agents.feed import Feed
+from osvc_ha.agents.push import push
+from osvc_ha.agents.raw import short
+from osvc_ha.cluster.types import Cluster
+from osvc_ha.host import Host
+from osvc_ha.machine.connect import reach
+from osvc_ha.machine.deaths import Deaths
+from osvc_ha.planner.errors import HaError, ObserveError
+from osvc_ha.planner.reconcile import Health
+from osvc_ha.planner.types import Status
+from osvc_ha.sources.containers import inspect
+from osvc_ha.systems.application.config import HEALTH, NONE, Config
+from osvc_ha.systems.application.state import HEALTHY, STARTING
+
+LOG = logging.getLogger("osvc_ha.application")
+FALL = 3
+WINDOW_SECONDS = 600.0
+# A container that is not back after this time has failed once more.
+RESTART_SECONDS = 45.0
+COMMAND_SECONDS = 60.0
+GONE = "does not run"
+
+
+@dataclass
+class Container:
+    """Holds what is known of one container. since: when its process was first seen. excused: until when its failure is being handled."""
+
+    rid: str
+    name: str
+    probed: bool
+    pid: int = 0
+    address: str = ""
+    own_health: str = ""
+    since: float = 0.0
+    passed: bool = False
+    misses: int = 0
+    excused: float = 0.0
+
+    def check(self, config: Config, host: Host) -> str:
+        """Return HEALTHY, STARTING, or why the container has failed."""
+        if self.own_health or not self._runs(host):
+            self._inspect(config, host)
+        if not self._runs(host):
+            return GONE
+        if self.own_health == "unhealthy":
+            return "fails its own health check"
+        miss = self._probe(config, host) if self.probed else ""
+        self.passed = self.passed or not miss
+        counts = self.passed or host.monotonic() - self.since >= config.start_period
+        self.misses = self.misses + 1 if miss and counts else 0
+        if self.misses >= FALL:
+            return f"fails health={config.health}: {miss}"
+        return HEALTHY if self.passed and self.own_health != STARTING else STARTING
+
+    def _runs(self, host: Host) -> bool:
+        return bool(self.pid) and host.alive(self.pid)
+
+    def _inspect(self, config: Config, host: Host) -> None:
+        found = inspect(config.engine, "container", self.name, host)
+        if not found:
+            return
+        state, networks = found["State"], found["NetworkSettings"].get("Networks") or {}
+        if state["Pid"] not in (0, self.pid):
+            self.since, self.passed, self.misses, self.excused = host.monotonic(), False, 0, 0.0
+        self.pid, self.own_health = state["Pid"], (state.get("Health") or {}).get("Status", "")
+        self.address = networks.get(config.network, {}).get("IPAddress") or "127.0.0.1"
+
+    def _probe(self, config: Config, host: Host) -> str:
+        try:
+            if config.health == "tcp":
+                reach(self.address, config.health_port, config.health_interval).close()
+                return ""
+            status, _ = host.request(
+                f"{self.address}:{config.health_port}", "GET", config.health.removeprefix("http:"), config.health_interval
+            )
+        except (OSError, ObserveError) as error:
+            return str(error)
+        return "" if 200 <= status < 400 else f"the answer is {status}"
+
+
+class Watcher:
+    """Checks the containers of one application, and acts on their failures."""
+
+    def __init__(self, config: Config, names: Mapping[str, str], host: Host) -> None:
+        self._config, self._host = config, host
+        self._containers = [Container(rid, name, rid == min(names) and config.health != NONE) for rid, name in names.items()]
+        self._failures: List[float] = []
+        self._said = ""
+
+    def run(self) -> None:
+        """Check after each interval and at each death, until the process is ended."""
+        woken = threading.Event()
+        self._say(STARTING)
+        with Deaths(lambda *_: woken.set(), self._host) as deaths:
+            while True:
+                woken.clear()
+                began = self._host.monotonic()
+                verdicts = [self._attend(container) for container in self._containers]
+                self._say(max(verdicts, key=lambda verdict: (verdict != HEALTHY, verdict != STARTING)))
+                deaths.watch(
+                    "", [container.pid for container in self._containers if container.pid and self._host.alive(container.pid)], began
+                )
+                woken.wait(began + self._config.health_interval - self._host.monotonic())
+
+    def _say(self, health: str) -> None:
+        if health != self._said:
+            self._host.replace(self._config.file(HEALTH), health)
+            LOG.info("%s", health)
+        self._said = health
+
+    def _attend(self, container: Container) -> str:
+        verdict = container.check(self._config, self._host)
+        if verdict in (HEALTHY, STARTING):
+            return verdict
+        why = f"{container.rid} {verdict}"
+        try:
+            if self._host.monotonic() >= container.excused and self._may_act(cluster := Feed(self._host).read()):
+                self._replace(container, why, cluster)
+        except HaError as error:
+            return f"{why}, and the agent cannot be told: {error}"
+        return why
+
+    def _may_act(self, cluster: Cluster) -> bool:
+        """A frozen instance, and one that the agent works on, are left alone."""
+        path = self._config.path
+        return cluster.restarts(path) and not cluster.object(path).instances[cluster.local].state.endswith("ing")
+
+    def _replace(self, container: Container, why: str, cluster: Cluster) -> None:
+        config, host, now = self._config, self._host, self._host.monotonic()
+        self._failures = [*(moment for moment in self._failures if now - moment < WINDOW_SECONDS), now]
+        container.excused = now + RESTART_SECONDS
+        heir = next(iter(cluster.standbys(config.path, after=cluster.local)), "")
+        if len(self._failures) > config.restarts and heir and cluster.object(config.path).topology != "flex":
+            done = host.run(["om", short(config.path), "switch", "--to", heir], COMMAND_SECONDS)
+            LOG.warning("%s; the service moves to %s%s", why, heir, f", which the agent refuses: {done.words}" if done.code else "")
+            if not done.code:
+                return
+        LOG.warning("%s; the agent restarts it", why)
+        host.run([config.engine, "stop", container.name], COMMAND_SECONDS)
+        push(host, config.path, {container.rid: Health(Status.DOWN, (why,))})
+
+
+if __name__ == "__main__":
+    logging.basicConfig(level=logging.INFO, format="%(asctime)s %(message)s")
+    watched = json.loads(Path(sys.argv[1]).read_text(encoding="utf-8"))
+    Watcher(Config(**watched["config"]), watched["containers"], Host()).run()

@@ -1,0 +1,66 @@
+"""``osvc-ha rotate-password`` for an application: new logins for all of its bindings."""
+
+from __future__ import annotations
+
+import secrets
+from collections.abc import Callable, Iterable
+from dataclasses import replace
+from typing import Optional
+
+from osvc_ha.operations.records import Operations, Result
+from osvc_ha.operations.target import Target
+from osvc_ha.planner.errors import ApplyError, ConfigError, UnsafePlan
+from osvc_ha.planner.reconcile import reconcile
+from osvc_ha.planner.types import Verb
+
+from . import SYSTEM
+from .client import logins
+from .config import NONE
+from .plan import desired
+from .state import Login
+
+
+def rotate(target: Target, finish: bool, yes: bool, seconds: int, say: Callable[[str], None]) -> Result:
+    """Make the next logins, or with ``finish`` end the earlier ones. An interrupted run is completed by the same command."""
+    config, host, cluster = target.config, target.host, target.read()
+    wanted, lines = desired(config, cluster, Verb.START), []
+    if wanted.mistakes or not wanted.accesses:
+        raise ConfigError(next(iter(wanted.mistakes), f"{target.path}: has no binding; name an application with one, or a store"))
+    known = {name: login for name, access in wanted.accesses.items() if (login := logins.read(access.binding, host))}
+    if known.keys() != wanted.accesses.keys():
+        raise UnsafePlan(f"{target.path} has a binding without a login; start the service first")
+    due = {name: login for name, login in known.items() if login.rotating == finish}
+    if finish and not due:
+        raise UnsafePlan(f"--finish: {target.path} has no old login; run this command without --finish first")
+    for name, login in due.items():
+        access, other = wanted.accesses[name], login.generation + 1
+        lines.append(f"{access.store.path} {'ends' if finish else 'gets'} the login {access.binding.user(other)}")
+        if yes and not finish:
+            known[name] = replace(login, generation=other, password=secrets.token_hex(20), rotating=True)
+            logins.establish(access, known[name], config, host)
+    # With `finish` too, because the run before it may have ended before this part.
+    for node in cluster.members(target.path) if yes else ():
+        say(f"writing the files on {node}")
+        target.ask(node, ("rotate-password", target.path, "--step", "use"), _generations(known.values()), seconds)
+    for name, login in due.items() if yes and finish else ():
+        logins.retire(wanted.accesses[name], login.generation - 1, config, host)
+        logins.publish(wanted.accesses[name], replace(login, rotating=False), config, host)
+    restart = "restart the application" if config.engine == NONE else f"run `osvc-ha switchover {target.path} --yes`"
+    then = f"the old logins work until you repeat this with --finish; before that, {restart}, unless the application reads its files again"
+    return Result({"bindings": sorted(due)}, lines, "" if finish else then)
+
+
+def _generations(known: Iterable[Optional[Login]]) -> str:
+    return " ".join(str(login.generation) for login in known if login)
+
+
+def use(target: Target, generations: str) -> None:
+    """Write this node's files, as soon as its agent has the new logins."""
+    cluster, host = target.read(), target.host
+    bindings = desired(target.config, cluster, Verb.START).bindings
+    if not host.wait(lambda: _generations(logins.read(binding, host) for binding in bindings) == generations, 30.0, 0.2):
+        raise ApplyError(f"the agent on {cluster.local} has not got the new logins; repeat this command")
+    reconcile(SYSTEM, target.config, cluster, Verb.PROVISION, host)
+
+
+OPERATIONS = Operations(logins=(rotate, use))

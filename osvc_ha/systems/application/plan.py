@@ -1,0 +1,148 @@
+"""Plans for an application. Pure.
+
+Both agents start containers before apps, and stop them after. So PROVISION prepares all that a container needs, and a trigger of the
+container runs it before each start. START adds the watcher. STOP ends only the watcher: a stopping container still needs its stores.
+
+A login that has been made never holds up a start. The store may be failing over with the same node as the application.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+from typing import Tuple
+
+from osvc_ha.cluster.bindings import Access, access_of, bindings_of, others_of
+from osvc_ha.cluster.containers import lasting_containers
+from osvc_ha.cluster.labels import discover
+from osvc_ha.cluster.stores import identity_of, store_listeners
+from osvc_ha.cluster.types import Cluster
+from osvc_ha.planner.errors import ConfigError
+from osvc_ha.planner.guard import refuse_unresolved
+from osvc_ha.planner.types import Facts, Plan, Step, Verb
+
+from .config import BINDINGS, ENV, HEALTH, HOSTS, LOADED, NONE, PROXY, WATCHED, Config
+from .state import HEALTHY, STARTING, Actual, Desired, rendering
+
+
+def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
+    """Return the service's bindings and containers; none while no agent answers."""
+    service = cluster.objects.get(config.path)
+    if service is None:
+        return Desired(verb, config)
+    bindings, mistakes = bindings_of(service)
+    listeners, accesses = store_listeners(discover(cluster).listeners) if bindings else {}, {}
+    for binding in bindings:
+        try:
+            accesses[binding.name] = access_of(binding, cluster, listeners)
+        except ConfigError as error:
+            mistakes += (str(error),)
+        if not binding.password and config.engine == NONE:
+            mistakes += (f"{binding.label}.password=false: only containers can do without a password; remove it, or set engine",)
+    # A node that does not report may still run the application.
+    last = cluster.is_last(config.path) and all(node in service.instances and cluster.node(node).alive for node in service.scope)
+    dropped = tuple(name for name, access in accesses.items() if _is_dropped(access, cluster))
+    containers = {} if config.engine == NONE else lasting_containers(service)
+    return Desired(verb, config, bindings, accesses, mistakes, containers, last, dropped, identity_of(service))
+
+
+def _is_dropped(access: Access, cluster: Cluster) -> bool:
+    binding = access.binding
+    return binding.drop_on_purge and access.owner == binding.path and not any(others_of(binding, access.store, cluster))
+
+
+def plan(actual: Actual, desired: Desired) -> Plan:
+    """Return the next steps."""
+    if desired.verb in (Verb.STOP, Verb.UNPROVISION):
+        stop = (Step("stop", "watcher", "OpenSVC stops the application on this node"),) if actual.started or actual.watcher else ()
+        return (*stop, *(_remove(actual, desired) if desired.verb is Verb.UNPROVISION else ()))
+    return _prepare(actual, desired) or tuple(_start(actual, desired) if desired.verb is Verb.START else ())
+
+
+def _prepare(actual: Actual, desired: Desired) -> Plan:
+    # After a mistake, a node goes on with the files that it has.
+    if desired.mistakes and ENV not in actual.files:
+        return tuple(Step("resolve", "bindings", mistake) for mistake in desired.mistakes)
+    first = (*(() if desired.mistakes else _logins(actual, desired)), *_network(actual, desired.config))
+    return first or tuple(_files(actual, desired))
+
+
+def _logins(actual: Actual, desired: Desired) -> Iterator[Step]:
+    for name, access in desired.accesses.items():
+        binding, (login, published, refused, _) = access.binding, actual.bound[name]
+        if login.key != binding.key if login else any(published.values()):
+            yield Step(
+                "resolve", name, f"{binding.sec} was not made for {binding.label}, and stays as it is; give the binding another name"
+            )
+        elif login is None or login.granted != access.digest or refused:
+            why = f"refuses the login: {refused}" if refused else f"has no login for {binding.label} as it is written"
+            yield Step("grant", name, f"{access.store.path} {why}", context=desired)
+        elif published != rendering.published(access, login, desired.config):
+            yield Step("publish", name, f"{binding.sec} does not show the login", context=desired)
+
+
+def _network(actual: Actual, config: Config) -> Iterator[Step]:
+    if actual.network and not actual.network.ours:
+        yield Step("resolve", "network", f"{config.engine} has a network {config.network} that osvc_ha did not make; remove or rename it")
+    elif config.engine != NONE and not (actual.network and actual.network.attached):
+        yield Step("connect", config.network, "the application's network is missing or incomplete")
+
+
+def _files(actual: Actual, desired: Desired) -> Iterator[Step]:
+    wanted = actual.files if desired.mistakes else rendering.files(actual, desired)
+    gone = [name for name in actual.files.keys() - wanted.keys() if name.startswith(BINDINGS) or name == PROXY]
+    changed = {**dict.fromkeys(gone), **{name: text for name, text in wanted.items() if actual.files.get(name) != text}}
+    if changed or not actual.group:
+        yield Step("write", desired.config.directory, "the application's files differ from its bindings", payload=json.dumps(changed))
+    if PROXY in wanted and (not actual.proxy or actual.files.get(LOADED) != wanted[PROXY]):
+        yield Step("load", "proxy", "the proxy for the stores' names " + ("has an older configuration" if actual.proxy else "does not run"))
+    elif PROXY not in wanted and actual.proxy:
+        yield Step("end", "proxy", "the application has no binding any more")
+
+
+def _start(actual: Actual, desired: Desired) -> Iterator[Step]:
+    text = rendering.watched(desired)
+    if desired.containers and (not actual.watcher or actual.files.get(WATCHED) != text):
+        yield Step(
+            "watch", "containers", "the watcher has older keywords" if actual.watcher else "the containers are not watched", payload=text
+        )
+    if not actual.started:
+        yield Step("mark", "started", "OpenSVC starts the application on this node")
+
+
+def _remove(actual: Actual, desired: Desired) -> Iterator[Step]:
+    for binding in desired.bindings if desired.last else ():
+        if (login := actual.bound[binding.name].login) and login.key == binding.key:
+            data = f"is dropped, by {binding.label}.drop_on_purge" if binding.name in desired.dropped else "stays"
+            yield Step("revoke", binding.name, f"the service is unprovisioned; its data in {binding.store} {data}", context=desired)
+    if actual.proxy:
+        yield Step("end", "proxy", "the service is unprovisioned")
+    # The namespace outlives a network that was pruned.
+    if actual.network.ours if actual.network else HOSTS in actual.files:
+        yield Step("disconnect", desired.config.network, "the service is unprovisioned")
+    if actual.files:
+        yield Step("remove", desired.config.directory, "the service is unprovisioned")
+
+
+def guard(actual: Actual, desired: Desired, plan: Plan) -> None:
+    """Raise UnsafePlan for a wrong binding, and over an object or a network of somebody else."""
+    refuse_unresolved("application", plan)
+
+
+def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
+    """Return the warnings. A store that is down is its own service's trouble, and no reason to restart the application."""
+    found = [f"{mistake}; until then this node keeps the earlier bindings" for mistake in desired.mistakes]
+    found += [
+        f"{access.store.path} does not answer: {why}" for name, access in desired.accesses.items() if (why := actual.bound[name].silent)
+    ]
+    if any(bound.login and bound.login.rotating for bound in actual.bound.values()):
+        found.append(f"the old logins still work; `osvc-ha rotate-password {desired.config.path} --finish --yes` ends them")
+    health = actual.files.get(HEALTH, HEALTHY)
+    return (*found, *(() if health in (HEALTHY, STARTING) else (health,)))
+
+
+def facts(actual: Actual, desired: Desired) -> Facts:
+    """Return each binding's store and database, and the containers' health."""
+    stores = ((name, f"{access.store.path} {access.database}".strip()) for name, access in desired.accesses.items())
+    health = actual.files.get(HEALTH, "")
+    return (*stores, *([("health", health)] if health in (HEALTHY, STARTING) else ())) if actual.started else ()

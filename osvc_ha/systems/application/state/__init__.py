@@ -1,0 +1,81 @@
+"""An application as it is, and as it should be. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import NamedTuple, Optional, Tuple
+
+from osvc_ha.cluster.bindings import Access, Binding
+from osvc_ha.planner.types import Verb
+from osvc_ha.systems.application.config import STARTED, Config
+
+# What the watcher writes, unless it writes why a container is not healthy.
+HEALTHY, STARTING = "healthy", "starting"
+
+
+@dataclass(frozen=True)
+class Login:
+    """Holds a binding's login. It is one key of the sec object, so it changes as a whole, and the other keys follow from it.
+
+    key: the binding's. granted: the digest of the Access that the store has got. rotating: the login before this one still works.
+    """
+
+    key: str
+    password: str = field(repr=False)
+    generation: int = 0
+    granted: str = ""
+    rotating: bool = False
+
+
+class Bound(NamedTuple):
+    """Describes a binding as it is. published: the sec object's other keys. refused, silent: why the login did not work just now."""
+
+    login: Optional[Login] = None
+    published: Mapping[str, str] = {}
+    refused: str = ""
+    silent: str = ""
+
+
+class Network(NamedTuple):
+    """Describes the engine's network. prefix: the first three numbers of its addresses. attached: the proxy's namespace is on it."""
+
+    prefix: str
+    bridge: str
+    ours: bool = True
+    attached: bool = False
+
+
+@dataclass(frozen=True)
+class Actual:
+    """Describes this node. files: by their path in the directory. proxy, watcher: pids. group: the directory has the right one."""
+
+    bound: Mapping[str, Bound] = field(default_factory=dict, repr=False)
+    files: Mapping[str, str] = field(default_factory=dict, repr=False)
+    network: Optional[Network] = None
+    proxy: int = 0
+    watcher: int = 0
+    group: bool = True
+
+    @property
+    def started(self) -> bool:
+        """OpenSVC has started the resource here."""
+        return STARTED in self.files
+
+
+@dataclass(frozen=True)
+class Desired:
+    """Says what OpenSVC wants. accesses: those of ``bindings`` that their store can serve. containers: resource -> name.
+
+    last: the whole service is being unprovisioned. dropped: the bindings whose data goes with it. identity: the service's id.
+    """
+
+    verb: Verb
+    config: Config
+    bindings: Tuple[Binding, ...] = ()
+    accesses: Mapping[str, Access] = field(default_factory=dict)
+    mistakes: Tuple[str, ...] = ()
+    containers: Mapping[str, str] = field(default_factory=dict)
+    last: bool = False
+    dropped: Tuple[str, ...] = ()
+    identity: str = ""

@@ -1,0 +1,119 @@
+"""Containers reach their stores by the usual names, on one node with a real engine. Each Redis listens at its listener's port."""
+
+import json
+import shutil
+import sys
+
+import applications
+import containers
+import namespaces
+import pytest
+from applications import labels_of
+
+from osvc_ha.lab.processes import wait_until
+
+WHY_NOT = namespaces.why_not() or containers.why_not()
+pytestmark = [pytest.mark.timeout(400), pytest.mark.skipif(bool(WHY_NOT), reason=WHY_NOT)]
+CLI = containers.Image("localhost/redis-cli:lab", lambda: shutil.which("redis-cli"), ("redis-cli",))
+WEB = containers.Image("localhost/web:lab", lambda: shutil.which("busybox"), ("httpd", "sh", "cat"))
+# The first has the port that the containers use, on all addresses.
+STORES = {"first": 6379, "second": 7000}
+
+
+class Node:
+    def __init__(self, machines, engine):
+        self.machines, self.engine, self.objects = machines, engine, {}
+        self.sh("umask 077; echo admins >/root/password")
+        for name, port in STORES.items():
+            self.sh(f"cd /root; echo 'requirepass admins' >{name}.conf; redis-server /root/{name}.conf --port {port} --daemonize yes")
+            labels = {"osvc.l4.enable": "true", "osvc.l4.check": "redis", "osvc.l4.port": str(port)}
+            self.declare(name, labels, {"app#1": {"type": "haredis", "password_file": "/root/password"}})
+
+    def sh(self, line, must=True):
+        done = self.machines.run("n1", ["sh", "-c", line], 120)
+        assert done.code == 0 or not must, (line, done)
+        return (done.out + done.err * (not must)).strip()
+
+    def declare(self, name, env, sections=None):
+        config = {"env": env, **(sections or {"container#1": {"name": name}})}
+        self.objects[f"prod/svc/{name}"] = {"scope": ["n1"], "instances": {"n1": {"avail": "up"}}, "config": config}
+        nodes = {"n1": {"alive": True, "labels": {"osvc_ha_address": self.machines.addresses["n1"]}}}
+        head = {"format": "osvc-ha-snapshot", "version": 1, "local": "n1", "cluster": {"id": "lab", "name": "lab"}}
+        self.sh(f"echo '{json.dumps({**head, 'nodes': nodes, 'objects': self.objects})}' >/root/cluster.json")
+
+    def do(self, verb, name, more=""):
+        words = f"resource application {verb} --service prod/svc/{name} --snapshot /root/cluster.json --set engine={self.engine} {more}"
+        return self.sh(f"{sys.executable} {applications.__file__} /root/secs {words}", verb != "status")
+
+    def run(self, name, command, image=CLI, options="--rm --user 4711"):
+        own = f"/run/osvc_ha/applications/prod.{name}"
+        mounts = f"-v {own}/hosts:/etc/hosts:ro -v {own}/bindings:/run/bindings:ro"
+        return self.sh(f"{self.engine} run {options} --net osvc-ha.prod.{name} --env-file {own}/env {mounts} {image.name} {command}", False)
+
+
+@pytest.fixture(params=["podman", "docker"])
+def node(request):
+    if request.param == "docker" and containers.why_not_docker():
+        pytest.skip(containers.why_not_docker())
+    machines = namespaces.Machines(1)
+    try:
+        machines.boot("n1", namespaces.Contents())
+        (containers.run_docker if request.param == "docker" else containers.configure)(machines, "n1")
+        for image in (CLI, WEB):
+            containers.build(machines, "n1", request.param, image)
+        yield Node(machines, request.param)
+    finally:
+        machines.close()
+
+
+def test_two_applications_call_different_stores_redis(node):
+    """One needs no password, and nobody else gets in that way. A purge leaves no network, process or file."""
+    links = node.sh("ls /sys/class/net")
+    node.declare("shop", labels_of("redis", "second", password=False, database=3))
+    node.declare("wiki", labels_of("redis", "first", variable="CACHE"))
+    for name in ("shop", "wiki"):
+        node.do("provision", name)
+    assert node.run("shop", "redis-cli -h redis set who shop") == "OK"
+    assert "NOPERM" in node.run("shop", "redis-cli -h redis flushall")
+    assert "NOAUTH" in node.run("wiki", "redis-cli -h redis ping")
+    [uri] = set(node.run("wiki", "sh -c 'echo $CACHE $REDIS_URL; cat /run/bindings/redis/uri'", WEB).split())
+    assert uri.endswith("@redis:6379/0") and node.run("wiki", f"redis-cli --no-auth-warning -u {uri} set who wiki") == "OK"
+    assert [node.sh(f"redis-cli -a admins {where} get who") for where in ("-p 7000 -n 3", "-p 6379")] == ["shop", "wiki"]
+
+    address = node.sh("grep redis /run/osvc_ha/applications/prod.shop/hosts").split()[0]
+    assert "PONG" not in node.sh(f"redis-cli -h {address} ping", False)
+    assert "PONG" not in node.run("wiki", f"sh -c 'echo PING | busybox nc -w 2 {address} 6379'".replace("busybox", WEB.find()), WEB)
+    assert "Permission denied" in node.sh(
+        "setpriv --reuid 4711 --regid 4711 --clear-groups cat /run/osvc_ha/applications/prod.wiki/env", False
+    )
+
+    node.sh(f"{node.engine} network prune --force")
+    node.do("provision", "shop")
+    assert node.run("shop", "redis-cli -h redis get who") == "shop"
+    node.declare(
+        "shop", {**labels_of("redis", "second", password=False, database=3), **labels_of("queue", "second", password=False, database=4)}
+    )
+    node.do("provision", "shop")
+    assert [node.run("shop", f"redis-cli -h {host} exists who") for host in (address, "queue")] == ["1", "0"]
+    for name in ("shop", "wiki"):
+        node.do("unprovision", name)
+    assert node.sh("ls /sys/class/net") == links and node.sh("ip netns; pgrep -r S haproxy; ls /run/osvc_ha/applications") == ""
+
+
+def test_the_status_names_a_container_that_fails_its_check_or_dies(node):
+    """There is no agent here that could restart it."""
+    node.declare("shop", {})
+    node.do("provision", "shop")
+    node.sh("mkdir /root/pages; touch /root/pages/ready")
+    node.run("shop", "httpd -f -h /pages", WEB, "-d --name shop -v /root/pages:/pages")
+    keywords = "--set health=http:/ready --set health_interval=1"
+    node.do("start", "shop", keywords)
+    for change, said in (
+        ("true", "health: healthy"),
+        ("rm /root/pages/ready", "the answer is 404"),
+        (f"{node.engine} kill shop", "does not run"),
+    ):
+        node.sh(change)
+        wait_until(said, lambda said=said: said in node.do("status", "shop", keywords), 60, 0.5)
+    node.do("stop", "shop")
+    assert node.sh("pgrep -f '[c]lient.watcher'", False) == ""

@@ -1,0 +1,110 @@
+"""Applications get their own logins in Redis and MongoDB."""
+
+import pytest
+from applications import Application
+from pymongo import MongoClient
+from pymongo.errors import OperationFailure
+from redis import AuthenticationError, Redis
+from redis.exceptions import NoPermissionError
+
+pytestmark = pytest.mark.timeout(500)
+
+
+def test_applications_share_a_redis_without_reaching_each_other(redis):
+    """A member that was down gets the users, and loses those that a rotation has ended."""
+    redis.give("haproxy", leader_wait=10)
+    shop, wiki = Application(redis, "shop"), Application(redis, "wiki", database=2)
+    assert "demo/svc/redis has failed for 1 s" in shop.do("start", "--set=ready_timeout=1").err and not shop.sec.folder.exists()
+    redis.start_front_doors()
+    redis.start("n1", "n2")
+    shop.start()
+    assert "is used by demo/svc/shop" in wiki.do("start").err
+    first = shop.bind(database=1).start()
+    own, other = Redis.from_url(first), Redis.from_url(wiki.start())
+    assert own.set("order", 7) and other.get("order") is None and other.flushdb() and other.publish("news", 1) == 0
+    for command in (
+        "CONFIG GET dir",
+        "FLUSHALL",
+        "SELECT 1",
+        "SWAPDB 1 2",
+        "COPY a order DB 1",
+        "ACL LIST",
+        "PUBLISH __sentinel__:hello x",
+    ):
+        with pytest.raises(NoPermissionError):
+            other.execute_command(*command.split())
+    assert "has the numbers 1 to 15" in wiki.bind(database=16).do("start").err
+    with pytest.raises(NoPermissionError):
+        Redis.from_url(wiki.bind(database=2, read_only=True).start()).set("page", 1)
+
+    redis.start("n3")
+    assert "the user" not in redis.cli("n3", "status redis").out
+    redis.stop("n3")
+    second = shop.rotate()
+    assert own.get("order") == Redis.from_url(second).get("order") == b"7"
+    shop.rotate("--finish")
+    redis.start("n3")
+    assert redis.at("n3").acl_users() == redis.at("n1").acl_users()
+    assert Redis(
+        redis.addresses["n3"], redis.redis_port, username=shop.sec.read_plain("user"), password=shop.sec.read_plain("password")
+    ).ping()
+    with pytest.raises(AuthenticationError):
+        Redis.from_url(first).ping()
+
+    master = redis.at(redis.await_master())
+    master.acl_deluser(shop.sec.read_plain("user"))
+    assert "refuses the login" in shop.do("status").err and shop.start() == second
+    wiki.bind(database=2, drop_on_purge=True).purge()
+    shop.purge()
+    assert Redis.from_url(shop.bind(database=1, drop_on_purge=True).start()).get("order") == b"7"
+    shop.purge()
+    assert (master.info("keyspace"), master.acl_users()) == ({}, ["default"])
+
+
+def test_an_application_with_a_login_starts_while_its_store_is_down(redis):
+    """Both may have lost the same node."""
+    redis.nodes = ("n1",)
+    redis.start_front_doors()
+    redis.start("n1")
+    shop = Application(redis, "shop")
+    uri = shop.start()
+    assert shop.do("stop").code == 0 and shop.do("status").code == 1
+    redis.stop("n1")
+    assert shop.start() == uri
+    status = shop.do("status")
+    assert status.code == 0 and "demo/svc/redis does not answer" in status.err
+
+
+def test_each_application_has_its_own_database_in_mongodb(mongo):
+    """From its start, through a rotation, to its purge."""
+    mongo.nodes = ("n1",)
+    mongo.own_passwords("admins")
+    mongo.give("mongo", username="admin", keyfile=mongo.write("key", "c2VjcmV0", 0o600))
+    mongo.start_front_doors()
+    mongo.start("n1")
+
+    def ask(uri, database, *command, **fields):
+        with MongoClient(uri) as client:
+            try:
+                return client[database].command(*command, **fields)["n"]
+            except OperationFailure as error:
+                return error.details["codeName"]
+
+    shop, wiki = Application(mongo, "shop", share="report"), Application(mongo, "wiki")
+    first, admin = shop.start(), f"mongodb://admin:admins@{mongo.addresses['n1']}:{mongo.port}/?directConnection=true"
+    assert ask(first, "shop", "insert", "orders", documents=[{}]) == ask(admin, "mine", "insert", "notes", documents=[{}]) == 1
+    assert ask(wiki.start(), "shop", "count", "orders") == "Unauthorized"
+    assert "is used by demo/svc/shop" in wiki.bind(database="shop").do("start").err
+    assert "was not made by a binding" in wiki.bind(database="mine", drop_on_purge=True).do("start").err
+    wiki.purge()
+    report = Application(mongo, "report", database="shop", read_only=True)
+    assert (ask(report.start(), "shop", "count", "orders"), ask(report.uri, "shop", "drop", "orders")) == (1, "Unauthorized")
+    report.purge()
+    second = shop.rotate()
+    assert ask(first, "shop", "count", "orders") == 1
+    shop.rotate("--finish")
+    assert [ask(uri, "shop", "count", "orders") for uri in (first, second)] == ["AuthenticationFailed", 1]
+    shop.purge()
+    assert ask(shop.bind(drop_on_purge=True).start(), "shop", "count", "orders") == 1
+    shop.purge()
+    assert (ask(admin, "shop", "count", "orders"), ask(admin, "mine", "count", "notes")) == (0, 1)
