@@ -28,6 +28,7 @@ FIRST: Tuple[Check, ...] = (
     Check("stonith", cluster.stonith),
     Check("heartbeat", cluster.heartbeat),
     Check("links", cluster.links),
+    Check("takeover", cluster.takeover),
     Check("frozen nodes", cluster.frozen),
     Check("blackout", boot.blackout),
     Check("flex_min", boot.flex_min),

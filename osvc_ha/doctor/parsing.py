@@ -7,17 +7,16 @@ from collections.abc import Collection, Mapping
 from dataclasses import replace
 from typing import Any, Dict, FrozenSet, Iterator, Optional, Tuple
 
+from osvc_ha.cluster.containers import is_on
 from osvc_ha.cluster.listeners import Discovery
 from osvc_ha.cluster.reading import actor_path, some
-from osvc_ha.cluster.types import Cluster, Object, Sections
+from osvc_ha.cluster.types import Cluster, Object, Sections, filled
 from osvc_ha.doctor.facts import AgentFacts, Bounds, Heartbeat, NodeFacts
 from osvc_ha.install.state import HOOK, LABEL, REJOIN
-from osvc_ha.planner.values import TRUE
 
 DURATION = re.compile(r"(\d+(?:\.\d+)?)(ms|[smhdw]?)")
 UNITS = {"ms": 0.001, "": 1.0, "s": 1.0, "m": 60.0, "h": 3600.0, "d": 86400.0, "w": 604800.0}
 RESOURCE = re.compile(r"osvc-ha (?:resource (\w+)|(watch))\b")
-ENV = re.compile(r"\{env\.([^{}]+)\}\s*$")
 SECRET_KEYS = ("password_file", "tls_key", "token_file", "key_file", "keyfile")
 NANOSECOND = 1e-9
 HEARTBEAT_PORT = 10000
@@ -106,9 +105,7 @@ def _is_idle(cluster: Cluster) -> bool:
 
 def _is_podman(owner: Object, keys: Mapping[str, str]) -> bool:
     """Is it an enabled Podman container? In the templates a value of [env] enables it."""
-    reference = ENV.match(keys.get("disable", ""))
-    disabled = owner.env.get(reference[1], "") if reference else keys.get("disable", "")
-    return keys.get("type") == "podman" and disabled.strip().lower() not in TRUE
+    return filled(keys.get("type", ""), owner) == "podman" and not is_on(owner, keys, "disable")
 
 
 def _native(config: Sections, types: Collection[str]) -> Dict[str, str]:

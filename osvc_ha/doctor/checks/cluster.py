@@ -7,7 +7,7 @@ from math import ceil
 from typing import Tuple
 
 from osvc_ha.cluster.agent_words import spelled
-from osvc_ha.doctor.facts import AgentFacts, Change, Facts, Finding, advise, fail, ok, unknown, warn
+from osvc_ha.doctor.facts import AgentFacts, Change, Facts, Finding, Heartbeat, advise, fail, ok, unknown, warn
 from osvc_ha.planner.round_trips import NEAR
 
 # 2.1 waits this long before it crashes its own node (daemon/shared.py, NODE.suicide(delay=2)).
@@ -19,6 +19,11 @@ SUICIDE_3 = 5.0 / 3
 LEAST_BEATS = 3
 # In both agents the newest time stamp wins. Their own loops take about a second.
 SLIGHT, GREAT = 1.0, 5.0
+# Seconds. These timers leave room for nodes that are 500 ms apart, by the rule of `links`.
+QUICK = Heartbeat(timeout=5.0, interval=1.0)
+SLOW_TAKEOVER = 9
+# For a change of the cluster's config to reach all nodes.
+SPREAD_SECONDS = 5
 
 
 def version(facts: Facts) -> Finding:
@@ -173,6 +178,26 @@ def heartbeat(facts: Facts) -> Finding:
         if beat.timeout < LEAST_BEATS * beat.interval:
             return warn(f"{said}: fewer than {LEAST_BEATS} lost beats make a peer look dead", fix, Change(fix, shared=True))
     return ok(", ".join(f"{name} {beat.timeout:g} s / {beat.interval:g} s" for name, beat in sorted(agent.heartbeats.items())))
+
+
+def takeover(facts: Facts) -> Finding:
+    """Check how soon an application is started elsewhere. The stores elect by themselves, and need no quick agent."""
+    agent = facts.agent
+    if agent is None:
+        return unknown(facts.silence)
+    if "application" not in agent.systems or not agent.heartbeats:
+        return ok("not needed: no application may move to this node")
+    ready, least = agent.nodes[agent.local].ready or 0.0, ceil(_suicide(agent) + QUICK.interval)
+    seconds = max(beat.timeout for beat in agent.heartbeats.values()) + ready
+    said = f"the agent waits {seconds:g} s before it starts the applications of a lost node"
+    if seconds <= max(SLOW_TAKEOVER, QUICK.timeout + least):
+        return ok(said)
+    slow = [name for name, beat in sorted(agent.heartbeats.items()) if beat.timeout > QUICK.timeout or beat.interval > QUICK.interval]
+    # The interval comes first: with the old interval and the new time-out, a healthy peer would look dead.
+    timers = ([f"{name}.{timer}={getattr(QUICK, timer):g}s" for name in slow] for timer in ("interval", "timeout"))
+    pause = ceil(max(beat.interval for beat in agent.heartbeats.values())) + SPREAD_SECONDS
+    beats = Change(f" && sleep {pause} && ".join(spelled(agent.kind, "cluster_set", *values) for values in timers), shared=True)
+    return advise(said, *[beats] * bool(slow), Change(spelled(agent.kind, "node_set", f"node.ready_period={least}s")))
 
 
 def frozen(facts: Facts) -> Finding:
