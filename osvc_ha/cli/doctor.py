@@ -14,7 +14,7 @@ from osvc_ha.agents.feed import local_name
 from osvc_ha.agents.om import sections_in
 from osvc_ha.cli import listing, options, shape
 from osvc_ha.cli.service import from_snapshot
-from osvc_ha.cluster.types import Cluster, Node, Object
+from osvc_ha.cluster.types import Cluster, Node, Object, Sections
 from osvc_ha.doctor import examine, exit_code
 from osvc_ha.doctor.facts import Facts, Finding, Verdict
 from osvc_ha.doctor.fixing import Fix, fixes_in, make
@@ -142,15 +142,20 @@ def command(
     ctx.exit(code)
 
 
+def template_of(name: str, host: Host) -> Sections:
+    """Read an installed template, or a file. Both agents' templates have the same resources."""
+    folder = find_places().share / "service_templates" / "3"
+    text = host.read(Path(name) if "/" in name else folder / f"{name.removesuffix('.conf')}.conf")
+    if text is None:
+        others = ", ".join(name[:-5] for name in host.names(folder)) or "none before `osvc-ha install`"
+        raise ConfigError(f"--template {name}: no such template; there are {others}")
+    return sections_in(text, name)
+
+
 def _planned(templates: Sequence[str], host: Host) -> Used:
-    """Return the resources that services from these templates would have here. Both agents' templates have the same."""
-    folder, local, objects = find_places().share / "service_templates" / "3", local_name(), {}
-    for number, name in enumerate(templates):
-        text = host.read(Path(name) if "/" in name else folder / f"{name.removesuffix('.conf')}.conf")
-        if text is None:
-            raise ConfigError(f"--template {name}: no such template; there are {', '.join(name[:-5] for name in host.names(folder))}")
-        path = f"root/svc/planned{number}"
-        objects[path] = Object(path, (local,), {}, config=sections_in(text, name))
+    """Return the resources that services from these templates would have here."""
+    local, names = local_name(), {f"root/svc/planned{number}": name for number, name in enumerate(templates)}
+    objects = {path: Object(path, (local,), {}, config=template_of(name, host)) for path, name in names.items()}
     cluster = Cluster("", "", local, {local: Node(local, True)}, objects)
     return used_here(cluster, from_snapshot(cluster), {})
 

@@ -10,6 +10,8 @@ from typing import Any, Optional
 import click
 
 from osvc_ha.agents.feed import local_name
+from osvc_ha.audit.gather import gather
+from osvc_ha.audit.knowledge import FIELD
 from osvc_ha.cli import options, shape
 from osvc_ha.cluster.snapshot import snapshot_of
 from osvc_ha.cluster.types import Cluster, full_path
@@ -41,9 +43,10 @@ def command(
     host = Host()
     if configs and status is None:
         raise ConfigError("--config: requires --status; without it the configs are read from the agent")
-    cluster = _saved(status, agent, configs, node, host) if status else options.Source(snapshot, node, host).read()
+    cluster, known = (_saved(status, agent, configs, node, host), None) if status else gather(snapshot, node, host)
+    audit = {FIELD: known.document()} if known and known.whole else {}
     taken = datetime.fromtimestamp(host.now(), timezone.utc).isoformat(timespec="seconds")
-    text = json.dumps(snapshot_of(cluster, cluster.containers, taken), indent=1, sort_keys=True) + "\n"
+    text = json.dumps({**snapshot_of(cluster, cluster.containers, taken), **audit}, indent=1, sort_keys=True) + "\n"
     if out is None:
         click.echo(text, nl=False)
     else:

@@ -151,13 +151,29 @@ def _received(name: str, size: int, host: Host) -> Iterator[Path]:
         yield folder / name
 
 
-def target_of(path: str, via: str, settings: Optional[Path], snapshot: Optional[Path], node: str, part: str) -> Target:
-    """Find a service, and its system among those with this part."""
-    host, known = Host(), find_systems(part)
+def reaching(via: str) -> Callable[[str, Sequence[str]], List[str]]:
+    """Return a function that makes the command line for osvc-ha on another node, from the node and the arguments."""
     try:
         remote = shlex.split(via) or [*ssh_to("{node}"), PROGRAM]
     except ValueError as error:
         raise ConfigError(f"--via {via}: {error}; quote it as in a shell") from error
+    by_shell = "ssh" in map(os.path.basename, remote)
+    return lambda node, words: [*(word.replace("{node}", node) for word in remote), *(map(shlex.quote, words) if by_shell else words)]
+
+
+def examine(node: str, argv: Sequence[str], seconds: float, host: Host) -> Dict[str, Any]:
+    """Run a command that describes a node, and return its JSON. Raises that node's error."""
+    done = host.run(argv, seconds)
+    found = answer_of(node, done.out, done.words)
+    if found.get("node") != node:
+        raise ConfigError(f"--via leads to {found.get('node')} instead of {node}; it needs {{node}}")
+    return found
+
+
+def target_of(path: str, via: str, settings: Optional[Path], snapshot: Optional[Path], node: str, part: str) -> Target:
+    """Find a service, and its system among those with this part."""
+    host, known = Host(), find_systems(part)
+    command_on = reaching(via)
     reader = options.Source(snapshot, node, host)
     cluster = reader.read()
     own = [name for name in resources_in(cluster.object(path).config).values() if name in known]
@@ -176,9 +192,6 @@ def target_of(path: str, via: str, settings: Optional[Path], snapshot: Optional[
             refuse_pipe("--settings", settings)
             refuse_pipe("--snapshot", snapshot)
             return [sys.executable, "-m", "osvc_ha.cli", *words, *same]
-        return [
-            *(word.replace("{node}", where) for word in remote),
-            *(map(shlex.quote, words) if "ssh" in map(os.path.basename, remote) else words),
-        ]
+        return command_on(where, words)
 
     return Target(path, system, config, reader.read, snapshot is not None, command, resource, host)

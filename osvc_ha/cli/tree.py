@@ -18,12 +18,15 @@ from osvc_ha.registry import find_systems
 TASKS = {
     "See what is going on": {
         "status": "Show whether each service is serving, and if not, why.",
+        "audit": "Show what stops, and what is lost, when one node or one link fails.",
         "timeline": "Tell the last failover of a service, from the logs of all nodes.",
         "labels": "List the services that opted in to L4 load balancing, with their labels' errors.",
+        "url": "Show the URLs of a store, or of an application and its bindings.",
         "password": "Show the generated password of a service. Requires root.",
         "snapshot": "Write the cluster's state to a file that the other commands can read.",
     },
     "Maintain a service": {
+        "create": "Create Redis, MongoDB, PostgreSQL, the ingress or DNS, with what it needs.",
         "switchover": "Move the leader of a service to another node.",
         "restart": "Restart the instances of a service one at a time, the leader last.",
         "upgrade": "Bring a service to the version that is installed now.",

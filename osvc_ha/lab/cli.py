@@ -105,7 +105,7 @@ def _acts() -> tuple[Act, ...]:
     from osvc_ha.lab.patroni_scenes import PATRONI_SCENES
     from osvc_ha.lab.postgres_programs import why_no_patroni
     from osvc_ha.lab.programs import why_missing
-    from osvc_ha.lab.scenes import DRILL_SCENES, SCENES
+    from osvc_ha.lab.scenes import AUDIT_SCENES, DRILL_SCENES, SCENES
 
     absent = [f"{name} (apt-get install {package})" for name, package in PROGRAMS.items() if shutil.which(name) is None]
     no_redis = f"{' and '.join(absent)} missing" if absent else ""
@@ -116,6 +116,7 @@ def _acts() -> tuple[Act, ...]:
         Act("PostgreSQL", PATRONI_SCENES, why_no_patroni({}) or why_missing("haproxy"), _play_patroni),
         Act("drill", DRILL_SCENES, no_redis, _play_redis),
         Act("far apart", far_scenes.FAR_SCENES, no_redis or far_lab.why_not(), lambda show, chosen: show.run(chosen, far_scenes.show)),
+        Act("audit", AUDIT_SCENES, no_redis, _play_redis),
     )
 
 

@@ -8,8 +8,14 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Generic, Optional, Tuple, TypeVar
 
+from osvc_ha.audit.findings import report_of
+from osvc_ha.audit.forecast import Forecast
+from osvc_ha.audit.knowledge import from_configs
+from osvc_ha.audit.profiles import Profile
+from osvc_ha.cli.audit import lines_of
 from osvc_ha.drill.ledger import Ledger, Outcome, Summary, summarise
 from osvc_ha.planner.errors import ApplyError
+from osvc_ha.sources.surroundings import snapshot_file
 
 from .events import Event, Findings, Logs, Way, follower, stop_step
 from .load import Client, collect, start_client, survivors, wait_flowing
@@ -197,6 +203,24 @@ def drill(lab: Lab) -> None:
     lab.host.move(command.log, lab.run.directory / "verdict")
 
 
+def audit(lab: Lab) -> None:
+    """Audit the cluster with two declared applications, of which one keeps files on its node. The words stay in the file ``verdict``."""
+    instances = {node: {"avail": "up" if node == "n1" else "down"} for node in lab.nodes}
+    for name, mounts in (("shop", ""), ("wiki", "/srv/uploads:/uploads")):
+        config = {"container#1": {"volume_mounts": mounts}, "app#1": {"type": "haapplication"}, "env": {"osvc.bind.redis": lab.path}}
+        lab.others[f"demo/svc/{name}"] = {"scope": list(lab.nodes), "orchestrate": "ha", "config": config, "instances": instances}
+    lab.publish()
+    cluster, _ = snapshot_file(lab.snapshot, lab.host)
+    known = from_configs(cluster)
+    # The lab runs the driver itself, so the service's config does not name it.
+    known = known._replace(profiles={**known.profiles, lab.path: Profile((lab.system,))}, leaders={lab.path: lab.await_master()})
+    report = report_of(Forecast(cluster, known))
+    if report.harmed != ["demo/svc/wiki"]:
+        raise ApplyError(f"the audit names {report.harmed}, and should name only demo/svc/wiki")
+    lab.host.replace(lab.run.directory / "verdict", "\n".join(lines_of(report)))
+    calm(lab)
+
+
 def _after(seconds: float) -> Callable[[], bool]:
     end = time.monotonic() + seconds
     return lambda: time.monotonic() >= end
@@ -230,3 +254,6 @@ SCENES: Tuple[Scene[Lab], ...] = (
     Scene("a bad label and a port clash appear", bad_label, UNNOTICED, NO_FAILOVER),
 )
 DRILL_SCENES = (Scene("`osvc-ha drill` moves a Redis master", drill, Limits(1.5, MANY, MANY), Way((REQUESTED, PROMOTED))),)
+
+
+AUDIT_SCENES = (Scene("`osvc-ha audit` names a single point of failure", audit, UNNOTICED, NO_FAILOVER),)

@@ -24,6 +24,7 @@ import agent_power
 import agent_restarts
 import agent_services
 import asked_failover
+import auditing
 import blackouts
 import cut_off_master
 import dns_cloudflare
@@ -105,6 +106,7 @@ MODULES = (
     dns_knot,
     agent_cost,
     agent_services,
+    auditing,
     start_up,
     watching_cost,
     observing,

@@ -72,7 +72,7 @@ def test_a_python_without_pidfd_and_mongod_ends_with_a_table(place: Path, tmp_pa
     env = {**in_place(place), "PATH": str(tmp_path), "PYTHONPATH": os.pathsep.join([str(tmp_path), str(TREE), *sys.path])}
     demo = [str(tmp_path / "python"), *DEMO[1:], "--scene", "1", "--scene", "9"]
     done = subprocess.run(demo, capture_output=True, text=True, env=env, timeout=280)
-    assert done.returncode == 0 and "[1/18]" in done.stderr, done.stderr
+    assert done.returncode == 0 and "[1/19]" in done.stderr, done.stderr
     said = [line for line in done.stderr.splitlines() if "MongoDB" in line]
     assert len(said) == 1 and "skipping the MongoDB scenes: mongod is neither on PATH nor in /" in said[0]
     assert re.search(r"^ 1  calm: nothing happens .* 0  pass$", done.stdout, re.MULTILINE), done.stdout

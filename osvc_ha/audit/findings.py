@@ -1,0 +1,180 @@
+"""The report of an audit: every effect, and each weakness with its cause and its remedy. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from typing import Any, Dict, List, NamedTuple, Tuple
+
+from osvc_ha.cluster.agent_words import spelled
+from osvc_ha.cluster.bindings import forbidden
+from osvc_ha.cluster.needed_ports import clashes
+from osvc_ha.doctor.checks.cluster import SLOW_TAKEOVER
+
+from .forecast import COPY_MIDDLEWARE, OUTCOMES, Effect, Forecast, relay, supply
+from .profiles import Names
+
+LINK = "a link"
+# A weakness that one fault alone does not turn into an outage; and what the audit could not check.
+RISK, UNCHECKED = "risk", "unchecked"
+MOST_NAMED = 5
+# Trait of a Profile -> the cause, and the keyword to set or the edit to make. {0} is the trait's entry.
+TRAITS = {
+    "stores": ("{0} is a store in one container", "replace {0} by `osvc-ha create` and a binding"),
+    "engine_restarts": (
+        "{0} has --restart, so the engine starts a second copy on a node that returns",
+        "remove --restart from {0}.run_args",
+    ),
+    "no_network": ("{0} gets no network, because the agents know only --net and netns", "write --net NAME in {0}.run_args"),
+    "kept": ("{0} is started again as it was, so changed keywords have no effect", "{0}.rm=true"),
+    "floating": ("the image of {0} has no fixed tag, so the nodes may run different versions", "{0}.image=IMAGE:TAG"),
+    "unwatched": ("nothing acts on the health check of {0}", "add the resource app#1application of the template app.conf"),
+    "socket": ("{0} mounts the engine's socket, and sees only the containers of its own node", "topology=flex"),
+    "unreadable": ("the run_args of {0} cannot be split into words, so they are not checked", "close the quote in {0}.run_args"),
+    "guards": ("{0} reads the client's address, so other nodes serve it only by whole TLS connections", "use a plain ipallowlist"),
+    "no_backups": ("it has no scheduled backup", "env.backup_schedule=02:00-04:00"),
+}
+
+
+class Finding(NamedTuple):
+    """Names one weakness. outcome: stops, loses data, risk or unchecked. services: none for the cluster. faults: nodes, or LINK."""
+
+    outcome: str
+    services: Names
+    faults: Names
+    cause: str
+    remedy: str
+
+    @property
+    def sentence(self) -> str:
+        """Who suffers, from which fault, and why."""
+        more = f" and {len(self.services) - MOST_NAMED} more" if len(self.services) > MOST_NAMED else ""
+        fault = f" without {' or '.join(self.faults)}" if self.faults else ""
+        return f"{', '.join(self.services[:MOST_NAMED]) or 'the cluster'}{more}{fault}: {self.cause}"
+
+
+class Report(NamedTuple):
+    """Holds the result. running: service -> its nodes now. effects: service -> fault -> effect."""
+
+    faults: Names
+    running: Mapping[str, Names]
+    effects: Mapping[str, Mapping[str, Effect]]
+    findings: Tuple[Finding, ...]
+
+    @property
+    def harmed(self) -> List[str]:
+        """The services with a single point of failure."""
+        return [path for path, row in self.effects.items() if any(effect.harms for effect in row.values())]
+
+    @property
+    def summary(self) -> str:
+        """The verdict in one sentence."""
+        fault = "when one node or one link fails" if LINK in self.faults else f"without {self.faults[0]}"
+        return f"{len(self.harmed) or 'none'} of {len(self.effects)} services would stop or lose data {fault}"
+
+    def document(self) -> Dict[str, Any]:
+        """Return what `--format json` prints."""
+        services = {
+            path: {fault: {"outcome": effect.outcome, "seconds": effect.seconds} for fault, effect in row.items()}
+            for path, row in self.effects.items()
+        }
+        return {"services": services, "harmed": self.harmed, "findings": [finding._asdict() for finding in self.findings]}
+
+
+def report_of(forecast: Forecast, without: str = "") -> Report:
+    """Audit the loss of each living node and of a link; or only that of one node."""
+    cluster = forecast.cluster
+    faults = (without,) if without else (*cluster.alive(), LINK)
+    paths = [path for path in sorted(cluster.objects) if "/svc/" in path]
+    effects = {
+        path: {fault: forecast.of_link(path) if fault == LINK else forecast.effect(path, fault) for fault in faults} for path in paths
+    }
+    found = [
+        Finding(effect.outcome, (path,), (fault,), effect.cause, effect.remedy)
+        for path, row in effects.items()
+        for fault, effect in row.items()
+        if effect.harms
+    ]
+    found.sort(key=lambda finding: -OUTCOMES.index(finding.outcome))
+    if not without:
+        named = {(finding.services[0], finding.cause) for finding in found}
+        found += (Finding(RISK, (path,), (), *risk) for path in paths for risk in _risks(forecast, path) if (path, risk[0]) not in named)
+        found += _of_cluster(forecast)
+    return Report(faults, forecast.running, effects, (*_merged(found), *_unchecked(forecast, without)))
+
+
+def _merged(findings: List[Finding]) -> Iterator[Finding]:
+    same: Dict[Tuple[str, str, str], List[Finding]] = {}
+    for finding in findings:
+        same.setdefault((finding.outcome, finding.cause, finding.remedy), []).append(finding)
+    for group in same.values():
+        services, faults = (
+            (path for finding in group for path in finding.services),
+            (fault for finding in group for fault in finding.faults),
+        )
+        yield group[0]._replace(services=tuple(dict.fromkeys(services)), faults=tuple(dict.fromkeys(faults)))
+
+
+def _risks(forecast: Forecast, path: str) -> Iterator[Tuple[str, str]]:
+    known, cluster = forecast.known, forecast.cluster
+    profile, service, (bindings, mistakes) = known.profiles[path], cluster.objects[path], forecast.bindings[path]
+    if (now := forecast.effect(path, "")).cause:
+        yield f"already now, {now.cause}", now.remedy
+    for trait, (cause, change) in TRAITS.items():
+        for entry in getattr(profile, trait) if (trait, service.topology) != ("socket", "flex") else ():
+            yield cause.format(entry), (forecast.edit if " " in change else forecast.set)(path, change.format(entry))
+    for folder in filter(forecast.is_local, profile.local_backups):
+        yield f"each backup exists only in {folder} of the node that took it", forecast.set(path, "env.backup_command=PROGRAM")
+    for name in profile.uses:
+        where = "a file of Traefik, which each node needs" if "@" in name else forecast.definers.get(name, "no service")
+        yield f"its middleware {name} is defined by {where}", forecast.edit(path, COPY_MIDDLEWARE)
+    for name in (
+        sorted(set(profile.objects) - {*known.objects, *(binding.sec for binding in bindings)}) if known.objects is not None else ()
+    ):
+        yield f"{name} does not exist, so the service starts without those variables", f"om {name} create"
+    refusals = (refusal for binding in bindings if binding.store in cluster.objects for refusal in forbidden(binding, cluster))
+    yield from ((mistake, forecast.edit(path, "correct the binding")) for mistake in (*mistakes, *refusals))
+    if bindings and "application" not in profile.systems and known.whole:
+        yield "nothing acts on its bindings", forecast.edit(path, TRAITS["unwatched"][1])
+    yield from ((warning, f"osvc-ha restart {path} --yes") for warning in known.warnings.get(path, ()))
+    for need in profile.needs if known.lacks else ():
+        lacking = [node for node in service.scope if need in known.lacks.get(node, ())]
+        source = next((node for node in service.scope if node in known.lacks and node not in lacking), "NODE")
+        yield from ((f"{node} lacks the {need}", supply(need, source, node)) for node in lacking)
+    for need in filter(forecast.is_built, profile.needs):
+        yield f"the {need} is only built, so a new node cannot fetch it", forecast.edit(path, "name an image from a registry")
+
+
+def _of_cluster(forecast: Forecast) -> Iterator[Finding]:
+    cluster, known = forecast.cluster, forecast.known
+    for problem in (*forecast.discovery.problems, *clashes(cluster, forecast.discovery.listeners)):
+        yield Finding(RISK, (problem.path,), (), problem.message, forecast.edit(problem.path, "correct the label or the published port"))
+    if any(map(forecast.may_run_twice, cluster.objects.values())):
+        yield Finding(RISK, (), (LINK,), "a node that misses another one may start its failover services a second time", relay(cluster))
+    if not cluster.quorum_enabled and len(cluster.nodes) > 2:
+        yield Finding(
+            RISK, (), (), "a node that is cut off keeps its services running", spelled(cluster.agent, "cluster_set", "cluster.quorum=true")
+        )
+    if (
+        known.takeover > SLOW_TAKEOVER
+        and not known.arbitrators
+        and any("application" in profile.systems for profile in known.profiles.values())
+    ):
+        yield Finding(RISK, (), (), f"the agents wait {known.takeover} s before they move an application", "osvc-ha doctor --fix --yes")
+    if any(profile.names for profile in known.profiles.values()) and not any(
+        "dns" in profile.systems for profile in known.profiles.values()
+    ):
+        yield Finding(UNCHECKED, (), (), "no service takes a lost node out of DNS, so a name may point to it", "osvc-ha create --help")
+
+
+def _unchecked(forecast: Forecast, without: str) -> Iterator[Finding]:
+    cluster, known = forecast.cluster, forecast.known
+    if not known.whole:
+        yield Finding(UNCHECKED, (), (), "this snapshot has only a part of each config", "osvc-ha snapshot  # with this version, on a node")
+    if unread := tuple(
+        path for path, service in cluster.objects.items() if known.whole and not service.config and cluster.local not in service.scope
+    ):
+        yield Finding(UNCHECKED, unread, (), f"{cluster.local} has not got the config", "osvc-ha doctor")
+    needing = {node for path, profile in known.profiles.items() if profile.needs for node in cluster.objects[path].scope}
+    if nodes := [node for node in cluster.alive() if node in needing and node not in known.lacks and node != without]:
+        cause = f"the files, networks and images of {', '.join(nodes)} were not examined"
+        yield Finding(UNCHECKED, (), (), cause, "osvc-ha audit  # on a node that reaches them by ssh")

@@ -1,0 +1,260 @@
+"""What becomes of each service when one node fails. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Dict, NamedTuple, Optional, Tuple
+
+from osvc_ha.cluster.agent_words import spelled
+from osvc_ha.cluster.bindings import bindings_of
+from osvc_ha.cluster.labels import discover
+from osvc_ha.cluster.types import Cluster, Object, filled
+
+from .knowledge import Knowledge, node_in, nodes_by_host
+from .profiles import GROUPS, Names
+
+GOES_ON, MOVES, STOPS, LOSES, DOWN = "goes on", "moves", "stops", "loses data", "is down"
+# From the mildest.
+OUTCOMES = (DOWN, GOES_ON, MOVES, STOPS, LOSES)
+# Seconds without a leader after a power cut, with the templates' node_silence and without (docs/guarantees.md).
+ELECTION = {"redis": (3, 7), "mongo": (3, 7), "patroni": (7, 22), "etcd": (2, 2)}
+START_SECONDS = 6
+TO_VOLUME = "put the data on a volume: docs/templates/volume-drbd.md"
+COPY_MIDDLEWARE = "copy the middleware into its own labels"
+
+
+class Effect(NamedTuple):
+    """Says what a fault does to a service. nodes: where it runs afterwards. seconds: how long clients wait. remedy: a command."""
+
+    outcome: str
+    nodes: Names = ()
+    seconds: int = 0
+    cause: str = ""
+    remedy: str = ""
+
+    @property
+    def serves(self) -> bool:
+        """The service has an instance afterwards."""
+        return bool(self.nodes)
+
+    @property
+    def harms(self) -> bool:
+        """The fault is a single point of failure."""
+        return self.outcome in (STOPS, LOSES)
+
+    def __str__(self) -> str:
+        return (
+            f"{self.outcome}, {'waits ' * (self.outcome == GOES_ON)}{self.seconds} s" if self.seconds and not self.harms else self.outcome
+        )
+
+
+def _stops(cause: str, remedy: str) -> Effect:
+    return Effect(STOPS, cause=cause, remedy=remedy)
+
+
+class Forecast:
+    """Predicts the loss of a node, on top of the nodes that are down now. planned: the node is drained, and not cut off."""
+
+    def __init__(self, cluster: Cluster, known: Knowledge, planned: bool = False) -> None:
+        self.cluster, self.known, self._planned = cluster, known, planned
+        self.discovery = discover(cluster)
+        self.bindings = {path: bindings_of(service) for path, service in cluster.objects.items()}
+        self.listening = {listener.path for listener in self.discovery.listeners}
+        self.ingresses = self._with("haproxy")
+        self._traefiks = self._with("traefik")
+        self._alive, self._hosts = frozenset(cluster.alive()), nodes_by_host(cluster)
+        self._mounts = tuple(f"{mount.rstrip('/')}/" for profile in known.profiles.values() for mount in profile.mounts)
+        self.definers = {name: path for path, profile in known.profiles.items() for name in profile.defines}
+        self._named = {name: path for path, profile in known.profiles.items() for name in profile.names}
+        self.running = {path: tuple(node for node in service.placed() if node in self._alive) for path, service in cluster.objects.items()}
+        self._effects: Dict[Tuple[str, str], Effect] = {}
+
+    def _with(self, system: str) -> Names:
+        return tuple(path for path, profile in self.known.profiles.items() if system in profile.systems)
+
+    def set(self, path: str, *values: str) -> str:
+        """Return the command that sets keywords of a service."""
+        return spelled(self.cluster.agent, "service_set", *values, path=path)
+
+    def edit(self, path: str, change: str) -> str:
+        """Return the command that opens a service's config, with the change to make there."""
+        return f"{spelled(self.cluster.agent, 'edit', path=path)}  # {change}"
+
+    def is_local(self, folder: str) -> bool:
+        """Is a folder outside of every volume?"""
+        return not f"{folder}/".startswith(self._mounts)
+
+    def group_of(self, path: str) -> str:
+        """Return the system of a service whose members elect a leader; "" for any other service."""
+        return next((system for system in self.known.profiles[path].systems if system in GROUPS), "")
+
+    def lacking(self, path: str, node: str) -> Names:
+        """Return what keeps a service from starting on a node. An engine fetches an image that a registry has."""
+        lacks = self.known.lacks.get(node, ())
+        return tuple(need for need in self.known.profiles[path].needs if need in lacks and (" image " not in need or self.is_built(need)))
+
+    def is_built(self, need: str) -> bool:
+        """Is this an image that no registry has, by its name or by a node that has it?"""
+        return " image localhost/" in need or any(f"origin {need}" in lacks for lacks in self.known.lacks.values())
+
+    def effect(self, path: str, lost: str) -> Effect:
+        """Return what becomes of a service, and of its clients. lost: "" for the state of now."""
+        if (path, lost) not in self._effects:
+            # Services may depend on each other in a circle.
+            self._effects[path, lost] = Effect(GOES_ON, self.running.get(path, ()))
+            self._effects[path, lost] = self._judge(path, lost)
+        return self._effects[path, lost]
+
+    def _judge(self, path: str, lost: str) -> Effect:
+        if not self.running.get(path) or (lost and not self.effect(path, "").serves):
+            return Effect(DOWN)
+        service = self.cluster.objects[path]
+        own = self._quorum(lost) or self._own(service, lost)
+        for other in self._dependencies(path, own.nodes, lost) if own.serves else ():
+            if not other.serves:
+                return other
+            own = (other if other.harms else own)._replace(nodes=own.nodes, seconds=max(own.seconds, other.seconds))
+        return own
+
+    def _quorum(self, lost: str) -> Optional[Effect]:
+        left, votes = len(self._alive) - 1 + self.known.arbitrators, len(self.cluster.nodes) + self.known.arbitrators
+        if self.cluster.quorum_enabled and lost in self._alive and 2 * left <= votes:
+            return _stops(f"only {left} of the cluster's {votes} votes are left, so the other nodes stop themselves", "osvc-ha doctor")
+        return None
+
+    def _own(self, service: Object, lost: str) -> Effect:
+        path, running = service.path, self.running[service.path]
+        if lost not in running:
+            return Effect(GOES_ON, running)
+        left = tuple(node for node in running if node != lost)
+        if len(service.scope) == 1:
+            profile, spread = self.known.profiles[path], f"{self.set(path, 'nodes={clusternodes}')} && om {path} provision"
+            # More nodes alone would turn an outage into a loss.
+            has_data = profile.stores or any(map(self.is_local, profile.folders))
+            return _stops(f"its only node is {lost}", self.edit(path, f"before you add nodes, {TO_VOLUME}") if has_data else spread)
+        if system := self.group_of(path):
+            return self._group(service, system, left, lost)
+        return Effect(GOES_ON, left) if left else self._failover(service, lost)
+
+    def _group(self, service: Object, system: str, left: Names, lost: str) -> Effect:
+        path, profile, size = service.path, self.known.profiles[service.path], len(service.scope)
+        # An unknown leader may be on any node.
+        leader = self.known.leaders.get(path, lost)
+        ready = [node for node in left if service.instances[node].avail == "up" and not service.instances[node].leaving]
+        alone = system == "patroni" or (system == "redis" and size == 2 and leader != lost)
+        if len(ready) < (1 if alone else size // 2 + 1):
+            remedy = self.set(path, "nodes={clusternodes}") if size < 3 else f"osvc-ha status {path}"
+            return _stops(f"only {len(ready)} of its {size} members would be ready, which is too few", remedy)
+        for etcd in profile.etcd:
+            if not (theirs := self._needing(etcd, lost)).serves:
+                return theirs
+        if leader != lost:
+            return Effect(GOES_ON, left)
+        seconds = ELECTION[system][service.env.get("node_silence", "0" if system == "patroni" else "") == "0"]
+        if profile.asynchronous and not self._planned:
+            return Effect(
+                LOSES, left, seconds, "its leader confirms commits before a replica has them", self.set(path, "env.synchronous=true")
+            )
+        return Effect(MOVES, left, seconds)
+
+    def _failover(self, service: Object, lost: str) -> Effect:
+        path, profile = service.path, self.known.profiles[service.path]
+        if service.orchestrate != "ha":
+            return _stops(
+                f"with orchestrate={service.orchestrate or 'no'}, OpenSVC starts it nowhere else", self.set(path, "orchestrate=ha")
+            )
+        standbys = self.cluster.standbys(path)
+        if not standbys:
+            frozen = any(instance.frozen for instance in service.instances.values())
+            remedy = spelled(self.cluster.agent, "thaw", path=path) if frozen else f"osvc-ha status {path}"
+            return _stops("each other node is down, frozen, busy, not provisioned, or has failed to start it", remedy)
+        heir = next((node for node in standbys if not self.lacking(path, node)), "")
+        if not heir:
+            need = self.lacking(path, standbys[0])[0]
+            return _stops(f"{standbys[0]} lacks the {need}", supply(need, lost, standbys[0]))
+        for parent in profile.parents:
+            if not self._is_up(parent, heir, lost):
+                others = " ".join(other for other in profile.parents if other != parent)
+                return _stops(f"OpenSVC waits for its parent {parent}, which is not `up` then", self.set(path, f"parents={others}"))
+        seconds = self.known.takeover + START_SECONDS
+        if profile.stores and not profile.folders:
+            return Effect(LOSES, (heir,), seconds, f"{profile.stores[0]} starts empty on another node", "osvc-ha create --help")
+        if folders := [folder for folder in profile.folders if self.is_local(folder)]:
+            remedy = f"{self.set(path, f'nodes={lost}')}  # or {TO_VOLUME}"
+            return Effect(LOSES, (heir,), seconds, f"it starts on another node without its data in {', '.join(folders)}", remedy)
+        return Effect(MOVES, (heir,), seconds)
+
+    def _is_up(self, parent: str, heir: str, lost: str) -> bool:
+        """A flex service with fewer instances than flex_min is `warn`. ``name@node`` asks about one instance."""
+        path, _, node = parent.partition("@")
+        left = self._alive - {lost}
+        # The agents forget a service whose nodes are all lost, and do not wait for a parent that they do not know.
+        if path not in self.cluster.objects or not (node or left & set(self.cluster.objects[path].scope)):
+            return True
+        service, nodes = self.cluster.objects[path], self.effect(path, lost).nodes
+        if node:
+            return node.replace("{nodename}", heir) in nodes
+        least = filled(service.config.get("DEFAULT", {}).get("flex_min", "1"), service) if service.topology == "flex" else "1"
+        return len(nodes) >= (int(least) if least.isdecimal() else len(service.scope))
+
+    def _dependencies(self, path: str, nodes: Names, lost: str) -> Iterator[Effect]:
+        profile, bindings = self.known.profiles[path], self.bindings[path][0]
+        needed = [binding.store for binding in bindings]
+        for name, other in ((name, self.definers[name]) for name in profile.uses if name in self.definers):
+            if not set(nodes) & set(self.effect(other, lost).nodes):
+                yield _stops(f"its middleware {name} exists only on the node of {other}", self.edit(path, COPY_MIDDLEWARE))
+        for host in profile.calls:
+            if lost and lost in (self._hosts.get(host), node_in(host, self.cluster)):
+                yield _stops(
+                    f"it connects to {host}, which is one node", f"{self.set(path, 'env.osvc.bind.NAME=STORE')}  # and connect to NAME"
+                )
+            needed += [self._named[host]] if host in self._named else []
+        for other in needed:
+            yield self._needing(other, lost)
+        if lost and profile.names and all(node_in(name, self.cluster) == lost for name in profile.names):
+            yield _stops(f"its only name, {profile.names[0]}, points to one node", self.edit(path, "add a name without a node"))
+        for proxies, used in ((self.ingresses, bindings or path in self.listening), (self._traefiks, profile.names)):
+            if used and proxies and path not in proxies:
+                # A binding leads through the HAProxy of the application's own node.
+                there = (node for proxy in proxies for node in self.effect(proxy, lost).nodes if not bindings or node in nodes)
+                if not any(there):
+                    yield _stops(f"{proxies[0]} does not run where it is needed", self.set(proxies[0], "nodes={clusternodes}"))
+
+    def _needing(self, other: str, lost: str) -> Effect:
+        theirs = self.effect(other, lost)
+        cause, remedy = f"it needs {other}, which {theirs.outcome}", theirs.remedy or f"osvc-ha status {other}"
+        return theirs._replace(cause=cause) if theirs.serves else _stops(cause, remedy)
+
+    def of_link(self, path: str) -> Effect:
+        """Return the worst that one broken link between two living nodes does to a service."""
+        now, service = self.effect(path, ""), self.cluster.objects[path]
+        if not now.serves:
+            return Effect(DOWN)
+        if len(self.cluster.nodes) == 2 and (split := self._quorum(self.cluster.local)):
+            return split
+        for ingress in self.ingresses if path in self.listening or self.bindings[path][0] else ():
+            if self.known.profiles[ingress].no_relay and len(self._alive) > 2:
+                return _stops("a node that does not reach the serving node refuses its clients", self.set(ingress, "env.relay_port=1216"))
+        if self.may_run_twice(service) and any(map(self.is_local, self.known.profiles[path].folders)):
+            return Effect(LOSES, now.nodes, 0, "a second copy may start, and write to its own node's folders", relay(self.cluster))
+        return now
+
+    def may_run_twice(self, service: Object) -> bool:
+        """Would a node that misses the service's node start it again?"""
+        return service.topology != "flex" and service.orchestrate == "ha" and len(service.scope) > 1 and not self.known.relay
+
+
+def relay(cluster: Cluster) -> str:
+    """Return the command that adds a heartbeat through a fourth machine."""
+    return spelled(cluster.agent, "cluster_set", "hb#relay.type=relay", "hb#relay.relay=MACHINE") + "  # and that machine's login"
+
+
+def supply(need: str, source: str, node: str) -> str:
+    """Return the command that gives a node one of ``Profile.needs``."""
+    first, _, rest = need.partition(" ")
+    kind, _, name = rest.partition(" ")
+    if first == "file":
+        return f"scp -3rp {source}:{rest} {node}:{rest}"
+    return (
+        f"ssh {node} {first} network create {name}" if kind == "network" else f"ssh {source} {first} save {name} | ssh {node} {first} load"
+    )

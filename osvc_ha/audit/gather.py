@@ -1,0 +1,95 @@
+"""Reads what an audit needs from this node's agent, and examines a node's files, networks and images."""
+
+from __future__ import annotations
+
+import math
+import os
+import re
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from pathlib import Path
+from typing import Any, Dict, Optional, Set, Tuple
+
+from osvc_ha.agents.monitors import at, reports_in
+from osvc_ha.agents.om import sections_in
+from osvc_ha.agents.service_login import CLUSTER, Sec
+from osvc_ha.cluster.freezes import Reports
+from osvc_ha.cluster.types import Cluster, full_path
+from osvc_ha.doctor.parsing import longest_timeout, seconds
+from osvc_ha.host import Host
+from osvc_ha.planner.errors import HaError, ObserveError
+from osvc_ha.sources.cluster import Source
+from osvc_ha.sources.containers import inspect
+from osvc_ha.sources.surroundings import snapshot_file
+
+from .knowledge import Knowledge, from_configs, from_snapshot
+from .profiles import Names
+
+NODE_CONF = Path("/etc/opensvc/node.conf")
+READY_SECONDS = 5.0
+LEADER = re.compile(r"(?:master|primary|leader): ([\w.-]+)")
+
+
+def gather(snapshot: Optional[Path], node: str, host: Host) -> Tuple[Cluster, Knowledge]:
+    """Read a snapshot, or this node's agent. No other node is asked."""
+    if snapshot:
+        cluster, document = snapshot_file(snapshot, host, node)
+        try:
+            return cluster, from_snapshot(document, cluster)
+        except ObserveError as error:
+            raise ObserveError(f"{snapshot}: {error}") from error
+    reader = Source(None, node, host)
+    cluster = reader.read()
+    reports = {name: report for name, report in reports_in(cluster.agent, reader.status, cluster.local).items() if name in cluster.alive()}
+    paths = map(full_path, (*at(reader.status, "monitor", "services"), *at(reader.status, "cluster", "object")))
+    return cluster, from_configs(cluster)._replace(
+        arbitrators=reports[cluster.local].votes[0] if cluster.local in reports else 0,
+        leaders=_leaders(cluster, reports),
+        objects=tuple(path for path in paths if path.split("/")[1] in ("sec", "cfg")),
+        warnings={path: (text,) for path, text in _lines(reports) if "trustedIPs" in text},
+        **_timers(cluster, host),
+    )
+
+
+def _lines(reports: Reports) -> Iterator[Tuple[str, str]]:
+    return ((path, text) for report in reports.values() for path, lines in report.lines.items() for _, text in lines)
+
+
+def _leaders(cluster: Cluster, reports: Reports) -> Dict[str, str]:
+    """Each member's status names its leader. A leader on which they disagree is unknown."""
+    named: Dict[str, Set[str]] = {}
+    for path, text in _lines(reports):
+        if match := LEADER.match(text):
+            named.setdefault(path, set()).add(match[1])
+    return {path: min(nodes) for path, nodes in named.items() if len(nodes) == 1 and min(nodes) in cluster.alive()}
+
+
+def _timers(cluster: Cluster, host: Host) -> Mapping[str, Any]:
+    with suppress(HaError):
+        config = Sec("", host).config_of(CLUSTER[cluster.agent])
+        own = {**config.get("node", {}), **sections_in(host.read(NODE_CONF) or "", str(NODE_CONF)).get("node", {})}
+        return {
+            "takeover": math.ceil(longest_timeout(config, cluster.local) + (seconds(own.get("ready_period", "")) or READY_SECONDS)),
+            "relay": any(name.startswith("hb#") and keys.get("type") in ("relay", "disk") for name, keys in config.items()),
+        }
+    return {}
+
+
+def needs_of(cluster: Cluster, known: Knowledge, node: str) -> Names:
+    """Return what the services need on a node."""
+    return tuple({need: None for path, profile in known.profiles.items() if node in cluster.objects[path].scope for need in profile.needs})
+
+
+def lacking_here(needs: Names, host: Host) -> Iterator[str]:
+    """Yield the needs that this node lacks, and ``origin NEED`` for an image that it has not fetched from a registry."""
+    for need in needs:
+        first, _, rest = need.partition(" ")
+        kind, _, name = rest.partition(" ")
+        if "{" in need:
+            # Only the agent can evaluate that reference.
+            continue
+        found = os.path.exists(rest) if first == "file" else inspect(first, kind, name, host)
+        if not found:
+            yield need
+        elif isinstance(found, dict) and kind == "image" and not found.get("RepoDigests"):
+            yield f"origin {need}"

@@ -1,0 +1,96 @@
+"""What an audit knows beyond the Cluster, and that as a part of a snapshot. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any, Dict, NamedTuple, Optional
+
+from osvc_ha.cluster.reading import names_at, some, strings
+from osvc_ha.cluster.types import Cluster
+from osvc_ha.planner.errors import ObserveError
+
+from .profiles import Names, Profile, profile_of
+
+FIELD = "audit"
+WHERE = f"snapshot: {FIELD}"
+
+
+class Knowledge(NamedTuple):
+    """Holds the input of an audit.
+
+    takeover: seconds from a node's last heartbeat until another node starts its services. relay: a heartbeat goes through another machine.
+    leaders: service -> node. objects: the sec and cfg objects; None when they are unknown. warnings: service -> what its Traefik reports.
+    lacks: examined node -> the ``Profile.needs`` that it does not have. whole: the profiles come from whole configs.
+    """
+
+    profiles: Mapping[str, Profile]
+    takeover: int = 20
+    relay: bool = False
+    arbitrators: int = 0
+    leaders: Mapping[str, str] = {}
+    objects: Optional[Names] = None
+    warnings: Mapping[str, Names] = {}
+    lacks: Mapping[str, Names] = {}
+    whole: bool = True
+
+    def document(self) -> Dict[str, Any]:
+        """Return the field of a snapshot."""
+        traits = {path: {name: found for name, found in profile._asdict().items() if found} for path, profile in self.profiles.items()}
+        return {**self._asdict(), "profiles": traits}
+
+
+def from_configs(cluster: Cluster) -> Knowledge:
+    """Return what the services' configs tell. Only hosts of the cluster are kept, because any other word may be a part of a secret."""
+    profiles = {path: profile_of(service) for path, service in cluster.objects.items()}
+    ours = {*nodes_by_host(cluster), *(service.name for service in cluster.objects.values())}
+    ours.update(name for profile in profiles.values() for name in profile.names)
+    for path, profile in profiles.items():
+        if profile.calls:
+            profiles[path] = profile._replace(calls=tuple(host for host in profile.calls if host in ours or node_in(host, cluster)))
+    return Knowledge(profiles)
+
+
+def nodes_by_host(cluster: Cluster) -> Dict[str, str]:
+    """Map each name and address of a node to the node."""
+    hosts = (
+        (host, name)
+        for name, node in cluster.nodes.items()
+        for host in (name, node.address, node.public_address, cluster.resolved.get(name))
+    )
+    return {host: name for host, name in hosts if host}
+
+
+def node_in(host: str, cluster: Cluster) -> str:
+    """Return the node in ``n1.example.com`` or ``shop.n1.example.com``; "" without one."""
+    return next((label for label in host.split(".")[:2] if label in cluster.nodes), "")
+
+
+def from_snapshot(document: Mapping[str, Any], cluster: Cluster) -> Knowledge:
+    """Read that field. An older snapshot has none, and only a part of each config. ObserveError for a field of a wrong type."""
+    known = some(document, "snapshot: ", FIELD)
+    if not known:
+        return from_configs(cluster)._replace(whole=False)
+
+    def lists(entries: Mapping[str, Any], where: str) -> Dict[str, Names]:
+        return {key: names_at(entries, f"{WHERE}.{where}", key) for key in entries}
+
+    def profile(path: str) -> Profile:
+        traits = some(some(known, WHERE, "profiles"), f"{WHERE}.profiles", path)
+        return Profile(**lists({name: found for name, found in traits.items() if name in Profile._fields}, f"profiles.{path}"))
+
+    def number(name: str) -> int:
+        if not isinstance(value := known.get(name), (int, float)) or not 0 <= value < 1e9:
+            raise ObserveError(f"{WHERE}.{name} should be a number from 0")
+        return int(value)
+
+    return Knowledge(
+        profiles={path: profile(path) for path in cluster.objects},
+        takeover=number("takeover"),
+        relay=known.get("relay") is True,
+        arbitrators=number("arbitrators"),
+        leaders=strings(some(known, WHERE, "leaders")),
+        objects=None if known.get("objects") is None else names_at(known, WHERE, "objects"),
+        warnings=lists(some(known, WHERE, "warnings"), "warnings"),
+        lacks=lists(some(known, WHERE, "lacks"), "lacks"),
+        whole=known.get("whole") is True,
+    )

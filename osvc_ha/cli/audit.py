@@ -1,0 +1,87 @@
+"""osvc-ha audit: every single point of failure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import suppress
+from pathlib import Path
+from typing import Dict, Optional
+
+import click
+
+from osvc_ha.audit.findings import UNCHECKED, Report, report_of
+from osvc_ha.audit.forecast import Forecast
+from osvc_ha.audit.gather import gather, lacking_here, needs_of
+from osvc_ha.audit.knowledge import Knowledge
+from osvc_ha.audit.page import page_of
+from osvc_ha.audit.profiles import Names
+from osvc_ha.cli import options, shape, targets
+from osvc_ha.cluster.types import Cluster
+from osvc_ha.host import Host
+from osvc_ha.machine.parallel import of_each
+from osvc_ha.planner.errors import ConfigError, HaError, ObserveError, UnsafePlan
+
+
+@click.command()
+@click.option("--without", default="", metavar="NODE", help="Only say whether this node may be drained and stopped now.")
+@click.option("--html", type=click.Path(path_type=Path), help="Also write the result to this new file, as one page.")
+@click.option("--here", is_flag=True, hidden=True)
+@shape.within(60, "The time limit for examining another node.", click.IntRange(1, 3600))
+@shape.via
+@options.source
+@shape.output
+def command(without: str, html: Optional[Path], here: bool, seconds: int, via: str, snapshot: Optional[Path], node: str, form: str) -> None:
+    """Show what stops, and what is lost, when one node or one link fails. Each finding has its cause and its remedy. Changes nothing.
+
+    \b
+    osvc-ha audit
+    osvc-ha audit --html audit.html
+    osvc-ha audit --without n2
+
+    Exit code: 0 no service would stop or lose data, else 1. With --without: 0 the node may be stopped, 3 that is unknown, 4 it may not.
+    """
+    host = Host()
+    if html and html.exists():
+        raise ConfigError(f"--html {html}: exists, and is not overwritten; name a new file")
+    cluster, known = gather(snapshot, node, host)
+    if here:
+        return shape.show("json", {"node": cluster.local, "lacks": list(lacking_here(needs_of(cluster, known, cluster.local), host))}, ())
+    without = without and cluster.node(without).name
+    known = known if snapshot else known._replace(lacks=_examine(cluster, known, via, seconds, host))
+    report = report_of(Forecast(cluster, known, planned=bool(without)), without)
+    shape.show(form, report.document() if form == "json" else {}, ["\n".join(lines_of(report))] if form == "text" else ())
+    if html:
+        host.replace(html, page_of(report, cluster.name), 0o644)
+    unknown = without and any(finding.outcome == UNCHECKED for finding in report.findings)
+    code = (UnsafePlan.exit_code if without else 1) if report.harmed else ObserveError.exit_code if unknown else 0
+    raise click.exceptions.Exit(code)
+
+
+def _examine(cluster: Cluster, known: Knowledge, via: str, seconds: int, host: Host) -> Dict[str, Names]:
+    """A node that is not reached is left out, and the report says so."""
+    command_on = targets.reaching(via)
+
+    def lacks(node: str) -> Optional[Names]:
+        needs = needs_of(cluster, known, node)
+        if node == cluster.local or not needs:
+            return tuple(lacking_here(needs, host))
+        with suppress(HaError):
+            return tuple(targets.examine(node, command_on(node, ("audit", "--here", "--format=json")), seconds, host)["lacks"])
+        return None
+
+    return {node: found for node, found in of_each(lacks, cluster.alive()).items() if found is not None}
+
+
+def lines_of(report: Report) -> Iterator[str]:
+    """Yield the table, the findings and the verdict. rich would take seconds for a table of thousands of services."""
+    rows = [
+        ("service", *(f"without {fault}" for fault in report.faults)),
+        *((path, *map(str, row.values())) for path, row in report.effects.items()),
+    ]
+    widths = [max(map(len, column)) for column in zip(*rows)]
+    rows.insert(1, ("─" * (sum(widths) + 3 * len(report.faults)),))
+    yield from (" " + "   ".join(map(str.ljust, row, widths)).rstrip() for row in rows)
+    yield ""
+    for finding in report.findings:
+        yield f"! {finding.outcome}: {finding.sentence}\n  > {finding.remedy}"
+    yield report.summary

@@ -1,0 +1,172 @@
+"""osvc-ha create: a service from our templates, with everything that it needs."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from typing import Any, Dict, List, Set, Tuple
+
+import click
+
+from osvc_ha.agents.monitors import reports_in
+from osvc_ha.cli import options, shape, targets
+from osvc_ha.cli.doctor import template_of
+from osvc_ha.cli.service import from_snapshot, keywords_in_service
+from osvc_ha.cli.url import urls_of
+from osvc_ha.cluster.labels import discover
+from osvc_ha.cluster.reasons import of_instances
+from osvc_ha.cluster.stores import POSTGRES, store_listeners, store_of
+from osvc_ha.cluster.types import Cluster, full_path
+from osvc_ha.doctor import examine
+from osvc_ha.doctor.facts import Verdict
+from osvc_ha.doctor.gather import gather
+from osvc_ha.doctor.used import used_here
+from osvc_ha.follower.siblings import resources_in
+from osvc_ha.host import Host
+from osvc_ha.install.places import find_places
+from osvc_ha.machine.parallel import of_each
+from osvc_ha.operations.creation import KINDS, Creation, creations, with_ports
+from osvc_ha.planner.errors import ApplyError, ConfigError, NotConverged, UnsafePlan
+from osvc_ha.registry import load_system
+from osvc_ha.systems.application.client import logins
+
+EVERY = 0.5
+Say = Callable[[str], None]
+
+
+@click.command()
+@click.argument("kind", metavar="KIND", type=click.Choice(list(KINDS)))
+@click.argument("service")
+@click.option("--env", "pairs", multiple=True, metavar="NAME=VALUE", help="Set a value of the template, as with `om create`.")
+@click.option("--here", is_flag=True, hidden=True)
+@shape.within(300, "The time limit for each step.", click.IntRange(20, 3600))
+@shape.via
+@shape.confirmed
+@shape.output
+def command(kind: str, service: str, pairs: Tuple[str, ...], here: bool, seconds: int, via: str, yes: bool, form: str) -> None:
+    """Create SERVICE on all nodes, with what it needs. KIND is redis, mongodb, postgres, ingress, dns or etcd.
+
+    \b
+    osvc-ha create postgres prod/svc/pg
+    osvc-ha create redis prod/svc/redis --env redis.maxmemory=1gb --yes
+
+    It checks every node, picks free ports, and prints the commands of OpenSVC that it runs. Repeat it after an interruption.
+    """
+    if not all("=" in pair and "\n" not in pair for pair in pairs):
+        raise ConfigError("--env: write NAME=VALUE, on one line")
+    host, path, say = Host(), full_path(service), shape.progress()
+    reader = options.Source(None, "", host)
+    cluster = reader.read()
+    folder = f"{find_places().share}/service_templates/{cluster.agent}"
+    templates = {made.template: template_of(made.template, host) for made in KINDS.values()}
+    wanted = creations(kind, path, dict(pair.partition("=")[::2] for pair in pairs), cluster, templates)
+    new = [creation.planned(templates[creation.kind.template], cluster.nodes) for creation in wanted if not creation.exists]
+    planned = replace(cluster, objects={made.path: made for made in new})
+    if here:
+        return shape.show("json", _examine_here(planned, host), ())
+    words = ("create", kind, path, *(f"--env={pair}" for pair in pairs), "--here", "--format=json")
+    wanted = list(with_ports(wanted, cluster, templates, _examine_all(planned, words, via, seconds, say, host)))
+    commands = {creation.path: _commands(creation, cluster, folder) for creation in wanted}
+    lines = [shlex.join(argv) for several in commands.values() for argv in several]
+    for creation in wanted if yes else ():
+        _bring_up(creation.path, commands[creation.path], reader, seconds, say, host)
+    url = _working_url(path, reader.read(), seconds, host) if yes else ""
+    last = (url or f"{path} is up") if yes else shape.UNCONFIRMED
+    return shape.show(form, {"commands": lines, "url": url, "done": yes}, [*(() if yes else lines), last])
+
+
+def _examine_here(planned: Cluster, host: Host) -> Dict[str, Any]:
+    """Raises ConfigError for a wrong value."""
+    evaluated = from_snapshot(planned)
+    for path, service in planned.objects.items():
+        for rid, name in resources_in(service.config).items():
+            load_system(name).parse(keywords_in_service(load_system(name), path, rid, evaluated, None))
+    findings = examine(gather(host, {}, used_here(planned, evaluated, {})), programs_only=True)
+    problems = [f"{finding.found} ({finding.fix})" for _, finding in findings if finding.verdict is Verdict.FAIL]
+    return {"node": planned.local, "problems": problems, "ports": sorted({port for _, port in host.listening()})}
+
+
+def _examine_all(planned: Cluster, words: Sequence[str], via: str, seconds: int, say: Say, host: Host) -> Set[int]:
+    """Return the ports in use. UnsafePlan when a node is not ready."""
+    nodes, command_on = sorted(planned.nodes) if planned.objects else [], targets.reaching(via)
+    for node in map(planned.node, nodes):
+        if not node.alive or node.frozen:
+            raise UnsafePlan(
+                f"{node.name} is {'frozen' if node.alive else 'down'}, so nothing was created; `osvc-ha status` has the remedy"
+            )
+    if nodes:
+        say(f"checking {', '.join(nodes)}")
+    try:
+        found = of_each(
+            lambda node: (
+                _examine_here(planned, host) if node == planned.local else targets.examine(node, command_on(node, words), seconds, host)
+            ),
+            nodes,
+        )
+    except targets.Unreached as error:
+        raise targets.Unreached(f"{error}; `osvc-ha doctor --fix --yes` sets up ssh") from error
+    if problems := [f"{node}: {problem}" for node, answer in found.items() for problem in answer["problems"]]:
+        raise UnsafePlan(f"nothing was created: {'; '.join(problems)}")
+    return {port for answer in found.values() for port in answer["ports"]}
+
+
+def _commands(creation: Creation, cluster: Cluster, folder: str) -> List[List[str]]:
+    provision = ["om", creation.path, "provision"]
+    if not creation.exists:
+        return [creation.command(folder), provision]
+    instances = cluster.object(creation.path).instances.values()
+    return [] if any(instance.up or instance.state != "idle" for instance in instances) else [provision]
+
+
+def _bring_up(path: str, commands: List[List[str]], reader: options.Source, seconds: int, say: Say, host: Host) -> None:
+    def run(argv: List[str]) -> None:
+        done = host.run(argv, seconds)
+        if done.code:
+            raise ApplyError(f"{shlex.join(argv)}: {done.words}")
+
+    def is_known() -> bool:
+        service = reader.read().objects.get(path)
+        return service is not None and bool(service.scope) and service.instances.keys() >= set(service.scope)
+
+    shown = [""]
+
+    def is_up() -> bool:
+        cluster = reader.read()
+        service = cluster.object(path)
+        states = {
+            node: instance.avail if instance.state == "idle" else instance.state for node, instance in sorted(service.instances.items())
+        }
+        if shown[-1] != (line := ", ".join(map(" ".join, states.items()))):
+            say(f"{path}: {line}")
+            shown.append(line)
+        if any(state.endswith("failed") for state in states.values()):
+            reasons = of_instances(service, cluster, reports_in(cluster.agent, reader.status, cluster.local))
+            raise ApplyError(f"{path}: " + "; ".join(f"{reason.node}: {reason.why} (`{reason.command}`)" for reason in reasons))
+        return "up" in states.values() and set(states.values()) <= ({"up"} if service.topology == "flex" else {"up", "down"})
+
+    for argv in commands:
+        say(shlex.join(argv))
+        run(argv)
+        # Agent 3 refuses an order for a service that a node has not reported yet.
+        host.wait(is_known, seconds, EVERY)
+    if not host.wait(is_up, seconds, EVERY):
+        raise NotConverged(f"{path} is not up after {seconds} s ({shown[-1]}); see `osvc-ha status {path}`, and repeat this command")
+
+
+def _working_url(path: str, cluster: Cluster, seconds: int, host: Host) -> str:
+    """Return a store's URL, after a login through this node's listener; "" for another service."""
+    stores = store_listeners(discover(cluster).listeners)
+    if path not in stores:
+        return ""
+    store = store_of(path, cluster, stores)
+
+    def log_in() -> None:
+        if refusal := logins.dialect(store).refusal(store, store.admin, logins.admin_password(store, host), store.database, host):
+            raise ApplyError(refusal)
+
+    if store.tls and store.kind is not POSTGRES:
+        click.echo("the URL was not tried, because a client needs a certificate", err=True)
+    else:
+        logins.patiently(path, log_in, seconds, host)
+    return dict(urls_of(path, cluster, False, host))[stores[path].name]

@@ -1,0 +1,122 @@
+"""Plans the services that `osvc-ha create` makes: their templates, their free ports, and the agent's commands. Pure."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Iterator, Mapping
+from typing import Dict, List, NamedTuple, Set, Tuple
+
+from osvc_ha.cluster.bindings import beside
+from osvc_ha.cluster.labels import discover
+from osvc_ha.cluster.our_resources import is_of, values_of
+from osvc_ha.cluster.types import Cluster, Object, Sections, filled, short_name
+from osvc_ha.planner.errors import ConfigError
+
+PATH = re.compile(r"(?=.{,60}\Z)[a-z]([a-z0-9-]*[a-z0-9])?/svc/[a-z]([a-z0-9-]*[a-z0-9])?\Z")
+# The values that a template takes without listing them: labels, and the servers' settings.
+OPEN = ("osvc.", "redis.", "mongod.")
+
+
+class Kind(NamedTuple):
+    """Describes what a kind is made from. ports: the values of [env] that no other service may have. needs: other kinds."""
+
+    template: str
+    system: str
+    ports: Tuple[str, ...] = ()
+    needs: Tuple[str, ...] = ()
+
+
+KINDS = {
+    "redis": Kind("redis", "redis", ("osvc.l4.port", "port", "sentinel_port"), ("ingress",)),
+    "mongodb": Kind("mongodb", "mongo", ("osvc.l4.port", "port"), ("ingress",)),
+    "postgres": Kind("postgres-patroni", "patroni", ("osvc.l4.port", "port", "rest_port"), ("ingress", "etcd")),
+    "ingress": Kind("l4-ingress", "haproxy", ("relay_port",)),
+    "dns": Kind("dns", "dns", needs=("ingress",)),
+    "etcd": Kind("etcd", "etcd", ("port", "peer_port")),
+}
+
+
+class Creation(NamedTuple):
+    """Describes one service. values: for [env]. exists: it is only provisioned, where that is missing."""
+
+    path: str
+    kind: Kind
+    values: Mapping[str, str]
+    exists: bool
+
+    def planned(self, template: Sections, nodes: Collection[str]) -> Object:
+        """Return the service as it will be. nodes: the cluster's."""
+        scope = tuple(node for node in self.values.get("nodes", "").split() if node in nodes) or tuple(nodes)
+        return Object(self.path, scope, {}, config={**template, "env": {**template["env"], **self.values}})
+
+    def command(self, folder: str) -> List[str]:
+        """Return the agent's command that creates the service. folder: that of the agent's templates."""
+        values = (word for key, value in self.values.items() for word in ("--env", f"{key}={value}"))
+        return ["om", self.path, "create", "--config", f"{folder}/{self.kind.template}.conf", *values]
+
+
+def creations(name: str, path: str, values: Mapping[str, str], cluster: Cluster, templates: Mapping[str, Sections]) -> List[Creation]:
+    """List a service after those that it needs. templates: by name. ConfigError for what would certainly fail."""
+    kind = KINDS[name]
+    if not PATH.match(path):
+        raise ConfigError(f"{path}: is no name for a service; write NAMESPACE/svc/NAME with at most 60 lower-case letters, digits and -")
+    for key in values:
+        if key not in templates[kind.template]["env"] and not key.startswith(OPEN):
+            raise ConfigError(f"--env {key}: the template has no such value; docs/templates/{kind.template}.md lists them")
+        if path in cluster.objects and cluster.objects[path].env.get(key) != values[key]:
+            raise ConfigError(f"--env {key}: {path} exists with another value, and stays as it is; choose another name")
+    ingress = next((other for other, service in sorted(cluster.objects.items()) if _has(service, "haproxy")), "")
+    if name == "ingress" and ingress and path not in cluster.objects:
+        if not values.keys() & {"bind", "nodes"}:
+            raise ConfigError(f"{ingress} has every listener already; give a second ingress its own addresses with --env bind=ADDRESS")
+        values = {
+            "config_file": f"/etc/osvc_ha/{short_name(path)}.cfg",
+            "runtime_dir": f"/run/osvc_ha/{short_name(path)}.haproxy",
+            **values,
+        }
+    needed = {"ingress": ingress or beside(path, "ingress"), "etcd": beside(path, "etcd")}
+    own_etcd = values.get("etcd") or values.get("etcd_hosts")
+    wanted = [*((needed[need], KINDS[need], {}) for need in kind.needs if not (need == "etcd" and own_etcd)), (path, kind, values)]
+    for where, made, _ in wanted:
+        if (where in cluster.objects and not _has(cluster.objects[where], made.system)) or (where == path and made is not kind):
+            raise ConfigError(f"{where} is needed as a service of {made.system}, and that name is taken; choose another name or namespace")
+    return [Creation(where, made, given, where in cluster.objects) for where, made, given in wanted]
+
+
+def _has(service: Object, system: str) -> bool:
+    return any(is_of(system, keys) for keys in service.config.values())
+
+
+def with_ports(wanted: List[Creation], cluster: Cluster, templates: Mapping[str, Sections], open_ports: Set[int]) -> Iterator[Creation]:
+    """Give each new service the template's ports, or the next free ones. open_ports: those in use on any node."""
+    used, etcd_port = open_ports | set(_claimed(cluster)), ""
+    for creation in wanted:
+        env, values = templates[creation.kind.template]["env"], dict(creation.values)
+        if not creation.exists:
+            values.update(_free(creation, env, used))
+        if creation.kind.system == "etcd":
+            etcd_port = next(values_of(cluster.objects[creation.path], "etcd", "port")) if creation.exists else values.get("port", "")
+        if etcd_port not in ("", env.get("etcd_port", etcd_port)):
+            values.setdefault("etcd_port", etcd_port)
+        yield creation._replace(values=values)
+
+
+def _free(creation: Creation, env: Mapping[str, str], used: Set[int]) -> Dict[str, str]:
+    found = {}
+    for key in sorted(creation.kind.ports, key=lambda key: key not in creation.values):
+        written = creation.values.get(key, env[key])
+        if not re.fullmatch("[0-9]{1,5}", written) or int(written) > 65535 or (key in creation.values and int(written) in used - {0}):
+            raise ConfigError(f"--env {key}={written}: is no free port; leave the option out to get one")
+        port = int(written) if key in creation.values else next(port for port in range(int(written), 65536) if port not in used)
+        used.add(port)
+        found.update({key: str(port)} if port != int(written) else {})
+    return found
+
+
+def _claimed(cluster: Cluster) -> Iterator[int]:
+    """A service that is stopped needs its ports again."""
+    for listener in discover(cluster, cluster.containers).listeners:
+        yield from (listener.port, listener.target_port, listener.check_port)
+    for service in cluster.objects.values():
+        values = (filled(value, service) for key, value in service.env.items() if key.endswith("port") and key != "container_port")
+        yield from (int(value) for value in values if re.fullmatch("[0-9]{1,5}", value))

@@ -1,0 +1,56 @@
+"""What `osvc-ha create` would make. tests/lab/agents/test_application.py runs it."""
+
+import pytest
+
+from osvc_ha.cli.doctor import template_of
+from osvc_ha.cluster.types import Cluster, Node
+from osvc_ha.host import Host
+from osvc_ha.operations.creation import KINDS, creations, with_ports
+from osvc_ha.planner.errors import ConfigError
+
+
+@pytest.fixture
+def create(pytestconfig):
+    """Makes services in one cluster, and returns the values of the new ones."""
+    folder, objects = pytestconfig.rootpath / "service_templates/3", {}
+    templates = {kind.template: template_of(f"{folder}/{kind.template}.conf", Host()) for kind in KINDS.values()}
+
+    def make(kind, path, open_ports=(), **values):
+        cluster = Cluster("", "", "n1", {"n1": Node("n1", True)}, dict(objects))
+        planned = with_ports(creations(kind, path, values, cluster, templates), cluster, templates, set(open_ports))
+        new = [creation for creation in planned if not creation.exists]
+        objects.update({creation.path: creation.planned(templates[creation.kind.template], ["n1"]) for creation in new})
+        return {creation.path: creation.values for creation in new}
+
+    return make
+
+
+def test_what_is_needed_is_made_once_and_ports_never_clash(create):
+    """Another namespace gets its own etcd. A port of any program counts as taken."""
+    assert list(create("postgres", "prod/svc/pg").items()) == [("prod/svc/ingress", {}), ("prod/svc/etcd", {}), ("prod/svc/pg", {})]
+    assert create("postgres", "prod/svc/pg") == {}
+    assert create("postgres", "test/svc/pg", [5433]) == {
+        "test/svc/etcd": {"port": "2381", "peer_port": "2382"},
+        "test/svc/pg": {"osvc.l4.port": "15433", "port": "5434", "rest_port": "8009", "etcd_port": "2381"},
+    }
+    assert create("postgres", "test/svc/more")["test/svc/more"]["etcd_port"] == "2381"
+    assert create("ingress", "prod/svc/inner", bind="10.0.0.1")["prod/svc/inner"]["relay_port"] == "1217"
+
+
+@pytest.mark.parametrize(
+    ("kind", "path", "values", "said"),
+    [
+        ("redis", "prod/svc/My_cache", {}, "is no name for a service"),
+        ("mongodb", "prod/svc/redis", {}, "that name is taken"),
+        ("postgres", "prod/svc/etcd", {}, "that name is taken"),
+        ("redis", "prod/svc/cache", {"prot": "1"}, "has no such value"),
+        ("redis", "prod/svc/cache", {"port": "6379"}, "is no free port"),
+        ("redis", "prod/svc/redis", {"grace": "5"}, "exists with another value"),
+        ("ingress", "prod/svc/inner", {}, "has every listener already"),
+    ],
+)
+def test_a_mistake_is_refused_before_anything_is_made(create, kind, path, values, said):
+    """Both agents would accept most of these."""
+    create("redis", "prod/svc/redis")
+    with pytest.raises(ConfigError, match=said):
+        create(kind, path, **values)
