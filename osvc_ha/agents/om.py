@@ -211,7 +211,11 @@ def _said(host: Host, argv: Sequence[str]) -> Mapping[str, Any]:
         raise ObserveError(f"{what}: {error}") from error
     if done.code != 0 or not done.out.strip():
         raise _Refused(f"{what}: {done.words}")
-    return parse_json(done.out, what)
+    found = parse_json(done.out, what)
+    # Agent 2.1 prints some errors as its result, and ends with 0.
+    if isinstance(found.get("error"), str):
+        raise _Refused(f"{what}: {found['error']}")
+    return found
 
 
 def daemon_pid(host: Host) -> int:

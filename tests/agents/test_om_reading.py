@@ -119,3 +119,11 @@ def test_references_are_resolved_by_om_too(agent: Agent, host: Host, om: Path, m
     agent.raw = b"nonsense\0"
     install(om, """case "$*" in *--eval*) echo '{"env": {"peers": ["n1", "n2"]}}';; *) exit 2;; esac""")
     assert Feed(host).evaluated("root/svc/fo", "env") == {"peers": "n1 n2"}
+
+
+def test_an_error_of_om_is_not_taken_for_a_section_without_keywords(agent: Agent, host: Host, om: Path) -> None:
+    """Agent 2.1 ends with 0 then. A command would go on with the default keywords."""
+    agent.raw = b"nonsense\0"
+    install(om, """echo '{"error": "container#1.image not found"}'""")
+    with pytest.raises(ObserveError, match="image not found"):
+        Feed(host).evaluated("root/svc/fo", "app#1")
