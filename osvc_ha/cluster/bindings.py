@@ -181,7 +181,7 @@ def _unfit(binding: Binding, store: Store, database: str) -> Iterator[str]:
     if binding.extensions and (store.kind is not POSTGRES or binding.read_only):
         yield f"{binding.label}.extensions: only a binding that writes to PostgreSQL takes it; remove it"
     if not binding.password and store.kind is not REDIS:
-        yield f"{binding.label}.password=false: only a binding to Redis takes it; remove it"
+        yield f"{binding.label}.password is false, and only a binding to Redis takes it; remove it"
     if store.kind is REDIS and not re.fullmatch("([1-9][0-9]{0,3})?", database):
         yield f"{binding.label}.database={database}: write a number from 1, because every client can reach Redis' database 0"
     if database.lower() in RESERVED:

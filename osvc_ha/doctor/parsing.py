@@ -10,7 +10,7 @@ from typing import Any, Dict, FrozenSet, Iterator, Optional, Tuple
 from osvc_ha.cluster.containers import is_on
 from osvc_ha.cluster.listeners import Discovery
 from osvc_ha.cluster.reading import actor_path, some
-from osvc_ha.cluster.types import Cluster, Object, Sections, filled
+from osvc_ha.cluster.types import Cluster, Object, Sections
 from osvc_ha.doctor.facts import AgentFacts, Bounds, Heartbeat, NodeFacts
 from osvc_ha.install.state import HOOK, LABEL, REJOIN
 
@@ -105,7 +105,7 @@ def _is_idle(cluster: Cluster) -> bool:
 
 def _is_podman(owner: Object, keys: Mapping[str, str]) -> bool:
     """Is it an enabled Podman container? In the templates a value of [env] enables it."""
-    return filled(keys.get("type", ""), owner) == "podman" and not is_on(owner, keys, "disable")
+    return keys.get("type") == "podman" and not is_on(owner, keys, "disable")
 
 
 def _native(config: Sections, types: Collection[str]) -> Dict[str, str]:

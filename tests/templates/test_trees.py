@@ -198,3 +198,8 @@ def test_what_dies_is_missed_within_a_minute(template: Any) -> None:
     restarted = [rid for rid, section in template.sections.items() if section.get("restart", "0") != "0"]
     assert template.sections["DEFAULT"].get("status_schedule") == ("@1m" if restarted else None)
     assert not [rid for rid, section in template.sections.items() if "monitor" in section and not rid.startswith("ip#")]
+
+
+def test_no_type_is_a_reference(template: Any) -> None:
+    """Agent 2.1 would start such a resource, and then fail to evaluate the service's config."""
+    assert not [rid for rid, section in template.sections.items() if "{" in section.get("type", "")]

@@ -38,11 +38,13 @@ def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
         except ConfigError as error:
             mistakes += (str(error),)
         if not binding.password and config.engine == NONE:
-            mistakes += (f"{binding.label}.password=false: only containers can do without a password; remove it, or set engine",)
+            mistakes += (f"{binding.label}.password is false, and only containers take that; remove it, or set engine",)
     # A node that does not report may still run the application.
     last = cluster.is_last(config.path) and all(node in service.instances and cluster.node(node).alive for node in service.scope)
     dropped = tuple(name for name, access in accesses.items() if _is_dropped(access, cluster))
     containers = {} if config.engine == NONE else lasting_containers(service)
+    types = ((rid, service.config[rid].get("type", config.engine)) for rid in containers)
+    mistakes += tuple(f"{rid} has type={kind}, but engine={config.engine}; make them equal" for rid, kind in types if kind != config.engine)
     return Desired(verb, config, bindings, accesses, mistakes, containers, last, dropped, identity_of(service))
 
 

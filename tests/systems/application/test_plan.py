@@ -85,3 +85,9 @@ def test_data_is_dropped_only_with_the_last_instance_of_its_last_user():
 
     assert said() == said(service(SHOP, labels, ("n1", "n2"))) == ""
     assert "is dropped" in said(purged) and "stays" in said(purged, service("prod/svc/report", labels_of("db", "pg", database="shop")))
+
+
+def test_a_container_of_another_engine_is_refused():
+    """That engine would not have the network."""
+    shop = replace(service(SHOP, {}), config={"container#1": {"type": "docker"}})
+    assert "make them equal" in SYSTEM.plan(Actual(), wanted({}, shop, engine="podman"))[0].why
