@@ -16,4 +16,4 @@ if __name__ == "__main__":
     print("ready", flush=True)
     while not os.path.ismount(mount):
         time.sleep(0.05)
-    writer.main(f"{mount}/numbers", "/ctl/acknowledged", int(first))
+    writer.main(f"{mount}/numbers", "/ctl/acknowledged", int(first), pause=0.0)
