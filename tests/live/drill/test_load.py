@@ -12,7 +12,7 @@ import pytest
 from osvc_ha.drill.ledger import Outcome, lost, summarise
 from osvc_ha.lab import load, processes
 from osvc_ha.lab.load import Client, collect, survivors
-from osvc_ha.lab.processes import Run, wait_until
+from osvc_ha.lab.processes import Run
 from osvc_ha.planner.errors import ApplyError, ConfigError, ObserveError
 
 Start = Callable[..., Any]
@@ -163,7 +163,7 @@ def test_mistakes_of_the_caller_are_named(run: Run, start_redis: Start) -> None:
     with pytest.raises(ConfigError, match="rate=0"):
         start_client(run, "x", redis.address, redis.port, rate=0)
     redis.process.kill()
-    wait_until("a refusal", lambda: any(op.outcome.value == "refused" for op in client.ledger().ops), 60)
+    wait_until("a refusal", lambda: any(op.outcome.value == "refused" for op in client.ledger().ops))
     with pytest.raises(ApplyError, match=r"w \(refused\)"):
         wait_flowing([client], since=time.time() + 1, seconds=0.5)
     with pytest.raises(ObserveError, match="read back"):
