@@ -170,8 +170,8 @@ def _follow(master: str, actual: Actual, desired: Desired, why: str) -> Part:
             f"({_keys(here)}); if that data is not needed, move {desired.config.directory} on {here.node} away; {CHOOSE}",
         )
     # A master that has been empty for longer than the grace period was emptied by its clients. One that started a moment ago without
-    # data has lost its disk, and would erase every replica (kubeblocks#10753).
-    reborn = head.answers and head.role == "master" and head.keys == 0 and head.uptime <= desired.config.grace
+    # data has lost its disk, and would erase every replica (kubeblocks#10753), unless it was a replica of an empty master since.
+    reborn = head.answers and head.role == "master" and head.keys == 0 and head.uptime <= desired.config.grace and not head.has_replicated
     if reborn and here.answers and here.keys > 0:
         return Part(
             Move.REFUSE,

@@ -132,6 +132,8 @@ class Server:
     good: int = 0
     handover: bool = False
     uptime: int = 0
+    has_replicated: bool = False
+    """It has got data from a master since its start. Redis 6 does not tell."""
     pid: int = 0
     file: str = ""
     holder: str = ""

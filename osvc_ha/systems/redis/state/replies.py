@@ -72,6 +72,7 @@ def parse_server(node: str, info: Mapping[str, str], settings: Mapping[str, str]
         announce=settings.get("replica-announce-ip", ""),
         good=in_sync(info, max_lag),
         handover=handover,
+        has_replicated=number(info.get("total_net_repl_input_bytes")) > 0,
         uptime=number(info.get("uptime_in_seconds")),
         pid=number(info.get("process_id")),
         file=info.get("config_file", ""),
