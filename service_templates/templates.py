@@ -12,6 +12,7 @@ keywords, is written with these words:
     @others redis                     in [env]: the keywords that have no line there
     #: The image.                     what the page says of the next value, in place of the comment; a keyword's own text stands before it
     @3                                first line of a paragraph that is for this agent alone
+    @vacate                           a shell's command that stops the service's containers, the newest first
     @login                            the resource that makes the service's password (derived.py)
     @backup, @backup files            the tasks that take and verify backups, in a repository or as files; in [env]: their values
     @drivers, @agent                  for 2.1: the resource that says when a driver is missing, and the value that it needs
@@ -46,6 +47,7 @@ AGENT = (
     "# Where the agent is: its own OSVC_ROOT_PATH.",
     "agent = /usr/share/opensvc",
 )
+VACATE = "for engine in docker podman; do $engine ps -qf label=com.opensvc.path={path} 2>/dev/null | xargs -rn1 $engine stop || exit; done"
 BACKUP = f"""\
 [task#backup]
 type = host
@@ -99,7 +101,7 @@ def template(source: str, tree: str) -> str:
             found += [SYNC] if tree == "2.1" else []
             paragraph = "\n".join(line for line in known.values(paragraph, tree) if not line.startswith("#:"))
         found.append("\n".join(known.lines(paragraph, tree)))
-    text = "\n\n".join(found).replace("@here/", f"{HERE}/{tree}/") + "\n"
+    text = "\n\n".join(found).replace("@vacate", VACATE).replace("@here/", f"{HERE}/{tree}/") + "\n"
     return text if tree == "3" else DEPLOY.sub(r"\1 create \2\n\1 provision", text)
 
 
@@ -175,7 +177,7 @@ class _Systems:
         system, given = _declared(paragraph)
         for line in paragraph.split("\n"):
             key, _, value = line.partition(" = ")
-            command = re.search(r"@(\w+)((?: \S+)*)\Z", value) if "provision" in key else None
+            command = re.search(r"@(\w+)((?: \S+)*)\Z", value) if key.endswith(("provision", "_start", "_stop")) else None
             if command and system and tree == "2.1":
                 continue
             if command:
@@ -186,12 +188,13 @@ class _Systems:
             elif system and key == "type":
                 yield f"type = {'forking' if tree == '3' else f'ha{system}'}"
             elif system and key.strip(" =") == "keywords":
-                yield from _call(system, given) if tree == "3" else _section(given)
+                made = _call(system, given) if tree == "3" else _section(given)
+                yield from (line for line in made if f"\n{line.partition('=')[0]}=" not in paragraph)
             else:
                 yield line
 
     def _command(self, trigger: str, system: str, words: list[str]) -> str:
-        verb = "unprovision" if trigger.endswith("unprovision") else "provision"
+        verb = trigger.rpartition("_")[2]
         sets = ""
         for word in words:
             name, equals, value = word.partition("=")

@@ -23,7 +23,8 @@ PURE = sorted(
     + [folder / f"{name}.py" for folder in SLICES for name in ("config", "state", "plan") if (folder / f"{name}.py").exists()]
     + [file for folder in SLICES for name in ("state", "plan") for file in (folder / name).glob("*.py")]
     + [PACKAGE / "sentinel" / "authority.py", PACKAGE / "sentinel" / "protocol.py", PACKAGE / "machine" / "mounts.py"]
-    + [PACKAGE / "backups" / "verdict.py", PACKAGE / "operations" / "creation.py"]
+    + [PACKAGE / "backups" / "verdict.py", PACKAGE / "operations" / "creation.py", PACKAGE / "operations" / "folders.py"]
+    + [*(PACKAGE / "compose").glob("*.py")]
     + [file for file in (PACKAGE / "audit").glob("*.py") if file.name != "gather.py"]
     + [
         PACKAGE / "install" / "state.py",
@@ -47,11 +48,11 @@ FOR_COMMANDS = {
 # From the bottom up. A module imports only from its own layer and from those before it. No node needs the last three.
 LAYERS = (
     "__init__+version+former_names planner cluster registry machine+host sentinel backups agents site_opensvc sources systems follower "
-    "operations install doctor audit drill cli testing lab conformance"
+    "operations install doctor audit compose drill cli testing lab conformance"
 )
 # What a pure file may import beside its own kind: no clock, no chance, no file, no network.
 PURE_MODULES = """
-    __future__ ast base64 bisect collections collections.abc copy dataclasses enum fnmatch functools graphlib hashlib heapq html
+    __future__ ast base64 bisect collections collections.abc copy csv dataclasses enum fnmatch functools graphlib hashlib heapq html
     ipaddress itertools json math operator pathlib re shlex string struct textwrap types typing unicodedata urllib.parse
     xml.etree.ElementTree zlib
 """

@@ -31,6 +31,7 @@ TRAITS = {
     "socket": ("{0} mounts the engine's socket, and sees only the containers of its own node", "topology=flex"),
     "unreadable": ("the run_args of {0} cannot be split into words, so they are not checked", "close the quote in {0}.run_args"),
     "guards": ("{0} reads the client's address, so other nodes serve it only by whole TLS connections", "use a plain ipallowlist"),
+    "copies": ("{0} is replicated by copies, so a power cut loses its last seconds", "accept that, or use DRBD: docs/folders.md"),
     "no_backups": ("it has no scheduled backup", "env.backup_schedule=02:00-04:00"),
 }
 

@@ -19,7 +19,7 @@ OUTCOMES = (DOWN, GOES_ON, MOVES, STOPS, LOSES)
 # Seconds without a leader after a power cut, with the templates' node_silence and without (docs/guarantees.md).
 ELECTION = {"redis": (3, 7), "mongo": (3, 7), "patroni": (7, 22), "etcd": (2, 2)}
 START_SECONDS = 6
-TO_VOLUME = "put the data on a volume: docs/templates/volume-drbd.md"
+TO_VOLUME = "replicate the data: docs/folders.md"
 COPY_MIDDLEWARE = "copy the middleware into its own labels"
 
 
@@ -131,6 +131,8 @@ class Forecast:
             profile, spread = self.known.profiles[path], f"{self.set(path, 'nodes={clusternodes}')} && om {path} provision"
             # More nodes alone would turn an outage into a loss.
             has_data = profile.stores or any(map(self.is_local, profile.folders))
+            if "compose_project" in service.env:
+                return _stops(f"its only node is {lost}", "osvc-ha import compose  # says what keeps it there")
             return _stops(f"its only node is {lost}", self.edit(path, f"before you add nodes, {TO_VOLUME}") if has_data else spread)
         if system := self.group_of(path):
             return self._group(service, system, left, lost)
@@ -182,6 +184,8 @@ class Forecast:
         if folders := [folder for folder in profile.folders if self.is_local(folder)]:
             remedy = f"{self.set(path, f'nodes={lost}')}  # or {TO_VOLUME}"
             return Effect(LOSES, (heir,), seconds, f"it starts on another node without its data in {', '.join(folders)}", remedy)
+        if not self._planned and {*standbys} <= {*self.known.behind.get(path, ())}:
+            return Effect(LOSES, (heir,), seconds, "no other node has a current copy of its folder", f"osvc-ha status {path}")
         return Effect(MOVES, (heir,), seconds)
 
     def _is_up(self, parent: str, heir: str, lost: str) -> bool:

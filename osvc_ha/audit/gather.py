@@ -27,6 +27,7 @@ from .profiles import Names
 
 NODE_CONF = Path("/etc/opensvc/node.conf")
 READY_SECONDS = 5.0
+BEHIND = re.compile(r"the copy on (\S+) is not current")
 LEADER = re.compile(r"(?:master|primary|leader): ([\w.-]+)")
 
 
@@ -47,6 +48,7 @@ def gather(snapshot: Optional[Path], node: str, host: Host) -> Tuple[Cluster, Kn
         leaders=_leaders(cluster, reports),
         objects=tuple(path for path in paths if path.split("/")[1] in ("sec", "cfg")),
         warnings={path: (text,) for path, text in _lines(reports) if "trustedIPs" in text},
+        behind=_behind(reports),
         **_timers(cluster, host),
     )
 
@@ -62,6 +64,14 @@ def _leaders(cluster: Cluster, reports: Reports) -> Dict[str, str]:
         if match := LEADER.match(text):
             named.setdefault(path, set()).add(match[1])
     return {path: min(nodes) for path, nodes in named.items() if len(nodes) == 1 and min(nodes) in cluster.alive()}
+
+
+def _behind(reports: Reports) -> Dict[str, Names]:
+    found: Dict[str, Names] = {}
+    for path, text in _lines(reports):
+        if match := BEHIND.search(text):
+            found[path] = (*found.get(path, ()), match[1])
+    return found
 
 
 def _timers(cluster: Cluster, host: Host) -> Mapping[str, Any]:

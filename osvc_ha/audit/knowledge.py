@@ -21,6 +21,7 @@ class Knowledge(NamedTuple):
     takeover: seconds from a node's last heartbeat until another node starts its services. relay: a heartbeat goes through another machine.
     leaders: service -> node. objects: the sec and cfg objects; None when they are unknown. warnings: service -> what its Traefik reports.
     lacks: examined node -> the ``Profile.needs`` that it does not have. whole: the profiles come from whole configs.
+    behind: service -> the nodes without a current copy of its folder.
     """
 
     profiles: Mapping[str, Profile]
@@ -32,6 +33,7 @@ class Knowledge(NamedTuple):
     warnings: Mapping[str, Names] = {}
     lacks: Mapping[str, Names] = {}
     whole: bool = True
+    behind: Mapping[str, Names] = {}
 
     def document(self) -> Dict[str, Any]:
         """Return the field of a snapshot."""
@@ -92,5 +94,6 @@ def from_snapshot(document: Mapping[str, Any], cluster: Cluster) -> Knowledge:
         objects=None if known.get("objects") is None else names_at(known, WHERE, "objects"),
         warnings=lists(some(known, WHERE, "warnings"), "warnings"),
         lacks=lists(some(known, WHERE, "lacks"), "lacks"),
+        behind=lists(some(known, WHERE, "behind"), "behind"),
         whole=known.get("whole") is True,
     )

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import csv
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Dict, List, NamedTuple, Tuple
@@ -11,6 +12,7 @@ from osvc_ha.cluster.containers import RESOURCE_PREFIX, arguments, is_on
 from osvc_ha.cluster.label_sources import label_args
 from osvc_ha.cluster.our_resources import values_of
 from osvc_ha.cluster.types import Object, filled
+from osvc_ha.operations.folders import data_of
 
 Names = Tuple[str, ...]
 Traits = Iterator[Tuple[str, str]]
@@ -18,7 +20,8 @@ Traits = Iterator[Tuple[str, str]]
 GROUPS = ("redis", "mongo", "patroni", "etcd")
 SYSTEM = re.compile(r"\Aha(\w+) | resource (\w+) ")
 STORE_IMAGE = re.compile(
-    r"(?:.*/)?(redis|valkey|keydb|mongo(?:db)?|postgres(?:ql)?|postgis|pgvector|mariadb|mysql|rabbitmq|minio)(?:[:@]|\Z)"
+    r"(?:.*/)?(redis|valkey|keydb|mongo(?:db)?|postgres(?:ql)?|postgis|pgvector|timescaledb|mariadb|mysql|percona|rabbitmq|minio|clickhouse"
+    r"|elasticsearch|opensearch|influxdb|couchdb|cassandra|kafka)(?:-community|-stack)?(?:-server)?(?:[:@]|\Z)"
 )
 # Nothing there outlives a boot.
 VOLATILE = ("/run/", "/var/run/", "/tmp/", "/dev/", "/proc/", "/sys/")  # noqa: S108
@@ -69,6 +72,7 @@ class Profile(NamedTuple):
     local_backups: Names = ()
     no_backups: Names = ()
     no_relay: Names = ()
+    copies: Names = ()
 
 
 def profile_of(service: Object) -> Profile:
@@ -106,6 +110,9 @@ def _ours(service: Object, rid: str, system: str) -> Traits:
     yield from (("needs", f"file {file}") for file in map(keyword, FILES) if file.startswith("/") and "{" not in file)
     if system == "volumes" and keyword("mount"):
         yield "mounts", keyword("mount")
+    if system == "folder":
+        yield "mounts", f"{keyword('directory').rstrip('/')}/data" if keyword("directory") else data_of(service.path)
+        yield "copies", rid
     if system == "patroni" and not keyword("etcd_hosts"):
         yield "etcd", beside(service.path, keyword("etcd") or "etcd")
     if system == "patroni" and not is_on(service, {"on": keyword("synchronous")}, "on", True):
@@ -178,8 +185,9 @@ def _mounts(keys: Mapping[str, str], options: Mapping[str, List[str]]) -> Iterat
         source, *rest = mount.split(":")
         yield source, "ro" not in ",".join(rest[1:]).split(",")
     for mount in options.get("--mount", ()):
-        fields = dict(field.partition("=")[::2] for field in mount.split(","))
-        if source := fields.get("source", fields.get("src", "")):
+        fields = dict(field.removeprefix("volume-opt=").partition("=")[::2] for field in next(csv.reader([" ".join(mount.splitlines())])))
+        source = fields.get("device", fields.get("source", fields.get("src", "")))
+        if source and fields.get("type") not in ("nfs", "nfs4", "cifs", "tmpfs"):
             yield source, fields.get("readonly", fields.get("ro", "false")) == "false"
 
 

@@ -21,12 +21,14 @@ from osvc_ha.host import Host
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.planner.errors import ConfigError, HaError, ObserveError, UnsafePlan
 
+SECONDS = 60
+
 
 @click.command()
 @click.option("--without", default="", metavar="NODE", help="Only say whether this node may be drained and stopped now.")
 @click.option("--html", type=click.Path(path_type=Path), help="Also write the result to this new file, as one page.")
 @click.option("--here", is_flag=True, hidden=True)
-@shape.within(60, "The time limit for examining another node.", click.IntRange(1, 3600))
+@shape.within(SECONDS, "The time limit for examining another node.", click.IntRange(1, 3600))
 @shape.via
 @options.source
 @shape.output
@@ -55,6 +57,12 @@ def command(without: str, html: Optional[Path], here: bool, seconds: int, via: s
     unknown = without and any(finding.outcome == UNCHECKED for finding in report.findings)
     code = (UnsafePlan.exit_code if without else 1) if report.harmed else ObserveError.exit_code if unknown else 0
     raise click.exceptions.Exit(code)
+
+
+def audit_now(host: Host) -> Report:
+    """Audit this node's cluster, with the default options."""
+    cluster, known = gather(None, "", host)
+    return report_of(Forecast(cluster, known._replace(lacks=_examine(cluster, known, "", SECONDS, host))))
 
 
 def _examine(cluster: Cluster, known: Knowledge, via: str, seconds: int, host: Host) -> Dict[str, Names]:

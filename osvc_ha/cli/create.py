@@ -9,13 +9,11 @@ from typing import Any, Dict, List, Set, Tuple
 
 import click
 
-from osvc_ha.agents.monitors import reports_in
 from osvc_ha.cli import options, shape, targets
 from osvc_ha.cli.doctor import template_of
 from osvc_ha.cli.service import from_snapshot, keywords_in_service
 from osvc_ha.cli.url import urls_of
 from osvc_ha.cluster.labels import discover
-from osvc_ha.cluster.reasons import of_instances
 from osvc_ha.cluster.stores import POSTGRES, store_listeners, store_of
 from osvc_ha.cluster.types import Cluster, full_path
 from osvc_ha.doctor import examine
@@ -27,11 +25,11 @@ from osvc_ha.host import Host
 from osvc_ha.install.places import find_places
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.operations.creation import KINDS, Creation, creations, with_ports
-from osvc_ha.planner.errors import ApplyError, ConfigError, NotConverged, UnsafePlan
+from osvc_ha.operations.orders import Orders, refuse_unready
+from osvc_ha.planner.errors import ApplyError, ConfigError, UnsafePlan
 from osvc_ha.registry import load_system
 from osvc_ha.systems.application.client import logins
 
-EVERY = 0.5
 Say = Callable[[str], None]
 
 
@@ -70,7 +68,10 @@ def command(kind: str, service: str, pairs: Tuple[str, ...], here: bool, seconds
     commands = {creation.path: _commands(creation, cluster, folder) for creation in wanted}
     lines = [shlex.join(argv) for several in commands.values() for argv in several]
     for creation in wanted if yes else ():
-        _bring_up(creation.path, commands[creation.path], reader, seconds, say, host)
+        orders = Orders(seconds, say, host)
+        for argv in commands[creation.path]:
+            orders.give(argv)
+        orders.await_up(creation.path)
     url = _working_url(path, reader.read(), seconds, host) if yes else ""
     last = (url or f"{path} is up") if yes else shape.UNCONFIRMED
     return shape.show(form, {"commands": lines, "url": url, "done": yes}, [*(() if yes else lines), last])
@@ -90,12 +91,8 @@ def _examine_here(planned: Cluster, host: Host) -> Dict[str, Any]:
 def _examine_all(planned: Cluster, words: Sequence[str], via: str, seconds: int, say: Say, host: Host) -> Set[int]:
     """Return the ports in use. UnsafePlan when a node is not ready."""
     nodes, command_on = sorted(planned.nodes) if planned.objects else [], targets.reaching(via)
-    for node in map(planned.node, nodes):
-        if not node.alive or node.frozen:
-            raise UnsafePlan(
-                f"{node.name} is {'frozen' if node.alive else 'down'}, so nothing was created; `osvc-ha status` has the remedy"
-            )
     if nodes:
+        refuse_unready(planned)
         say(f"checking {', '.join(nodes)}")
     try:
         found = of_each(
@@ -117,41 +114,6 @@ def _commands(creation: Creation, cluster: Cluster, folder: str) -> List[List[st
         return [creation.command(folder), provision]
     instances = cluster.object(creation.path).instances.values()
     return [] if any(instance.up or instance.state != "idle" for instance in instances) else [provision]
-
-
-def _bring_up(path: str, commands: List[List[str]], reader: options.Source, seconds: int, say: Say, host: Host) -> None:
-    def run(argv: List[str]) -> None:
-        done = host.run(argv, seconds)
-        if done.code:
-            raise ApplyError(f"{shlex.join(argv)}: {done.words}")
-
-    def is_known() -> bool:
-        service = reader.read().objects.get(path)
-        return service is not None and bool(service.scope) and service.instances.keys() >= set(service.scope)
-
-    shown = [""]
-
-    def is_up() -> bool:
-        cluster = reader.read()
-        service = cluster.object(path)
-        states = {
-            node: instance.avail if instance.state == "idle" else instance.state for node, instance in sorted(service.instances.items())
-        }
-        if shown[-1] != (line := ", ".join(map(" ".join, states.items()))):
-            say(f"{path}: {line}")
-            shown.append(line)
-        if any(state.endswith("failed") for state in states.values()):
-            reasons = of_instances(service, cluster, reports_in(cluster.agent, reader.status, cluster.local))
-            raise ApplyError(f"{path}: " + "; ".join(f"{reason.node}: {reason.why} (`{reason.command}`)" for reason in reasons))
-        return "up" in states.values() and set(states.values()) <= ({"up"} if service.topology == "flex" else {"up", "down"})
-
-    for argv in commands:
-        say(shlex.join(argv))
-        run(argv)
-        # Agent 3 refuses an order for a service that a node has not reported yet.
-        host.wait(is_known, seconds, EVERY)
-    if not host.wait(is_up, seconds, EVERY):
-        raise NotConverged(f"{path} is not up after {seconds} s ({shown[-1]}); see `osvc-ha status {path}`, and repeat this command")
 
 
 def _working_url(path: str, cluster: Cluster, seconds: int, host: Host) -> str:

@@ -142,9 +142,9 @@ def command(
     ctx.exit(code)
 
 
-def template_of(name: str, host: Host) -> Sections:
+def template_of(name: str, host: Host, agent: str = "3") -> Sections:
     """Read an installed template, or a file. Both agents' templates have the same resources."""
-    folder = find_places().share / "service_templates" / "3"
+    folder = find_places().share / "service_templates" / agent
     text = host.read(Path(name) if "/" in name else folder / f"{name.removesuffix('.conf')}.conf")
     if text is None:
         others = ", ".join(name[:-5] for name in host.names(folder)) or "none before `osvc-ha install`"

@@ -27,6 +27,7 @@ TASKS = {
     },
     "Maintain a service": {
         "create": "Create Redis, MongoDB, PostgreSQL, the ingress or DNS, with what it needs.",
+        "import": "Turn a Compose project into services, move its data in, or replicate a folder.",
         "switchover": "Move the leader of a service to another node.",
         "restart": "Restart the instances of a service one at a time, the leader last.",
         "upgrade": "Bring a service to the version that is installed now.",
@@ -60,13 +61,14 @@ TASKS = {
 SYSTEMS = {name: f"`osvc-ha {name} --help` lists them." for name in find_systems("commands")}
 COMMANDS = {name: text for commands in (*TASKS.values(), SYSTEMS) for name, text in commands.items()}
 # Only programs call these.
-HANDLERS = ("thaw",)
+HANDLERS = ("thaw", "receive", "prepare")
 # Module and name of the commands that are not `command` in the file of their name.
 PLACES = {
     **{verb: ("cli.verbs", verb.replace("-", "_")) for verb in ("switchover", "restart", "upgrade", "rotate-password", "restore")},
     **{name: (f"systems.{name}.commands", "command") for name in SYSTEMS},
     **{name: ("cli.plan", name) for name in ("plan", "apply")},
     **{name: ("cli.shell", name) for name in ("man", "completion")},
+    "import": ("cli.importing", "command"),
     "demo": ("lab.cli", "command"),
     "conformance": ("conformance.cli", "command"),
 }

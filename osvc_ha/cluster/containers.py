@@ -119,11 +119,14 @@ def _name_of(service: Object, rid: str) -> str:
 
 
 def lasting_containers(service: Object) -> Dict[str, str]:
-    """Map resource to container name, for the containers that run as long as the service does."""
+    """Map resource to container name, for the containers that have to run as long as the service does."""
     return {
         rid: _name_of(service, rid)
         for rid, keys in service.config.items()
-        if rid.startswith(RESOURCE_PREFIX) and not is_on(service, keys, "disable") and is_on(service, keys, "detach", True)
+        if rid.startswith(RESOURCE_PREFIX)
+        and not is_on(service, keys, "disable")
+        and not is_on(service, keys, "optional")
+        and is_on(service, keys, "detach", True)
     }
 
 

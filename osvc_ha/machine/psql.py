@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 
-from osvc_ha.host import Host
+from osvc_ha.host import Completed, Host
 from osvc_ha.machine import distance
 from osvc_ha.machine.accounts import plain_environment
 from osvc_ha.machine.tls import readable
@@ -27,13 +28,15 @@ class Login:
 
     def ask(self, address: str, port: int, statement: str, host: Host, seconds: float = SECONDS) -> str:
         """Return the rows, with | between the columns. ApplyError with the server's words."""
+        done = self.run(address, port, ("-v", "ON_ERROR_STOP=1"), statement, host, seconds)
+        if done.code:
+            raise ApplyError(done.words.splitlines()[0].removeprefix("psql: error: "))
+        return done.out.strip()
+
+    def run(self, address: str, port: int, options: Sequence[str], text: str, host: Host, seconds: float) -> Completed:
+        """Run psql with these options and this input."""
         where = {"PGHOST": address, "PGPORT": str(port), "PGDATABASE": self.database, "PGAPPNAME": "osvc_ha"}
         variables = {**plain_environment(""), **where, "PGUSER": self.role, "PGPASSWORD": self.password}
         with readable(self.ca) as ca:
             variables.update({"PGSSLMODE": "verify-full", "PGSSLROOTCERT": ca} if ca else {})
-            done = host.run(
-                [self.psql, "-XqAtw", "-v", "ON_ERROR_STOP=1"], distance.allow(seconds, ROUND_TRIPS, address), statement, variables
-            )
-        if done.code:
-            raise ApplyError(done.words.splitlines()[0].removeprefix("psql: error: "))
-        return done.out.strip()
+            return host.run([self.psql, "-XqAtw", *options], distance.allow(seconds, ROUND_TRIPS, address), text, variables)

@@ -65,7 +65,7 @@ def creations(name: str, path: str, values: Mapping[str, str], cluster: Cluster,
             raise ConfigError(f"--env {key}: the template has no such value; docs/templates/{kind.template}.md lists them")
         if path in cluster.objects and cluster.objects[path].env.get(key) != values[key]:
             raise ConfigError(f"--env {key}: {path} exists with another value, and stays as it is; choose another name")
-    ingress = next((other for other, service in sorted(cluster.objects.items()) if _has(service, "haproxy")), "")
+    ingress = ingress_of(cluster)
     if name == "ingress" and ingress and path not in cluster.objects:
         if not values.keys() & {"bind", "nodes"}:
             raise ConfigError(f"{ingress} has every listener already; give a second ingress its own addresses with --env bind=ADDRESS")
@@ -83,13 +83,18 @@ def creations(name: str, path: str, values: Mapping[str, str], cluster: Cluster,
     return [Creation(where, made, given, where in cluster.objects) for where, made, given in wanted]
 
 
+def ingress_of(cluster: Cluster) -> str:
+    """Return the first service with HAProxy; "" without one."""
+    return next((path for path, service in sorted(cluster.objects.items()) if _has(service, "haproxy")), "")
+
+
 def _has(service: Object, system: str) -> bool:
     return any(is_of(system, keys) for keys in service.config.values())
 
 
 def with_ports(wanted: List[Creation], cluster: Cluster, templates: Mapping[str, Sections], open_ports: Set[int]) -> Iterator[Creation]:
     """Give each new service the template's ports, or the next free ones. open_ports: those in use on any node."""
-    used, etcd_port = open_ports | set(_claimed(cluster)), ""
+    used, etcd_port = open_ports | set(claimed_ports(cluster)), ""
     for creation in wanted:
         env, values = templates[creation.kind.template]["env"], dict(creation.values)
         if not creation.exists:
@@ -113,8 +118,8 @@ def _free(creation: Creation, env: Mapping[str, str], used: Set[int]) -> Dict[st
     return found
 
 
-def _claimed(cluster: Cluster) -> Iterator[int]:
-    """A service that is stopped needs its ports again."""
+def claimed_ports(cluster: Cluster) -> Iterator[int]:
+    """Yield the ports of all services. A service that is stopped needs its ports again."""
     for listener in discover(cluster, cluster.containers).listeners:
         yield from (listener.port, listener.target_port, listener.check_port)
     for service in cluster.objects.values():

@@ -33,8 +33,11 @@ import drbd_guard
 import drbd_partitions
 import drbd_promotion
 import far_apart
+import folder_copies
+import folder_sqlite
 import headline
 import http_door
+import importing
 import killed_master
 import mongo_killed
 import mongo_l4
@@ -102,11 +105,14 @@ MODULES = (
     drbd_promotion,
     drbd_guard,
     agent_drbd,
+    folder_copies,
+    folder_sqlite,
     dns_cloudflare,
     dns_knot,
     agent_cost,
     agent_services,
     auditing,
+    importing,
     start_up,
     watching_cost,
     observing,

@@ -106,7 +106,9 @@ def test_a_word_that_is_none_is_named() -> None:
     """An unknown case or system, with the known ones."""
     with pytest.raises(ConfigError, match="--case start_thrice: no such case; there are status_before_anything, start,"):
         find_cases(("start_thrice",))
-    with pytest.raises(ConfigError, match="mango: osvc-ha conformance does not know it; it knows application, dns, drbd, etcd, follow,"):
+    with pytest.raises(
+        ConfigError, match="mango: osvc-ha conformance does not know it; it knows application, dns, drbd, etcd, folder, follow,"
+    ):
         find_subject("mango")
 
 

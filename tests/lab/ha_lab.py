@@ -15,7 +15,6 @@ GRACE = 5
 SERVICES = {INGRESS: ("l4-ingress", ""), REDIS: ("redis-sentinel", f"--env grace={GRACE} --env resync=5")}
 TEMPLATES = "/usr/share/osvc-ha/service_templates"
 BLUEPRINT = Blueprint(spare=("n4",), labelled=True)
-SSH_CONFIG = "IdentityFile /root/.ssh/lab\nStrictHostKeyChecking accept-new"
 PID_FILE = "/var/lib/opensvc/osvcd.pid"
 
 
@@ -52,18 +51,11 @@ class HaLab(Lab):
 
     def open_ssh(self) -> None:
         """Let root log in from each node to each other. A node that has lost its power needs this again."""
-        make = "mkdir -p /root/.ssh; cd /root/.ssh; test -e lab || ssh-keygen -qt ed25519 -N '' -f lab; cat lab.pub"
-        keys = "".join(self.shell(name, make) for name in self.names)
-        options = "-f /dev/null -h /root/.ssh/lab -o UsePAM=yes -o StrictModes=no"
-        for name in self.names:
-            self.shell(name, f"cd /root/.ssh; echo '{keys}' >authorized_keys; echo '{SSH_CONFIG}' >config")
-            self.shell(name, f"mkdir -p /run/sshd; pidof sshd || /usr/sbin/sshd {options}")
+        self.machines.open_ssh(self.names)
 
     def shell(self, name: str, line: str, seconds: float = 400.0) -> str:
         """The output of a command that has to succeed on a node."""
-        done = self.machines.run(name, ["sh", "-c", line], seconds)
-        assert done.code == 0, f"{name}: {line}: {done.out[-1500:]}{done.err[-1500:]}"
-        return done.out
+        return self.machines.shell(name, line, seconds)
 
     def serves(self, name: str) -> bool:
         """Does the node's agent answer?"""

@@ -29,6 +29,7 @@ NETWORK = "10.77.0"
 OUTSIDER = f"{NETWORK}.254"
 # Where the switch sees the disks; nodes hide it behind their own.
 DISKS = "/run"
+SSH_CONFIG = "IdentityFile /root/.ssh/lab\nStrictHostKeyChecking accept-new"
 
 
 @dataclass(frozen=True)
@@ -95,6 +96,21 @@ class Machines:
     def run(self, name: str, argv: Sequence[str], seconds: float = 30.0, env: Optional[Mapping[str, str]] = None) -> Completed:
         """Run a program on a node to its end."""
         return self._host.run([*self._on(name, env or {}), *argv], seconds=seconds)
+
+    def shell(self, name: str, line: str, seconds: float = 400.0) -> str:
+        """The output of a command that has to succeed on a node."""
+        done = self.run(name, ["sh", "-c", line], seconds)
+        assert done.code == 0, f"{name}: {line}: {done.out[-1500:]}{done.err[-1500:]}"
+        return done.out
+
+    def open_ssh(self, names: Sequence[str]) -> None:
+        """Let root log in from each of these nodes to each other."""
+        make = "mkdir -p /root/.ssh; cd /root/.ssh; test -e lab || ssh-keygen -qt ed25519 -N '' -f lab; cat lab.pub"
+        keys = "".join(self.shell(name, make) for name in names)
+        options = "-f /dev/null -h /root/.ssh/lab -o UsePAM=yes -o StrictModes=no"
+        for name in names:
+            self.shell(name, f"cd /root/.ssh; echo '{keys}' >authorized_keys; echo '{SSH_CONFIG}' >config")
+            self.shell(name, f"mkdir -p /run/sshd; pidof sshd || /usr/sbin/sshd {options}")
 
     def spawn(self, name: str, argv: Sequence[str]) -> subprocess.Popen[bytes]:
         """Start a program on a node; the caller waits for its end. Its output goes to ``<directory>/<name>.log``."""

@@ -13,7 +13,7 @@ from osvc_ha.planner.reader import read
 
 NONE = "none"
 # For the application.
-ENV, HOSTS, BINDINGS = "env", "hosts", "bindings"
+ENV, HOSTS, BINDINGS, FILES = "env", "hosts", "bindings", "files"
 # For the driver, the proxy and the watcher.
 STARTED, PROXY, LUA, LOADED, WATCHED, HEALTH, LOG = "started", "proxy.cfg", "login.lua", "proxy.loaded", "watched.json", "health", "log"
 BYTE = r"(25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)"

@@ -9,14 +9,15 @@ A login that has been made never holds up a start. The store may be failing over
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from typing import Tuple
 
 from osvc_ha.cluster.bindings import Access, access_of, bindings_of, others_of
 from osvc_ha.cluster.containers import lasting_containers
+from osvc_ha.cluster.given_files import GivenFile, given_files_of
 from osvc_ha.cluster.labels import discover
 from osvc_ha.cluster.stores import identity_of, store_listeners
-from osvc_ha.cluster.types import Cluster
+from osvc_ha.cluster.types import GOING, Cluster
 from osvc_ha.planner.errors import ConfigError
 from osvc_ha.planner.guard import refuse_unresolved
 from osvc_ha.planner.types import Facts, Plan, Step, Verb
@@ -39,13 +40,17 @@ def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
             mistakes += (str(error),)
         if not binding.password and config.engine == NONE:
             mistakes += (f"{binding.label}.password is false, and only containers take that; remove it, or set engine",)
-    # A node that does not report may still run the application.
-    last = cluster.is_last(config.path) and all(node in service.instances and cluster.node(node).alive for node in service.scope)
+    # A node that does not report may still run the application. But during a purge, agent 2.1 has deleted the other instances by now.
+    purging = cluster.local in service.instances and service.instances[cluster.local].state.startswith(GOING)
+    last = cluster.is_last(config.path) and all(
+        cluster.node(node).alive and (purging or node in service.instances) for node in service.scope
+    )
     dropped = tuple(name for name, access in accesses.items() if _is_dropped(access, cluster))
     containers = {} if config.engine == NONE else lasting_containers(service)
     types = ((rid, service.config[rid].get("type", config.engine)) for rid in containers)
     mistakes += tuple(f"{rid} has type={kind}, but engine={config.engine}; make them equal" for rid, kind in types if kind != config.engine)
-    return Desired(verb, config, bindings, accesses, mistakes, containers, last, dropped, identity_of(service))
+    given, wrong = given_files_of(service)
+    return Desired(verb, config, bindings, accesses, mistakes + wrong, containers, last, dropped, identity_of(service), given)
 
 
 def _is_dropped(access: Access, cluster: Cluster) -> bool:
@@ -96,10 +101,25 @@ def _files(actual: Actual, desired: Desired) -> Iterator[Step]:
     changed = {**dict.fromkeys(gone), **{name: text for name, text in wanted.items() if actual.files.get(name) != text}}
     if changed or not actual.group:
         yield Step("write", desired.config.directory, "the application's files differ from its bindings", payload=json.dumps(changed))
+    yield from () if desired.mistakes else _given(actual, desired, wanted)
     if PROXY in wanted and (not actual.proxy or actual.files.get(LOADED) != wanted[PROXY]):
         yield Step("load", "proxy", "the proxy for the stores' names " + ("has an older configuration" if actual.proxy else "does not run"))
     elif PROXY not in wanted and actual.proxy:
         yield Step("end", "proxy", "the application has no binding any more")
+
+
+def _given(actual: Actual, desired: Desired, files: Mapping[str, str]) -> Iterator[Step]:
+    for name, file in desired.given.items():
+        if file.source and not actual.sources[name]:
+            if name not in actual.installed:
+                yield Step("resolve", name, _lacking(file))
+        elif actual.installed.get(name) != (wanted := (rendering.given(actual.sources[name], files, actual, desired), file.rights)):
+            yield Step("install", name, f"the file {name} differs from its label or its object", context=wanted)
+    yield from (Step("install", name, f"the file {name} has no label any more") for name in actual.installed if name not in desired.given)
+
+
+def _lacking(file: GivenFile) -> str:
+    return f"{file.source} has no key {file.key}; add the key, or repeat the import"
 
 
 def _start(actual: Actual, desired: Desired) -> Iterator[Step]:
@@ -137,6 +157,7 @@ def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
     found += [
         f"{access.store.path} does not answer: {why}" for name, access in desired.accesses.items() if (why := actual.bound[name].silent)
     ]
+    found += [_lacking(file) for name, file in desired.given.items() if file.source and not actual.sources[name]]
     if any(bound.login and bound.login.rotating for bound in actual.bound.values()):
         found.append(f"the old logins still work; `osvc-ha rotate-password {desired.config.path} --finish --yes` ends them")
     health = actual.files.get(HEALTH, HEALTHY)

@@ -21,6 +21,7 @@ PER_NODE = re.compile(r"[A-Za-z0-9._-]+=(none|/[A-Za-z0-9._/@+,-]+)\Z")
 META = re.compile(r"(internal|/[A-Za-z0-9._/@+,-]+)\Z")
 ALGORITHM = re.compile(r"[a-z0-9-]+\Z")
 FENCING = re.compile(r"(auto|off)\Z")
+SIZE = re.compile(r"[1-9][0-9]{0,5}[MGT]\Z")
 OWN, GUARD = "own", "guard"
 
 
@@ -33,6 +34,11 @@ def node_name(text: str) -> str:
         return host(text)
     except ConfigError:
         return text
+
+
+def bytes_of(size: str) -> int:
+    """Convert a size such as 10G."""
+    return int(size[:-1]) << 10 * "BKMGT".index(size[-1])
 
 
 def _node(written: str) -> str:
@@ -70,6 +76,8 @@ class Config:
         "node=none for one that only breaks ties. The file is the same on all nodes, so it is not a matter of scoping.",
         _pair,
     )
+    disk_file: str = keyword.file("For a node without a spare disk: the file with the data. `disk` then names a free loop device.")
+    size: str = keyword.text("The size of a new `disk_file`. A file that exists keeps its size.", SIZE, "a size such as 500M or 10G", "1G")
     meta_disk: str = keyword.text("For a rendered .res: where the metadata is.", META, "internal or a device", "internal")
     port: int = keyword.number("For a rendered .res: the TCP port.", 7789, 1, 65535)
     nodes: Tuple[str, ...] = keyword.many(
@@ -139,5 +147,7 @@ def _refuse(config: Config) -> None:
         raise ConfigError(f"{who}: nodes={' '.join(config.nodes)!r} names a node twice")
     if config.mode == GUARD and config.render:
         raise ConfigError(f"{who}: render=true with mode=guard; the agent's own disk.drbd writes that .res, so let it, or use mode=own")
+    if config.disk_file and not (config.render and re.fullmatch("/dev/loop[0-9]+", config.disk) and not config.disks):
+        raise ConfigError(f"{who}: disk_file needs render=true, no disks, and a disk such as /dev/loop100")
     if config.meta_disk == config.disk and config.disk:
         raise ConfigError(f"{who}: meta_disk={config.meta_disk} is also disk; use internal")

@@ -117,3 +117,17 @@ def test_the_status_names_a_container_that_fails_its_check_or_dies(node):
         wait_until(said, lambda said=said: said in node.do("status", "shop", keywords), 60, 0.5)
     node.do("stop", "shop")
     assert node.sh("pgrep -f '[c]lient.watcher'", False) == ""
+
+
+def test_a_container_gets_its_files_and_waits_for_the_health_of_another(node):
+    """This is the trigger of an imported container. A missing key refuses the start."""
+    sections = {"container#1": {"name": "shop"}, "app#1": {"type": "haapplication", "engine": node.engine}}
+    node.declare("shop", {**labels_of("redis", "second"), "osvc.file.login": "sec/shop/text 0400 4711:0"}, sections)
+    prepare = f"{sys.executable} {applications.__file__} /root/secs prepare prod/svc/shop --snapshot /root/cluster.json --store redis"
+    assert "prod/sec/shop has no key text" in node.sh(prepare, False)
+    node.sh("mkdir -p /root/secs/prod/sec/shop; echo 'as <osvc.bind.redis.user>' >/root/secs/prod/sec/shop/text")
+    assert "the container api is not running" in node.sh(f"{prepare} --healthy api", False)
+    options = "--rm --user 4711 -v /run/osvc_ha/applications/prod.shop/files/login:/login"
+    assert node.run("shop", "cat /login", WEB, options) == "as osvc_bind.prod.shop.redis.a"
+    node.do("unprovision", "shop")
+    assert not node.sh("ls /run/osvc_ha/applications")

@@ -7,6 +7,7 @@ import os
 import signal
 import sys
 from collections.abc import Callable, Mapping
+from dataclasses import replace
 from typing import Dict, List
 
 from osvc_ha.cluster.types import Cluster
@@ -17,12 +18,12 @@ from osvc_ha.machine.daemon import Start, after, end
 from osvc_ha.machine.logs import Logs
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.planner.types import Step, Verb
-from osvc_ha.systems.application.config import BINDINGS, ENV, HEALTH, HOSTS, LOADED, LOG, LUA, NONE, PROXY, STARTED, WATCHED, Config
+from osvc_ha.systems.application.config import BINDINGS, ENV, FILES, HEALTH, HOSTS, LOADED, LOG, LUA, NONE, PROXY, STARTED, WATCHED, Config
 from osvc_ha.systems.application.plan import desired
 from osvc_ha.systems.application.state import Actual
 from osvc_ha.systems.application.state.rendering import KEYS
 
-from . import logins, network
+from . import given, logins, network
 
 WATCHER = f"{__name__}.watcher"
 PID = "proxy.pid"
@@ -33,12 +34,14 @@ Do = Callable[[Config, Step, Host], None]
 def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
     """Return this node's state. The logins are tried only where the application runs."""
     files = _read(config, host)
-    bound = logins.observe(desired(config, cluster, Verb.FOLLOW), STARTED in files, host)
+    wanted = desired(config, cluster, Verb.FOLLOW)
+    bound = logins.observe(wanted, STARTED in files, host)
     group = not files or os.stat(config.directory).st_gid == _group(config)
+    found = Actual(bound, files, group=group, sources=given.sources(wanted.given, host), installed=given.installed(config, host))
     if config.engine == NONE:
-        return Actual(bound, files, group=group)
+        return found
     proxy = processes.confirm(processes.pid_in(config.file(PID), host), lambda process: _is_proxy(process, config), host)
-    return Actual(bound, files, network.observe(config, host), proxy, next(iter(_watchers(config, host)), 0), group)
+    return replace(found, network=network.observe(config, host), proxy=proxy, watcher=next(iter(_watchers(config, host)), 0))
 
 
 def _read(config: Config, host: Host) -> Dict[str, str]:
@@ -129,6 +132,7 @@ def _stop(config: Config, step: Step, host: Host) -> None:
 def _remove(config: Config, step: Step, host: Host) -> None:
     for name in (PID, LOG, *_read(config, host)):
         _remove_file(config, name, host)
+    host.remove_tree(config.file(FILES))
     host.remove_directory(config.file(BINDINGS))
     host.remove_directory(config.file(""))
 
@@ -137,6 +141,7 @@ DO: Mapping[str, Do] = {
     **logins.DO,
     "connect": _connect,
     "write": _write,
+    "install": given.install,
     "load": _load,
     "watch": _watch,
     "mark": lambda config, step, host: host.replace(config.file(STARTED), ""),

@@ -23,9 +23,10 @@ MAJORITY = {"w": "majority"}
 
 
 @contextmanager
-def _client(store: Store, user: str, password: str, source: str, seconds: float) -> Iterator[Any]:
+def client_of(store: Store, user: str, password: str, source: str, seconds: float) -> Iterator[Any]:
+    """Yield a client at the store's listener. Its errors become ApplyError."""
     limit = int(1000 * distance.allow(seconds, 4, *(address for address, _ in store.members.values())))
-    options: Any = dict.fromkeys(("connectTimeoutMS", "socketTimeoutMS", "serverSelectionTimeoutMS"), limit)
+    options: Any = {"socketTimeoutMS": limit, **dict.fromkeys(("connectTimeoutMS", "serverSelectionTimeoutMS"), min(limit, 30_000))}
     options.update({"username": user, "password": password, "authSource": source} if user else {})
     try:
         client: Any = MongoClient(joined(*store.at), directConnection=True, **options)
@@ -37,13 +38,13 @@ def _client(store: Store, user: str, password: str, source: str, seconds: float)
 
 @contextmanager
 def _database(access: Access, admin: str) -> Iterator[Any]:
-    with _client(access.store, access.store.admin, admin, access.store.database, SECONDS) as client:
+    with client_of(access.store, access.store.admin, admin, access.store.database, SECONDS) as client:
         yield client[access.database]
 
 
 def refusal(store: Store, user: str, password: str, database: str, host: Host) -> str:
     """Log in through the listener."""
-    with _client(store, user, password, database, CHECK_SECONDS) as client:
+    with client_of(store, user, password, database, CHECK_SECONDS) as client:
         try:
             client[database].command("ping")
         except OperationFailure as error:

@@ -7,11 +7,14 @@ from dataclasses import dataclass, field
 from typing import NamedTuple, Optional, Tuple
 
 from osvc_ha.cluster.bindings import Access, Binding
+from osvc_ha.cluster.given_files import GivenFile
 from osvc_ha.planner.types import Verb
 from osvc_ha.systems.application.config import STARTED, Config
 
 # What the watcher writes, unless it writes why a container is not healthy.
 HEALTHY, STARTING = "healthy", "starting"
+# A file's text, and its mode, user id and group id.
+Installed = Tuple[str, Tuple[int, int, int]]
 
 
 @dataclass(frozen=True)
@@ -56,6 +59,9 @@ class Actual:
     proxy: int = 0
     watcher: int = 0
     group: bool = True
+    sources: Mapping[str, str] = field(default_factory=dict, repr=False)
+    """The text of each given file in its object."""
+    installed: Mapping[str, Installed] = field(default_factory=dict, repr=False)
 
     @property
     def started(self) -> bool:
@@ -79,3 +85,4 @@ class Desired:
     last: bool = False
     dropped: Tuple[str, ...] = ()
     identity: str = ""
+    given: Mapping[str, GivenFile] = field(default_factory=dict)

@@ -7,11 +7,13 @@ route, and connects to the node's ingress from the node's namespace. So the usua
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from dataclasses import asdict
 from typing import Dict
 
+from osvc_ha.cluster import given_files
 from osvc_ha.cluster.bindings import MOST, Access
+from osvc_ha.cluster.given_files import placeholder
 from osvc_ha.cluster.stores import Endpoint
 from osvc_ha.systems.application.config import BINDINGS, ENV, HOSTS, LUA, NONE, PROXY, Config
 
@@ -82,6 +84,15 @@ def files(actual: Actual, desired: Desired) -> Dict[str, str]:
         )
         found.update({LUA: LOGIN, PROXY: HEAD.format(lua=f"    lua-load {config.file(LUA)}\n" * lua) + "\n".join((*lines, ""))})
     return found
+
+
+def given(text: str, files: Mapping[str, str], actual: Actual, desired: Desired) -> str:
+    """Fill in the placeholders of a given file. files: the result of ``files``."""
+    known = {placeholder(name, key): files[f"{BINDINGS}/{name}/{key}"] for name in desired.accesses for key in KEYS}
+    if actual.network:
+        known.update({placeholder(name, "address"): at for name, at in _addresses(actual.network.prefix, actual, desired).items()})
+        known[given_files.GATEWAY] = f"{actual.network.prefix}.{GATEWAY}"
+    return given_files.PLACEHOLDER.sub(lambda match: known.get(match[0], match[0]), text)
 
 
 def _addresses(prefix: str, actual: Actual, desired: Desired) -> Dict[str, str]:

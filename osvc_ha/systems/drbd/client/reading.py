@@ -24,7 +24,7 @@ from osvc_ha.systems.drbd.state.configuration import parse_dump
 from osvc_ha.systems.drbd.state.metadata import Lineage, parse_generations
 from osvc_ha.systems.drbd.state.status import SPLIT, parse_code, parse_reason, parse_split, parse_version, with_names
 
-from . import kernel
+from . import backing_file, kernel
 from .marks import Fenced, Marks, Noted, is_fenced, is_outdone, lineage_of
 from .programs import SECONDS, ask, message, without_noise
 
@@ -164,6 +164,7 @@ def look(config: Config, local: str, host: Host, states: bool = False) -> Actual
         split=split,
         fenced=tuple(sorted({node for node, _ in noted if node != local or is_fenced(noted, local, lineage)})),
         outdone=tuple(sorted({node for node, _ in noted if apart and node != local and is_outdone(noted, node, lineage)})),
+        backing=doubts.ask(lambda: backing_file.observe(config, host)) if config.disk_file else None,
         doubts=tuple(doubts.sentences),
     )
 

@@ -19,6 +19,7 @@ from osvc_ha.systems.drbd.plan.provision import may_force
 from osvc_ha.systems.drbd.state import Desired, Holder
 from osvc_ha.systems.drbd.state.holders import mounts_of, process, sentence, stacked_on, swaps_of
 
+from . import backing_file
 from .kernel import memory
 from .marks import Marks
 from .programs import message
@@ -273,6 +274,9 @@ DO: Mapping[str, Callable[[Config, Step, Host], None]] = {
     "write-config": write_config,
     "remove-config": remove_config,
     "create-metadata": create_metadata,
+    "allocate": backing_file.allocate,
+    "attach": backing_file.attach,
+    "detach": backing_file.detach,
     "up": up,
     "adjust": adjust,
     "connect": connect,

@@ -9,7 +9,7 @@ from osvc_ha.systems.drbd.state.rendering import is_anothers, is_ours
 
 from .promote import deciding, resolve
 from .requirements import config_refusal, doubt_refusal, module_refusal
-from .start import write_config
+from .start import attach_file, write_config
 
 # STOP: this node gives up the role of Primary, and nothing else.
 
@@ -48,7 +48,8 @@ def plan_provision(actual: Actual, desired: Desired) -> Plan:
     wrong = "" if file else config_refusal(actual, desired)
     if wrong:
         return (resolve(desired, wrong),)
-    return (*((file,) if file else ()), *_bring_up(actual, desired, bool(file)))
+    begun = (*((file,) if file else ()), *attach_file(actual, desired))
+    return (*begun, *_bring_up(actual, desired, bool(begun)))
 
 
 def _bring_up(actual: Actual, desired: Desired, rewritten: bool) -> Plan:
@@ -106,6 +107,8 @@ def plan_unprovision(actual: Actual, desired: Desired) -> Plan:
     foreign = config.render and not ours and actual.configured is not None
     if actual.resource is not None and not foreign:
         steps.append(Step("down", config.res, f"OpenSVC unprovisions {config.path} on {actual.local}"))
+    if actual.backing and actual.backing.attached == config.disk_file and not foreign:
+        steps.append(Step("detach", config.disk, f"the data stays in {config.disk_file}"))
     if config.render and ours:
         steps.append(Step("remove-config", config.file, f"osvc_ha wrote {config.file} for {config.path}"))
     return tuple(steps)

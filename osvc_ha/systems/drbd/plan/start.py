@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Optional
 
-from osvc_ha.planner.types import Plan, Step
+from osvc_ha.planner.types import Plan, Step, Verb
 from osvc_ha.systems.drbd.config import GUARD
 from osvc_ha.systems.drbd.state import PRIMARY, STANDALONE, Actual, Desired, Resource
 from osvc_ha.systems.drbd.state.rendering import is_ours, render
@@ -33,7 +33,8 @@ def plan_start(actual: Actual, desired: Desired) -> Plan:
         return (resolve(desired, wrong),)
     begun: Plan = (file,) if file else ()
     if resource is None:
-        return (*begun, *_from_nothing(actual, desired, bool(file)))
+        begun += attach_file(actual, desired)
+        return (*begun, *_from_nothing(actual, desired, bool(begun)))
     if file:
         begun = (file, Step("adjust", resource.name, f"{desired.config.file} has changed, so the kernel gets the new settings"))
     if resource.primary:
@@ -59,8 +60,23 @@ def write_config(actual: Actual, desired: Desired) -> Optional[Step]:
     return Step("write-config", config.file, f"{config.file} {why}", payload=text)
 
 
+def attach_file(actual: Actual, desired: Desired) -> Plan:
+    """Return the steps that turn disk_file into the disk. Only a provision makes a missing file."""
+    config, backing = desired.config, actual.backing
+    if backing is None or backing.attached == config.disk_file:
+        return ()
+    if backing.attached:
+        return (resolve(desired, f"{config.disk} is in use for {backing.attached}; choose another loop device"),)
+    attach, missing = Step("attach", config.disk, f"{config.disk} does not show {config.disk_file}"), f"{config.disk_file} does not exist"
+    if backing.exists:
+        return (attach,)
+    if desired.verb is Verb.PROVISION:
+        return (Step("allocate", config.disk_file, missing), attach)
+    return (resolve(desired, f"{missing}; provision {config.path} on {actual.local}"),)
+
+
 def _from_nothing(actual: Actual, desired: Desired, rewritten: bool) -> Plan:
-    """Of a resource that is not in the kernel. rewritten: the .res is written first, so its old content does not matter."""
+    """Of a resource that is not in the kernel. rewritten: the .res or the disk changes first, so what was read does not matter."""
     wrong = "" if rewritten else _metadata_refusal(actual, desired)
     if not desired.passive and not rewritten:
         wrong = wrong or protection_refusal(actual, desired)

@@ -226,6 +226,14 @@ class Split:
 
 
 @dataclass(frozen=True)
+class BackingFile:
+    """Describes the file of the keyword disk_file. attached: the file that its loop device shows."""
+
+    exists: bool = False
+    attached: str = ""
+
+
+@dataclass(frozen=True)
 class Actual:
     """One reading, on ``local``. ``resource`` None: not in the kernel. ``configured`` None: no such resource in the files.
 
@@ -250,6 +258,7 @@ class Actual:
     fenced: Tuple[str, ...] = ()
     outdone: Tuple[str, ...] = ()
     doubts: Tuple[str, ...] = ()
+    backing: Optional[BackingFile] = None
 
 
 @dataclass(frozen=True)

@@ -1,0 +1,226 @@
+"""osvc-ha import: a Compose project, its data, or one folder."""
+
+from __future__ import annotations
+
+import json
+import os
+import sys
+from collections import Counter
+from contextlib import redirect_stdout, suppress
+from pathlib import Path
+from typing import Any, Dict, List, Optional, Tuple
+
+import click
+
+from osvc_ha.agents.sockets import local_name
+from osvc_ha.cli import audit, create, options, shape
+from osvc_ha.cli.doctor import template_of
+from osvc_ha.cluster.types import Cluster, Node, Sections, full_path
+from osvc_ha.compose.client import moving, output, reading
+from osvc_ha.compose.client.deploying import Deployment
+from osvc_ha.compose.containers import Mount
+from osvc_ha.compose.project import CHANGED, KEPT, REFUSED, Choices, allowed
+from osvc_ha.compose.services import PROJECT, Import, imported, refuse_deploy
+from osvc_ha.host import Host
+from osvc_ha.operations import filling, folders
+from osvc_ha.operations.creation import PATH, ingress_of
+from osvc_ha.operations.orders import Orders, refuse_unready
+from osvc_ha.planner.errors import ConfigError, HaError, UnsafePlan
+
+AGENTS = ("2.1", "3")
+PATIENCE = shape.within(600, "The time limit for each step, except for copies.", click.IntRange(20, 86400))
+FOLDER = click.option("--to", "folder", type=click.Path(path_type=Path), default="opensvc", show_default=True, help="The import's folder.")
+
+
+@click.group()
+def command() -> None:
+    """Turn a Compose project into services, move its data in, or replicate a folder. docs/compose.md has the steps."""
+
+
+@command.command()
+@click.argument("files", metavar="[FILE]...", nargs=-1)
+@FOLDER
+@click.option("--replicate", multiple=True, metavar="[NAME=]WAY", help="Let writable folders move: copies, drbd:SIZE, or no.")
+@click.option("--keep", multiple=True, metavar="NAME", help="Keep this store as a container.")
+@click.option("--without", multiple=True, metavar="NAME", help="Leave this Compose service out.")
+@click.option("--together", multiple=True, metavar="NAME,NAME", help="The first one calls the others by name.")
+@click.option("--profile", multiple=True, help="Enable this profile of Compose.")
+@click.option("--namespace", help="The namespace. Default: the project's name.")
+@click.option("--agent", type=click.Choice(AGENTS), help="The agent's version. Default: that of this node.")
+@click.option("--home", metavar="NODE", help="The node with the project's data. Default: this one.")
+@click.option("--deploy", is_flag=True, help="Also create the services, or update and restart those that have changed.")
+@shape.dry_run
+@PATIENCE
+@shape.output
+def compose(files: Tuple[str, ...], folder: Path, deploy: bool, dry_run: bool, seconds: int, form: str, **given: Any) -> None:
+    """Write the services of a Compose project into a folder for git, and show the difference from the last import.
+
+    \b
+    osvc-ha import compose
+    osvc-ha import compose --replicate copies --deploy
+
+    The folder has no secret. It remembers the options, and accounts for every key. FILE may be JSON from `docker compose config`.
+    """
+    host = Host()
+    choices = output.read_choices(folder, host)._replace(**{name: value for name, value in given.items() if value})
+    if files or not choices.files:
+        choices = choices._replace(files=tuple(os.path.relpath(file, folder) for file in files or reading.usual_files()))
+    cluster = _cluster(host, needed=deploy)
+    result = _converted(choices, folder, cluster, host)
+    if cluster and deploy:
+        refuse_deploy(result, cluster)
+    difference = output.write(result, result.choices if cluster else result.choices._replace(home=choices.home), folder, dry_run, host)
+    counts = Counter(entry.verdict for entry in result.report)
+    lines = [f"{entry.verdict} {entry.key}: {entry.how}" for entry in result.report if entry.how and entry.verdict != CHANGED]
+    where = "nothing was written" if dry_run else f"{folder / 'report.txt'} has each"
+    lines += [*result.places(), f"keys: {', '.join(f'{counts[verdict]} {verdict}' for verdict in (KEPT, CHANGED, REFUSED))}; {where}"]
+    document = {"services": list(result.places()), "keys": [entry._asdict() for entry in result.report], "difference": difference}
+    if form == "text":
+        shape.show(form, {}, [*difference, *lines])
+    if not deploy or dry_run:
+        return shape.show(form, {**document, "messages": [], "done": False}, ())
+    deployment = _prepared(result, seconds, host)
+    if deployment.waits:
+        lines = [f"the services wait for the data and containers of Compose; go on with `osvc-ha import data --to {folder}`"]
+        return shape.show(form, {**document, "messages": lines, "done": False}, lines)
+    deployment.fill_folders()
+    return _finish(deployment, document, form)
+
+
+@command.command()
+@FOLDER
+@PATIENCE
+@shape.confirmed
+@shape.output
+def data(folder: Path, seconds: int, yes: bool, form: str) -> None:
+    """Stop the containers of Compose, copy their stores and folders, and start the imported services. The originals stay.
+
+    \b
+    osvc-ha import data
+    osvc-ha import data --yes
+
+    Without --yes the containers go on: each store is copied as a trial, and every obstacle is named.
+    """
+    host = Host()
+    choices = output.read_choices(folder, host)
+    if not choices.files:
+        raise ConfigError(f"--to {folder}: has no import; run `osvc-ha import compose --deploy` first")
+    orders = _orders(seconds, host)
+    result = _converted(choices, folder, orders.read(), host)
+    refuse_deploy(result, orders.read())
+    if output.write(result, choices, folder, True, host) or result.stores.keys() - orders.read().objects.keys():
+        raise ConfigError("the project has changed, or its stores are missing; run `osvc-ha import compose --deploy` first")
+    deployment = _prepared(result, seconds, host) if yes else Deployment(result, orders)
+    lines, obstacles = moving.rehearse(deployment)
+    _refuse(obstacles)
+    if not yes:
+        return shape.show(form, {"messages": lines, "done": False}, [*lines, shape.UNCONFIRMED])
+    for line in lines:
+        deployment.orders.say(line)
+    moving.move(deployment)
+    return _finish(deployment, {}, form)
+
+
+@command.command("folder")
+@click.argument("source", type=click.Path(exists=True, file_okay=False, resolve_path=True))
+@shape.service
+@click.option("--replicate", "way", default=folders.COPIES, show_default=True, metavar="WAY", help="copies, or drbd:SIZE.")
+@PATIENCE
+@shape.confirmed
+@shape.output
+def one_folder(source: str, service: str, way: str, seconds: int, yes: bool, form: str) -> None:
+    """Give SERVICE a replicated copy of the folder SOURCE on this node. The original stays.
+
+    \b
+    osvc-ha import folder /srv/uploads prod/svc/shop
+    osvc-ha import folder /srv/uploads prod/svc/shop --replicate drbd:10G --yes
+
+    A missing SERVICE is created. Any other one is stopped meanwhile, and its config then names the copy. Repeat this after a failure.
+    """
+    host, path, name = Host(), full_path(service), allowed(Path(source).name)
+    if not folders.WAY.fullmatch(way) or not PATH.match(path):
+        raise ConfigError(f"{path}, --replicate {way}: write NAMESPACE/svc/NAME, and copies or a size such as drbd:10G")
+    if not Mount("bind", source, "", True).is_data:
+        raise ConfigError(f"{source}: belongs to the system; name the folder of an application")
+    orders, saved = _orders(seconds, host), filling.Mark(path, "config.json", host)
+    cluster, target = orders.read(), f"{folders.data_of(path)}/{name}"
+    found = cluster.objects.get(path)
+    before = json.loads(saved.read() or "null") or {section: dict(keys) for section, keys in (found.config if found else {}).items()}
+    if found and (PROJECT in found.env or found.topology == "flex" or folders.way_of(found.config) not in ("", way)):
+        raise ConfigError(f"{path}: is a flex service, is from Compose, or replicates another way; name a failover service of your own")
+    if found and not saved.read() and cluster.local not in (found.placed() or found.scope):
+        raise UnsafePlan(f"{path} does not run on {cluster.local}, so {source} may be old here; run this on its node")
+    config = folders.Folders(cluster, _templates(cluster.agent, host)).config(path, way, cluster.local)
+    after = folders.with_copy(before, config, source, target)
+    _refuse(list(filling.obstacles(path, config, {name: source}, orders)))
+    lines = [f"{path} gets a copy of {source} as {target}, by {way}", *filling.links_leaving(source)]
+    if yes:
+        saved.write(json.dumps(before))
+        orders.install(path, config)
+        orders.start(path)
+        filling.fill(path, {name: source}, orders)
+        if before:
+            orders.install(path, after)
+        filling.Mark.remove_all(path, host)
+        orders.start(path)
+    shape.show(form, {"messages": lines, "done": yes}, [*lines, f"{path} is up" if yes else shape.UNCONFIRMED])
+
+
+def _refuse(obstacles: List[str]) -> None:
+    if obstacles:
+        error = UnsafePlan(f"nothing was moved: {'. '.join(obstacles)}")
+        error.found = {"obstacles": obstacles}
+        raise error
+
+
+def _cluster(host: Host, needed: bool) -> Optional[Cluster]:
+    with suppress(*([] if needed else [HaError])):
+        return options.Source(None, "", host).read()
+    return None
+
+
+def _orders(seconds: int, host: Host) -> Orders:
+    orders = Orders(seconds, shape.progress(), host)
+    refuse_unready(orders.read())
+    return orders
+
+
+def _templates(agent: str, host: Host) -> Dict[str, Sections]:
+    return {name: template_of(name, host, agent) for name in ("app", *folders.TEMPLATES)}
+
+
+def _converted(choices: Choices, folder: Path, cluster: Optional[Cluster], host: Host) -> Import:
+    agent, home = choices.agent or (cluster.agent if cluster else ""), choices.home or (cluster.local if cluster else local_name())
+    if agent not in AGENTS:
+        raise ConfigError("no agent answers here; add --agent 2.1 or --agent 3")
+    if choices.namespace and allowed(choices.namespace) != choices.namespace:
+        raise ConfigError(f"--namespace {choices.namespace}: is not allowed; write {allowed(choices.namespace)}")
+    files = [Path(os.path.normpath(folder / file)) for file in choices.files]
+    project = reading.read_project(files, choices.profile, host)
+    choices = choices._replace(agent=agent, home=home, namespace=choices.namespace or allowed(project.name))
+    # Compose has checked what it prints, and nobody has checked a file.
+    with suppress(*([LookupError, TypeError, AttributeError, ValueError] if files[0].suffix == ".json" else [])):
+        return imported(project, choices, cluster or Cluster("", "", home, {home: Node(home, True)}, {}), _templates(agent, host))
+    raise ConfigError(f"{files[0]}: {reading.NOT_RESOLVED}")
+
+
+def _prepared(result: Import, seconds: int, host: Host) -> Deployment:
+    """Do what disturbs nothing that runs."""
+    deployment = Deployment(result, _orders(seconds, host))
+    deployment.supply_images()
+    cluster = deployment.orders.read()
+    needed = {path: (store.kind, store.values) for path, store in result.stores.items()}
+    if not needed and not ingress_of(cluster) and any("osvc.l4.enable" in service.config["env"] for service in result.services):
+        needed[f"{result.choices.namespace}/svc/ingress"] = ("ingress", {})
+    for path, (kind, values) in needed.items():
+        with redirect_stdout(sys.stderr):
+            pairs = tuple(map("=".join, values.items()))
+            click.get_current_context().invoke(create.command, kind=kind, service=path, pairs=pairs, seconds=seconds, yes=True)
+    deployment.store_objects()
+    return deployment
+
+
+def _finish(deployment: Deployment, document: Dict[str, Any], form: str) -> None:
+    lines = deployment.finish()
+    report = audit.audit_now(deployment.orders.host)
+    shape.show(form, {**document, "messages": lines, "audit": report.document(), "done": True}, [*lines, *audit.lines_of(report)])

@@ -1,0 +1,60 @@
+"""osvc-ha prepare: the trigger before an imported container. It does what `depends_on` does in Compose."""
+
+from __future__ import annotations
+
+import os
+from pathlib import Path
+from typing import Optional, Tuple
+
+import click
+
+from osvc_ha.cli import options
+from osvc_ha.cluster.our_resources import values_of
+from osvc_ha.host import Host
+from osvc_ha.planner.errors import ApplyError
+from osvc_ha.planner.reconcile import reconcile
+from osvc_ha.planner.types import Verb
+from osvc_ha.sources.containers import inspect
+from osvc_ha.systems.application import SYSTEM
+from osvc_ha.systems.application.client import logins
+
+EVERY = 0.3
+# The container's own retries usually end the wait sooner.
+HEALTH_SECONDS = 600.0
+
+
+@click.command(hidden=True)
+@click.argument("service")
+@click.option("--healthy", multiple=True, help="Wait until this container is healthy.")
+@click.option("--store", "stores", multiple=True, help="Wait up to ready_timeout for the store of this binding.")
+@click.option("--provision", is_flag=True, help="Do nothing, except on the leader of a provision.")
+@options.source
+def command(service: str, healthy: Tuple[str, ...], stores: Tuple[str, ...], provision: bool, snapshot: Optional[Path], node: str) -> None:
+    """Make the network, logins and files of SERVICE, and wait for what one container needs. Only OpenSVC calls this."""
+    if provision and os.environ.get("OPENSVC_LEADER") != "1":
+        return
+    host = Host()
+    cluster = options.Source(snapshot, node, host).read()
+    given = {keyword.name: next(values_of(cluster.object(service), SYSTEM.name, keyword.name), "") for keyword in SYSTEM.keywords}
+    config = SYSTEM.parse({**{name: value for name, value in given.items() if value}, "path": service})
+    reconcile(SYSTEM, config, cluster, Verb.PROVISION, host, lambda step: click.echo(step.line))
+    desired = SYSTEM.desired(config, cluster, Verb.START)
+
+    def stores_answer() -> bool:
+        return not any(bound.silent for name, bound in logins.observe(desired, True, host).items() if name in stores)
+
+    # A failed start would wait for a person, while the store may come back by itself.
+    if stores and not host.wait(stores_answer, config.ready_timeout, EVERY):
+        click.echo(f"one of the stores {', '.join(stores)} does not answer; the container starts without it", err=True)
+    for name in healthy:
+        _await_health(config.engine, name, host)
+
+
+def _await_health(engine: str, name: str, host: Host) -> None:
+    def health() -> str:
+        state = inspect(engine, "container", name, host).get("State", {})
+        return str((state.get("Health") or {}).get("Status", "without a health check")) if state.get("Running") else "not running"
+
+    host.wait(lambda: health() != "starting", HEALTH_SECONDS, EVERY)
+    if (found := health()) != "healthy":
+        raise ApplyError(f"the container {name} is {found}, and the next one needs it healthy; see `{engine} logs {name}`")

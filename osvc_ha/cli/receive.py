@@ -1,0 +1,19 @@
+"""osvc-ha receive: what the active node of a folder runs on a standby, through ssh."""
+
+from __future__ import annotations
+
+import sys
+from contextlib import closing
+
+import click
+
+from osvc_ha.host import Host
+from osvc_ha.systems.folder.client.receiver import answers
+
+
+@click.command(hidden=True)
+def command() -> None:
+    """Take the copies of a folder. Only osvc_ha on another node calls this."""
+    with closing(answers(sys.stdin, Host())) as lines:
+        for line in lines:
+            click.echo(line)

@@ -1,0 +1,142 @@
+"""Reads a project. Compose itself resolves includes, variables and profiles."""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import shutil
+import sys
+import tempfile
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import Any, Dict, List, Optional
+
+import yaml
+
+from osvc_ha.compose.containers import MACHINE, SYSTEM, TIME
+from osvc_ha.compose.project import File, Project
+from osvc_ha.host import Host
+from osvc_ha.planner.errors import ApplyError, ConfigError
+
+USUAL = ("compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml")
+LARGEST = 256_000
+SECONDS = 120.0
+NOT_RESOLVED = "is not what `docker compose config --format json` prints; use that command of Compose 2"
+UNSET = re.compile(r'The \\?"(\w+)\\?" variable is not set')
+
+
+def usual_files() -> List[str]:
+    """Return the files that Compose would take in this directory."""
+    for name in filter(os.path.exists, USUAL):
+        overrides = [file for end in ("yml", "yaml") if os.path.exists(file := f"{Path(name).stem}.override.{end}")]
+        return [name, *overrides[:1]]
+    raise ConfigError(f"this directory has none of {', '.join(USUAL)}; name the Compose file")
+
+
+def read_project(files: Sequence[Path], profiles: Sequence[str], host: Host) -> Project:
+    """Read Compose files, or one that ends in .json, from `docker compose config --format json`."""
+    texts, directory = {file: _text(file, host) for file in files}, files[0].absolute().parent.resolve()
+    if [file.suffix for file in files] == [".json"]:
+        return _project(texts[files[0]], str(files[0]), directory)._replace(variables=dict(os.environ))
+    written = {file: _parsed(file, text) for file, text in texts.items()}
+    with tempfile.TemporaryDirectory() as folder:
+        named = [_current(file, texts[file], written[file], Path(folder, f"{number}.{file.name}")) for number, file in enumerate(files)]
+        argv = [*_program(host), f"--project-directory={directory}", *(f"--file={file}" for file in named)]
+        argv += [*(f"--profile={profile}" for profile in profiles), "config"]
+        done = host.run([*argv, "--format=json"], SECONDS)
+        if unset := sorted(set(UNSET.findall(done.err))):
+            raise ConfigError(f"{files[0]}: {', '.join(unset)} not set; add each to .env, if only as {unset[0]}=")
+        if done.code:
+            raise ConfigError(f"{files[0]}: Compose refuses it: {done.words.splitlines()[-1]}")
+        project = _project(done.out, "the answer of Compose", directory)
+        variables = dict(line.partition("=")[::2] for line in host.run([*argv, "--environment"], SECONDS).out.splitlines())
+        variables.update(_exact(project.document, argv, Path(folder, "variables.json"), host))
+    services = {name for document in written.values() for name in document.get("services") or ()}
+    inactive = tuple(sorted(services - {"<<", *project.document["services"]}))
+    return project._replace(variables=variables, written=set(_values(list(written.values()), set())), inactive=inactive)
+
+
+def _exact(document: Mapping[str, Any], argv: Sequence[str], file: Path, host: Host) -> Dict[str, str]:
+    """Return the variables that become files. Compose's list cannot tell where a value of several lines ends."""
+    sources = (source for kind in ("configs", "secrets") for source in document.get(kind, {}).values())
+    if not (names := [source["environment"] for source in sources if "environment" in source]):
+        return {}
+    file.write_text(json.dumps({"name": "variables", "services": {"all": {"image": "none", "environment": names}}}))
+    done = host.run([*(word for word in argv[:-1] if not word.startswith("--file=")), f"--file={file}", "config", "--format=json"], SECONDS)
+    found = _project(done.out, "the answer of Compose", file.parent).document["services"]["all"]["environment"]
+    return {name: value for name, value in found.items() if value is not None}
+
+
+def _program(host: Host) -> List[str]:
+    with suppress(ApplyError):
+        if not host.run(["docker", "compose", "version"], SECONDS).code:
+            return ["docker", "compose"]
+    if found := shutil.which("docker-compose", path=f"{Path(sys.executable).parent}:{os.environ.get('PATH', '')}"):
+        return [found]
+    raise ConfigError("Docker Compose 2 is not installed; install it, or name a .json file from `docker compose config --format json`")
+
+
+def _text(file: Path, host: Host) -> str:
+    if not file.is_file():
+        raise ConfigError(f"{file}: no such file; name a Compose file")
+    return host.read(file) or ""
+
+
+def _parsed(file: Path, text: str) -> Dict[str, Any]:
+    """This loader makes only strings, lists and mappings, whatever tags they have."""
+    try:
+        found = [document for document in yaml.load_all(text, getattr(yaml, "CBaseLoader", yaml.BaseLoader)) if document]
+    except (yaml.YAMLError, RecursionError) as error:
+        mark = getattr(error, "problem_mark", None)
+        raise ConfigError(f"{file}, line {mark.line + 1 if mark else 1}: {getattr(error, 'problem', 'is no YAML')}; correct it") from None
+    if not found or not isinstance(found[0], dict):
+        raise ConfigError(f"{file}: has no services; name a Compose file")
+    return found[0]
+
+
+def _current(file: Path, text: str, document: Mapping[str, Any], to: Path) -> Path:
+    """Compose no longer reads version 1, which has the services at the top."""
+    if document.keys() & {"services", "include", "version", "volumes", "networks", "name"}:
+        return file
+    for old, new in (("net", "network_mode: \\2"), ("log_driver", "logging: {driver: \\2}")):
+        text = re.sub(rf"(?m)^( +){old}: *(\S+)", rf"\1{new}", text)
+    mounts = (mount for service in document.values() if isinstance(service, dict) for mount in service.get("volumes", ()))
+    volumes = {match[1]: {"name": match[1]} for mount in mounts if (match := re.match(r"(\w[\w.-]+):/", str(mount)))}
+    body = "".join(f"  {line}\n" for line in text.splitlines() if line.rstrip() != "---")
+    to.write_text(f"volumes: {json.dumps(volumes)}\nservices:\n{body}", encoding="utf-8")
+    return to
+
+
+def _values(node: Any, seen: set[int]) -> Iterator[str]:
+    if isinstance(node, str):
+        yield from (node.replace("$$", "$"), node.replace("$$", "$").partition("=")[2])
+    elif id(node) not in seen:
+        seen.add(id(node))
+        for member in node.values() if isinstance(node, dict) else node:
+            yield from _values(member, seen)
+
+
+def _project(text: str, origin: str, directory: Path) -> Project:
+    try:
+        document = json.loads(text.replace("$$", "$"))
+        mounts = [mount for service in document["services"].values() for mount in service.get("volumes", ()) if mount["type"] == "bind"]
+        for mount in mounts:
+            source = os.path.normpath(mount["source"])
+            # Two spellings of one folder have to stay together. The system's own links differ between the nodes.
+            mount["source"] = source if source in TIME or MACHINE.match(source) or SYSTEM.match(source) else os.path.realpath(source)
+        paths = {mount["source"] for mount in mounts if mount["source"].startswith(f"{directory}/")}
+        paths |= {source["file"] for kind in ("configs", "secrets") for source in document.get(kind, {}).values() if "file" in source}
+        if not document["services"] or not document["name"]:
+            raise ConfigError(f"{origin}: has no active service; add --profile")
+    except (ValueError, LookupError, TypeError, AttributeError) as error:
+        raise ConfigError(f"{origin}: {NOT_RESOLVED}") from error
+    return Project(document, str(directory), {path: file for path in paths if (file := _small(Path(path)))})
+
+
+def _small(path: Path) -> Optional[File]:
+    with suppress(UnicodeDecodeError):
+        if path.is_file() and (facts := path.stat()).st_size <= LARGEST and "\0" not in (text := path.read_bytes().decode()):
+            return File(text, facts.st_mode & 0o777, f"{facts.st_uid}:{facts.st_gid}")
+    return None

@@ -1,0 +1,145 @@
+"""What each Compose service has and calls, before it gets a place. Pure."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, field
+from typing import Any, Dict, List, NamedTuple, Set
+
+from osvc_ha.planner.errors import ConfigError
+
+from .project import File, Project, digest
+
+# What these show or do belongs to one machine.
+MACHINE = re.compile(r"/(?:(?:proc|sys|dev|run|var/run|var/log|var/lib/docker)(?:/.*)?|.*\.sock)?\Z")
+SYSTEM = re.compile(r"/(?:etc|var|var/lib|home|root|tmp|(?:usr|lib|bin|sbin|boot|etc/ssl|var/lib/osvc_ha)(?:/.*)?)\Z")
+TIME = ("/etc/localtime", "/etc/timezone")
+# A whole word that is neither a part of a path nor a URL's scheme.
+WORD = re.compile(r"(?:(?<=//)|(?<![\w./-]))[\w.-]+(?![\w.-]|://)")
+
+
+class Mount(NamedTuple):
+    """Describes one entry of `volumes`. source: a path, or the engine's name of a volume. options: of a volume's driver."""
+
+    kind: str
+    source: str
+    target: str
+    writable: bool
+    options: Mapping[str, str] = {}
+
+    @property
+    def is_of_machine(self) -> bool:
+        """It ties the container to its node."""
+        return self.kind == "bind" and bool(MACHINE.match(self.source) or (self.writable and SYSTEM.match(self.source)))
+
+    @property
+    def is_data(self) -> bool:
+        """It is on this node's disk, and could be replicated."""
+        return self.kind in ("bind", "volume") and not (self.options or MACHINE.match(self.source) or SYSTEM.match(self.source))
+
+
+@dataclass
+class Container:
+    """Describes one Compose service. files: by their path in the container. calls: the services that it needs or names."""
+
+    name: str
+    fields: Mapping[str, Any]
+    image: str
+    variables: Dict[str, str]
+    labels: Dict[str, str]
+    mounts: List[Mount]
+    files: Dict[str, File]
+    aliases: List[str]
+    calls: Set[str] = field(default_factory=set)
+
+    @property
+    def product(self) -> str:
+        """The image's name without its registry, owner and tag."""
+        return re.split("[:@]", self.image.rpartition("/")[2])[0]
+
+    @property
+    def words(self) -> List[str]:
+        """Its entrypoint and its command."""
+        return [*(self.fields.get("entrypoint") or ()), *(self.fields.get("command") or ())]
+
+    @property
+    def joins(self) -> Set[str]:
+        """The services whose namespaces or mounts it shares."""
+        modes = (str(self.fields.get(key)).partition("service:")[2] for key in ("network_mode", "pid", "ipc"))
+        return {*modes, *(entry.partition(":")[0] for entry in self.fields.get("volumes_from", ()))} - {"", "container"}
+
+    def reaches(self, other: Container) -> bool:
+        """Could it call the other one by name under Compose?"""
+        return other is not self and bool(self.joins or set(self.fields.get("networks", ())) & set(other.fields.get("networks", ())))
+
+
+def containers_of(project: Project, services: Mapping[str, Any]) -> Dict[str, Container]:
+    """Describe these services of a project."""
+    found = {name: _container(name, fields, project) for name, fields in sorted(services.items())}
+    for name, _, alias in (link.partition(":") for fields in services.values() for link in fields.get("links", ())):
+        if name in found and alias not in ("", *found[name].aliases):
+            found[name].aliases.append(alias)
+    named: Dict[str, List[Container]] = {}
+    for container in found.values():
+        for alias in container.aliases:
+            named.setdefault(alias.lower(), []).append(container)
+    for container in found.values():
+        mentioned = (other for word in set(WORD.findall("\n".join(_texts(container)).lower())) for other in named.get(word, ()))
+        routed = found.values() if container.product == "traefik" else ()
+        container.calls = {other.name for other in mentioned if container.reaches(other)}
+        container.calls |= {other.name for other in routed if any(label.startswith("traefik.") for label in other.labels)}
+        container.calls |= {name for name in (*container.fields.get("depends_on", ()), *container.joins) if name in found}
+    return found
+
+
+def _texts(container: Container) -> Iterator[str]:
+    yield from (value for name, value in container.variables.items() if not re.search(r"(?i)(user(name)?|password|(?<!host)_name)\Z", name))
+    yield from (*container.words, *container.fields.get("healthcheck", {}).get("test", ()))
+    yield from (file.text for file in container.files.values())
+    yield from (value for value in container.labels.values() if "://" in value)
+
+
+def _container(name: str, fields: Mapping[str, Any], project: Project) -> Container:
+    mounts = [_mount(name, entry, project) for entry in fields.get("volumes", ())]
+    files = {mount.target: project.files[mount.source] for mount in mounts if not mount.writable and mount.source in project.files}
+    for kind in ("configs", "secrets"):
+        files.update({target_of(kind, entry): _file(kind, entry, project) for entry in fields.get(kind, ())})
+    more = (alias for network in fields.get("networks", {}).values() for alias in (network or {}).get("aliases", ()))
+    aliases = dict.fromkeys(filter(None, (name, fields.get("container_name"), fields.get("hostname"), *more)))
+    variables = {key: value for key, value in (fields.get("environment") or {}).items() if value is not None}
+    image = fields.get("image") or f"{project.name}-{name}".lower()
+    return Container(name, fields, image, variables, dict(fields.get("labels", {})), mounts, files, list(aliases))
+
+
+def _mount(name: str, entry: Mapping[str, Any], project: Project) -> Mount:
+    source, target = entry.get("source", ""), entry["target"]
+    mount = Mount(entry["type"], source, target, not entry.get("read_only") and source not in TIME)
+    if mount.kind != "volume":
+        return mount
+    volume: Mapping[str, Any] = project.document["volumes"][source] if source else {"name": f"{project.name}_{name}_{digest(target)}"}
+    options = {f"volume-opt={key}": value for key, value in volume.get("driver_opts", {}).items()}
+    if "bind" in options.get("volume-opt=o", "").split(","):
+        return mount._replace(kind="bind", source=options["volume-opt=device"].rstrip("/") or "/")
+    options.update({} if volume.get("driver", "local") == "local" else {"volume-driver": volume["driver"]})
+    return mount._replace(source=volume["name"], options=options)
+
+
+def target_of(kind: str, entry: Mapping[str, str]) -> str:
+    """Return where a container sees one of its configs or secrets."""
+    target = entry.get("target") or entry["source"]
+    return target if target.startswith("/") else f"{'/run/secrets' * (kind == 'secrets')}/{target}"
+
+
+def _file(kind: str, entry: Mapping[str, Any], project: Project) -> File:
+    """Compose mounts a file as it is, and applies mode and owner only to other sources."""
+    source = project.document[kind][entry["source"]]
+    if source.get("file") in project.files:
+        return project.files[source["file"]]
+    text, mode = source.get("content", project.variables.get(source.get("environment"))), entry.get("mode", 0o444)
+    if text is None:
+        what = source.get("file") or source.get("environment") or "an external source"
+        raise ConfigError(
+            f"{kind}.{entry['source']}: {what} is missing, or is no text of at most 256 kB; supply it, or mount it as a volume"
+        )
+    return File(text, int(mode, 8) if isinstance(mode, str) else mode, f"{entry.get('uid', 0)}:{entry.get('gid', 0)}")

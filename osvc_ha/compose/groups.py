@@ -1,0 +1,197 @@
+"""Decides which containers form one OpenSVC service, and whether that service can move. Pure."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from graphlib import TopologicalSorter
+from pathlib import PurePath
+from typing import Dict, List, Set, Tuple
+
+from osvc_ha.audit.profiles import STORE_IMAGE
+from osvc_ha.operations.folders import COPIES, WAY
+from osvc_ha.planner.errors import ConfigError
+
+from . import stores
+from .containers import Container, containers_of
+from .project import CHANGED, KEPT, REFUSED, Choices, Entry, Project, allowed, digest
+from .stores import Store
+
+EVERYWHERE, LOOPBACK = ("", "0.0.0.0", "::"), ("127.0.0.1", "::1")  # noqa: S104
+# Where servers keep files that only a block device replicates consistently.
+SERVER_DATA = re.compile(r"/(var/lib|bitnami)/(mysql|mariadb|postgresql|mongodb|rabbitmq|clickhouse|influxdb)|/data/db\Z|search/data")
+
+
+@dataclass
+class Group:
+    """Holds the containers of one service, in the order of their start.
+
+    folders: each source that they write to -> its name in the replicated folder. way: "" while those are not replicated.
+    pinned: why the service stays on its node.
+    """
+
+    name: str
+    path: str
+    containers: List[Container]
+    stores: List[Store]
+    folders: Dict[str, str] = field(default_factory=dict)
+    way: str = ""
+    pinned: str = ""
+
+
+def groups_of(project: Project, choices: Choices, report: List[Entry]) -> List[Group]:
+    """Return the groups, those of earlier imports first. ConfigError for a wrong option."""
+    containers = containers_of(project, _imported(project, choices, report))
+    for first, *others in (names.split(",") for names in choices.together):
+        if first in containers:
+            containers[first].calls.update(name for name in others if name in containers)
+    names, taken = {}, set[str]()
+    for name in sorted(containers, key=lambda name: allowed(name) != name):
+        names[name] = allowed(name, taken)
+        taken.add(names[name])
+    replaced = _replaced(containers, names, choices, report)
+    left = {name: container for name, container in containers.items() if name not in replaced}
+    users, ages = _users_of_folders(left), {name: age for age, name in enumerate(choices.services)}
+    ties = [[name, *(other for other in container.calls if other in left)] for name, container in left.items()]
+    groups: List[Group] = []
+    for members in _connected([*ties, *users.values()]):
+        order = TopologicalSorter(
+            {name: sorted({*left[name].fields.get("depends_on", ()), *left[name].joins} & members) for name in sorted(members)}
+        )
+        name = names[min(members, key=lambda name: (ages.get(names[name], len(ages)), "ports" not in left[name].fields, name))]
+        bound = [replaced[other] for other in sorted({other for member in members for other in left[member].calls}) if other in replaced]
+        groups.append(Group(name, f"{choices.namespace}/svc/{name}", [left[member] for member in order.static_order()], bound))
+    group_of = {container.name: group for group in groups for container in group.containers}
+    for source, (user, *_) in users.items():
+        short = source.removeprefix(f"{project.directory}/")
+        plain = re.fullmatch(r"\w[\w.-]*", short, re.ASCII) and (short == source or short not in users)
+        group_of[user].folders[source] = short if plain else f"{allowed(PurePath(source).name)}-{digest(short)}"
+    for group in groups:
+        _place(group, dict(way.rpartition("=")[::2] for way in choices.replicate))
+    return sorted(groups, key=lambda group: (ages.get(group.name, len(ages)), group.name))
+
+
+def _imported(project: Project, choices: Choices, report: List[Entry]) -> Dict[str, Mapping[str, object]]:
+    services, ways = dict(project.document["services"]), [way.rpartition("=") for way in choices.replicate]
+    for name in (*choices.keep, *choices.without, *",".join(choices.together).split(","), *(name for name, _, _ in ways)):
+        if name and name not in services:
+            raise ConfigError(f"{name}: the project has no such service; correct the option, or its line in import.yaml")
+    for way in (way for _, _, way in ways if way != "no" and not WAY.fullmatch(way)):
+        raise ConfigError(f"--replicate {way}: write copies, drbd:SIZE such as drbd:10G, or no")
+    report += (Entry(f"services.{name}", REFUSED, "its profile is not active; add --profile") for name in project.inactive)
+    for name, fields in list(services.items()):
+        if name in choices.without or 0 in (fields.get("scale"), fields.get("deploy", {}).get("replicas")):
+            report.append(Entry(f"services.{name}", REFUSED, "it has no replica, or --without names it"))
+            del services[name]
+    return services
+
+
+def _replaced(containers: Mapping[str, Container], names: Mapping[str, str], choices: Choices, report: List[Entry]) -> Dict[str, Store]:
+    callers: Dict[str, List[Container]] = {name: [] for name in containers}
+    for container in containers.values():
+        for name in container.calls - {container.name}:
+            callers[name].append(container)
+    shared = {source for source, users in _users_of_folders(containers).items() if len(set(users)) > 1}
+    found = {}
+    for name, container in containers.items():
+        try:
+            if container.product in stores.KINDS and "build" not in container.fields and name not in choices.keep:
+                if any(mount.source in shared and re.match("/data|/var/|/run/|/tmp", mount.target) for mount in container.mounts):
+                    raise stores.Kept("another container mounts its data or its socket")
+                found[name] = stores.replace(container, names[name], [other for other in callers[name] if other.name not in found])
+                _account(found[name], choices, report)
+        except stores.Kept as why:
+            report.append(Entry(f"services.{name}", KEPT, f"it stays a container, because {why}"))
+        if STORE_IMAGE.match(container.image) and not callers[name]:
+            # Some image has this name built in.
+            container.calls.update(other.name for other in containers.values() if other.reaches(container))
+    return found
+
+
+def _account(store: Store, choices: Choices, report: List[Entry]) -> None:
+    path, taken = f"{choices.namespace}/svc/{store.name}", ", ".join(store.values) or "none"
+    special = {
+        "image": (CHANGED, f"the nodes' own server replaces it, as {path}; `--keep {store.container.name}` keeps the container"),
+        "volumes": (CHANGED, "`osvc-ha import data` copies the data; scripts and settings in them are not used"),
+        "environment": (CHANGED, "each caller gets a login of its own; other variables are not used"),
+        "command": (REFUSED, f"set the server's options in {path}; taken over: {taken}"),
+        "ports": (REFUSED, f"`osvc-ha url {path}` shows the new port"),
+    }
+    for key in (key for key, value in store.container.fields.items() if value is not None):
+        report.append(Entry(f"services.{store.container.name}.{key}", *special.get(key, (CHANGED, f"{path} has its own"))))
+
+
+def enclosing(source: str) -> Tuple[str, ...]:
+    """Return a source and the folders above it, the outermost first."""
+    parts = source.split("/")
+    return tuple(filter(None, ("/".join(parts[: end + 1]) for end in range(len(parts)))))
+
+
+def _users_of_folders(containers: Mapping[str, Container]) -> Dict[str, List[str]]:
+    """A mount inside of another one belongs to the outer one."""
+    mounts = [(name, mount) for name, container in containers.items() for mount in container.mounts if mount.is_data]
+    sources = {mount.source for _, mount in mounts}
+    roots = {source: next(outer for outer in enclosing(source) if outer in sources) for source in sources}
+    users: Dict[str, List[str]] = {roots[mount.source]: [] for _, mount in mounts if mount.writable or mount.kind == "volume"}
+    for name, mount in mounts:
+        users.get(roots[mount.source], []).append(name)
+    return users
+
+
+def _connected(ties: Iterable[Sequence[str]]) -> Iterable[Set[str]]:
+    sets: Dict[str, Set[str]] = {}
+    for tie in ties:
+        largest = max((sets.setdefault(name, {name}) for name in tie), key=len)
+        for name in tie:
+            for member in () if sets[name] is largest else sets[name]:
+                largest.add(member)
+                sets[member] = largest
+    return {id(members): members for members in sets.values()}.values()
+
+
+def _place(group: Group, ways: Mapping[str, str]) -> None:
+    servers = (container for container in group.containers if _is_server(container))
+    server, first = next(servers, None), group.containers[0].name
+    asked = next((ways[container.name] for container in group.containers if container.name in ways), "")
+    way = asked or ways.get("", "no")
+    group.pinned = next((f"{container.name} {why}" for container in group.containers for why in _ties_to_node(container)), "")
+    if server and asked == COPIES:
+        raise ConfigError(f"--replicate: copies would damage the files of the server {server.name}; write {server.name}=drbd:SIZE")
+    if group.pinned or not (group.folders or server):
+        return
+    if server and not any(mount.writable and mount.is_data for mount in server.mounts):
+        group.pinned = f"{server.name} is a store without a volume, and is empty after each start"
+    elif server and way in ("no", COPIES):
+        group.pinned = f"{server.name} is a store in one container; `--replicate {server.name}=drbd:SIZE` lets it move"
+    elif way == "no":
+        group.pinned = f"it writes to {', '.join(group.folders)}; `--replicate {first}=copies` lets it move"
+    else:
+        group.way = way
+
+
+def _is_server(container: Container) -> bool:
+    return bool(STORE_IMAGE.match(container.image) or any(SERVER_DATA.search(mount.target) for mount in container.mounts))
+
+
+def _ties_to_node(container: Container) -> Iterator[str]:
+    fields = container.fields
+    if container.product == "traefik":
+        yield f"sees only one node; `--without {container.name}` and the template http-traefik serve its labels on all"
+    yield from (f"mounts {mount.source}" for mount in container.mounts if mount.is_of_machine)
+    if fields.get("devices") or fields.get("gpus") or fields.get("deploy", {}).get("resources", {}).get("reservations", {}).get("devices"):
+        yield "uses a device"
+    if fields.get("network_mode") == "host":
+        yield "uses the node's network"
+    if any(
+        str(mode).startswith("container:") for mode in (*map(fields.get, ("network_mode", "pid", "ipc")), *fields.get("volumes_from", ()))
+    ):
+        yield "needs a container outside of the project"
+    for port in fields.get("ports", ()):
+        if port.get("host_ip") not in LOOPBACK and port.get("published") and not is_balanced(port):
+            yield f"publishes {port['published']}/{port['protocol']}, and a listener takes only one TCP port on all addresses"
+
+
+def is_balanced(port: Mapping[str, object]) -> bool:
+    """Can a listener on every node stand in for this entry of `ports`?"""
+    return port.get("protocol") == "tcp" and port.get("host_ip", "") in EVERYWHERE and str(port.get("published")).lstrip("0").isdecimal()

@@ -1,0 +1,121 @@
+"""The input of an import, and its account of every key. Pure."""
+
+from __future__ import annotations
+
+import hashlib
+import re
+from collections.abc import Collection, Iterator, Mapping
+from copy import deepcopy
+from typing import Any, Dict, List, NamedTuple, Tuple
+
+KEPT, CHANGED, REFUSED = "kept", "changed", "refused"
+# `om` takes these for commands or kinds, and `osvc-ha create` needs the last two.
+RESERVED = re.compile("all|array|c?cfg|cluster|daemon|localhost|mon|net|node|nscfg|pool|root|sec|svc|system|usr|vol|etcd|ingress")
+LONGEST_NAME = 26
+
+
+class File(NamedTuple):
+    """Holds a small text file. owner: UID:GID."""
+
+    text: str
+    mode: int = 0o444
+    owner: str = "0:0"
+
+
+class Project(NamedTuple):
+    """Holds what Compose has resolved, with `$` for each `$$`.
+
+    files: the small text files that it names. variables: of its .env and of the environment. written: each value that stands in its files
+    as it is, and so is in git already. inactive: the services of other profiles.
+    """
+
+    document: Mapping[str, Any]
+    directory: str
+    files: Mapping[str, File] = {}
+    variables: Mapping[str, str] = {}
+    written: Collection[str] = ()
+    inactive: Tuple[str, ...] = ()
+
+    @property
+    def name(self) -> str:
+        """The project's name in Compose."""
+        return str(self.document["name"])
+
+
+class Choices(NamedTuple):
+    """Holds the options of an import, which the next one repeats. services: the names given so far, the oldest first."""
+
+    files: Tuple[str, ...] = ()
+    profile: Tuple[str, ...] = ()
+    namespace: str = ""
+    agent: str = ""
+    home: str = ""
+    replicate: Tuple[str, ...] = ()
+    keep: Tuple[str, ...] = ()
+    without: Tuple[str, ...] = ()
+    together: Tuple[str, ...] = ()
+    services: Tuple[str, ...] = ()
+
+
+class Entry(NamedTuple):
+    """Says what has become of one key. It never has the key's value, which may be a secret."""
+
+    key: str
+    verdict: str
+    how: str = ""
+
+
+class Keys:
+    """Hands out the keys of a mapping, and accounts for each. What nobody takes is refused, so no key is dropped in silence."""
+
+    def __init__(self, fields: Mapping[str, Any], path: str, report: List[Entry]) -> None:
+        self._left: Dict[str, Any] = deepcopy(dict(fields))
+        self._path, self._report = path, report
+
+    def take(self, key: str, how: str = "") -> Any:
+        """Return the value at a dotted key, or None. how: what changes; "" for a key that is kept."""
+        *above, last = key.split(".")
+        fields = self._left
+        for name in above:
+            fields = fields.get(name) or {}
+        if (value := fields.pop(last, None)) is not None:
+            self.note(key, CHANGED if how else KEPT, how)
+        return value
+
+    def each(self, key: str) -> Iterator[Keys]:
+        """Yield the members of a list or a mapping."""
+        members = self._left.pop(key, None) or ()
+        for name, fields in members.items() if isinstance(members, dict) else enumerate(members):
+            self.note(f"{key}.{name}", KEPT)
+            yield (member := Keys(fields or {}, f"{self._path}{key}.{name}.", self._report))
+            member.refuse_rest()
+
+    def note(self, key: str, verdict: str, how: str = "") -> None:
+        """Account for a key; "" is the mapping itself. The last verdict on a key counts."""
+        self._report.append(Entry(f"{self._path}{key}".rstrip("."), verdict, how))
+
+    def refuse_rest(self, why: str = "the importer has no equivalent for it") -> None:
+        """Account for everything that was not taken."""
+        for key in _leaves(self._left, ""):
+            self.note(key, REFUSED, "an extension does nothing" if key.rpartition(".")[2].startswith("x-") else why)
+        self._left = {}
+
+
+def _leaves(fields: Mapping[str, Any], prefix: str) -> Iterator[str]:
+    for key, value in fields.items():
+        if isinstance(value, dict) and not key.startswith("x-"):
+            yield from _leaves(value, f"{prefix}{key}.")
+        elif value is not None:
+            yield prefix + key
+
+
+def digest(text: str, length: int = 6) -> str:
+    """Return the beginning of a text's hash."""
+    return hashlib.sha256(text.encode(errors="replace")).hexdigest()[:length]
+
+
+def allowed(name: str, taken: Collection[str] = ()) -> str:
+    """Return a name that both agents allow."""
+    plain = re.sub("[^a-z0-9]+", "-", name.lower()).strip("-")
+    plain = f"app-{plain}".rstrip("-") if not plain[:1].isalpha() or RESERVED.fullmatch(plain) else plain
+    return f"{plain[: LONGEST_NAME - 7]}-{digest(name)}" if len(plain) > LONGEST_NAME or plain in taken else plain

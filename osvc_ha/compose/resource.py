@@ -1,0 +1,327 @@
+"""Writes the resource of one container, key by key. Pure."""
+
+from __future__ import annotations
+
+import math
+import re
+import shlex
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass, field
+from typing import Any, Dict, List, Tuple
+
+from osvc_ha import PROGRAM
+from osvc_ha.cluster import given_files
+from osvc_ha.cluster.config_text import UNWRITABLE, joined
+from osvc_ha.cluster.types import short_name
+from osvc_ha.operations.folders import data_of
+from osvc_ha.planner.errors import ConfigError
+from osvc_ha.planner.secrecy import HIDDEN
+from osvc_ha.systems.application.config import FILES, parse
+
+from .containers import TIME, Container, Mount, target_of
+from .groups import LOOPBACK, Group, enclosing, is_balanced
+from .project import CHANGED, KEPT, REFUSED, Choices, File, Keys, Project, digest
+from .secrets import NAME, Secrets
+
+# Keys with an option of `docker run` that takes their value, or each of their values. Without a colon the option has the key's name.
+OPTIONS = """
+    annotations:annotation cap_add cap_drop cgroup:cgroupns cpu_period cpu_quota cpu_shares cpus cpuset:cpuset-cpus
+    deploy.resources.limits.cpus:cpus deploy.resources.limits.memory:memory deploy.resources.limits.pids:pids-limit
+    deploy.resources.reservations.memory:memory-reservation device_cgroup_rules:device-cgroup-rule dns dns_opt:dns-option dns_search
+    domainname expose group_add healthcheck.disable:no-healthcheck healthcheck.interval:health-interval healthcheck.retries:health-retries
+    healthcheck.start_period:health-start-period healthcheck.timeout:health-timeout init logging.driver:log-driver logging.options:log-opt
+    mac_address mem_limit:memory mem_reservation:memory-reservation mem_swappiness:memory-swappiness memswap_limit:memory-swap
+    oom_kill_disable oom_score_adj pids_limit platform read_only runtime security_opt shm_size stop_signal storage_opt sysctls:sysctl tmpfs
+    working_dir:workdir
+"""
+# Keys with a keyword of both agents.
+KEYWORDS = "hostname privileged stdin_open:interactive tty user userns_mode:userns uts:utsns"
+# The agents hand a secret to the engine's client in its environment, where these would change the client itself.
+OF_CLIENT = re.compile(r"PATH\Z|HOME\Z|TMPDIR\Z|DOCKER_|LD_|.*[^\w.-]", re.ASCII)
+LONGEST_SHOWN = 200
+UNITS = {"h": 3600, "m": 60, "s": 1, "ms": 1e-3}
+IN_CONFIG = "it may have a secret, so only the deployed config has all of it"
+
+
+@dataclass
+class Draft:
+    """Collects what the containers of a group add to their service. objects: cfg or sec -> key -> value."""
+
+    project: Project
+    choices: Choices
+    group: Group
+    node_port: Callable[[int], int]
+    env: Dict[str, str] = field(default_factory=dict)
+    objects: Dict[str, Dict[str, str]] = field(default_factory=dict)
+
+    def __post_init__(self) -> None:
+        containers = self.group.containers
+        width = len(str(len(containers)))
+        self.application, self.object_name = parse({"path": self.group.path}), f"{self.group.name}-compose"
+        self.rids = {
+            container.name: f"container#{number:0{width}}{re.sub('[^a-z0-9]', '', container.name.lower())}"
+            for number, container in enumerate(containers, 1)
+        }
+        needs = (pair for container in containers for pair in container.fields.get("depends_on", {}).items())
+        self.jobs = {name for name, need in needs if need["condition"] == "service_completed_successfully"}
+
+    def engine_name(self, name: str) -> str:
+        """Return the name of a container in the engine. ConfigError if it is not imported."""
+        if name not in self.rids:
+            raise ConfigError(f"services.{name}: is not imported, and a container of {self.group.path} shares its namespaces or volumes")
+        return f"{self.choices.namespace}.{name}"
+
+    def keep(self, kind: str, name: str, value: str) -> str:
+        """Put a value into the cfg or sec object, and return its key. The agents ignore the case of some keys."""
+        keys, key = self.objects.setdefault(kind, {}), re.sub(r"[^a-z0-9_.-]+", "-", name.lower()).strip(".-")[-100:]
+        key += f"-{digest(name)}" * any(key in others for others in self.objects.values())
+        keys[key] = value
+        return key
+
+    def file(self, kind: str, name: str, file: File) -> str:
+        """Have each node write a file before a start, and return its path."""
+        key = self.keep(kind, name, file.text) if file.text else f"empty-{digest(name)}"
+        source = f"{kind}/{self.object_name}/{key}" if file.text else given_files.EMPTY
+        self.env[given_files.PREFIX + key] = f"{source} {file.mode:04o} {file.owner}"
+        return str(self.application.file(FILES) / key)
+
+
+class Resource:
+    """Turns the keys of one Compose service into a section."""
+
+    def __init__(self, container: Container, keys: Keys, secrets: Secrets, draft: Draft) -> None:
+        self._container, self._keys, self._secrets, self._draft = container, keys, secrets, draft
+        self._section = {
+            "type": "docker",
+            "image": container.image,
+            "name": draft.engine_name(container.name),
+            "rm": "true",
+            "shared": "true",
+        }
+        self._arguments: List[Tuple[str, str]] = []
+
+    def sections(self) -> Tuple[Dict[str, str], Dict[str, str]]:
+        """Return the section for the agent, and the same without secrets."""
+        for part in (self._network, self._hosts, self._ports, self._variables, self._mounts, self._labels, self._plain, self._lifecycle):
+            part()
+        command = self._command()
+        self._order()
+        self._keys.refuse_rest()
+        whole, public = (
+            {
+                **self._section,
+                **({"command": joined(words)} if words else {}),
+                "run_args": joined((pair[side] for pair in self._arguments), "\n    ").replace("--net\n   ", "--net"),
+            }
+            for side, words in enumerate((command, self._secrets.hidden(command)))
+        )
+        return whole, public
+
+    def _add(self, option: str, value: object, key: str = "", secret: bool = False) -> None:
+        """key: of a value that people write freely."""
+        word = f"--{option}={_text(value)}"
+        self._refuse_unwritable(key or option, [word])
+        if secret := secret or bool(key and self._secrets.within(_text(value))):
+            self._keys.note(key, CHANGED, IN_CONFIG)
+        name = f"{_text(value).partition('=')[0]}=" if option in ("env", "label") else ""
+        self._arguments.append((word, f"--{option}={name}{HIDDEN}" if secret else word))
+
+    def _refuse_unwritable(self, key: str, words: Iterable[str]) -> None:
+        if any(UNWRITABLE.search(word) or (not word and self._draft.choices.agent == "3") for word in words):
+            what = "an empty argument or a control character, which the agent would lose"
+            raise ConfigError(f"services.{self._container.name}.{key}: has {what}; pass it through a variable and `sh -c`")
+
+    def _network(self) -> None:
+        keys, draft = self._keys, self._draft
+        for key in ("pid", "ipc"):
+            if mode := keys.take(key):
+                self._add(key, f"container:{draft.engine_name(mode[8:])}" if mode.startswith("service:") else mode)
+        keys.take("container_name", f"it is a name on the network; the container is called {self._section['name']}")
+        keys.take("links")
+        for network in keys.each("networks"):
+            network.take("aliases")
+            network.note("", CHANGED, f"one network has the containers and stores of {draft.group.path}; --together adds others")
+        mode = keys.take("network_mode") or "bridge"
+        if mode.startswith("service:") and draft.engine_name(mode[8:]):
+            self._section["netns"] = draft.rids[mode[8:]]
+        elif mode in ("bridge", "default"):
+            # The agents look for this very word.
+            self._arguments += [(word, word) for word in ("--net", draft.application.network)]
+            for alias in self._container.aliases:
+                self._add("network-alias", alias)
+        else:
+            self._section["netns"] = mode
+
+    def _hosts(self) -> None:
+        """A store's address differs between the nodes, so it needs a file."""
+        extra, stores = [re.split("[=:]", entry, maxsplit=1) for entry in self._keys.take("extra_hosts") or ()], self._draft.group.stores
+        if not stores or self._section.get("netns") in ("host", "none"):
+            for name, address in extra:
+                self._add("add-host", f"{name}:{address}")
+            return
+        lines = [f"{given_files.placeholder(store.name, 'address')} {' '.join(store.container.aliases)}" for store in stores]
+        lines += [f"{address.replace('host-gateway', given_files.GATEWAY)} {name}" for name, address in extra]
+        self._mount_file("cfg", "/etc/hosts", File("\n".join(("127.0.0.1 localhost", "::1 localhost", *lines, ""))))
+
+    def _ports(self) -> None:
+        env, moves = self._draft.env, not self._draft.group.pinned
+        for keys in self._keys.each("ports"):
+            port = {key: keys.take(key) or "" for key in ("host_ip", "published", "target", "protocol", "mode", "name", "app_protocol")}
+            address, outer = port["host_ip"], port["published"]
+            if moves and is_balanced(port):
+                label, outer = f"osvc.l4.port{outer}", self._draft.node_port(int(outer))
+                env.update({"osvc.l4.enable": "true", f"{label}.port": str(port["published"]), f"{label}.target_port": str(outer)})
+                keys.note(
+                    "published", CHANGED, f"every node listens there, and forwards to {outer}; the container sees no client's address"
+                )
+            elif moves and address in LOOPBACK:
+                keys.note("host_ip", CHANGED, "it gets no listener, so it answers only on the node where the service runs")
+            self._add("publish", f"{f'[{address}]' if ':' in address else address}:{outer}:{port['target']}/{port['protocol']}".lstrip(":"))
+
+    def _variables(self) -> None:
+        container, draft, logins, secret = self._container, self._draft, "", []
+        before = self._keys.take("environment")
+        for name, value in container.variables.items():
+            key = f"environment.{name}"
+            if value != before[name]:
+                self._keys.note(key, CHANGED, "it has the binding's login; Redis needs none")
+            public = not value or (value in draft.project.written and not NAME.search(name) and not self._secrets.within(value))
+            if value != before[name] and given_files.PLACEHOLDER.search(value):
+                logins += f"{name}={value}\n"
+            elif OF_CLIENT.match(name) or (public and value.isprintable() and len(value) <= LONGEST_SHOWN):
+                self._add("env", f"{name}={value}", "" if public else key, not public)
+            else:
+                secret.append(f"{name}={draft.object_name}/{draft.keep('sec', f'{container.name}.{name}', value)}")
+        if logins:
+            self._add("env-file", draft.file("sec", f"{container.name}.logins", File(logins, 0o400)))
+        self._section.update({"secrets_environment": " ".join(secret)} if secret else {})
+
+    def _mounts(self) -> None:
+        container = self._container
+        for kind in ("configs", "secrets"):
+            for entry in self._keys.take(kind) or ():
+                file = container.files[target := target_of(kind, entry)]
+                # Agent 2.1 would evaluate a value of one line in a cfg object.
+                public = kind == "configs" and "\n" in file.text and not NAME.search(file.text) and not self._secrets.within(file.text)
+                self._mount_file("cfg" if public else "sec", target, file)
+        for keys, mount in zip(self._keys.each("volumes"), container.mounts):
+            self._mount(keys, mount)
+        for entry in self._keys.take("volumes_from") or ():
+            name, colon, mode = entry.partition(":")
+            self._add("volumes-from", mode if name == "container" else f"{self._draft.engine_name(name)}{colon}{mode}")
+
+    def _mount_file(self, kind: str, target: str, file: File) -> None:
+        source = self._draft.file(kind, f"{self._container.name}.{target[1:]}", file)
+        self._add("mount", _fields({"type": "bind", "source": source, "target": target, "readonly": True}))
+
+    def _mount(self, keys: Keys, mount: Mount) -> None:
+        group = self._draft.group
+        if not keys.take("source") and mount.kind == "volume":
+            keys.note("", CHANGED, f"the anonymous volume is called {mount.source}, and begins empty")
+        for key in ("type", "target", "read_only", "bind.create_host_path"):
+            keys.take(key)
+        root = next((outer for outer in enclosing(mount.source) if outer in group.folders), "")
+        if mount.target in self._container.files and not root:
+            keys.note("source", CHANGED, "the agents carry the file to each node; import again after a change")
+            return self._mount_file("sec", mount.target, self._container.files[mount.target])
+        fields = {"type": mount.kind, "source": mount.source, "target": mount.target, "readonly": not mount.writable, **mount.options}
+        for key in ("bind.propagation", "volume.nocopy", "volume.subpath", "tmpfs.size"):
+            fields[key.replace(".", "-")] = keys.take(key)
+        fields["tmpfs-mode"] = (mode := keys.take("tmpfs.mode")) and f"{mode:o}"
+        if root and group.way:
+            fields["source"] = path = f"{data_of(group.path)}/{group.folders[root]}{mount.source[len(root) :]}"
+            keys.note("source", CHANGED, f"it is replicated, as {path}; the original stays")
+            if mount.kind == "volume":
+                # Unlike a bind mount, an empty volume gets the image's files and owner.
+                device = {"volume-opt=type": "none", "volume-opt=o": "bind", "volume-opt=device": path}
+                fields.update({"source": f"osvc-ha.{short_name(group.path)}.{group.folders[root]}", **device})
+        elif mount.kind == "bind" and mount.is_data and not group.pinned and mount.source not in TIME:
+            keys.note("source", KEPT, "each node needs it; the audit names those that lack it")
+        return self._add("mount", _fields(fields), "volumes" if mount.options else "")
+
+    def _labels(self) -> None:
+        before = self._keys.take("labels")
+        for name, value in self._container.labels.items():
+            if name == "traefik.docker.network":
+                self._keys.note(f"labels.{name}", REFUSED, "the container has only one network")
+                continue
+            if name not in before:
+                self._keys.note(f"labels.{name}", CHANGED, "it is copied from a container that may run on another node")
+            self._add("label", f"{name}={value}", f"labels.{name}", bool(re.search(r"(?i)(auth\.users|authorization)\Z", name)))
+
+    def _plain(self) -> None:
+        keys = self._keys
+        for key, _, option in (word.partition(":") for word in OPTIONS.split()):
+            value = keys.take(key)
+            for each in map("=".join, value.items()) if isinstance(value, dict) else value if isinstance(value, list) else [value]:
+                if each is not None:
+                    self._add(option or key.replace("_", "-"), each, key if isinstance(value, dict) else "")
+        for key, _, keyword in (word.partition(":") for word in KEYWORDS.split()):
+            self._section.update({keyword or key: _text(value)} if (value := keys.take(key)) else {})
+        for name, limit in (keys.take("ulimits") or {}).items():
+            self._add("ulimit", f"{name}={limit.get('soft', 0)}:{limit.get('hard', 0)}" if isinstance(limit, dict) else f"{name}={limit}")
+        if devices := keys.take("devices"):
+            self._section["devices"] = joined(":".join(device.values()) if isinstance(device, dict) else device for device in devices)
+        if [key for key in ("gpus", "deploy.resources.reservations.devices") if keys.take(key, "the container gets all GPUs")]:
+            self._add("gpus", "all")
+        keys.take("image")
+        keys.take("profiles")
+        keys.take("build", f"`docker compose build` makes {self._container.image}, and --deploy copies that image to the other nodes")
+        keys.take("pull_policy", "--deploy gives each node the image of this one, so a failover needs no registry")
+
+    def _lifecycle(self) -> None:
+        keys, section = self._keys, self._section
+        policies = [keys.take(key, "OpenSVC restarts it, so it never runs twice") for key in ("restart", "deploy.restart_policy")]
+        for key in ("scale", "deploy.replicas", "deploy.mode"):
+            keys.take(key, "one container runs, and fails over")
+        grace = math.ceil(
+            sum(float(n) * UNITS[unit] for n, unit in re.findall(r"([\d.]+)(ms|[hms])", keys.take("stop_grace_period") or "10s"))
+        )
+        self._add("stop-timeout", grace)
+        # Agent 3 passes this on, and agent 2.1 kills after it.
+        section["stop_timeout"] = f"{grace + 20}s"
+        if self._container.name in self._draft.jobs:
+            section.update(detach="false", start_timeout="10m")
+        else:
+            section.update({"start_timeout": "60s", **({"optional": "true"} if "no" in policies else {"restart": "2"})})
+        if "no" in policies:
+            keys.note("restart", KEPT)
+        kind, *words = keys.take("healthcheck.test", "the image's /bin/sh runs it, and an unhealthy container is restarted") or [""]
+        if kind == "NONE":
+            self._add("no-healthcheck", True)
+        elif kind:
+            self._add("health-cmd", shlex.join(words) if kind == "CMD" else " ".join(words), "healthcheck.test")
+
+    def _command(self) -> List[str]:
+        entrypoint, command = self._keys.take("entrypoint"), self._keys.take("command") or []
+        if entrypoint is not None:
+            self._add("entrypoint", "".join(entrypoint[:1]))
+        words = [*(entrypoint or ())[1:], *command]
+        self._refuse_unwritable("command", words)
+        if self._secrets.hidden(words) != words:
+            self._keys.note("command", CHANGED, IN_CONFIG)
+        return words
+
+    def _order(self) -> None:
+        draft, waits = self._draft, []
+        for keys, name in zip(self._keys.each("depends_on"), self._container.fields.get("depends_on", ())):
+            keys.take("required")
+            if keys.take("condition") == "service_healthy" and name in draft.rids:
+                waits.append(f"--healthy={draft.engine_name(name)}")
+            elif name not in self._container.calls:
+                keys.note("condition", REFUSED, "that service is not imported")
+        waits += [f"--store={store.name}" for store in draft.group.stores if store.container.name in self._container.calls]
+        if waits or self._container is draft.group.containers[0]:
+            self._section["blocking_pre_start"] = " ".join((PROGRAM, "prepare", draft.group.path, *waits))
+            # A provision starts the leader's containers without that trigger.
+            self._section["blocking_pre_provision"] = "{blocking_pre_start} --provision"
+
+
+def _text(value: object) -> str:
+    return str(value).lower() if isinstance(value, bool) else str(value)
+
+
+def _fields(fields: Mapping[str, Any]) -> str:
+    """Return the value of --mount, which is one line of CSV."""
+    pairs = (f"{key}={_text(value)}" for key, value in fields.items() if value)
+    return ",".join('"{}"'.format(pair.replace('"', '""')) if re.search('[,"\n]', pair) else pair for pair in pairs)

@@ -1,0 +1,197 @@
+"""A whole import: containers become groups (groups.py), each container a resource (resource.py), and each group a service. Pure."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from functools import cache
+from typing import Dict, List, NamedTuple
+
+from osvc_ha.cluster import bindings
+from osvc_ha.cluster.config_text import text_of
+from osvc_ha.cluster.types import Cluster, Object, Sections
+from osvc_ha.operations.creation import claimed_ports
+from osvc_ha.operations.folders import Folders, merged, way_of
+from osvc_ha.planner.errors import UnsafePlan
+
+from .groups import Group, groups_of
+from .project import CHANGED, Choices, Entry, Keys, Project, allowed, digest
+from .resource import Draft, Resource
+from .secrets import Secrets, secrets_among
+from .stores import Store
+
+# In [env]. DIGEST covers the secrets, so only the deployed config has it.
+PROJECT, FOLDERS, DIGEST = "compose_project", "compose_folders", "compose_digest"
+# Between the stores' usual ports.
+NODE_PORTS = range(20000, 26000)
+MIDDLEWARE = re.compile(r"traefik\.http\.middlewares\.([^.]+)\.")
+HEAD = "# Written by `osvc-ha import compose`. Change the Compose file, and import again.\n"
+
+
+class Service(NamedTuple):
+    """Holds one service. public: its config without secrets. folder: the config of its folder alone. objects: path -> key -> value."""
+
+    group: Group
+    config: Sections
+    public: Sections
+    folder: Sections
+    objects: Mapping[str, Mapping[str, str]]
+
+
+class Import(NamedTuple):
+    """Holds the result. stores: by the path of the new service."""
+
+    project: Project
+    choices: Choices
+    services: Sequence[Service]
+    stores: Mapping[str, Store]
+    report: Sequence[Entry]
+
+    def places(self) -> Iterator[str]:
+        """Yield one sentence for each service."""
+        yield from (f"{path} ({store.container.name}): replicated {store.kind}" for path, store in self.stores.items())
+        for group in (service.group for service in self.services):
+            fate = f"stays on {self.choices.home}, because {group.pinned}" if group.pinned else "fails over"
+            files = f", with its files by {group.way}" if group.way else ""
+            yield f"{group.path} ({', '.join(container.name for container in group.containers)}): {fate}{files}"
+
+    def files(self) -> Dict[str, str]:
+        """Return the files for git. A sec object has only the names of its keys there."""
+        keys = (f"{entry.verdict:8}{entry.key}{entry.how and ': '}{entry.how}" for entry in self.report)
+        found = {"report.txt": "\n".join((*self.places(), "", *keys, ""))}
+        for service in self.services:
+            found[f"svc/{service.group.name}.conf"] = HEAD + text_of(service.public, self.choices.agent)
+            for path, values in service.objects.items():
+                name, listed = path.partition("/")[2], "".join(f"{key}\n" for key in values)
+                found.update({f"{name}.keys": listed} if "/sec/" in path else {f"{name}/{key}": text for key, text in values.items()})
+        return found
+
+
+def imported(project: Project, choices: Choices, cluster: Cluster, templates: Mapping[str, Sections]) -> Import:
+    """Convert a project. templates: the agent's, by name. ConfigError for what cannot be converted."""
+    report: List[Entry] = []
+    groups = groups_of(project, choices, report)
+    _account_for_top(project, report)
+    _share_middlewares(groups)
+    published = (str(port.get("published")) for fields in project.document["services"].values() for port in fields.get("ports", ()))
+    used = {*claimed_ports(cluster), *map(int, filter(str.isdecimal, published))}
+    earlier = {key: value for service in deployed(project, choices, cluster).values() for key, value in service.env.items()}
+
+    @cache
+    def node_port(port: int) -> int:
+        free = (number for step in NODE_PORTS if (number := NODE_PORTS[(port + step) % len(NODE_PORTS)]) not in used)
+        used.add(number := int(earlier.get(f"osvc.l4.port{port}.target_port") or next(free)))
+        return number
+
+    users: Dict[str, List[str]] = {}
+    for group in groups:
+        for store in group.stores:
+            users.setdefault(store.name, []).append(group.name)
+    services, folders, known = [], Folders(cluster, templates), set(secrets_among(project.variables))
+    for group in groups:
+        draft = Draft(project, choices, group, node_port, _bindings(group, users))
+        folder = folders.config(group.path, group.way, choices.home) if group.way else {}
+        services.append(_service(draft, folder, templates["app"], known, report))
+    stores = {f"{choices.namespace}/svc/{store.name}": store for group in groups for store in group.stores}
+    names = tuple(dict.fromkeys((*choices.services, *(group.name for group in groups))))
+    return Import(project, choices._replace(services=names), services, stores, sorted({entry.key: entry for entry in report}.values()))
+
+
+def _account_for_top(project: Project, report: List[Entry]) -> None:
+    keys = Keys({key: value for key, value in project.document.items() if key != "services"}, "", report)
+    keys.take("name")
+    sources = "name file content environment"
+    for kind, kept in {"volumes": "name driver driver_opts external", "networks": "name", "configs": sources, "secrets": sources}.items():
+        for member in keys.each(kind):
+            for key in kept.split():
+                member.take(key)
+            if kind == "networks":
+                member.note("name", CHANGED, "each service has a network of its own")
+                member.refuse_rest("a service's network is a plain bridge with a route to the outside")
+    keys.refuse_rest()
+
+
+def _share_middlewares(groups: Sequence[Group]) -> None:
+    """Traefik knows a middleware only on the node of the container that defines it."""
+    containers, defined = [container for group in groups for container in group.containers], dict[str, Dict[str, str]]()
+    for label, value in (pair for container in containers for pair in container.labels.items()):
+        if match := MIDDLEWARE.match(label):
+            defined.setdefault(match[1], {})[label] = value
+    for container in containers:
+        unread = list(container.labels.items())
+        while unread:
+            label, value = unread.pop()
+            for name in value.split(",") if label.endswith(".middlewares") else ():
+                missing = [
+                    pair for pair in defined.get(name.strip().removesuffix("@docker"), {}).items() if pair[0] not in container.labels
+                ]
+                container.labels.update(missing)
+                unread += missing
+
+
+def _bindings(group: Group, users: Mapping[str, List[str]]) -> Dict[str, str]:
+    """The oldest user of a store owns its database."""
+    found = {}
+    for store in group.stores:
+        owner, *others = users[store.name]
+        options, label = {**store.options, "share": " ".join(others) * (owner == group.name)}, bindings.PREFIX + store.name
+        found.update({label: store.name, **{f"{label}.{option}": value for option, value in options.items() if value}})
+    return found
+
+
+def _service(draft: Draft, folder: Sections, app: Sections, known: set[str], report: List[Entry]) -> Service:
+    group, whole, public = draft.group, {}, {}
+    neighbours = (*group.containers, *(store.container for store in group.stores))
+    known = {*known, *(secret for container in neighbours for secret in secrets_among(container.variables))}
+    known.update(store.password for store in group.stores if store.password)
+    for container in group.containers:
+        rid, keys = draft.rids[container.name], Keys(container.fields, f"services.{container.name}.", report)
+        text = "\n".join((*_strings(container.fields), *container.labels.values(), *(file.text for file in container.files.values())))
+        whole[rid], public[rid] = Resource(container, keys, Secrets(secret for secret in known if secret in text), draft).sections()
+    ours = {name: keys for name, keys in app.items() if not name.startswith(("container#", "env"))}
+    needed = set(re.findall(r"\{env\.(\w+)\}", " ".join(_strings(ours))))
+    env = {**{key: value for key, value in app["env"].items() if key in needed}, "health": "none", **draft.env, PROJECT: draft.project.name}
+    env.update({"nodes": draft.choices.home} if group.pinned else {FOLDERS: " ".join(group.folders.values())} if group.way else {})
+    objects = {f"{draft.choices.namespace}/{kind}/{draft.object_name}": values for kind, values in draft.objects.items()}
+    config, shown = (merged({"DEFAULT": {}, **containers, **ours, "env": env}, folder) for containers in (whole, public))
+    marked = {**folder, "env": {**folder["env"], PROJECT: draft.project.name}} if folder else {}
+    return Service(group, {**config, "env": {**config["env"], DIGEST: digest(repr((config, objects)), 16)}}, shown, marked, objects)
+
+
+def _strings(value: object) -> Iterator[str]:
+    if isinstance(value, (dict, list)):
+        for member in value.values() if isinstance(value, dict) else value:
+            yield from _strings(member)
+    else:
+        yield str(value)
+
+
+def deployed(project: Project, choices: Choices, cluster: Cluster) -> Dict[str, Object]:
+    """Return the services that an earlier import of this project has made."""
+    found = cluster.objects.items()
+    return {
+        path: service for path, service in found if path.startswith(f"{choices.namespace}/") and service.env.get(PROJECT) == project.name
+    }
+
+
+def refuse_deploy(result: Import, cluster: Cluster) -> None:
+    """Raise UnsafePlan where a deploy would replace somebody's service, or lead a container back to older data."""
+    if cluster.node(result.choices.home) and result.choices.agent != cluster.agent:
+        raise UnsafePlan(f"the import is for agent {result.choices.agent}; add --agent {cluster.agent}")
+    earlier, groups = deployed(result.project, result.choices, cluster), [service.group for service in result.services]
+    for path in (group.path for group in groups if group.path in cluster.objects and group.path not in earlier):
+        raise UnsafePlan(f"{path} exists, and no import of {result.project.name} has made it; choose another --namespace")
+    holders = {name: group for group in groups for name in group.folders.values()}
+    containers = {allowed(container.name) for group in groups for container in group.containers}
+    remedy = "undo that change, or copy the data by hand and purge that service"
+    for path, service in earlier.items():
+        for name in service.env.get(FOLDERS, "").split():
+            if name in holders and (holders[name].path, holders[name].way) != (path, way_of(service.config)):
+                raise UnsafePlan(
+                    f"the current data of {name} is in {path}, by {way_of(service.config)}, and would be left behind; {remedy}"
+                )
+        for binding in (binding for binding in bindings.bindings_of(service)[0] if binding.name in containers):
+            raise UnsafePlan(f"{path} has its current data in {binding.store}, which would be a container again; {remedy}")
+    for group in (group for group in groups if group.folders and not group.way and group.path in earlier):
+        if len(scope := earlier[group.path].scope) == 1 and scope[0] != result.choices.home:
+            raise UnsafePlan(f"{group.path} has its folders on {scope[0]}; add --home {scope[0]}")

@@ -1,0 +1,71 @@
+"""Gives a service a replicated folder, from one of the two templates. Pure."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+
+from osvc_ha.cluster.types import Cluster, Sections
+from osvc_ha.operations.creation import claimed_ports
+from osvc_ha.planner.errors import ConfigError
+from osvc_ha.systems.folder.config import parse
+
+COPIES = "copies"
+WAY = re.compile("copies|drbd:[1-9][0-9]{0,5}[MGT]")
+TEMPLATES = ("folder-copies", "folder-drbd")
+DRIVERS = "app#0drivers"
+
+
+def data_of(path: str) -> str:
+    """Return where both templates have a service's files."""
+    return str(parse({"path": path}).data)
+
+
+def way_of(config: Sections) -> str:
+    """Return how a service's folder is replicated; "" without one."""
+    env = config.get("env", {})
+    return "" if "fs#0folder" not in config else f"drbd:{env.get('size')}" if "minor" in env else COPIES
+
+
+class Folders:
+    """Makes the configs of folders, each DRBD device with its own number and port."""
+
+    def __init__(self, cluster: Cluster, templates: Mapping[str, Sections]) -> None:
+        self._cluster, self._templates, ports = cluster, templates, set(claimed_ports(cluster))
+        self._minors = (str(minor) for minor in range(100, 1000) if 7000 + minor not in ports)
+
+    def config(self, path: str, way: str, home: str) -> Sections:
+        """Return a service with nothing but the folder. Values that the folder has already stay."""
+        kind, _, size = way.partition(":")
+        template, earlier = self._templates[f"folder-{kind}"], self._cluster.objects.get(path)
+        env = dict(template["env"])
+        if earlier and way_of(earlier.config) == way:
+            env.update({key: value for key, value in earlier.env.items() if key in env})
+        elif size:
+            others = [node for node in self._cluster.alive() if node != home]
+            if not others:
+                raise ConfigError(f"{path}: DRBD needs a second node; run this on a node of the cluster")
+            env.update(nodes=f"{home} {others[0]}", size=size, minor=next(self._minors))
+        return {**template, "env": env}
+
+
+def merged(service: Sections, folder: Sections) -> Sections:
+    """Return a service with the resources, values and nodes of a folder."""
+    found = dict(service)
+    for name, keys in folder.items():
+        own = f"{name}folder" if name == DRIVERS and name in service else name
+        found[own] = {**found.get(own, {}), **keys}
+    return dict(sorted(found.items(), key=lambda section: section[0] == "env"))
+
+
+def with_copy(service: Sections, folder: Sections, source: str, target: str) -> Sections:
+    """Return a service with a folder, and with the copy's path wherever it has named the original."""
+    named = re.compile(rf"""(?<![^\s='"]){re.escape(source)}(?![^\s/:,'"])""")
+    renamed = {name: {key: named.sub(target, value) for key, value in keys.items()} for name, keys in service.items()}
+    if way_of(service):
+        return renamed
+    if service and renamed == service:
+        raise ConfigError(f"the service's config does not name {source}, so it would not use the copy; write that path there in full")
+    if clashing := sorted(service.get("env", {}).keys() & folder["env"].keys() - {"nodes", "agent"}):
+        raise ConfigError(f"the folder needs {', '.join(clashing)} in the service's [env]; rename the service's own")
+    return merged(renamed, folder)

@@ -1,0 +1,167 @@
+"""Gives the agents orders about whole services, and waits for each result."""
+
+from __future__ import annotations
+
+import shlex
+import tempfile
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import Dict
+
+from osvc_ha.agents.monitors import reports_in
+from osvc_ha.agents.service_login import SETTLE_SECONDS, Sec
+from osvc_ha.cluster.agent_words import WORDS
+from osvc_ha.cluster.config_text import text_of
+from osvc_ha.cluster.reasons import of_instances
+from osvc_ha.cluster.stores import identity_of
+from osvc_ha.cluster.types import Cluster, Sections
+from osvc_ha.host import Completed, Host
+from osvc_ha.machine.parallel import of_each
+from osvc_ha.machine.ssh import ssh_to
+from osvc_ha.planner.errors import ApplyError, NotConverged, UnsafePlan
+from osvc_ha.sources.cluster import Source
+
+EVERY = 0.5
+AT_ONCE = 4
+# An agent refuses an order while it works on the one before.
+BUSY_SECONDS = 60.0
+RESTING = {"down", "stdby up", "stdby down", "n/a"}
+
+
+def refuse_unready(cluster: Cluster) -> None:
+    """Raise UnsafePlan unless every node takes orders."""
+    for node in (node for node in map(cluster.node, sorted(cluster.nodes)) if not node.alive or node.frozen):
+        raise UnsafePlan(f"{node.name} is {'frozen' if node.alive else 'down'}, so nothing was created; `osvc-ha status` has the remedy")
+
+
+class Orders:
+    """Runs `om` on this node. seconds: the time limit for each step. say: shows progress."""
+
+    def __init__(self, seconds: float, say: Callable[[str], None], host: Host) -> None:
+        reader = Source(None, "", host)
+        self.read, self.seconds, self.say, self.host = reader.read, seconds, say, host
+        self._reader, self._shown, self.local = reader, "", reader.read().local
+
+    def for_each(self, order: Callable[[Orders, str], None], paths: Iterable[str]) -> None:
+        """Give one order for several services, a few at a time. One failure does not hold up the others."""
+        with ThreadPoolExecutor(AT_ONCE) as pool:
+            given = [pool.submit(order, Orders(self.seconds, self.say, self.host), path) for path in paths]
+        for result in given:
+            result.result()
+
+    def attempt(self, argv: Sequence[str], node: str = "", seconds: float = 0) -> Completed:
+        """Run a program here, or on another node."""
+        return self.host.run(argv if node in ("", self.local) else [*ssh_to(node), shlex.join(argv)], seconds or self.seconds)
+
+    def run(self, argv: Sequence[str], node: str = "", seconds: float = 0) -> str:
+        """Return the output of a program that has to succeed."""
+        done = self.attempt(argv, node, seconds)
+        if done.code:
+            raise ApplyError(f"{node}{node and ': '}{shlex.join(argv)}: {done.words}")
+        return done.out
+
+    def give(self, argv: Sequence[str]) -> None:
+        """Run one command of `om PATH`. Agent 3 refuses the next one until each node has reported the service."""
+
+        def is_known() -> bool:
+            service = self.read().objects.get(argv[1])
+            return service is not None and bool(service.scope) and service.instances.keys() >= set(service.scope)
+
+        self.say(shlex.join(argv))
+        if argv[2] == "create" or not self.host.wait(lambda: not self.attempt(argv).code, BUSY_SECONDS, 4 * EVERY):
+            self.run(argv)
+        self.host.wait(is_known, self.seconds, EVERY)
+
+    def _states(self, path: str) -> Dict[str, str]:
+        instances = sorted(self.read().object(path).instances.items())
+        states = {node: instance.avail if instance.state == "idle" else instance.state for node, instance in instances}
+        if self._shown != (line := f"{path}: {', '.join(map(' '.join, states.items()))}"):
+            self.say(line)
+        self._shown = line
+        return states
+
+    def _await(self, path: str, goal: str, reached: Callable[[set[str]], bool]) -> None:
+        def is_reached() -> bool:
+            states = set(self._states(path).values())
+            if any(state.endswith("failed") for state in states):
+                cluster = self.read()
+                reasons = of_instances(cluster.object(path), cluster, reports_in(cluster.agent, self._reader.status, cluster.local))
+                raise ApplyError(f"{path}: " + "; ".join(f"{reason.node}: {reason.why} (`{reason.command}`)" for reason in reasons))
+            return reached(states)
+
+        if not self.host.wait(is_reached, self.seconds, EVERY):
+            raise NotConverged(f"{self._shown}: not {goal} after {self.seconds:g} s; see `osvc-ha status {path}`, and repeat this command")
+
+    def await_up(self, path: str) -> None:
+        """Wait until a service runs, and the agents have nothing more to do."""
+        others = set() if self.read().object(path).topology == "flex" else RESTING
+        self._await(path, "up", lambda states: states - others == {"up"})
+
+    def _clear(self, path: str) -> None:
+        def has_failed() -> bool:
+            return any(state.endswith("failed") for state in self._states(path).values())
+
+        if has_failed():
+            self.attempt(["om", path, "abort"])
+            self.give(["om", path, "clear"])
+            self.host.wait(lambda: not has_failed(), SETTLE_SECONDS, EVERY)
+
+    def start(self, path: str) -> None:
+        """Start a service, and provision it where it is not."""
+        self._clear(path)
+        service = self.read().object(path)
+        if not all(instance.provisioned for instance in service.instances.values()):
+            self.give(["om", path, "provision"])
+        elif not service.placed():
+            self.give(["om", path, "start"])
+        self.await_up(path)
+
+    def stop(self, path: str) -> None:
+        """Stop a service on all nodes."""
+        self._clear(path)
+        if set(self._states(path).values()) - RESTING:
+            self.give(["om", path, "stop"])
+            self._await(path, "stopped", RESTING.issuperset)
+
+    def install(self, path: str, config: Sections) -> None:
+        """Create a service, or stop it and replace its config. The config may have secrets, so it travels in a file."""
+        cluster, more = self.read(), []
+        if path in cluster.objects:
+            self.stop(path)
+            config = {**config, "DEFAULT": {**config["DEFAULT"], "id": identity_of(cluster.objects[path])}}
+            more = ["--restore", *["--force"] * (cluster.agent == "3")]
+        with tempfile.NamedTemporaryFile("w", encoding="utf-8", suffix=".conf") as file:
+            file.write(text_of(config, cluster.agent))
+            file.flush()
+            self.give(["om", path, "create", "--config", file.name, *more])
+        if more:
+            nodes = config.get("env", {}).get("nodes", "").split()
+            scope = nodes if nodes and cluster.nodes.keys() >= set(nodes) else cluster.alive()
+            self._await_copied(path, scope)
+            of_each(lambda node: self.attempt(["om", path, *WORDS[cluster.agent]["instance_status"]], node), scope)
+            self.host.wait(lambda: self.read().object(path).instances.keys() == set(scope), SETTLE_SECONDS, EVERY)
+
+    def store(self, path: str, values: Mapping[str, str]) -> None:
+        """Put keys into a cfg or sec object, and read them back."""
+        kept = Sec(path, self.host)
+
+        def wrong() -> list[str]:
+            return [key for key, value in values.items() if kept.read_plain(key) != value]
+
+        for key in wrong():
+            self.say(f"{path}: writing {key}")
+            kept.put(key, values[key])
+        if not self.host.wait(lambda: not wrong(), SETTLE_SECONDS, EVERY):
+            raise ApplyError(f"{path}: the agent returns other values for {', '.join(wrong())}; repeat this command")
+        self._await_copied(path, self.read().alive())
+
+    def _await_copied(self, path: str, nodes: Sequence[str]) -> None:
+        """An agent starts a container without a word about a key or a change that it has not got yet."""
+        file = Path("/etc/opensvc/namespaces", f"{path}.conf")
+
+        def is_copied() -> bool:
+            return len({done.out for done in of_each(lambda node: self.attempt(["sha256sum", str(file)], node), nodes).values()}) == 1
+
+        if not self.host.wait(is_copied, self.seconds, 2 * EVERY):
+            raise NotConverged(f"{file} differs between the nodes after {self.seconds:g} s; `osvc-ha doctor` checks heartbeats and ssh")

@@ -1,0 +1,22 @@
+"""A folder follows its service: the active node copies each change to the others within seconds."""
+
+from osvc_ha.planner.types import Execution, Failover, Follows, ProgramKeyword, Reporting, Requirements, System
+
+from .client import apply, observe
+from .config import KEYWORDS, parse
+from .plan import desired, facts, notes, plan
+
+SYSTEM = System(
+    name="folder",
+    follows=Follows.NOTHING,
+    keywords=KEYWORDS,
+    parse=parse,
+    observe=observe,
+    desired=desired,
+    plan=plan,
+    apply=apply,
+    requires=Requirements(programs=(ProgramKeyword("rsync", "rsync", "rsync", "rsync", (3, 2)),)),
+    execution=Execution(stops_alone=True),
+    reporting=Reporting(notes=notes, facts=facts),
+    failover=Failover(servers=lambda actual: tuple(actual.senders)),
+)

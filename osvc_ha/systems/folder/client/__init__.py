@@ -1,0 +1,27 @@
+"""All I/O of a folder. A start is ``activation``. A ``sender`` then makes one ``transfer`` after another to a standby's ``receiver``."""
+
+from __future__ import annotations
+
+from osvc_ha.cluster.types import Cluster
+from osvc_ha.host import Host
+from osvc_ha.planner.types import Step, Verb
+from osvc_ha.systems.folder.config import FINISH, ORDERS, Config
+from osvc_ha.systems.folder.plan import desired
+from osvc_ha.systems.folder.state import Actual
+
+from . import process
+from .disk import Disk
+
+
+def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
+    """Return this node's state. No other node is asked."""
+    standbys = {node: process.standby(config, node, host) for node in desired(config, cluster, Verb.FOLLOW).peers}
+    orders, finishing = host.read(config.runtime(ORDERS)) or "", config.runtime(FINISH).exists()
+    return Actual(Disk(config, host).read(), process.senders(config, host), orders, finishing, standbys)
+
+
+def apply(config: Config, step: Step, host: Host) -> None:
+    """Do one step."""
+    from .activation import activate
+
+    {"activate": activate, "send": process.send, "finish": process.finish}[step.do](step.context, host)

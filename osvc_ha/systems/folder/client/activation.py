@@ -1,0 +1,75 @@
+"""Makes this node the active one: it asks the others, begins a term, and fetches the newest copy."""
+
+from __future__ import annotations
+
+import secrets
+from collections.abc import Mapping
+from contextlib import ExitStack, closing, suppress
+from typing import Any, Dict
+
+from osvc_ha.host import Host
+from osvc_ha.machine.parallel import of_each
+from osvc_ha.planner.errors import ApplyError, UnsafePlan
+from osvc_ha.systems.folder.config import ORDERS
+from osvc_ha.systems.folder.plan import QUIET_SECONDS, StillWriting, newest, refuse_start, refuse_unheard
+from osvc_ha.systems.folder.state import Copy, Desired, Record, Term
+
+from . import process
+from .link import LONGEST, Link
+from .receiver import Receiver
+
+
+def activate(desired: Desired, host: Host) -> None:
+    """Raise UnsafePlan, or leave the folder active with its senders."""
+    config = desired.config
+    with ExitStack() as stack:
+        links = {node: stack.enter_context(closing(Link(node, config, host))) for node in desired.alive}
+        process.deactivate(config, host)
+        poll = _Poll(links, desired, host)
+        records = poll.until_quiet()
+        for node in (node for node, record in records.items() if record.active):
+            links[node].ask("release")
+        last = max(record.promised for record in records.values())
+        term = Term(last.number + 1, desired.local, secrets.token_hex(4))
+        source = newest(records, desired.local)
+        records = poll.ask("promise", term=term)
+        refuse_unheard(records, poll.errors, desired, source)
+        if (source := newest(records, desired.local)) != desired.local:
+            links[source].ask("give", LONGEST, term=term)
+    with poll.own.disk.opened() as own:
+        if own.promised != term:
+            raise UnsafePlan(f"{own.promised.writer} is starting {config.path} at the same time; leave it there")
+        config.data.mkdir(exist_ok=True)
+        poll.own.disk.write(Record(own.copy.continued(term) if own.copy else Copy(term), term))
+        host.replace(config.runtime(ORDERS), desired.orders, 0o600)
+    process.send(desired, host)
+
+
+class _Poll:
+    def __init__(self, links: Mapping[str, Link], desired: Desired, host: Host) -> None:
+        self._links, self._desired, self._host = links, desired, host
+        self.own = Receiver(desired.config, host)
+        self.errors: Dict[str, str] = {}
+
+    def ask(self, word: str, **arguments: Any) -> Dict[str, Record]:
+        """Ask this node, and each other one that has not failed yet."""
+        getattr(self.own, word)(**arguments)
+        records = {self._desired.local: self.own.disk.read()}
+
+        def ask_one(node: str) -> None:
+            try:
+                records[node] = self._links[node].ask(word, **arguments)
+            except ApplyError as error:
+                self.errors[node] = str(error)
+
+        of_each(ask_one, self._links.keys() - self.errors.keys())
+        return records
+
+    def until_quiet(self) -> Dict[str, Record]:
+        give_up = self._host.monotonic() + 2 * QUIET_SECONDS
+        while True:
+            records = self.ask("show")
+            with suppress(*([StillWriting] if self._host.monotonic() < give_up else [])):
+                refuse_start(records, self.errors, self._desired)
+                return records
+            self._host.sleep(0.2)

@@ -1,0 +1,138 @@
+"""This node's copy and its record.
+
+Changes arrive beside ``data``. When all of them are on the disk, a journal is written, and they are renamed into place. Whoever opens the
+folder next repeats an unfinished journal. So a power cut leaves the copy before the changes, or the one after them.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import shutil
+import stat
+import time
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from typing import Optional
+
+from osvc_ha.host import Host
+from osvc_ha.machine.accounts import own_folder
+from osvc_ha.planner.errors import ApplyError, ObserveError
+from osvc_ha.systems.folder.config import ORDERS, Config
+from osvc_ha.systems.folder.state import Copy, Record, record_from
+
+SECONDS = 600.0
+
+
+def mode_of(root: Path, name: str) -> int:
+    """Return the mode of an entry; 0 if there is none, or if a symbolic link leads to it."""
+    path, mode = str(root), stat.S_IFDIR
+    try:
+        for part in name.split("/"):
+            path = f"{path}/{part}"
+            mode = os.lstat(path).st_mode if stat.S_ISDIR(mode) and part not in ("", ".", "..") else 0
+    except (FileNotFoundError, NotADirectoryError):
+        return 0
+    return mode
+
+
+class Disk:
+    """Reads and changes one folder's directory. Every change needs ``opened``."""
+
+    def __init__(self, config: Config, host: Host) -> None:
+        self.config, self._host, self._home = config, host, Path(config.directory)
+        self._record, self._journal, self._aside = (self._home / name for name in ("record.json", "journal.json", "aside"))
+        self.incoming = self._home / "incoming"
+
+    def read(self) -> Record:
+        """Return the record. A copy that was removed or emptied behind our back counts as none."""
+        active, filled = self.config.runtime(ORDERS).exists(), self._is_filled()
+        aside = tuple(str(self._aside / name) for name in self._host.names(self._aside))
+        if (text := self._host.read(self._record)) is None:
+            return Record(filled=filled, active=active, aside=aside)
+        try:
+            kept = record_from(json.loads(text))
+        except (ValueError, TypeError, LookupError, AttributeError) as error:
+            raise ObserveError(f"{self._record}: is damaged; remove it, and this node gets a new copy") from error
+        whole = self.config.data.is_dir() and (filled or active or not kept.filled)
+        # A clock that was set back makes a copy older, not younger.
+        return Record(kept.copy if whole else None, kept.promised, filled, abs(time.time() - self._record.stat().st_mtime), active, aside)
+
+    def _is_filled(self) -> bool:
+        with suppress(FileNotFoundError), os.scandir(self.config.data) as entries:
+            return any(entries)
+        return False
+
+    @contextmanager
+    def opened(self) -> Iterator[Record]:
+        """Lock the folder, complete an interrupted change, and yield the record."""
+        try:
+            own_folder(self._home, "", 0o711)
+            with self._host.lock(self._home / "lock", SECONDS):
+                self._replay()
+                yield self.read()
+        except OSError as error:
+            raise ApplyError(f"{error.filename or self._home}: {error.strerror or error}") from error
+
+    def write(self, record: Record) -> None:
+        """Save a record. The file's time holds the age, so an idle folder costs no write."""
+        draft = self._record.with_suffix(".new")
+        self._host.replace(draft, json.dumps({"copy": record.copy, "promised": record.promised, "filled": self._is_filled()}), 0o600)
+        os.utime(draft, (time.time() - record.age,) * 2)
+        self._host.move(draft, self._record)
+
+    def confirm(self, moment: float) -> None:
+        """Note that the copy was current at that time of this node's clock."""
+        os.utime(self._record, (moment, moment))
+
+    def commit(self, before: Record, copy: Copy, moment: float, staged: Path, removed: Sequence[str]) -> None:
+        """Turn the copy into a newer one, by the entries in ``staged`` and without the removed ones."""
+        for name in removed:
+            self._discard(staged, name, None)
+        self._flush()
+        aside = "" if copy.contains(before.copy) else f"{time.strftime('%Y-%m-%dT%H%M%SZ', time.gmtime())}.{staged.name[:4]}"
+        record = Record(copy, before.promised)._asdict()
+        journal = {"record": record, "moment": moment, "staged": staged.name, "removed": removed, "aside": aside}
+        self._host.replace(self._journal, json.dumps(journal), 0o600)
+        self._replay()
+
+    def _replay(self) -> None:
+        if not self._journal.exists():
+            return
+        journal = json.loads(self._journal.read_bytes())
+        aside = self._aside / journal["aside"] if journal["aside"] else None
+        for name in sorted(journal["removed"]):
+            self._discard(self.config.data, name, aside)
+        self._merge(self.incoming / journal["staged"], "", aside)
+        self._flush()
+        self.write(record_from(journal["record"])._replace(age=time.time() - journal["moment"]))
+        self._host.remove(self._journal)
+        self._host.remove_tree(self.incoming)
+
+    def _merge(self, staged: Path, prefix: str, aside: Optional[Path]) -> None:
+        data, owner = self.config.data, (staged / prefix).stat()
+        os.chown(data / prefix, owner.st_uid, owner.st_gid)
+        shutil.copystat(staged / prefix, data / prefix)
+        for name in (prefix + entry for entry in os.listdir(staged / prefix)):
+            if stat.S_ISDIR(mode_of(staged, name)) and stat.S_ISDIR(mode_of(data, name)):
+                self._merge(staged, f"{name}/", aside)
+            else:
+                self._discard(data, name, aside)
+                os.rename(staged / name, data / name)
+
+    def _discard(self, root: Path, name: str, aside: Optional[Path]) -> None:
+        mode = mode_of(root, name)
+        if mode and aside:
+            self._aside.mkdir(0o700, exist_ok=True)
+            (aside / name).parent.mkdir(parents=True, exist_ok=True)
+            os.rename(root / name, aside / name)
+        elif stat.S_ISDIR(mode):
+            shutil.rmtree(root / name)
+        elif mode:
+            os.unlink(root / name)
+
+    def _flush(self) -> None:
+        done = self._host.run(["sync", "--file-system", str(self._home)], SECONDS)
+        if done.code:
+            raise ApplyError(done.words)

@@ -1,0 +1,106 @@
+"""Keeps one standby current, as a process of its own. SIGUSR1 asks for the last copy.
+
+Threads would not do: when one of them closes a database's file, the kernel drops SQLite's locks of the whole process.
+"""
+
+from __future__ import annotations
+
+import json
+import logging
+import signal
+import sys
+import time
+from contextlib import closing, suppress
+from pathlib import Path
+from queue import Empty, SimpleQueue
+from typing import List, Optional, Set, Tuple
+
+from osvc_ha.host import Host
+from osvc_ha.planner.errors import ApplyError, HaError
+from osvc_ha.systems.folder.config import Config, config_from
+from osvc_ha.systems.folder.state import FINAL, Record
+
+from .changes import Changes
+from .disk import Disk
+from .link import Link
+from .transfer import Transfer
+
+LOG = logging.getLogger("osvc_ha.folder")
+WINDOW_SECONDS = 60.0
+LONGEST_PAUSE = 15.0
+
+
+class Sender:
+    """Sends the changes to one node, and reports how far behind that node is."""
+
+    def __init__(self, config: Config, node: str, host: Host) -> None:
+        self._config, self._node, self._host, self._disk = config, node, host, Disk(config, host)
+        self._changes, self._inode = Changes(config.data), config.data.stat().st_ino
+        self._theirs, self._error, self._finishing, self._failures = Record(), "", False, 0
+        self._asked: SimpleQueue[bool] = SimpleQueue()
+        self._again: Set[str] = set()
+        self._current: Optional[float] = None
+        self._lags: List[Tuple[float, float]] = []
+
+    def run(self) -> None:
+        """Send until the last copy is made, or has failed on a new connection."""
+        signal.signal(signal.SIGUSR1, lambda *_: self._asked.put(True))
+        self._report("")
+        while True:
+            last_try = self._finishing
+            try:
+                with closing(Link(self._node, self._config, self._host)) as link:
+                    return self._keep_current(link)
+            except (HaError, OSError) as error:
+                self._changes.forget()
+                self._report(str(error).removeprefix(f"{self._node}: "))
+            if last_try:
+                return None
+            self._failures += 1
+            self._pause(min(LONGEST_PAUSE, self._failures))
+
+    def _keep_current(self, link: Link) -> None:
+        while True:
+            began = time.monotonic()
+            self._send(link)
+            now, self._failures = time.monotonic(), 0
+            pause = max(self._config.interval, min(LONGEST_PAUSE, now - began))
+            # The next copy will take about as long as this one.
+            lag = max(2 * (now - began) + pause, 0.0 if self._error else now - (self._current or began))
+            self._current, self._lags = began, [*(pair for pair in self._lags if now - pair[0] < WINDOW_SECONDS), (now, lag)]
+            self._report("")
+            if self._finishing:
+                return
+            self._pause(pause)
+
+    def _send(self, link: Link) -> None:
+        own = self._disk.read().copy
+        if own is None or self._config.data.stat().st_ino != self._inode:
+            raise ApplyError(f"{self._config.data} was removed or replaced, so nothing is sent; restart {self._config.path}")
+        self._disk.confirm(time.time())
+        transfer, serial = Transfer(link, own.term), time.monotonic_ns()
+        if transfer.before.copy != self._theirs.copy or time.monotonic() - self._changes.compared > self._config.rescan:
+            self._changes.forget()
+        names = self._changes.take()
+        transfer.stage(None if names is None else names | self._again, self._changes.take)
+        if transfer.is_empty and transfer.before.copy and transfer.before.copy.term == own.term:
+            serial = transfer.before.copy.serial
+        self._theirs, self._again = transfer.commit(own._replace(serial=FINAL if self._finishing else serial)), transfer.again
+
+    def _pause(self, seconds: float) -> None:
+        with suppress(Empty):
+            self._finishing = self._finishing or self._asked.get(timeout=seconds)
+
+    def _report(self, error: str) -> None:
+        if error != self._error:
+            LOG.warning("%s: %s", self._node, error or "its copy is current again")
+        self._error, worst = error, max((lag for _, lag in self._lags), default=0.0)
+        report = {"current": self._current, "worst": worst, "error": error, "aside": self._theirs.aside}
+        with suppress(HaError):
+            self._host.replace(self._config.report(self._node), json.dumps(report))
+
+
+if __name__ == "__main__":
+    logging.basicConfig(level=logging.INFO, format="%(asctime)s %(message)s")
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit())
+    Sender(config_from(json.loads(Path(sys.argv[1]).read_bytes())["config"]), sys.argv[2], Host()).run()

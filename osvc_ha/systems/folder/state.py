@@ -1,0 +1,103 @@
+"""A folder as it is, and as it should be. Pure."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Mapping
+from dataclasses import asdict, dataclass
+from typing import Any, NamedTuple, Optional, Tuple
+
+from osvc_ha.planner.types import Verb
+
+from .config import Config
+
+# The serial of a copy with every write of its term: the writer's own data, and what the writer has sent at its stop.
+FINAL = 2**63
+REMEMBERED_TERMS = 100
+
+
+class Term(NamedTuple):
+    """Names the time from one start until the next. writer: the node of that start. nonce: differs if all nodes have lost the count."""
+
+    number: int = 0
+    writer: str = ""
+    nonce: str = ""
+
+
+class Copy(NamedTuple):
+    """Identifies one state of the folder. serial: grows with each change. history: nonce of an earlier term -> the serial taken from it."""
+
+    term: Term
+    serial: int = FINAL
+    history: Mapping[str, int] = {}
+
+    def contains(self, other: Optional[Copy]) -> bool:
+        """Does this copy descend from every write of the other one?"""
+        return other is not None and {**self.history, self.term.nonce: self.serial}.get(other.term.nonce, -1) >= other.serial
+
+    def continued(self, term: Term) -> Copy:
+        """Return the writer's own copy in a term that begins with this one."""
+        return Copy(term, FINAL, dict([*self.history.items(), (self.term.nonce, self.serial)][-REMEMBERED_TERMS:]))
+
+
+class Record(NamedTuple):
+    """Describes one node. promised: it takes nothing from an earlier term. filled: ``data`` is not empty.
+
+    age: seconds since its copy was last known to be current. aside: the folders with what it has set aside.
+    """
+
+    copy: Optional[Copy] = None
+    promised: Term = Term()
+    filled: bool = False
+    age: float = 0.0
+    active: bool = False
+    aside: Tuple[str, ...] = ()
+
+
+def copy_from(fields: Any) -> Copy:
+    """Read a Copy from parsed JSON."""
+    return Copy(Term(*fields[0]), fields[1], fields[2])
+
+
+def record_from(fields: Mapping[str, Any]) -> Record:
+    """Read a Record from parsed JSON."""
+    found = Record(**{name: value for name, value in fields.items() if name in Record._fields})
+    return found._replace(copy=found.copy and copy_from(found.copy), promised=Term(*found.promised), aside=tuple(found.aside))
+
+
+class Standby(NamedTuple):
+    """Holds what the sender knows of another node. behind: the most seconds within the last minute; None before the first copy."""
+
+    behind: Optional[float] = None
+    error: str = ""
+    aside: Tuple[str, ...] = ()
+
+
+@dataclass(frozen=True)
+class Actual:
+    """Describes this node. senders: pid -> its standby. orders: what they have read. finishing: a stop has begun."""
+
+    record: Record
+    senders: Mapping[int, str]
+    orders: str
+    finishing: bool
+    standbys: Mapping[str, Standby]
+
+
+@dataclass(frozen=True)
+class Desired:
+    """Says what OpenSVC wants. peers: the service's other nodes. alive: those with a heartbeat. idle: those where the service is down."""
+
+    verb: Verb
+    config: Config
+    local: str
+    peers: Tuple[str, ...] = ()
+    alive: Tuple[str, ...] = ()
+    idle: Tuple[str, ...] = ()
+    majority: bool = False
+
+    @property
+    def orders(self) -> str:
+        """What a sender reads at its start."""
+        config = {name: value for name, value in asdict(self.config).items() if name not in ("max_age", "allow_start_alone")}
+        return json.dumps({"config": config, "peers": self.peers}, sort_keys=True)

@@ -1,0 +1,154 @@
+"""docs/compose.md and docs/folders.md on the real agents, with Docker and Compose."""
+
+import json
+import re
+import time
+from pathlib import Path
+
+import compose_stack
+import containers
+import pytest
+from agent_lab import OSVC_HA
+from compose_stack import HOME, PASSWORD, seen_by
+from ha_lab import TEMPLATES, HaLab
+
+from osvc_ha.host import Host
+from osvc_ha.lab.processes import wait_until
+from osvc_ha.machine.parallel import of_each
+
+pytestmark = [pytest.mark.timeout(2400), pytest.mark.skipif(bool(containers.why_not_docker()), reason="no dockerd")]
+DOCS = Path(__file__).resolve().parents[3] / "docs"
+WEB, NOTES = "shop/svc/web", "shop/svc/notes"
+
+
+def typed(lab, line):
+    return lab.shell("n1", f"cd {HOME}; {line.replace('osvc-ha', OSVC_HA)} 2>>/root/progress || ! tail /root/progress", 1500)
+
+
+def commands_of(page):
+    return re.search("```sh\n(.*?)\n```", (DOCS / page).read_text(), re.DOTALL)[1].splitlines()
+
+
+def assert_serves(lab, node, new):
+    """Everything written so far is in PostgreSQL, Redis, the uploads and SQLite."""
+    lab.written = sorted({*lab.written, new})
+
+    def words(port, page):
+        return sorted(lab.machines.run(node, ["curl", "-sm9", f"http://{node}:{port}/cgi-bin/{page}?{new}"]).out.split())
+
+    wait_until("both applications", lambda: words(8080, "order").count(new) == 3 and new in words(8081, "note"), 180)
+    assert (words(8080, "order"), words(8081, "note")) == (sorted(lab.written * 3), lab.written)
+
+
+def under_compose(lab):
+    lab.machines.kill("n4")
+    lab.open_ssh()
+    of_each(lambda node: containers.run_docker(lab.machines, node), lab.names)
+    compose_stack.run(lab, "n1")
+    lab.written, lab.worker = [], seen_by(lab, "n1", "shop-worker-1")
+    assert_serves(lab, "n1", "first")
+
+
+def move_in(lab):
+    for number, line in enumerate(commands_of("compose.md")):
+        assert_serves(lab, "n1", f"before{number}")
+        print(printed := typed(lab, line))
+    assert "none of 6 services would stop or lose data" in printed
+
+
+@pytest.fixture
+def lab(agent, bench):
+    def make():
+        found = HaLab(agent)
+        under_compose(found)
+        move_in(found)
+        return found
+
+    return bench.take(f"compose {agent.version}", make)
+
+
+def settled(lab):
+    def is_whole():
+        services = lab.cluster("n3").objects.values()
+        states = [(service.topology, sorted(seen.avail + seen.state for seen in service.instances.values())) for service in services]
+        return all(found == (["upidle"] * 3 if topology == "flex" else ["downidle", "downidle", "upidle"]) for topology, found in states)
+
+    assert Host().wait(is_whole, 240, 2), lab.seen
+    return lab.placed(WEB)[0]
+
+
+def test_the_containers_have_their_data_and_the_same_text_as_under_compose(lab):
+    """The originals stay, and no secret is in the folder."""
+    node = settled(lab)
+    assert_serves(lab, "n3", "imported")
+    assert seen_by(lab, node, "shop.worker") == lab.worker
+    assert "first" in lab.shell(node, "docker exec shop.worker psql -c 'TABLE orders'")
+    assert PASSWORD not in typed(lab, "grep -r . opensvc /root/progress") and typed(lab, "ls uploads | tail -1") == "first\n"
+    assert not typed(lab, "docker ps -qf label=com.docker.compose.project")
+
+
+def test_a_second_import_updates_only_what_has_changed(lab):
+    """It refuses to lead a service back to its original folder."""
+    node = settled(lab)
+    before = lab.shell(node, "docker inspect -f {{.Id}} shop.web")
+    typed(lab, "sed -i '/^  notes:/a\\    environment: {COLOR: blue}' compose.yml")
+    assert "+    --env=COLOR=blue" in typed(lab, "osvc-ha import compose --deploy")
+    assert lab.shell(lab.placed(NOTES)[0], "docker exec shop.notes printenv COLOR") == "blue\n"
+    assert lab.shell(node, "docker inspect -f {{.Id}} shop.web") == before
+    assert "would be left behind" in typed(lab, "(! osvc-ha import compose --deploy --replicate no 2>&1)")
+    assert_serves(lab, "n2", "updated")
+
+
+def test_a_drain_loses_nothing(lab):
+    """The node is no longer active afterwards."""
+    node = settled(lab)
+    assert_serves(lab, node, "undrained")
+    lab.shell(node, "om node drain")
+    wait_until("a drained node", lambda: not any(node in service.placed() for service in lab.cluster(node).objects.values()), 180)
+    assert_serves(lab, lab.others(node)[0], "drained")
+    assert "aside" not in lab.shell(node, "ls /var/lib/osvc_ha/folders/*")
+    lab.order(node, "thaw_node")
+
+
+def cut(lab, node):
+    home, now = settled(lab), time.monotonic()
+    reports = list(lab.file(node, "/run/osvc_ha/folders").glob("*/*.report"))
+    wait_until("current copies", lambda: all((json.loads(report.read_text())["current"] or 0) > now for report in reports), 90)
+    began = time.monotonic()
+    lab.cut_power(node)
+    assert_serves(lab, lab.others(node)[0], f"without{node}")
+    print(f"{node} is cut, the stack was on {home}: serves after {time.monotonic() - began:.1f} s")
+    lab.boot(node)
+    containers.run_docker(lab.machines, node)
+    lab.open_ssh()
+    lab.wait_complete()
+
+
+@pytest.mark.parametrize("node", ["n2", "n1", "n3"])
+def test_the_stack_survives_a_power_cut(lab, node):
+    """The returning node starts no second copy, neither of ours nor of Compose."""
+    cut(lab, node)
+    settled(lab)
+    assert not lab.shell(node, "docker ps -q")
+
+
+def test_one_command_replicates_the_folder_of_a_service(lab):
+    """The service was on one node, and can move afterwards."""
+    lab.shell("n1", "mkdir -p /var/uploads; echo kept >/var/uploads/file")
+    values = "--env image=shop:1 --env nodes=n1 --env port=8090 --env container_args=--init"
+    lab.make(
+        "prod/svc/shop", f"{TEMPLATES}/{lab.agent.version}/app.conf", f"{values} --env 'container_mounts=/usr:/usr:ro /var/uploads:/www'", 1
+    )
+    typed(lab, commands_of("folders.md")[0])
+    lab.order("n1", "switch", 90, path="prod/svc/shop", to="n3")
+    assert lab.shell("n1", "curl -s --retry 9 --retry-all-errors http://n3:18090/file; cat /var/uploads/file") == "kept\nkept\n"
+
+
+def test_a_purge_leaves_the_data_and_nothing_else(lab, bench):
+    """Also on the nodes where the service has run before."""
+    lab.shell("n1", f"om {WEB} purge")
+    wait_until("no service and no login", lambda: not re.search("svc/web|web-bind", lab.shell("n1", "om '**' ls")), 120, 3)
+    for node in lab.names:
+        assert "shop.web" not in lab.shell(node, "ip netns; docker network ls; ps ax")
+        assert "first" in lab.shell(node, "ls /var/lib/osvc_ha/folders/shop.web/data/uploads")
+    bench.clear()
