@@ -116,6 +116,10 @@ def _answer(resource: Resource, word: str, warnings: tuple[str, ...]) -> int:
     else:
         for warning in warnings:
             print(warning, file=sys.stderr)
+        if word == "stop" and os.environ.get("OPENSVC_ACTION") == "shutdown":
+            from osvc_ha.agents import drained
+
+            drained.launch(resource.host)
         resource.do(Verb(word), lambda step: print(step.line, flush=True))
     return 0
 

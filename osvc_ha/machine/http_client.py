@@ -19,9 +19,9 @@ LARGEST_CHUNK = 262144
 ERRORS = (OSError, HTTPException)
 
 
-def ask(path: str, method: str, route: str, seconds: float) -> Tuple[int, str]:
+def ask(path: str, method: str, route: str, seconds: float, document: Optional[bytes] = None) -> Tuple[int, str]:
     """Return the status and the body of an answer. ObserveError when the whole answer does not arrive within ``seconds``."""
-    with _connected(path, seconds) as peer, _sent(peer, method, route, "application/json") as response:
+    with _connected(path, seconds) as peer, _sent(peer, method, route, "application/json", document) as response:
         return response.status, _body(response)
 
 
@@ -100,8 +100,9 @@ def send(peer: socket.socket, name: str, method: str, route: str, headers: Mappi
     return connection.getresponse()
 
 
-def _sent(peer: _Peer, method: str, route: str, accept: str) -> HTTPResponse:
-    return send(peer, "localhost" if peer.family == socket.AF_UNIX else peer.path, method, route, {"Accept": accept})
+def _sent(peer: _Peer, method: str, route: str, accept: str, document: Optional[bytes] = None) -> HTTPResponse:
+    headers = {"Accept": accept, **({"Content-Type": "application/json"} if document else {})}
+    return send(peer, "localhost" if peer.family == socket.AF_UNIX else peer.path, method, route, headers, document)
 
 
 def _body(response: HTTPResponse) -> str:

@@ -72,8 +72,8 @@ def test_agent_3_is_told_how_to_call_us(template: Any) -> None:
         section, system = template.sections[rid], template.system_of(rid)
         told = v3.section(system, PROGRAM)
         if rid == "app#0folder":
-            # It stops the containers first, and shares its work with the file system's triggers.
-            section = {**template.sections["fs#0folder"], **section, "stop": section["stop"].partition("; exec ")[2].rstrip("'")}
+            # It stops the containers first.
+            section = {**section, "stop": section["stop"].partition("; exec ")[2].rstrip("'")}
         assert {key: section.get(key) for key in told} == told
         assert section["post_unprovision"].startswith(f"{PROGRAM} resource {system} unprovision")
         # Where there is no such program, a shell says so; `om exec` would say up or down.

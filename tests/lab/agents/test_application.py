@@ -229,6 +229,8 @@ def test_the_application_outlives_a_drain(lab, node):
     assert write(lab, witness) and curl(lab, witness, route)
     assert "prod/svc/pg" in json.loads(lab.osvc_ha(witness, "audit", "--without", witness, "--format=json", seconds=120).out)["harmed"]
     lab.order(node, "thaw_node")
+    until("whole stores", lambda: whole(lab))
+    assert running(lab) != node
 
 
 def test_a_purge_ends_the_logins_and_leaves_the_data(lab, bench):

@@ -100,7 +100,7 @@ def test_a_second_import_updates_only_what_has_changed(lab):
 
 
 def test_a_drain_loses_nothing(lab):
-    """The node is no longer active afterwards."""
+    """The thawed node starts no second copy."""
     node = settled(lab)
     assert_serves(lab, node, "undrained")
     lab.shell(node, "om node drain")
@@ -108,6 +108,7 @@ def test_a_drain_loses_nothing(lab):
     assert_serves(lab, lab.others(node)[0], "drained")
     assert "aside" not in lab.shell(node, "ls /var/lib/osvc_ha/folders/*")
     lab.order(node, "thaw_node")
+    assert settled(lab) != node and not lab.shell(node, "docker ps -q")
 
 
 def cut(lab, node):

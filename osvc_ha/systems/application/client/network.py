@@ -7,6 +7,7 @@ import json
 from ipaddress import ip_network
 from typing import Optional
 
+from osvc_ha.agents.raw import short
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.sources.containers import inspect
@@ -89,6 +90,10 @@ def disconnect(config: Config, host: Host) -> None:
     found = observe(config, host)
     _unplug(config, host)
     if found:
+        # Agent 3 unprovisions this resource while the containers still run.
+        listed = host.run([config.engine, "ps", "-aq", f"--filter=label=com.opensvc.path={short(config.path)}"], SECONDS).out.split()
+        for verb in ("stop", "rm") if listed else ():
+            host.run([config.engine, verb, *listed], 4 * SECONDS)
         done = host.run([config.engine, "network", "rm", config.network], SECONDS)
         if done.code:
             raise ApplyError(done.words)
