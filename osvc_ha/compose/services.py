@@ -190,6 +190,9 @@ def refuse_deploy(result: Import, cluster: Cluster) -> None:
                 raise UnsafePlan(
                     f"the current data of {name} is in {path}, by {way_of(service.config)}, and would be left behind; {remedy}"
                 )
+        names = {keys.get("name", "").partition(".")[2] for keys in service.config.values() if way_of(service.config)}
+        for name in sorted(names & {store.container.name for store in result.stores.values()}):
+            raise UnsafePlan(f"the current data of {name} is in the folder of {path}, and would be left behind; add --keep {name}")
         for binding in (binding for binding in bindings.bindings_of(service)[0] if binding.name in containers):
             raise UnsafePlan(f"{path} has its current data in {binding.store}, which would be a container again; {remedy}")
     for group in (group for group in groups if group.folders and not group.way and group.path in earlier):

@@ -79,7 +79,7 @@ def obstacles(path: str, folder: Sections, sources: Mapping[str, str], orders: O
 
 
 def _has_files(target: str, node: str, orders: Orders) -> bool:
-    return bool(orders.attempt(["find", target, "-not", "-type", "d", "-print", "-quit"], node).out)
+    return bool(orders.run(["sh", "-c", 'test ! -e "$0" || find "$0" -not -type d -print -quit', target], node))
 
 
 def fill(path: str, sources: Mapping[str, str], orders: Orders) -> None:

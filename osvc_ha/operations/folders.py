@@ -40,6 +40,10 @@ class Folders:
         template, earlier = self._templates[f"folder-{kind}"], self._cluster.objects.get(path)
         env = dict(template["env"])
         if earlier and way_of(earlier.config) == way:
+            if earlier.env.get("folder") != env["folder"]:
+                raise ConfigError(
+                    f"{path} has its folder in {earlier.env.get('folder')}, and not in the usual place; copy the files by hand"
+                )
             env.update({key: value for key, value in earlier.env.items() if key in env})
         elif size:
             others = [node for node in self._cluster.alive() if node != home]

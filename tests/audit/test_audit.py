@@ -158,7 +158,7 @@ def test_a_parent_that_is_lost_with_its_only_node_holds_nothing_up(world):
 def test_a_service_with_data_on_its_only_node_is_not_told_to_move(world):
     """It would start empty elsewhere."""
     world.add("wiki", "app", ("n1",), port="8081", container_mounts="/srv/wiki:/data")
-    assert "put the data on a volume" in world.said() and "clusternodes" not in world.said()
+    assert "replicate the data: docs/folders.md" in world.said() and "clusternodes" not in world.said()
 
 
 PIECES = ["-v", "--mount", "--label", "--net", "src=", "traefik.http.routers.a.middlewares=", "{env.image}", "n1", "shop", *" /:@,='{"]

@@ -254,3 +254,11 @@ def test_any_word_outlives_the_parser_of_agent_2():
     words, parser = odd_texts(2000), configparser.RawConfigParser()
     parser.read_string(text := text_of({"a": {"command": joined(words, "\n    ")}}, "2.1"))
     assert shlex.split(parser["a"]["command"]) == words and not [trap for trap in ("{name}", "$(", " #", " ;", '"""') if trap in text]
+
+
+def test_a_store_on_drbd_is_not_replaced_from_its_old_volume():
+    """Each folder has its own device."""
+    first = convert(STACK, replicate=("drbd:1G",), keep=("db",))
+    assert [service.config["env"]["minor"] for service in first.services] == ["100", "101"]
+    with pytest.raises(UnsafePlan, match="add --keep db"):
+        refuse_deploy(convert(STACK, cluster_with(first), replicate=("drbd:1G",)), cluster_with(first))

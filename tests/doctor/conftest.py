@@ -39,6 +39,7 @@ WELL = Facts(
         "etcd": (Program("etcd", "etcd Version: 3.4.23", True),),
         "haproxy": (Program("haproxy", "HAProxy version 2.6.12-1", True),),
         "redis-server": (Program("redis-server", "Redis server v=7.0.15", True),),
+        "rsync": (Program("rsync", "rsync  version 3.2.7  protocol version 31", True),),
         "redis-sentinel": (Program("redis-sentinel", "Redis server v=7.0.15", True),),
     },
     watchers=(Watcher("/run/osvc_ha/x/watch.json", 7, True, 990.0),),

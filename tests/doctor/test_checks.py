@@ -154,6 +154,7 @@ WRONG: list[tuple[str, dict[str, Any], Verdict, str, str]] = [
     ("haproxy", {"untold": {"haproxy": "app#1 of a: no"}}, UNKNOWN, "app#1 of a: no", ""),
     ("redis", programs("redis-server", ("redis-server", "Redis server v=6.0.16")), FAIL, "at least 6.2", "redis-server"),
     ("redis", programs("redis-server", ("/a", "what"), ("/b", "Redis server v=6.0.16")), FAIL, "/b: Redis server v=6.0.16", "redis-server"),
+    ("rsync", programs("rsync", ("rsync", "")), FAIL, "not installed", "rsync"),
     ("sentinel", programs("redis-sentinel", ("redis-sentinel", "")), FAIL, "not installed", "redis-sentinel"),
     ("secrets", {"untold": {"redis": "app#1 of a: no"}}, UNKNOWN, "app#1 of a: no", ""),
     ("secrets", {"kept": (Kept("/k", 0o600, False), Kept("/p", 0o640, True))}, FAIL, "/p: mode 0640", "chmod go-rwx /p"),

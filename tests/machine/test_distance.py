@@ -37,6 +37,7 @@ NEAR = {
     "sources/containers.py": "this node's container engine",
     "systems/application/client/__init__.py": "connects a network namespace, and no socket",
     "systems/application/client/watcher.py": "this node's containers",
+    "systems/folder/client/databases.py": "SQLite files of this node",
     "systems/dns/": "the provider, with the keyword's time-out",
     "systems/mongo/drill.py": "a client, with the time-outs of an application",
     "systems/postgres/": "this node's server",

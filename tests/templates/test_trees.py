@@ -100,7 +100,7 @@ def test_triggers_name_keywords_that_exist(template: Any) -> None:
             value for key, value in section.items() if key.endswith(("provision", "pre_start")) and "osvc-ha resource" in value
         ):
             # Another command may stand before it.
-            words = shlex.split(trigger.rpartition(" && ")[2])
+            words = shlex.split(trigger[trigger.rindex("osvc-ha resource") :])
             system = load_system(words[2])
             pairs = dict(word.partition("=")[::2] for word in words if "=" in word)
             assert set(pairs) <= {keyword.name for keyword in system.keywords}, rid

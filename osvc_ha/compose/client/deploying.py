@@ -8,7 +8,7 @@ import shlex
 from collections.abc import Iterator
 from typing import Any, Dict, List
 
-from osvc_ha.cluster.bindings import bindings_of
+from osvc_ha.cluster.bindings import PREFIX, bindings_of
 from osvc_ha.cluster.types import Sections
 from osvc_ha.compose.containers import SYSTEM, Container
 from osvc_ha.compose.project import digest
@@ -133,11 +133,17 @@ class Deployment:
         for service in services:
             found = self.orders.read().objects.get(service.group.path)
             if not found or way_of(found.config) != service.group.way:
-                self.orders.install(service.group.path, service.folder)
+                # The bindings tell the next run which stores are in use.
+                bound = {key: value for key, value in (found.env.items() if found else ()) if key.startswith(PREFIX)}
+                self.orders.install(service.group.path, {**service.folder, "env": {**service.folder["env"], **bound}})
         self.orders.for_each(Orders.start, paths)
 
     def fill_folders(self) -> None:
-        """Copy the originals, which nothing may write to any more."""
+        """Copy the originals, after the stop of each service that an earlier import has left on them."""
+        groups = (service.group for service in self.result.services if service.group.path in self.folders)
+        mounts = [f"source={source}" for group in groups for source, name in group.folders.items() if name in self.folders[group.path]]
+        users = [path for path, service in self.earlier.items() if any(mount in service.label_text for mount in mounts)]
+        self.orders.for_each(Orders.stop, users)
         self.open_folders(list(self.folders))
         for path, sources in self.folders.items():
             fill(path, sources, self.orders)

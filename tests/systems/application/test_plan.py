@@ -84,6 +84,7 @@ def test_data_is_dropped_only_with_the_last_instance_of_its_last_user():
         return "".join(step.why for step in SYSTEM.plan(actual, wanted(labels, *more, verb=Verb.UNPROVISION)))
 
     assert said() == said(service(SHOP, labels, ("n1", "n2"))) == ""
+    assert "is dropped" in said(replace(purged, instances={"n1": purged.instances["n1"]})), "agent 2.1 has deleted the other instance"
     assert "is dropped" in said(purged) and "stays" in said(purged, service("prod/svc/report", labels_of("db", "pg", database="shop")))
 
 
