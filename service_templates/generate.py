@@ -10,14 +10,16 @@ from __future__ import annotations
 
 import importlib
 import re
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from functools import partial
 from pathlib import Path
 from typing import Dict, Tuple
 
+import click
 from derived import ALOUD, DERIVED, LOGIN, source
 from templates import HEAD, TREES, rows, template
 
+from osvc_ha.cli.tree import group
 from osvc_ha.cluster.checks import CHECKS
 from osvc_ha.conformance import CASES, find_subjects, name_of, text_of
 from osvc_ha.conformance.subject import Subject
@@ -30,6 +32,7 @@ SUBJECTS = "| SYSTEM | what is tried | what it needs | cases that make no sense 
 CASE_TEXTS = "| case | what it checks |\n|---|---|\n"
 PROGRAMS = "| check | program | oldest version | Debian's package |\n|---|---|---|---|\n"
 KEYWORDS = "| keyword | takes | default | |\n|---|---|---|---|\n"
+COMMANDS = "| command | what it does |\n|---|---|\n"
 DECIDES = "| check | a server is used when | who decides |\n|---|---|---|\n"
 
 
@@ -38,7 +41,8 @@ def with_table(text: str, head: str, body: str) -> str:
     before, found, rest = text.partition(head)
     if not found:
         raise SystemExit(f"there is no table that begins with {head.splitlines()[0]}; put its head where it should be")
-    _, gap, after = rest.partition("\n\n")
+    # A table without rows ends right after its head.
+    _, gap, after = f"\n{rest}".partition("\n\n")
     return f"{before}{head}{body}\n{after}" if gap else f"{before}{head}{body}"
 
 
@@ -105,6 +109,22 @@ def cases(text: str) -> str:
     return with_table(text, CASE_TEXTS, "".join(f"| `{name_of(case)}` | {text_of(case)} |\n" for case in CASES))
 
 
+def commands(text: str) -> str:
+    """The page of the command line: its table of commands, by their help."""
+    return with_table(text, COMMANDS, "".join(_commands(group, "")))
+
+
+def _commands(parent: click.Group, prefix: str) -> Iterator[str]:
+    context = click.Context(parent)
+    for name in parent.list_commands(context):
+        command = parent.get_command(context, name)
+        if isinstance(command, click.Group):
+            yield from _commands(command, f"{prefix}{name} ")
+        elif command and not command.hidden:
+            usage = " ".join((prefix + name, *command.collect_usage_pieces(context)[1:])).replace("|", "\\|")
+            yield f"| `{usage}` | {markdown(command.get_short_help_str(300))} |\n"
+
+
 def _source(name: str) -> str:
     original = DERIVED[name].source if name in DERIVED else name
     text = (ROOT / f"service_templates/sources/{original}.conf").read_text(encoding="utf-8")
@@ -127,6 +147,7 @@ MADE: Tuple[Tuple[str, Callable[[str], str]], ...] = (
     *((f"docs/systems/{name}.md", partial(keywords, name)) for name in SYSTEMS),
     ("docs/systems/haproxy.md", checks),
     ("docs/labels.md", choices),
+    ("docs/cli.md", commands),
     ("README.md", systems),
     ("docs/conformance.md", subjects),
     ("docs/conformance.md", cases),

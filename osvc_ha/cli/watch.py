@@ -61,7 +61,7 @@ def command(
     log_format: Optional[str],
     verbose: bool,
 ) -> None:
-    """Follow SYSTEMs until SIGTERM: reconcile them after every change. SIGHUP causes a look now.
+    """Follow SYSTEMs until SIGTERM: reconcile them after every change. SIGHUP causes a check now.
 
     \b
     osvc-ha watch haproxy

@@ -17,7 +17,7 @@ from agent_lab import CRASH, CRASH_FILE, Agent, Blueprint
 from booting import UNITS, BootingMachines
 from ha_lab import TEMPLATES, HaLab
 from namespaces import Contents
-from pasted import NODES, Block, blocks, runbooks
+from pasted import NODES, Block, blocks, page
 
 from osvc_ha.cluster.agent_words import spelled
 from osvc_ha.host import Completed
@@ -78,7 +78,7 @@ class BootLab(HaLab):
         self.agent, self.names, self.seen, self._purged = agent, NODES, "", set()
         self.machines: BootingMachines = BootingMachines(len(NODES) + 1, boot_image.image(debian))
         self._contents = packaged(agent)
-        self._told = ""
+        self._printed = ""
 
     def start(self) -> None:
         """The page, up to its first write and its doctor."""
@@ -89,10 +89,11 @@ class BootLab(HaLab):
         self.shell("n1", spelled(self.agent.version, "cluster_set", *hook))
 
     def add_databases(self) -> None:
-        """MongoDB and PostgreSQL by the same page, with small caches."""
+        """MongoDB and PostgreSQL by their tutorials, with small caches."""
         small = "mongodb.conf --env cache_mb=256 --env oplog_mb=990"
-        page = [replace(one, text=one.text.replace("mongodb.conf", small)) for one in blocks(self.agent.version)]
-        self.paste(page, "MongoDB", "PostgreSQL")
+        start = [replace(one, text=one.text.replace("mongodb.conf", small)) for one in blocks(self.agent.version)]
+        self.paste(start, "MongoDB")
+        self.paste(page("postgres", self.agent.version), "Deploy")
         self.await_serving()
 
     def unpack(self, name: str) -> None:
@@ -155,16 +156,16 @@ class BootLab(HaLab):
 
     def follow(self, section: str, node: str = "") -> str:
         """A runbook. node: in place of the one that it has as its example."""
-        return self.paste([replace(one, nodes=(node,)) if node else one for one in runbooks(self.agent.version)], section)
+        return self.paste([replace(one, nodes=(node,)) if node else one for one in page("runbooks", self.agent.version)], section)
 
-    def paste(self, page: Any, *sections: str) -> str:
+    def paste(self, found: Any, *sections: str) -> str:
         """The blocks of these sections; what the last command printed."""
-        for block in (one for one in page if one.section in sections):
+        for block in (one for one in found if one.section in sections):
             for command in (one for one in block.commands if not one.startswith(INSTALLED)):
                 began = time.monotonic()
-                self._told = self._on_each(block, command.replace("TOKEN", self._told.strip()))
+                self._printed = self._on_each(block, command.replace("TOKEN", self._printed.strip()))
                 print(f"{time.monotonic() - began:5.1f} s: {' '.join(block.nodes)}: {command}", flush=True)
-        return self._told
+        return self._printed
 
     def _fix(self, name: str) -> str:
         """No node can have more open files than this machine allows."""

@@ -1,4 +1,4 @@
-"""docs/start.md as somebody pastes it: its blocks of commands, in their order, for one agent.
+"""The manual as somebody pastes it: its blocks of commands, in their order, for one agent.
 
 A comment before each block says where it is run, and what else there is to know:
 
@@ -54,9 +54,9 @@ def blocks(version: str) -> Tuple[Block, ...]:
     return tuple(replace(next(own), section=one.section) if one.agent else one for one in others)
 
 
-def runbooks(version: str) -> Tuple[Block, ...]:
-    """Those of docs/runbooks.md, where the blocks of both agents stand side by side."""
-    return tuple(one for one in _all((DOCS / "runbooks.md").read_text(encoding="utf-8")) if one.agent in ("", version))
+def page(name: str, version: str) -> Tuple[Block, ...]:
+    """Those of another page, where the blocks of both agents stand side by side."""
+    return tuple(one for one in _all((DOCS / f"{name}.md").read_text(encoding="utf-8")) if one.agent in ("", version))
 
 
 def _all(page: str) -> Iterator[Block]:

@@ -27,7 +27,7 @@ SPREAD_SECONDS = 5
 
 
 def version(facts: Facts) -> Finding:
-    """All nodes should run one version of one agent. The drivers are tested with 2.1 and 3.0 (docs/agents.md)."""
+    """All nodes should run one version of one agent. The drivers are tested with 2.1 and 3.0 (docs/guarantees.md)."""
     if facts.agent is None:
         return fail(facts.silence, "om daemon start  # on a node with an agent")
     reported = {name: node.version for name, node in facts.agent.nodes.items() if node.version}

@@ -33,7 +33,7 @@ Rows = Tuple[dict[str, Any], int]
 @click.option("--config-dir", default="/etc/drbd.d", show_default=True, help="Where the .res files are.")
 @click.pass_context
 def command(ctx: click.Context, resources: tuple[str, ...], form: str, watch: bool, config_dir: str) -> None:
-    """Show role, disks, peers and resync of RESources (default: all of this node), and each thing that is wrong with its way out.
+    """Show role, disks, peers and resync of RESources (default: all of this node), and each problem with its remedy.
 
     \b
     osvc-ha drbd status

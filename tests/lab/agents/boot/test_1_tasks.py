@@ -1,0 +1,61 @@
+"""The PostgreSQL tutorial and the how-to pages, pasted."""
+
+import json
+from dataclasses import replace
+
+import pytest
+from pasted import page
+
+pytestmark = pytest.mark.timeout(1800)
+REDIS = "prod/svc/redis"
+
+
+def paste(cluster, name, section):
+    found = [one for one in page(name, cluster.agent.version) if one.section == section]
+    assert found, f"docs/{name}.md has no commands under {section}"
+    printed = cluster.paste(found, section)
+    cluster.await_serving()
+    return printed
+
+
+def redis(cluster, command):
+    return cluster.shell("n2", f"REDISCLI_AUTH=$(osvc-ha password {REDIS}) redis-cli {command}").strip()
+
+
+def leaders(cluster):
+    return {one["system"]: one["leader"] for one in cluster.status("n1")[1]["stores"]}
+
+
+def test_a_row_outlives_a_move_of_postgresql(cluster):
+    assert paste(cluster, "postgres", "Connect") == "hello\n"
+
+
+def test_a_restore_brings_a_deleted_key_back(cluster):
+    paste(cluster, "backups", "")
+    assert redis(cluster, "del hello") == "1"
+    newest = json.loads(cluster.osvc_ha("n1", "backup", REDIS, "--list", "--format=json").out)["backups"][-1]
+    found = page("backups", cluster.agent.version)
+    cluster.paste([replace(one, nodes=(newest["node"],), text=one.text.replace("FILE", newest["backup"])) for one in found], "Restore")
+    assert redis(cluster, "get hello") == "world"
+
+
+def test_leaders_move(cluster):
+    before = leaders(cluster)
+    paste(cluster, "operations", "Moving the leader")
+    after = leaders(cluster)
+    assert after["redis"] == "n2" and after["patroni"] != before["patroni"]
+
+
+def test_the_audit_lets_one_node_stop(cluster):
+    assert "n2" in paste(cluster, "audit", "Before you stop a node")
+
+
+def test_a_drill_passes_and_is_in_the_timeline(cluster):
+    assert "passed" in paste(cluster, "drill", "")
+    assert "promoted" in paste(cluster, "drill", "The last failover")
+
+
+def test_a_new_password_outlives_a_restart(cluster):
+    paste(cluster, "security", "A new password")
+    paste(cluster, "upgrade", "")
+    assert cluster.shell("n1", "REDISCLI_AUTH=$(cat /root/new) redis-cli -h n3 get hello") == "world\n"
