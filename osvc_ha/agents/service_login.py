@@ -114,7 +114,8 @@ class Sec:
     def _ask(self, method: str, **options: str) -> Mapping[str, Any]:
         """Ask agent 2.1 about a key of the object. raw.ask is not used, because its messages contain the question's values."""
         request = {"action": "key", "method": method, "options": {"path": raw.short(self.path), **options}}
-        reply = self._host.exchange(str(self._agent_socket.socket), json.dumps(request) + raw.END, SECONDS, raw.END)
+        seconds = OM_SECONDS if method == "POST" else SECONDS
+        reply = self._host.exchange(str(self._agent_socket.socket), json.dumps(request) + raw.END, seconds, raw.END)
         return parse_json(reply.rstrip(raw.END), f"agent 2.1: {self.path}")
 
     def _om(self, *words: str, text: str = "") -> None:

@@ -314,7 +314,8 @@ class Resource:
         if waits or self._container is draft.group.containers[0]:
             self._section["blocking_pre_start"] = " ".join((PROGRAM, "prepare", draft.group.path, *waits))
             # A provision starts the leader's containers without that trigger.
-            self._section["blocking_pre_provision"] = "{blocking_pre_start} --provision"
+            # A reference will not do: agent 2.1 gives every section the value that it found in the first one.
+            self._section["blocking_pre_provision"] = f"{self._section['blocking_pre_start']} --provision"
 
 
 def _text(value: object) -> str:

@@ -87,7 +87,8 @@ class Orders:
             if any(state.endswith("failed") for state in states):
                 cluster = self.read()
                 reasons = of_instances(cluster.object(path), cluster, reports_in(cluster.agent, self._reader.status, cluster.local))
-                raise ApplyError(f"{path}: " + "; ".join(f"{reason.node}: {reason.why} (`{reason.command}`)" for reason in reasons))
+                said = (f"{reason.node}: {reason.why}{reason.command and f' (`{reason.command}`)'}" for reason in reasons)
+                raise ApplyError(f"{path}: {'; '.join(said)}")
             return reached(states)
 
         if not self.host.wait(is_reached, self.seconds, EVERY):

@@ -210,6 +210,13 @@ def test_a_store_is_replaced_only_if_its_callers_get_the_new_login(store, before
     assert after in "".join(texts).replace("osvc.bind.db.", "")
 
 
+def test_each_container_waits_for_its_own_dependencies_also_in_a_provision():
+    """Agent 2.1 would fill in a reference with the first container's trigger."""
+    [config] = (service.config for service in convert(STACK).services if service.group.name == "web")
+    for trigger in ("blocking_pre_start", "blocking_pre_provision"):
+        assert ["--healthy=shop.web" in config[rid][trigger] for rid in ("container#1web", "container#2worker")] == [False, True]
+
+
 def test_two_services_share_a_store_and_a_middleware():
     """The older one owns the database."""
     chain = {"traefik.http.middlewares.all.chain.middlewares": "zip", "traefik.http.middlewares.zip.compress": "true"}

@@ -119,7 +119,8 @@ def publish(access: Access, login: Login, config: Config, host: Host) -> None:
         if any(sec.read_plain(key) != value for key, value in keys.items()):
             raise ApplyError("the agent does not show the new keys")
 
-    patiently(sec.path, write, service_login.SETTLE_SECONDS, host)
+    # Every agent 2.1 evaluates the object after each key, so on busy nodes one pass can take all of SETTLE_SECONDS.
+    patiently(sec.path, write, service_login.SETTLE_SECONDS + config.ready_timeout, host)
 
 
 def patiently(path: str, action: Callable[[], None], seconds: float, host: Host) -> None:
