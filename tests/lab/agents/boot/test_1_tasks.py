@@ -27,10 +27,12 @@ def leaders(cluster):
 
 
 def test_a_row_outlives_a_move_of_postgresql(cluster):
+    """The last command prints what the tutorial shows."""
     assert paste(cluster, "postgres", "Connect") == "hello\n"
 
 
 def test_a_restore_brings_a_deleted_key_back(cluster):
+    """On whichever node has taken the backup."""
     paste(cluster, "backups", "")
     assert redis(cluster, "del hello") == "1"
     newest = json.loads(cluster.osvc_ha("n1", "backup", REDIS, "--list", "--format=json").out)["backups"][-1]
@@ -40,6 +42,7 @@ def test_a_restore_brings_a_deleted_key_back(cluster):
 
 
 def test_leaders_move(cluster):
+    """To the named node, or else to any other one."""
     before = leaders(cluster)
     paste(cluster, "operations", "Moving the leader")
     after = leaders(cluster)
@@ -47,15 +50,18 @@ def test_leaders_move(cluster):
 
 
 def test_the_audit_lets_one_node_stop(cluster):
+    """The services of the tutorials have no single point of failure."""
     assert "n2" in paste(cluster, "audit", "Before you stop a node")
 
 
 def test_a_drill_passes_and_is_in_the_timeline(cluster):
+    """The killed master is replaced."""
     assert "passed" in paste(cluster, "drill", "")
     assert "promoted" in paste(cluster, "drill", "The last failover")
 
 
 def test_a_new_password_outlives_a_restart(cluster):
+    """It works through the listener of another node."""
     paste(cluster, "security", "A new password")
     paste(cluster, "upgrade", "")
     assert cluster.shell("n1", "REDISCLI_AUTH=$(cat /root/new) redis-cli -h n3 get hello") == "world\n"
