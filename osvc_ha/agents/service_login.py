@@ -12,6 +12,7 @@ import hashlib
 import hmac
 import json
 from collections.abc import Mapping
+from contextlib import suppress
 from pathlib import Path
 from typing import Any, Dict, Tuple
 from urllib.parse import quote, urlencode
@@ -208,7 +209,13 @@ def _texts(service: str, host: Host, allowed: bool) -> Dict[str, str]:
     if not allowed and not env.get("password_file"):
         raise ConfigError(OPEN)
     files = wanted(service, env)
-    values = {key: _value(key, service, sec, host) for key in dict.fromkeys(key for key, _ in files.values())}
+    kept = {key: sec.read(key) for key in dict.fromkeys(key for key, _ in files.values())}
+    if not all(kept.values()):
+        # The newest copy of the object replaces all others, and this node's copy may still lack a key that its agent shows.
+        for key in filter(kept.get, kept):
+            with suppress(ApplyError):
+                sec.write(key, kept[key])
+    values = {key: _value(key, found, service, sec, host) for key, found in kept.items()}
     return {**{file: f"{before}{values[key]}\n" for file, (key, before) in files.items()}, **_certificate(service, env, host)}
 
 
@@ -244,9 +251,8 @@ def computed(key: str, service: str, identity: str, secret: str) -> str:
     return hmac.new(secret.encode(), f"osvc_ha {key} {full_path(service)} {identity}".encode(), hashlib.sha256).hexdigest()[:40]
 
 
-def _value(key: str, service: str, sec: Sec, host: Host) -> str:
+def _value(key: str, kept: str, service: str, sec: Sec, host: Host) -> str:
     """Return the value stored by the agents, else the one in this node's files, else a new one."""
-    kept = sec.read(key)
     if kept:
         try:
             return one_line(kept)

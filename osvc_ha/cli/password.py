@@ -33,7 +33,7 @@ def command(service: str, task: str, allowed: bool, forwarded: Optional[int], vi
 
     The templates redis.conf, mongodb.conf, etcd.conf and postgres-patroni.conf generate it before the first start.
     The agents store it encrypted, as prod/sec/redis-osvc-ha. The templates call --write and --forget to manage
-    the files of each node: docs/templates/redis.md.
+    the files of each node: docs/templates.md.
     """
     path, host = full_path(service), Host()
     if path.count("/") != 2 or path.split("/")[1] != "svc":

@@ -214,3 +214,12 @@ def test_no_password_has_to_be_said_aloud() -> None:
         assert (host.files, agent.kept) == ({}, {})
     with pytest.raises(ConfigError, match="has no generated password"):
         service_login.show(SERVICE, host)
+
+
+def test_a_node_that_adds_a_key_does_not_erase_the_key_of_another_node() -> None:
+    """Its agent shows the password already, but its own copy lacks it. That copy will replace the others."""
+    own, peer = Agent(ENV), Agent(ENV)
+    own.kept[KEPT], peer.kept[KEPT] = {}, {"password": "from-the-peer"}
+    host = FakeHost(sockets={SOCKET: lambda text: (own if '"POST"' in text else peer).answer(text)})
+    service_login.prepare(SERVICE, host)
+    assert own.kept[KEPT] == {"password": "from-the-peer", "sentinel": host.files[SENTINEL].strip()}
