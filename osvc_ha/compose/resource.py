@@ -2,17 +2,18 @@
 
 from __future__ import annotations
 
+import csv
 import math
 import re
 import shlex
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Dict, List, Tuple
 
 from osvc_ha import PROGRAM
 from osvc_ha.cluster import given_files
 from osvc_ha.cluster.config_text import UNWRITABLE, joined
-from osvc_ha.cluster.types import short_name
+from osvc_ha.cluster.types import Sections, short_name
 from osvc_ha.operations.folders import data_of
 from osvc_ha.planner.errors import ConfigError
 from osvc_ha.planner.secrecy import HIDDEN
@@ -326,3 +327,10 @@ def _fields(fields: Mapping[str, Any]) -> str:
     """Return the value of --mount, which is one line of CSV."""
     pairs = (f"{key}={_text(value)}" for key, value in fields.items() if value)
     return ",".join('"{}"'.format(pair.replace('"', '""')) if re.search('[,"\n]', pair) else pair for pair in pairs)
+
+
+def mounts_any(config: Sections, sources: Sequence[str]) -> bool:
+    """Does an imported service mount one of these folders or volumes, or a part of one?"""
+    words = (word.partition("=") for keys in config.values() for word in shlex.split(keys.get("run_args", "")))
+    fields = (field for option, _, value in words if option == "--mount" for field in next(csv.reader([value])))
+    return any(f"{field}/".startswith(f"source={source}/") for field in fields for source in sources)

@@ -19,6 +19,7 @@ from osvc_ha.cluster.config_text import joined, text_of
 from osvc_ha.cluster.types import Cluster, Instance, Node, Object
 from osvc_ha.compose.client.reading import read_project
 from osvc_ha.compose.project import Choices
+from osvc_ha.compose.resource import mounts_any
 from osvc_ha.compose.services import imported, refuse_deploy
 from osvc_ha.host import Host
 from osvc_ha.operations.folders import TEMPLATES, with_copy
@@ -269,3 +270,11 @@ def test_a_store_on_drbd_is_not_replaced_from_its_old_volume():
     assert [service.config["env"]["minor"] for service in first.services] == ["100", "101"]
     with pytest.raises(UnsafePlan, match="add --keep db"):
         refuse_deploy(convert(STACK, cluster_with(first), replicate=("drbd:1G",)), cluster_with(first))
+
+
+@pytest.mark.parametrize("folder", ["/srv/data", "/srv/{it's}, a #folder"])
+def test_only_a_service_that_mounts_a_folder_is_stopped_for_its_copy(folder):
+    """A part of the folder counts, and a folder with a longer name does not."""
+    for mounted, counts in ((folder, True), (f"{folder}/part", True), (f"{folder}2", False)):
+        [service] = convert({"web": {"volumes": [f"{mounted}:/data"]}}).services
+        assert mounts_any(service.config, [folder]) == counts

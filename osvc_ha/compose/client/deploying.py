@@ -12,6 +12,7 @@ from osvc_ha.cluster.bindings import PREFIX, bindings_of
 from osvc_ha.cluster.types import Sections
 from osvc_ha.compose.containers import SYSTEM, Container
 from osvc_ha.compose.project import digest
+from osvc_ha.compose.resource import mounts_any
 from osvc_ha.compose.services import DIGEST, FOLDERS, Import, Service, deployed
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.machine.ssh import ssh_to
@@ -141,9 +142,8 @@ class Deployment:
     def fill_folders(self) -> None:
         """Copy the originals, after the stop of each service that an earlier import has left on them."""
         groups = (service.group for service in self.result.services if service.group.path in self.folders)
-        mounts = [f"source={source}" for group in groups for source, name in group.folders.items() if name in self.folders[group.path]]
-        users = [path for path, service in self.earlier.items() if any(mount in service.label_text for mount in mounts)]
-        self.orders.for_each(Orders.stop, users)
+        originals = [source for group in groups for source, name in group.folders.items() if name in self.folders[group.path]]
+        self.orders.for_each(Orders.stop, [path for path, service in self.earlier.items() if mounts_any(service.config, originals)])
         self.open_folders(list(self.folders))
         for path, sources in self.folders.items():
             fill(path, sources, self.orders)

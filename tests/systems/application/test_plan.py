@@ -1,14 +1,19 @@
 """Bindings as people write them, and what a start or a purge does with them."""
 
+from collections import ChainMap
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 from applications import labels_of
 
+from osvc_ha.agents import service_login
 from osvc_ha.cluster.types import Cluster, Instance, Node, Object
 from osvc_ha.planner.types import Verb
 from osvc_ha.systems.application import SYSTEM
+from osvc_ha.systems.application.client import logins
 from osvc_ha.systems.application.state import Actual, Bound, Login, Network
+from osvc_ha.testing import FakeHost
 
 SHOP = "prod/svc/shop"
 
@@ -92,3 +97,13 @@ def test_a_container_of_another_engine_is_refused():
     """That engine would not have the network."""
     shop = replace(service(SHOP, {}), config={"container#1": {"type": "docker"}})
     assert "make them equal" in SYSTEM.plan(Actual(), wanted({}, shop, engine="podman"))[0].why
+
+
+def test_a_node_that_publishes_a_login_does_not_erase_the_keys_of_another_node(monkeypatch):
+    """Its agent shows a key that only the peer's copy has. The node's own copy will replace that one."""
+    desired, own = wanted(labels_of("db", "pg")), {}
+    shown = ChainMap(own, {"password": "from-the-peer"})
+    sec = SimpleNamespace(path="", read_plain=lambda key: shown.get(key, ""), put=own.__setitem__)
+    monkeypatch.setattr(service_login, "Sec", lambda path, host: sec)
+    logins.publish(desired.accesses["db"], Login("", "from-the-peer"), desired.config, FakeHost())
+    assert own["password"] == "from-the-peer"

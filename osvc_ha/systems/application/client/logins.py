@@ -107,14 +107,17 @@ def retire(access: Access, generation: int, config: Config, host: Host) -> None:
 
 
 def publish(access: Access, login: Login, config: Config, host: Host) -> None:
-    """Write the keys of the sec object that differ, the login first."""
+    """Write the keys of the sec object, the login first."""
     sec = service_login.Sec(access.binding.sec, host)
     keys = {RECORD: json.dumps(asdict(login)), **rendering.published(access, login, config)}
+    # The newest copy of the object replaces all others, so a key that the agent shows from a peer's copy is written too.
+    unwritten = set(filter(keys.get, keys))
 
     def write() -> None:
         for key, value in keys.items():
-            if sec.read_plain(key) != value:
+            if key in unwritten or sec.read_plain(key) != value:
                 sec.put(key, value)
+                unwritten.discard(key)
         # Another node may have written the object at the same moment.
         if any(sec.read_plain(key) != value for key, value in keys.items()):
             raise ApplyError("the agent does not show the new keys")
