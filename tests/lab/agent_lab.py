@@ -16,6 +16,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Tuple
 
+from far_machines import FarMachines
 from namespaces import Contents, Machines, address_of
 
 from osvc_ha.cluster.snapshot import cluster_from_snapshot
@@ -131,13 +132,14 @@ def cluster_files(name: str, blueprint: Blueprint, node_conf: str) -> dict[str, 
 
 
 class Lab:
-    """The nodes of a blueprint under one agent."""
+    """The nodes of a blueprint under one agent. round_trip: seconds between any two of them."""
 
-    def __init__(self, agent: Agent, blueprint: Blueprint = SAMPLES) -> None:
+    def __init__(self, agent: Agent, blueprint: Blueprint = SAMPLES, round_trip: float = 0) -> None:
         self.agent = agent
         self._purged: set[str] = set()
         self.blueprint = blueprint
-        self.machines = Machines(len(blueprint.nodes + blueprint.spare))
+        count = len(blueprint.nodes + blueprint.spare)
+        self.machines = FarMachines(count, round_trip) if round_trip else Machines(count)
         self.seen = ""
         self.names = blueprint.nodes
         try:

@@ -21,8 +21,8 @@ PID_FILE = "/var/lib/opensvc/osvcd.pid"
 class HaLab(Lab):
     """Three nodes with osvc_ha installed, and what an operator, or bad luck, does to them."""
 
-    def __init__(self, agent: Agent) -> None:
-        super().__init__(agent, BLUEPRINT)
+    def __init__(self, agent: Agent, round_trip: float = 0) -> None:
+        super().__init__(agent, BLUEPRINT, round_trip)
         try:
             for name in BLUEPRINT.spare:
                 self.boot(name)

@@ -2,6 +2,7 @@
 
 import argparse
 import contextlib
+import functools
 import itertools
 import random
 import sys
@@ -23,9 +24,9 @@ def say(line):
     print(time.strftime("%T"), line, flush=True)
 
 
-def failing(agent, faults, seconds=float("inf")):
+def failing(agent, faults, seconds=float("inf"), round_trip=0):
     """The faults up to the first after which something did not hold; empty when all went well. On a new cluster."""
-    with tempfile.TemporaryDirectory() as folder, contextlib.closing(Soaked(HaLab(agent), Path(folder))) as cluster:
+    with tempfile.TemporaryDirectory() as folder, contextlib.closing(Soaked(HaLab(agent, round_trip), Path(folder))) as cluster:
         cluster.begin()
         done, end = [], time.monotonic() + seconds
         for one in itertools.takewhile(lambda _: time.monotonic() < end, faults):
@@ -45,14 +46,17 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("faults", nargs="*", type=fault, metavar="KIND:VICTIM:SECONDS", help="make these, and no random ones")
     parser.add_argument("--seconds", type=float, default=600, help="for each agent")
+    parser.add_argument("--count", type=int, help="make so many faults on each agent, however long that takes")
+    parser.add_argument("--round-trip", type=float, default=0, metavar="MS", help="between any two nodes")
     parser.add_argument("--seed", type=int, default=random.randrange(10**6))
     given, found = parser.parse_args(), agents(say)
+    play = functools.partial(failing, round_trip=given.round_trip / 1000)
     if given.faults:
-        return not found or any(failing(agent, given.faults) for agent in found)
+        return not found or any(play(agent, given.faults) for agent in found)
     say(f"seed {given.seed}")
     for agent in found:
-        if failed := failing(agent, drawn(given.seed), given.seconds):
-            short = shrunk(failed, lambda fewer, agent=agent: failing(agent, fewer))
+        if failed := play(agent, itertools.islice(drawn(given.seed), given.count), float("inf") if given.count else given.seconds):
+            short = shrunk(failed, functools.partial(play, agent))
             say(f"add this to FOUND in tests/lab/agents/test_soak.py: {' '.join(map(str, short))}")
             return True
     return not found
