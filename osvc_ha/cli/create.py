@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from typing import Any, Dict, List, Set, Tuple
 
@@ -19,14 +19,16 @@ from osvc_ha.cluster.types import Cluster, full_path
 from osvc_ha.doctor import examine
 from osvc_ha.doctor.facts import Verdict
 from osvc_ha.doctor.gather import gather
-from osvc_ha.doctor.used import used_here
+from osvc_ha.doctor.used import Used, used_here
 from osvc_ha.follower.siblings import resources_in
 from osvc_ha.host import Host
 from osvc_ha.install.places import find_places
+from osvc_ha.machine.accounts import account
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.operations.creation import KINDS, Creation, creations, with_ports
 from osvc_ha.operations.orders import Orders, refuse_unready
 from osvc_ha.planner.errors import ApplyError, ConfigError, UnsafePlan
+from osvc_ha.planner.types import Verb
 from osvc_ha.registry import load_system
 from osvc_ha.systems.application.client import logins
 
@@ -78,14 +80,28 @@ def command(kind: str, service: str, pairs: Tuple[str, ...], here: bool, seconds
 
 
 def _examine_here(planned: Cluster, host: Host) -> Dict[str, Any]:
-    """Raises ConfigError for a wrong value."""
+    """Raises ConfigError for a wrong value, or for nodes that cannot be members."""
     evaluated = from_snapshot(planned)
     for path, service in planned.objects.items():
         for rid, name in resources_in(service.config).items():
-            load_system(name).parse(keywords_in_service(load_system(name), path, rid, evaluated, None))
-    findings = examine(gather(host, {}, used_here(planned, evaluated, {})), programs_only=True)
+            system = load_system(name)
+            config = system.parse(keywords_in_service(system, path, rid, evaluated, None))
+            if planned.local in service.scope:
+                system.desired(config, planned, Verb.START)
+    used = used_here(planned, evaluated, {})
+    findings = examine(gather(host, {}, used), programs_only=True)
     problems = [f"{finding.found} ({finding.fix})" for _, finding in findings if finding.verdict is Verdict.FAIL]
+    problems += _missing_accounts(used)
     return {"node": planned.local, "problems": problems, "ports": sorted({port for _, port in host.listening()})}
+
+
+def _missing_accounts(used: Used) -> Iterator[str]:
+    for user in (keywords.get("user", "") for several in used.resources.values() for keywords in several):
+        try:
+            if user and not user.isdecimal():
+                account(user)
+        except ApplyError as error:
+            yield str(error)
 
 
 def _examine_all(planned: Cluster, words: Sequence[str], via: str, seconds: int, say: Say, host: Host) -> Set[int]:
