@@ -7,6 +7,7 @@ from typing import Dict, NamedTuple, Optional, Tuple
 
 from osvc_ha.cluster.agent_words import spelled
 from osvc_ha.cluster.bindings import bindings_of
+from osvc_ha.cluster.imported import PROJECT
 from osvc_ha.cluster.labels import discover
 from osvc_ha.cluster.types import Cluster, Object, filled
 
@@ -131,7 +132,7 @@ class Forecast:
             profile, spread = self.known.profiles[path], f"{self.set(path, 'nodes={clusternodes}')} && om {path} provision"
             # More nodes alone would turn an outage into a loss.
             has_data = profile.stores or any(map(self.is_local, profile.folders))
-            if "compose_project" in service.env:
+            if PROJECT in service.env:
                 return _stops(f"its only node is {lost}", "osvc-ha import compose  # says what keeps it there")
             return _stops(f"its only node is {lost}", self.edit(path, f"before you add nodes, {TO_VOLUME}") if has_data else spread)
         if system := self.group_of(path):

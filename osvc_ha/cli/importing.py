@@ -15,12 +15,13 @@ import click
 from osvc_ha.agents.sockets import local_name
 from osvc_ha.cli import audit, create, options, shape
 from osvc_ha.cli.doctor import template_of
+from osvc_ha.cluster.imported import PROJECT
 from osvc_ha.cluster.types import Cluster, Node, Sections, full_path
 from osvc_ha.compose.client import moving, output, reading
 from osvc_ha.compose.client.deploying import Deployment
 from osvc_ha.compose.containers import Mount
 from osvc_ha.compose.project import CHANGED, KEPT, REFUSED, Choices, allowed
-from osvc_ha.compose.services import PROJECT, Import, imported, refuse_deploy
+from osvc_ha.compose.services import Import, imported, refuse_deploy
 from osvc_ha.host import Host
 from osvc_ha.operations import filling, folders
 from osvc_ha.operations.creation import PATH, ingress_of

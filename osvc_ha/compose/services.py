@@ -9,6 +9,7 @@ from typing import Dict, List, NamedTuple
 
 from osvc_ha.cluster import bindings
 from osvc_ha.cluster.config_text import text_of
+from osvc_ha.cluster.imported import DIGEST, FOLDERS, PROJECT
 from osvc_ha.cluster.types import Cluster, Object, Sections
 from osvc_ha.operations.creation import claimed_ports
 from osvc_ha.operations.folders import Folders, merged, way_of
@@ -20,8 +21,6 @@ from .resource import Draft, Resource
 from .secrets import Secrets, secrets_among
 from .stores import Store
 
-# In [env]. DIGEST covers the secrets, so only the deployed config has it.
-PROJECT, FOLDERS, DIGEST = "compose_project", "compose_folders", "compose_digest"
 # Between the stores' usual ports.
 NODE_PORTS = range(20000, 26000)
 MIDDLEWARE = re.compile(r"traefik\.http\.middlewares\.([^.]+)\.")

@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from typing import Tuple
 
 from osvc_ha.backups.verdict import MAX_AGE
+from osvc_ha.cluster.imported import MARKS
 from osvc_ha.cluster.label_sources import FAMILY
 from osvc_ha.cluster.types import Cluster, Object
 from osvc_ha.follower.siblings import resources_in
@@ -15,7 +16,7 @@ from osvc_ha.follower.siblings import resources_in
 # Agent 2.1 stores the comments of a section under this name.
 COMMENT = "comment"
 # What osvc_ha reads there itself.
-READ = (MAX_AGE, "metrics_dir")
+READ = (MAX_AGE, "metrics_dir", *MARKS)
 # System -> the beginning of the names of its server's settings.
 SETTINGS = {"redis": "redis.", "mongo": "mongod."}
 REFERENCE = re.compile(r"\{(?:#)?env\.([^{}@]+)(?:@[^{}]*)?\}")

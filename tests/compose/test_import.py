@@ -21,6 +21,7 @@ from osvc_ha.compose.client.reading import read_project
 from osvc_ha.compose.project import Choices
 from osvc_ha.compose.resource import mounts_any
 from osvc_ha.compose.services import imported, refuse_deploy
+from osvc_ha.doctor.unused import unused_values
 from osvc_ha.host import Host
 from osvc_ha.operations.folders import TEMPLATES, with_copy
 from osvc_ha.planner.errors import ConfigError, UnsafePlan
@@ -278,3 +279,9 @@ def test_only_a_service_that_mounts_a_folder_is_stopped_for_its_copy(folder):
     for mounted, counts in ((folder, True), (f"{folder}/part", True), (f"{folder}2", False)):
         [service] = convert({"web": {"volumes": [f"{mounted}:/data"]}}).services
         assert mounts_any(service.config, [folder]) == counts
+
+
+@pytest.mark.parametrize("way", ["no", "copies", "drbd:1G"])
+def test_the_status_finds_no_unused_value_in_an_import(way):
+    """The importer reads its own marks."""
+    assert unused_values(cluster_with(convert(STACK, replicate=(way,)))) == ()

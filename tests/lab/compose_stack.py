@@ -99,14 +99,14 @@ def override():
     return json.dumps(document).replace("$", "$$")
 
 
-def run(lab, node):
-    """Start the project under Compose."""
+def prepare(lab, node):
+    """Write the project, and make its images."""
     files = {f"/root/image/www/cgi-bin/{name}": f"#!/bin/sh\necho\n{text}\n" for name, text in PAGES.items()}
     files.update({"/root/image/postgres": POSTGRES, f"{HOME}/compose.yml": STACK, f"{HOME}/compose.override.yml": override()})
     for path, text in {**files, f"{HOME}/.env": f'DB_PASSWORD={PASSWORD}\nTOKEN="two\\nlines=2"\n'}.items():
         lab.file(node, path).parent.mkdir(parents=True, exist_ok=True)
         lab.file(node, path).write_text(text)
-    lab.shell(node, f"{IMAGES}cd {HOME}; {COMPOSE} up -d")
+    lab.shell(node, IMAGES)
 
 
 def seen_by(lab, node, container):

@@ -9,11 +9,12 @@ from collections.abc import Iterator
 from typing import Any, Dict, List
 
 from osvc_ha.cluster.bindings import PREFIX, bindings_of
+from osvc_ha.cluster.imported import DIGEST, FOLDERS
 from osvc_ha.cluster.types import Sections
 from osvc_ha.compose.containers import SYSTEM, Container
 from osvc_ha.compose.project import digest
 from osvc_ha.compose.resource import mounts_any
-from osvc_ha.compose.services import DIGEST, FOLDERS, Import, Service, deployed
+from osvc_ha.compose.services import Import, Service, deployed
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.machine.ssh import ssh_to
 from osvc_ha.operations.filling import Mark, fill

@@ -9,7 +9,7 @@ import compose_stack
 import containers
 import pytest
 from agent_lab import OSVC_HA
-from compose_stack import HOME, PASSWORD, seen_by
+from compose_stack import COMPOSE, HOME, PASSWORD, seen_by
 from ha_lab import TEMPLATES, HaLab
 
 from osvc_ha.host import Host
@@ -19,10 +19,19 @@ from osvc_ha.machine.parallel import of_each
 pytestmark = [pytest.mark.timeout(2400), pytest.mark.skipif(bool(containers.why_not_docker()), reason="no dockerd")]
 DOCS = Path(__file__).resolve().parents[3] / "docs"
 WEB, NOTES = "shop/svc/web", "shop/svc/notes"
+WIKI = """services:
+  setup: {image: "shop:1", command: [sh, -c, "echo started >>/www/page"], volumes: [/usr:/usr:ro, ./pages:/www]}
+  wiki:
+    image: shop:1
+    init: true
+    ports: ["8082:80"]
+    volumes: [/usr:/usr:ro, ./pages:/www, /cache]
+    depends_on: {setup: {condition: service_completed_successfully}}
+"""
 
 
-def typed(lab, line):
-    return lab.shell("n1", f"cd {HOME}; {line.replace('osvc-ha', OSVC_HA)} 2>>/root/progress || ! tail /root/progress", 1500)
+def typed(lab, line, folder=HOME):
+    return lab.shell("n1", f"cd {folder}; {line.replace('osvc-ha', OSVC_HA)} 2>>/root/progress || ! tail /root/progress", 1500)
 
 
 def commands_of(page):
@@ -40,17 +49,32 @@ def assert_serves(lab, node, new):
     assert (words(8080, "order"), words(8081, "note")) == (sorted(lab.written * 3), lab.written)
 
 
-def under_compose(lab):
+def with_docker(agent):
+    lab = HaLab(agent)
     lab.machines.kill("n4")
     lab.open_ssh()
     of_each(lambda node: containers.run_docker(lab.machines, node), lab.names)
-    compose_stack.run(lab, "n1")
+    compose_stack.prepare(lab, "n1")
+    return lab
+
+
+def under_compose(lab):
+    typed(lab, f"{COMPOSE} up -d")
     lab.written, lab.worker = [], seen_by(lab, "n1", "shop-worker-1")
     assert_serves(lab, "n1", "first")
 
 
+def fail_a_copy(lab, line):
+    """The stores are copied by then. What Compose writes afterwards must move too."""
+    policies = "docker inspect -f '{{.Name}} {{.HostConfig.RestartPolicy.Name}}' $(docker ps -q) | grep -c always"
+    assert "rsync" in typed(lab, f"mkdir /root/broken; ln -s /bin/false /root/broken/rsync; (! PATH=/root/broken:$PATH {line} 2>&1)")
+    assert lab.shell("n1", policies) == "3\n"
+
+
 def move_in(lab):
     for number, line in enumerate(commands_of("compose.md")):
+        if "--yes" in line:
+            fail_a_copy(lab, line)
         assert_serves(lab, "n1", f"before{number}")
         print(printed := typed(lab, line))
     assert "none of 6 services would stop or lose data" in printed
@@ -59,7 +83,7 @@ def move_in(lab):
 @pytest.fixture
 def lab(agent, bench):
     def make():
-        found = HaLab(agent)
+        found = with_docker(agent)
         under_compose(found)
         move_in(found)
         return found
@@ -104,7 +128,7 @@ def test_a_drain_loses_nothing(lab):
     node = settled(lab)
     assert_serves(lab, node, "undrained")
     lab.shell(node, "om node drain")
-    wait_until("a drained node", lambda: not any(node in service.placed() for service in lab.cluster(node).objects.values()), 180)
+    wait_until("a drained node", lambda: not any(node in service.placed() for service in lab.cluster(node).objects.values()), 180, 2)
     assert_serves(lab, lab.others(node)[0], "drained")
     assert "aside" not in lab.shell(node, "ls /var/lib/osvc_ha/folders/*")
     lab.order(node, "thaw_node")
@@ -133,18 +157,6 @@ def test_the_stack_survives_a_power_cut(lab, node):
     assert not lab.shell(node, "docker ps -q")
 
 
-def test_one_command_replicates_the_folder_of_a_service(lab):
-    """The service was on one node, and can move afterwards."""
-    lab.shell("n1", "mkdir -p /var/uploads; echo kept >/var/uploads/file")
-    values = "--env image=shop:1 --env nodes=n1 --env port=8090 --env container_args=--init"
-    lab.make(
-        "prod/svc/shop", f"{TEMPLATES}/{lab.agent.version}/app.conf", f"{values} --env 'container_mounts=/usr:/usr:ro /var/uploads:/www'", 1
-    )
-    typed(lab, commands_of("folders.md")[0])
-    lab.order("n1", "switch", 90, path="prod/svc/shop", to="n3")
-    assert lab.shell("n1", "curl -s --retry 9 --retry-all-errors http://n3:18090/file; cat /var/uploads/file") == "kept\nkept\n"
-
-
 def test_a_purge_leaves_the_data_and_nothing_else(lab, bench):
     """Also on the nodes where the service has run before."""
     lab.shell("n1", f"om {WEB} purge")
@@ -153,3 +165,48 @@ def test_a_purge_leaves_the_data_and_nothing_else(lab, bench):
         assert "shop.web" not in lab.shell(node, "ip netns; docker network ls; ps ax")
         assert "first" in lab.shell(node, "ls /var/lib/osvc_ha/folders/shop.web/data/uploads")
     bench.clear()
+
+
+@pytest.fixture
+def empty(agent, bench):
+    """Without the stack, whose six services keep two cores busy."""
+    return bench.take(f"docker {agent.version}", lambda: with_docker(agent))
+
+
+def test_a_project_with_a_job_stays_on_its_node_and_is_replicated_later(empty):
+    """The job runs at each start. Data in an anonymous volume is an obstacle."""
+
+    def wiki(line):
+        return typed(empty, line, "/root/wiki")
+
+    def starts():
+        return empty.shell("n2", "curl -sf --retry 60 --retry-delay 1 --retry-all-errors http://n1:8082/page").count("started")
+
+    empty.shell("n1", f"mkdir /root/wiki; echo '{WIKI}' >/root/wiki/compose.yml")
+    wiki(f"{COMPOSE} up -d && docker exec wiki-wiki-1 touch /cache/file")
+    [path] = re.findall(r"(wiki/svc/\w+) .*: stays on n1", wiki("osvc-ha import compose --deploy"))
+    assert "wiki has data in /cache" in wiki("(! osvc-ha import data --yes 2>&1)")
+    assert "would stop" in wiki("docker exec wiki-wiki-1 rm /cache/file; osvc-ha import data --yes")
+    assert (pinned := starts()) > 1
+    wiki("osvc-ha import compose --deploy --replicate copies")
+    wiki("osvc-ha import data --yes")
+    assert (replicated := starts()) > pinned
+    empty.order("n1", "switch", 180, path=path, to=empty.others(*empty.placed(path))[0])
+    assert starts() == replicated + 1 and wiki("cat pages/page").count("started") == pinned
+
+
+def test_one_command_replicates_the_folder_of_a_service(empty):
+    """The service was on one node, and can move afterwards."""
+    empty.shell(
+        "n1", "mkdir -p /var/uploads; echo kept >/var/uploads/file; for n in n2 n3; do docker save shop:1 | ssh $n docker load; done"
+    )
+    values = "--env image=shop:1 --env nodes=n1 --env port=8090 --env container_args=--init"
+    empty.make(
+        "prod/svc/shop",
+        f"{TEMPLATES}/{empty.agent.version}/app.conf",
+        f"{values} --env 'container_mounts=/usr:/usr:ro /var/uploads:/www'",
+        1,
+    )
+    typed(empty, commands_of("folders.md")[0])
+    empty.order("n1", "switch", 90, path="prod/svc/shop", to="n3")
+    assert empty.shell("n1", "curl -s --retry 9 --retry-all-errors http://n3:18090/file; cat /var/uploads/file") == "kept\nkept\n"
