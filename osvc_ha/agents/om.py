@@ -19,6 +19,7 @@ from osvc_ha.host import Host
 from osvc_ha.machine import processes
 from osvc_ha.planner.errors import ApplyError, ConfigError, ObserveError
 
+NODE_FILES = ("/etc/opensvc/cluster.conf", "/etc/opensvc/node.conf")
 READ_SECONDS = 15.0
 # 3 waits up to 30 s for the config's lock (om3, --waitlock).
 WRITE_SECONDS = 45.0
@@ -150,6 +151,11 @@ def sections_in(text: str, what: str) -> Dict[str, Dict[str, str]]:
     except configparser.Error as error:
         raise ObserveError(f"{what}: {' '.join(str(error).split())}") from error
     return {section: dict(parser.items(section)) for section in parser.sections()}
+
+
+def node_section(name: str, host: Host) -> Dict[str, str]:
+    """Return a section of this node's config, with the cluster's keywords where the node has none. Unevaluated."""
+    return {key: value for file in NODE_FILES for key, value in sections_in(host.read(Path(file)) or "", file).get(name, {}).items()}
 
 
 # Reads the cluster with ``om``, for nodes where the agent's socket cannot be used.

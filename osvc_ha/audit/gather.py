@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any, Dict, Optional, Set, Tuple
 
 from osvc_ha.agents.monitors import at, reports_in
-from osvc_ha.agents.om import sections_in
+from osvc_ha.agents.om import node_section
 from osvc_ha.agents.service_login import CLUSTER, Sec
 from osvc_ha.cluster.freezes import Reports
 from osvc_ha.cluster.types import Cluster, full_path
@@ -25,7 +25,6 @@ from osvc_ha.sources.surroundings import snapshot_file
 from .knowledge import Knowledge, from_configs, from_snapshot
 from .profiles import Names
 
-NODE_CONF = Path("/etc/opensvc/node.conf")
 READY_SECONDS = 5.0
 BEHIND = re.compile(r"the copy on (\S+) is not current")
 LEADER = re.compile(r"(?:master|primary|leader): ([\w.-]+)")
@@ -77,7 +76,7 @@ def _behind(reports: Reports) -> Dict[str, Names]:
 def _timers(cluster: Cluster, host: Host) -> Mapping[str, Any]:
     with suppress(HaError):
         config = Sec("", host).config_of(CLUSTER[cluster.agent])
-        own = {**config.get("node", {}), **sections_in(host.read(NODE_CONF) or "", str(NODE_CONF)).get("node", {})}
+        own = node_section("node", host)
         return {
             "takeover": math.ceil(longest_timeout(config, cluster.local) + (seconds(own.get("ready_period", "")) or READY_SECONDS)),
             "relay": any(name.startswith("hb#") and keys.get("type") in ("relay", "disk") for name, keys in config.items()),

@@ -9,15 +9,19 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any, Dict, List, Optional, Tuple
 
+from osvc_ha.agents.om import node_section
+from osvc_ha.agents.sockets import find_agent
 from osvc_ha.cluster.alphabets import shown
 from osvc_ha.cluster.containers import is_running, ports_bound
 from osvc_ha.cluster.label_sources import is_ours
 from osvc_ha.cluster.listeners import Problem
 from osvc_ha.cluster.reading import parse_json
 from osvc_ha.host import Host
-from osvc_ha.planner.errors import ApplyError, ObserveError
+from osvc_ha.planner.errors import ApplyError, ConfigError, ObserveError
 
 SOCKETS = ("/var/run/docker.sock", "/run/podman/podman.sock")
+# Agent -> the default of its keyword cni.config.
+NETWORKS = {"2.1": "/opt/cni/net.d", "3": "/var/lib/opensvc/cni/net.d"}
 SECONDS, COMMAND_SECONDS = 2.0, 15.0
 # The API version of Docker 20.10, which Podman 3 and later support too. Docker 29 requires a newer one, and names it.
 USUAL = (1, 41)
@@ -125,8 +129,16 @@ def _text(version: Tuple[int, int]) -> str:
     return f"{version[0]}.{version[1]}"
 
 
+def command_of(engine: str, host: Host) -> Tuple[str, ...]:
+    """Return how the agent calls an engine. Podman sees only the networks of the folder that it is given."""
+    if engine == "podman":
+        with suppress(ConfigError, ObserveError):
+            return engine, "--cni-config-dir", node_section("cni", host).get("config") or NETWORKS[find_agent().agent]
+    return (engine,)
+
+
 def inspect(engine: str, kind: str, name: str, host: Host) -> Any:
     """Return what the engine knows of a container, network or image; nothing if there is none, or the engine does not answer."""
     with suppress(ApplyError, ValueError, LookupError, TypeError):
-        return json.loads(host.run([engine, kind, "inspect", name], COMMAND_SECONDS).out)[0]
+        return json.loads(host.run([*command_of(engine, host), kind, "inspect", name], COMMAND_SECONDS).out)[0]
     return {}

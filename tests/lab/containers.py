@@ -124,6 +124,13 @@ def build(machines: Machines, name: str, engine: str, image: Image) -> None:
     _run(machines, name, argv, seconds=60.0)
 
 
+def web_image(engine: str, name: str) -> str:
+    """The commands that make an image which serves its own files on port 80, and ends at SIGTERM."""
+    command = """CMD ["/busybox", "sh", "-c", "trap exit TERM; /busybox httpd -f -h / & wait"]"""
+    files = "cd $(mktemp -d); chmod 755 .; cp /bin/busybox .; for name in bin lib lib64; do ln -s usr/$name; done"
+    return f"{files}; tar -c . | {engine} import --change '{command}' - {name}"
+
+
 def run_docker(machines: Machines, name: str) -> None:
     """Docker's daemon, as a node has it that runs Docker."""
     configure(machines, name)

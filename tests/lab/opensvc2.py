@@ -8,10 +8,14 @@ from agent_lab import CRASH_FILE, Agent, Blueprint, cluster_files
 from namespaces import Contents
 
 # The first ends when all nodes are there: it is long for a busy machine, on which one that came late would find its service taken.
+# The default of cni.config is in /opt, which the nodes share with this machine.
 NODE_CONF = f"""[node]
 env = TST
 rejoin_grace_period = 80s
 ready_period = 2s
+
+[cni]
+config = /var/lib/opensvc/cni/net.d
 
 [hook#crash]
 events = crash reboot

@@ -1,7 +1,6 @@
 """docs/applications.md on the real agents, with Docker. The application is Kinto from the Python index, with PostgreSQL and Redis."""
 
 import json
-import re
 import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -11,8 +10,8 @@ import containers
 import pytest
 from agent_lab import OSVC_HA
 from ha_lab import TEMPLATES, HaLab
+from planted import plant, until
 
-from osvc_ha.cluster.agent_words import spelled
 from osvc_ha.host import Host
 
 KINTO = Path(sys.prefix, "versions", "kinto")
@@ -43,22 +42,6 @@ MOUNTS = f"/usr:/usr:ro {KINTO}:{KINTO}:ro"
 VALUES = f"""--env image=kinto:1 --env health=http:/v1/__lbheartbeat__ --env 'container_mounts={MOUNTS}' --env container_args=--init
     --env osvc.bind.db=prod/svc/pg --env osvc.bind.redis=prod/svc/redis --env osvc.bind.redis.password=false"""
 CONTAINER = "prod..kinto.container.1main"
-FLAG = "[app#1]\ntype = forking\nstart = /bin/touch /run/{name}\nstop = /bin/rm -f /run/{name}\ncheck = /bin/test -e /run/{name}\n"
-NOTES = "[container#1]\ntype = docker\nimage = kinto:1\ncommand = /bin/sleep 1d\nrm = true\nshared = true\nstart_timeout = 60s\n"
-# With the stores and Kinto these are twelve services. All but the first have a weakness.
-PLANTED = {
-    "wide": f"nodes = n1 n2 n3\norchestrate = ha\ntopology = flex\nflex_min = 3\nflex_target = 3\nflex_max = 3\n{FLAG}",
-    "pinned": f"nodes = n3\norchestrate = ha\n{FLAG}",
-    "manual": f"nodes = n2 n1 n3\norchestrate = start\n{FLAG}",
-    "frozen": f"nodes = n1 n2\norchestrate = ha\n{FLAG}",
-    "child": f"nodes = n2 n1 n3\norchestrate = ha\nparents = wide\n{FLAG}",
-    "sibling": f"nodes = n3 n1 n2\norchestrate = ha\nparents = wide\n{FLAG}",
-    "notes": f"nodes = n1 n2 n3\norchestrate = ha\n{NOTES}run_args = --init\nvolume_mounts = /usr:/usr:ro /var/notes:/notes:rw\n",
-}
-
-
-def until(what, condition, seconds=180):
-    assert Host().wait(condition, seconds, 0.5), what
 
 
 def prepare(lab):
@@ -142,19 +125,24 @@ def test_a_container_that_fails_is_restarted_twice_and_then_moved(lab):
     assert write(lab, "n2") and curl(lab, "n2", route)
 
 
-def plant(lab):
-    def make(name):
-        text = f"[DEFAULT]\n{PLANTED[name]}" + "[sync#i0]\ndisable = true\n" * (lab.agent.version == "2.1")
-        path, scope = f"prod/svc/{name}", re.search("nodes = (.*)", text)[1].split()
-        lab.file(scope[0], f"/root/{name}.conf").write_text(text)
-        lab.order(scope[0], "create", path=path, file=f"/root/{name}.conf", values="")
-        until(path, lambda: (found := lab.cluster(scope[0]).objects.get(path)) and len(found.instances) == len(scope))
-        lab.shell(scope[0], f"om {path} provision")
+def whole(lab):
+    found = lab.cluster("n1").objects
+    return all([(seen.avail, seen.state) for seen in found[path].instances.values()] == [("up", "idle")] * 3 for path in STORES)
 
-    for name in PLANTED:
-        make(name)
-    until("the planted services", lambda: all(lab.placed(f"prod/svc/{name}") for name in PLANTED))
-    lab.shell("n2", spelled(lab.agent.version, "freeze_instance", path="prod/svc/frozen"))
+
+@pytest.mark.parametrize("node", ["n1", "n2", "n3"])
+def test_the_application_outlives_a_drain(lab, node):
+    """Meanwhile the audit allows no other node to stop."""
+    until("whole stores", lambda: whole(lab))
+    witness = lab.others(node)[0]
+    route = write(lab, witness)
+    lab.shell(node, "om node drain")
+    until("a drained node", lambda: not any(node in service.placed() for service in lab.cluster(witness).objects.values()))
+    assert write(lab, witness) and curl(lab, witness, route)
+    assert "prod/svc/pg" in json.loads(lab.osvc_ha(witness, "audit", "--without", witness, "--format=json", seconds=120).out)["harmed"]
+    lab.order(node, "thaw_node")
+    until("whole stores", lambda: whole(lab))
+    assert running(lab) != node
 
 
 def take_the_doctors_timers(lab):
@@ -166,11 +154,6 @@ def take_the_doctors_timers(lab):
     for node in lab.others("n1"):
         lab.shell(node, fix[fix.index("om node") :])
     lab.wait_complete()
-
-
-def whole(lab):
-    found = lab.cluster("n1").objects
-    return all([(seen.avail, seen.state) for seen in found[path].instances.values()] == [("up", "idle")] * 3 for path in STORES)
 
 
 def cut(lab, node):
@@ -216,21 +199,6 @@ def test_the_audit_predicts_a_power_cut_of_each_node_and_no_commit_is_lost(lab):
     for node in sorted(lab.names, key=running(lab).__ne__):
         cut(lab, node)
         power_on(lab, node)
-
-
-@pytest.mark.parametrize("node", ["n1", "n2", "n3"])
-def test_the_application_outlives_a_drain(lab, node):
-    """Meanwhile the audit allows no other node to stop."""
-    until("whole stores", lambda: whole(lab))
-    witness = lab.others(node)[0]
-    route = write(lab, witness)
-    lab.shell(node, "om node drain")
-    until("a drained node", lambda: not any(node in service.placed() for service in lab.cluster(witness).objects.values()))
-    assert write(lab, witness) and curl(lab, witness, route)
-    assert "prod/svc/pg" in json.loads(lab.osvc_ha(witness, "audit", "--without", witness, "--format=json", seconds=120).out)["harmed"]
-    lab.order(node, "thaw_node")
-    until("whole stores", lambda: whole(lab))
-    assert running(lab) != node
 
 
 def test_a_purge_ends_the_logins_and_leaves_the_data(lab, bench):

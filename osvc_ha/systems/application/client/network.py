@@ -10,7 +10,7 @@ from typing import Optional
 from osvc_ha.agents.raw import short
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError
-from osvc_ha.sources.containers import inspect
+from osvc_ha.sources.containers import command_of, inspect
 from osvc_ha.systems.application.config import Config
 from osvc_ha.systems.application.state import Network
 from osvc_ha.systems.application.state.rendering import FIRST, GATEWAY
@@ -60,6 +60,7 @@ def connect(config: Config, host: Host) -> None:
 
 
 def _create(config: Config, host: Host) -> Network:
+    engine = command_of(config.engine, host)
     routes = json.loads(host.run(["ip", "-4", "-json", "route", "show", "table", "all"], SECONDS).out or "[]")
     # A VPN replaces the default route by two halves.
     used = [route for route in (ip_network(row["dst"]) for row in routes if row["dst"] != "default") if route.prefixlen > 1]
@@ -67,7 +68,7 @@ def _create(config: Config, host: Host) -> Network:
     why = f"this node has routes for all of subnets={config.subnets}; choose another range"
     for prefix in [prefix for prefix in prefixes if not any(map(ip_network(f"{prefix}.0/24").overlaps, used))][:TRIES]:
         ranges = (f"--subnet={prefix}.0/24", f"--ip-range={prefix}.0/25", f"--gateway={prefix}.{GATEWAY}")
-        why = host.run([config.engine, "network", "create", *ranges, f"--label={LABEL}={config.path}", config.network], SECONDS).words
+        why = host.run([*engine, "network", "create", *ranges, f"--label={LABEL}={config.path}", config.network], SECONDS).words
         if made := observe(config, host):
             return made
     raise ApplyError(f"{config.engine} has not made the network: {why}")
@@ -87,14 +88,14 @@ def _unplug(config: Config, host: Host) -> None:
 
 def disconnect(config: Config, host: Host) -> None:
     """Remove the namespace and the network."""
-    found = observe(config, host)
+    found, engine = observe(config, host), command_of(config.engine, host)
     _unplug(config, host)
     if found:
         # Agent 3 unprovisions this resource while the containers still run.
-        listed = host.run([config.engine, "ps", "-aq", f"--filter=label=com.opensvc.path={short(config.path)}"], SECONDS).out.split()
+        listed = host.run([*engine, "ps", "-aq", f"--filter=label=com.opensvc.path={short(config.path)}"], SECONDS).out.split()
         for verb in ("stop", "rm") if listed else ():
-            host.run([config.engine, verb, *listed], 4 * SECONDS)
-        done = host.run([config.engine, "network", "rm", config.network], SECONDS)
+            host.run([*engine, verb, *listed], 4 * SECONDS)
+        done = host.run([*engine, "network", "rm", config.network], SECONDS)
         if done.code:
             raise ApplyError(done.words)
         # Podman may leave a bridge that it has not made.

@@ -25,7 +25,7 @@ from osvc_ha.machine.deaths import Deaths
 from osvc_ha.planner.errors import HaError, ObserveError
 from osvc_ha.planner.reconcile import Health
 from osvc_ha.planner.types import Status
-from osvc_ha.sources.containers import inspect
+from osvc_ha.sources.containers import command_of, inspect
 from osvc_ha.systems.application.config import HEALTH, NONE, Config
 from osvc_ha.systems.application.state import HEALTHY, STARTING
 
@@ -153,7 +153,7 @@ class Watcher:
             if not done.code:
                 return
         LOG.warning("%s; the agent restarts it", why)
-        host.run([config.engine, "stop", container.name], COMMAND_SECONDS)
+        host.run([*command_of(config.engine, host), "stop", container.name], COMMAND_SECONDS)
         push(host, config.path, {container.rid: Health(Status.DOWN, (why,))})
 
 
