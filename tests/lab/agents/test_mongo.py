@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any, Optional
 
 import mongo_outsider
+import pasted
 import pytest
 from ha_lab import TEMPLATES, HaLab
 from mongods import Writer
@@ -182,7 +183,7 @@ def test_a_lost_majority_is_a_persons_to_mend(replica_set: Set) -> None:
         lab.cut_power(name)
     lab.wait("the sentence", lambda: "majoritylostasn3seesitmongohas1of3votingmembers" in said(lab, "n3"))
 
-    words = ("mongo", "force-reconfig", "--path", MONGO, "--survivors", f"n3.{DOMAIN}:{PORT}")
+    words = pasted.lines("operations", "MongoDB: majority lost")[-1].split()[1:]
     shown = lab.osvc_ha("n3", *words)
     assert shown.code == 0 and "nothing was changed" in shown.out, shown.words
     done = lab.osvc_ha("n3", *words, "--yes", seconds=60.0)

@@ -5,15 +5,25 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
+from pasted import lines
 
 from osvc_ha.lab.uml.drbd import DrbdLab
+from osvc_ha.lab.uml.writing import END
 
 pytestmark = pytest.mark.timeout(300)
 
 
 def by_hand(lab: DrbdLab) -> None:
-    """The runbook's way without a reboot."""
-    lab.bring_back("n1")
+    """The manual's commands, with what their comments say."""
+    node, commands = lab.nodes["n1"], [line.partition(" #")[0] for line in lines("operations-drbd", "A Primary that stands still")]
+    detach, state, resume, unmount, *rest, connect = commands
+    node.must(detach)
+    lab.until("no disk", lambda: node.must(state), lambda found: found.startswith(("Diskless", "Unconfigured")), 20)
+    node.run(f"{resume}; {END}")
+    lab.until("no mount", lambda: node.run(unmount.replace("/the/filesystem", "/srv/data")).code, lambda code: code == 0, 20)
+    node.must(" && ".join(rest))
+    lab.nodes["n2"].run(connect)
+    lab.reconnect("n2")
 
 
 def by_reboot(lab: DrbdLab) -> None:

@@ -9,6 +9,7 @@ from dataclasses import replace
 
 import psycopg
 import pytest
+from pasted import lines
 from postgres_server import PROGRAMS, SECRET
 
 from osvc_ha.cluster.snapshot import snapshot_of
@@ -38,7 +39,9 @@ def test_a_backup_is_verified_and_restored(running, make_blank):
 
     (file,) = (home / "saved").glob("*.tar")
     copy = make_blank("copy")
-    subprocess.run(["sh", "-ec", f"install -d -m 700 -o {copy.config.user} $0; tar -xpf {file} -C $0", copy.directory], check=True)
+    for line in (line for line in lines("backups", "Restore") if "DIRECTORY" in line):
+        own = {"postgres": copy.config.user, "FILE": file, "DIRECTORY": copy.directory}
+        subprocess.run([own.get(word, word) for word in line.split()], check=True)
     copy.start()
     assert copy.ask("table kept") == "1"
 

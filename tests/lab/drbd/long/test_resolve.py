@@ -6,15 +6,22 @@ import json
 from collections.abc import Callable
 
 import pytest
+from pasted import lines
 
 from osvc_ha.host import Completed
 from osvc_ha.lab.uml.drbd import DrbdLab
+from osvc_ha.lab.uml.lab import SNAPSHOT
 
 pytestmark = pytest.mark.timeout(300)
 
 PROGRAM = "/usr/share/osvc-ha/bin/osvc-ha drbd"
 REMOTE = "--remote 'remote {address}'"
 IMAGE = "/tmp/saved/*.img"
+
+
+def from_manual(section):
+    """These nodes have no ssh."""
+    return f"{lines('operations-drbd', section)[0].removeprefix('osvc-ha drbd ')} {REMOTE}"
 
 
 @pytest.fixture
@@ -35,13 +42,13 @@ def test_the_named_side_stays_and_the_other_is_saved(split: DrbdLab, typed: Call
     held = typed("n2", f"resolve r0 --keep n1 --yes {REMOTE}")
     assert (held.code, "umount /srv/data" in held.err) == (4, True)
     second.must("umount /srv/data")
-    shown = typed("n2", f"resolve r0 --keep n1 --dry-run {REMOTE}")
+    shown = typed("n2", from_manual("Split brain"))
     assert shown.code == 0 and "both nodes wrote while disconnected" in shown.out
     assert split.drbd("n2", "role") == "Primary/Unknown"
     second.must("drbdadm secondary r0")
     split_here = typed("n2", "check r0 --fencing off --wait 0")
     assert (split_here.code, "split brain" in split_here.err) == (1, True)
-    done = typed("n2", f"resolve r0 --keep n1 --save /tmp/saved --yes {REMOTE}")
+    done = typed("n2", from_manual("Split brain").replace("--dry-run", "--yes").replace("/var/tmp/r0", "/tmp/saved"))
     assert done.code == 0, done.err
     split.await_good()
     assert first.must("cat /srv/data/who") == "n1"
@@ -114,3 +121,26 @@ def test_the_check_lets_the_passive_side_start(lab: DrbdLab, typed: Callable[...
     second.must("rm /etc/drbd.d/r0.res")
     found = typed("n2", "check r0")
     assert (found.code, "is missing" in found.err) == (1, True)
+
+
+def test_a_new_disk_gets_the_data(lab):
+    """By the manual's commands."""
+    assert lab.promote("n1").code == 0
+    lab.nodes["n1"].must("echo kept >/srv/data/file; sync")
+    lab.nodes["n2"].must("drbdadm detach r0")
+    lab.await_state("n2", "dstate", "Diskless/UpToDate")
+    assert "No space left" in lab.nodes["n2"].run("dd if=/dev/zero of=$(drbdadm sh-ll-dev r0) bs=1M oflag=direct").err
+    lab.nodes["n2"].must(*lines("operations-drbd", "A disk fails"), 90)
+    lab.await_good(60)
+    lab.demote("n1")
+    assert lab.promote("n2").code == 0 and lab.nodes["n2"].must("cat /srv/data/file") == "kept"
+
+
+def test_a_fence_note_that_is_left_over_is_removed_from_each_node(lab, typed):
+    """By the manual's command."""
+    notes = "/var/lib/osvc_ha/drbd/r0.fenced"
+    for name in ("n1", "n3"):
+        lab.nodes[name].must(f"mkdir -p $(dirname {notes}); echo n2 >{notes}")
+    assert "recorded as fenced" in typed("n1", "status r0").out
+    assert typed("n1", f"{from_manual('A fence note is left over')} --snapshot {SNAPSHOT}").code == 0
+    assert [lab.nodes[name].must(f"cat {notes}") for name in ("n1", "n3")] == ["", ""]

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 import pytest
+from pasted import lines
 
 from osvc_ha.host import Completed
 from osvc_ha.lab.uml.drbd import DrbdLab
@@ -109,8 +110,9 @@ def test_the_last_node_is_promoted_by_hand_and_then_started(lab: DrbdLab, resour
     lab.await_state("n2", "cstate", "WFConnection")
     assert "no majority" in resource("n2", "start").err
     refused = resource("n2", "start", "--set allow_promote_alone=true")
-    assert "drbdadm disk-options --fencing=dont-care r0 && drbdadm primary r0" in refused.err
-    lab.nodes["n2"].must("drbdadm disk-options --fencing=dont-care r0 && drbdadm primary r0")
+    [command] = lines("operations-drbd", "One node is left")
+    assert command in refused.err
+    lab.nodes["n2"].must(command)
     assert (done := resource("n2", "start")).code == 0, done.err
     assert "run drbdadm adjust r0" in resource("n2", "status").err
 
