@@ -47,6 +47,18 @@ def test_e8_a_first_start_meets_what_others_have_left(lab):
     assert not lab.etcdctl("n1", "get", "--prefix", KEYS) and lab.data("n1").exists()
 
 
+def test_e16_patroni_starts_without_the_etcd_member_of_its_node(lab):
+    """After a boot or a drain, the agent starts the services in any order. A follower starts it again too."""
+    lab.scope = ("n1",)
+    lab.start_etcd("n1", "n2", "n3")
+    lab.must("n1", "apply etcd stop")
+    lab.start("n1")
+    lab.kill(dead := lab.patroni("n1"))
+    assert lab.host.wait(lambda: not lab.host.alive(dead), 30)
+    lab.must("n1", "apply patroni follow")
+    assert lab.patroni("n1") and lab.await_master() == "n1"
+
+
 def test_e12_the_leaders_of_etcd_and_postgres_part(lab):
     """Then a person pauses Patroni: it is neither stopped nor started again."""
     lab.scope = ("n1",)

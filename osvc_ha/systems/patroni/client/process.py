@@ -23,6 +23,7 @@ from osvc_ha.systems.patroni.state import Answer, Desired
 
 from .given import read_given
 from .members import ask
+from .store import first_contact
 
 LOCK, LOCK_SECONDS = "lock", 10.0
 # PostgreSQL's errors quote what clients sent, so only its fatal ones count, without those that every start and stop brings.
@@ -70,6 +71,7 @@ def _matters(line: str) -> str:
 def _launch(desired: Desired, step: Step, host: Host) -> None:
     config, given = desired.config, read_given(desired.config, host)
     start = Start(config.patroni, host, Logs(host, config.file(LOG), matters=_matters, port=config.rest_port))
+    variables = {**plain_environment(config.user), "HOME": str(config.file(HOME)), **first_contact(desired)}
     # The agent and the follower may both start it, and a stop may have begun since the look.
     with host.lock(config.file(LOCK), LOCK_SECONDS):
         if find(config, host) or host.read(config.file(STARTED)) is None:
@@ -77,7 +79,7 @@ def _launch(desired: Desired, step: Step, host: Host) -> None:
         if not os.path.isdir(config.socket_dir):
             own_folder(Path(config.socket_dir), config.user)
         argv = ("env", "-C", str(config.file(HOME)), program(config), str(config.file(YML)))
-        start.launch(argv, config.file(LOG), {**plain_environment(config.user), "HOME": str(config.file(HOME))}, config.user)
+        start.launch(argv, config.file(LOG), variables, config.user)
     if not start.wait(lambda: isinstance(ask(desired, given, desired.local), Answer), after(config.ready_timeout, host), POLL):
         raise ApplyError(f"Patroni has not answered within {config.ready_timeout:g} s: {start.logs.last_words()}")
 

@@ -37,6 +37,18 @@ def open_keys(desired: Desired, host: Host) -> Keys:
     return keys_of(desired, read_given(desired.config, host))
 
 
+def first_contact(desired: Desired) -> Dict[str, str]:
+    """Return the variables for a Patroni that starts while the etcd member of its node is down.
+
+    patroni.yml names that member first, and Patroni ends if its first request fails.
+    """
+    if desired.local not in desired.etcd or _status(desired, desired.local):
+        return {}
+    others = sorted(desired.etcd.keys() - {desired.local}, key=lambda node: (node in (*desired.dead, *desired.silent), node))
+    first = next((node for node in others if _status(desired, node)), desired.local)
+    return {"PATRONI_ETCD3_HOSTS": json.dumps([desired.etcd[node] for node in dict.fromkeys((first, desired.local, *others))])}
+
+
 def _member(desired: Desired, node: str) -> Api:
     config = desired.config
     return Api(f"http{'s' if config.etcd_ca else ''}://{desired.etcd[node]}", Tls(config.etcd_ca, config.etcd_cert), SECONDS)
