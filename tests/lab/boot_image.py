@@ -17,6 +17,7 @@ TREE = Path(__file__).resolve().parents[2]
 SUITES = {"12": "bookworm", "13": "trixie"}
 SYSTEM = "systemd systemd-sysv dbus iproute2 procps ca-certificates openssh-server git python3-venv python3-setuptools"
 SERVERS = "redis-server redis-sentinel haproxy postgresql etcd-server etcd-client"
+DOCKER = {"12": "docker.io", "13": "docker.io docker-cli"}
 PROGRAMS = ("mmdebstrap", "systemd-nspawn", "mkfs.ext4")
 # With this machine's resolver and certificates, which stay out of the image.
 PIP = """
@@ -28,6 +29,7 @@ chroot "$1" sh -ec '
     /opt/osvc-ha/bin/pip uninstall --quiet --yes osvc-ha
     /opt/osvc-ha/bin/pip download --quiet --no-cache-dir --dest /srv/wheels setuptools wheel
     useradd --system mongodb
+    systemctl --quiet disable docker docker.socket containerd
     rm -r /root/osvc_ha /etc/ssh/ssh_host_*
     : >/etc/machine-id'
 printf '[global]\\nno-index = true\\nfind-links = /srv/wheels\\n' >"$1/etc/pip.conf"
@@ -61,7 +63,7 @@ def image(debian: str) -> Path:
         part = done.with_suffix(".part")
         part.mkdir(parents=True)
         # In a mount namespace, so that an interrupted build leaves nothing mounted below a folder that is removed.
-        packages = f"--include={SYSTEM} {SERVERS}"
+        packages = f"--include={SYSTEM} {SERVERS} {DOCKER[debian]} busybox-static"
         subprocess.run(["unshare", "--mount", "mmdebstrap", "--quiet", "--variant=minbase", packages, SUITES[debian], part], check=True)
         copy_tree(part / "root" / "osvc_ha")
         variables = {name: value for name, value in os.environ.items() if name not in ("PIP_FIND_LINKS", "PYTHONDONTWRITEBYTECODE")}

@@ -17,6 +17,9 @@ from node_init import furnish, mount
 SIZE = "3G"
 # mongod locks memory.
 CAPABILITIES = "--capability=CAP_NET_ADMIN,CAP_IPC_LOCK"
+# For the containers of a node.
+CALLS = "--system-call-filter=add_key keyctl bpf"
+VARIABLES = {"SYSTEMD_NSPAWN_UNIFIED_HIERARCHY": "1", "SYSTEMD_NSPAWN_API_VFS_WRITABLE": "network"}
 NSPAWN = "systemd-nspawn --quiet --boot --register=no --keep-unit --resolv-conf=off --timezone=off --link-journal=no --console=read-only"
 
 
@@ -49,8 +52,8 @@ def main() -> None:
         os.dup2(console.fileno(), 1)
         os.dup2(console.fileno(), 2)
     binds = [f"--bind-ro={source}:{target}" for target, source in wanted["mounts"].items()]
-    argv = [*NSPAWN.split(), CAPABILITIES, f"--machine={wanted['name']}", f"--directory={root}", *binds]
-    os.execvpe(argv[0], argv, {"PATH": os.environ["PATH"], "SYSTEMD_NSPAWN_UNIFIED_HIERARCHY": "1"})
+    argv = [*NSPAWN.split(), CAPABILITIES, CALLS, f"--machine={wanted['name']}", f"--directory={root}", *binds]
+    os.execvpe(argv[0], argv, {"PATH": os.environ["PATH"], **VARIABLES})
 
 
 if __name__ == "__main__":

@@ -1,13 +1,17 @@
-"""The PostgreSQL tutorial and the how-to pages, pasted."""
+"""The tutorials of PostgreSQL and of an application, and the how-to pages, pasted."""
 
 import json
+import time
 from dataclasses import replace
 
 import pytest
+from containers import web_image
 from pasted import page
 
+from osvc_ha.host import Host
+
 pytestmark = pytest.mark.timeout(1800)
-REDIS = "prod/svc/redis"
+REDIS, SHOP = "prod/svc/redis", "prod/svc/shop"
 
 
 def paste(cluster, name, section):
@@ -65,3 +69,33 @@ def test_a_new_password_outlives_a_restart(cluster):
     paste(cluster, "security", "A new password")
     paste(cluster, "upgrade", "")
     assert cluster.shell("n1", "REDISCLI_AUTH=$(cat /root/new) redis-cli -h n3 get hello") == "world\n"
+
+
+def test_an_application_gets_its_databases_and_outlives_its_node(cluster, bench):
+    """The node's clients run in the container's network, with the container's names and variables."""
+
+    def inside(node, line):
+        pid = cluster.shell(node, "docker inspect -f {{.State.Pid}} prod..shop.container.1main").strip()
+        enter = f"export $(grep -z _URL= /proc/{pid}/environ | xargs -0); cp /proc/{pid}/root/etc/hosts /run/hosts"
+        return cluster.shell(node, f"{enter}; nsenter -n -t {pid} unshare -m sh -ec 'mount --bind /run/hosts /etc/hosts; {line}'")
+
+    def home(witness):
+        cluster.wait("one instance", lambda: len(cluster.cluster(witness).object(SHOP).placed()) == 1)
+        return cluster.cluster(witness).object(SHOP).placed()[0]
+
+    for node in cluster.names:
+        cluster.shell(node, f"systemctl enable --now docker; {web_image('docker', 'example/shop:1.4')}; sync")
+    assert "none of" in paste(cluster, "applications", "")
+    inside(home("n1"), 'psql $DB_URL -c "CREATE TABLE orders AS SELECT 7"; redis-cli -u $REDIS_URL set cart 8')
+    paste(cluster, "applications", "New passwords")
+    witness = cluster.others(lost := home("n1"))[0]
+    ask = cluster.machines.outside(["curl", "-sfm1", f"http://{cluster.machines.addresses[witness]}:8080/run/bindings/db/host"])
+    began = time.monotonic()
+    cluster.cut_power(lost)
+    assert Host().wait(lambda: Host().run(ask).out == "db", 120, 0.2)
+    print(f"the application answers after {time.monotonic() - began:.1f} s")
+    cluster.boot(lost)
+    cluster.await_serving(witness)
+    assert inside(home(witness), 'psql $DB_URL -Atc "TABLE orders"; redis-cli -u $REDIS_URL get cart') == "7\n8\n"
+    # The later tests need the agents' own timers.
+    bench.clear()
