@@ -97,5 +97,5 @@ def test_an_application_gets_its_databases_and_outlives_its_node(cluster, bench)
     cluster.boot(lost)
     cluster.await_serving(witness)
     assert inside(home(witness), 'psql $DB_URL -Atc "TABLE orders"; redis-cli -u $REDIS_URL get cart') == "7\n8\n"
-    # The later tests need the agents' own timers.
+    # The later tests need the default timers of the agents.
     bench.clear()
