@@ -115,9 +115,26 @@ def test_every_command_that_a_message_advises_exists_and_names_its_service() -> 
     assert [line for line in lines if re.match(r"osvc-ha (resource(?!.*--path)|restart(?! X --yes))", line)] == []
 
 
-def test_every_verb_is_on_its_page() -> None:
+def names(command: click.Command, name: str = "") -> Iterator[str]:
+    """Each command that does something, as it is typed."""
+    if not isinstance(command, click.Group):
+        yield from () if command.hidden else (name,)
+        return
+    context = click.Context(command)
+    for word in command.list_commands(context):
+        yield from names(command.get_command(context, word), f"{name} {word}".strip())
+
+
+def test_every_command_and_verb_is_on_its_page() -> None:
     """docs/cli.md leaves none out."""
     text = (TREE / "docs" / "cli.md").read_text(encoding="utf-8")
+    rows = [line.partition(" | ")[0] for line in text.splitlines() if line.startswith("| `")]
+
+    def told(name: str) -> bool:
+        first, *_, last = *name.split(), name.split()[-1]
+        return any(row.startswith(f"| `{first}") and re.search(rf"[` ]{last}\b", row) for row in rows)
+
+    assert [name for name in names(group) if not told(name)] == []
     assert [verb.value for verb in Verb if f"`{verb.value}`" not in text] == []
 
 
