@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import csv
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping
 from typing import Dict, List, NamedTuple, Tuple
 
 from osvc_ha.cluster.bindings import beside
-from osvc_ha.cluster.containers import RESOURCE_PREFIX, arguments, is_on
+from osvc_ha.cluster.containers import RESOURCE_PREFIX, arguments, is_on, mounts_in, options_in
 from osvc_ha.cluster.label_sources import label_args
 from osvc_ha.cluster.our_resources import values_of
 from osvc_ha.cluster.types import Object, filled
@@ -142,7 +141,7 @@ def _container(service: Object, rid: str, keys: Mapping[str, str], watched: bool
     except ValueError:
         yield "unreadable", rid
         return
-    options, engine, image = _options(words), "podman" if keys.get("type") == "podman" else "docker", keys.get("image", "")
+    options, engine, image = options_in(words), "podman" if keys.get("type") == "podman" else "docker", keys.get("image", "")
     network = keys.get("netns") or next(iter(options.get("--net", ())), "")
     flags = {
         "stores": STORE_IMAGE.match(image),
@@ -169,23 +168,13 @@ def _container(service: Object, rid: str, keys: Mapping[str, str], watched: bool
     yield from _labels(dict(label_args(words)))
 
 
-def _options(words: Sequence[str]) -> Dict[str, List[str]]:
-    found: Dict[str, List[str]] = {}
-    for word, following in zip(words, (*words[1:], "")):
-        if word.startswith("-"):
-            name, equals, value = word.partition("=")
-            found.setdefault(name, []).append(value if equals else following)
-    return found
-
-
 def _mounts(keys: Mapping[str, str], options: Mapping[str, List[str]]) -> Iterator[Tuple[str, bool]]:
     """In volume_mounts, a name is a vol object, which OpenSVC moves with the service."""
     own = (mount for mount in keys.get("volume_mounts", "").split() if mount.startswith("/"))
     for mount in (*own, *options.get("-v", ()), *options.get("--volume", ())):
         source, *rest = mount.split(":")
         yield source, "ro" not in ",".join(rest[1:]).split(",")
-    for mount in options.get("--mount", ()):
-        fields = dict(field.removeprefix("volume-opt=").partition("=")[::2] for field in next(csv.reader([" ".join(mount.splitlines())])))
+    for fields in mounts_in(options):
         source = fields.get("device", fields.get("source", fields.get("src", "")))
         if source and fields.get("type") not in ("nfs", "nfs4", "cifs", "tmpfs"):
             yield source, fields.get("readonly", fields.get("ro", "false")) == "false"

@@ -5,8 +5,9 @@ They are read from entries of ``GET /containers/json``, as Docker and Podman ans
 
 from __future__ import annotations
 
+import csv
 import shlex
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Dict, List, Optional, Tuple
 
@@ -63,6 +64,22 @@ def arguments(run_args: str) -> List[str]:
         raise ValueError(f"it has more than {LONGEST_ARGS} characters")
     words = shlex.split(run_args)
     return shlex.split(words[0]) if len(words) == 1 and " " in words[0] else words
+
+
+def options_in(words: Sequence[str]) -> Dict[str, List[str]]:
+    """Map each option of run_args to its values."""
+    found: Dict[str, List[str]] = {}
+    for word, following in zip(words, (*words[1:], "")):
+        if word.startswith("-"):
+            name, equals, value = word.partition("=")
+            found.setdefault(name, []).append(value if equals else following)
+    return found
+
+
+def mounts_in(options: Mapping[str, List[str]]) -> Iterator[Dict[str, str]]:
+    """Yield the fields of each --mount, together with the options of its volume."""
+    for mount in options.get("--mount", ()):
+        yield dict(field.removeprefix("volume-opt=").partition("=")[::2] for field in next(csv.reader([" ".join(mount.splitlines())])))
 
 
 def is_running(entry: Mapping[str, Any]) -> bool:

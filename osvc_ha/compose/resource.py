@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import csv
 import math
 import re
 import shlex
@@ -13,6 +12,7 @@ from typing import Any, Dict, List, Tuple
 from osvc_ha import PROGRAM
 from osvc_ha.cluster import given_files
 from osvc_ha.cluster.config_text import UNWRITABLE, joined
+from osvc_ha.cluster.containers import mounts_in, options_in
 from osvc_ha.cluster.types import Sections, short_name
 from osvc_ha.operations.folders import data_of
 from osvc_ha.planner.errors import ConfigError
@@ -331,6 +331,5 @@ def _fields(fields: Mapping[str, Any]) -> str:
 
 def mounts_any(config: Sections, sources: Sequence[str]) -> bool:
     """Does an imported service mount one of these folders or volumes, or a part of one?"""
-    words = (word.partition("=") for keys in config.values() for word in shlex.split(keys.get("run_args", "")))
-    fields = (field for option, _, value in words if option == "--mount" for field in next(csv.reader([value])))
-    return any(f"{field}/".startswith(f"source={source}/") for field in fields for source in sources)
+    mounts = (mount for keys in config.values() for mount in mounts_in(options_in(shlex.split(keys.get("run_args", "")))))
+    return any(f"{mount.get('source', '')}/".startswith(f"{source}/") for mount in mounts for source in sources)
