@@ -186,7 +186,7 @@ def test_a_project_with_a_job_stays_on_its_node_and_is_replicated_later(empty):
     wiki(f"{COMPOSE} up -d && docker exec wiki-wiki-1 touch /cache/file")
     [path] = re.findall(r"(wiki/svc/\w+) .*: stays on n1", wiki("osvc-ha import compose --deploy"))
     assert "wiki has data in /cache" in wiki("(! osvc-ha import data --yes 2>&1)")
-    assert "would stop" in wiki("docker exec wiki-wiki-1 rm /cache/file; osvc-ha import data --yes")
+    assert re.search(r"\b1 of \d services would stop", wiki("docker exec wiki-wiki-1 rm /cache/file; osvc-ha import data --yes"))
     assert (pinned := starts()) > 1
     wiki("osvc-ha import compose --deploy --replicate copies")
     wiki("osvc-ha import data --yes")

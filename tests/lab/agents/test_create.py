@@ -3,6 +3,7 @@
 import json
 import re
 import sys
+from urllib.parse import urlsplit
 
 import containers
 import pytest
@@ -99,6 +100,9 @@ def test_a_second_ingress_serves_its_own_address(lab):
     lab.shell("n1", "ip address add 10.78.0.1/32 dev lo")
     lab.shell("n1", f"{OSVC_HA} create ingress prod/svc/second --env nodes=n1 --env bind=10.78.0.1 --yes")
     url = lab.shell("n1", f"{OSVC_HA} url {MONGO} --password").strip().replace("/?", "/test?authSource=admin&")
+    # The kernel prefers a socket on the address itself to the first ingress's socket on all addresses.
+    [pid] = set(re.findall(r'"haproxy",pid=(\d+)', lab.shell("n1", f"ss -Hltnp src 10.78.0.1:{urlsplit(url).port}")))
+    assert "second" in lab.shell("n1", f"ps -o args= {pid}")
     for runs, address in enumerate(("10.78.0.1", lab.machines.addresses["n1"]), 1):
         assert lab.shell("n1", f"MONGODB_URL='{re.sub('@[^:]*', f'@{address}', url)}' {COUNT}").endswith(f" {runs}\n")
     lab.order("n1", "purge", 90, path="prod/svc/second")
