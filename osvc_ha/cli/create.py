@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 from typing import Any, Dict, List, Set, Tuple
 
@@ -19,11 +19,10 @@ from osvc_ha.cluster.types import Cluster, full_path
 from osvc_ha.doctor import examine
 from osvc_ha.doctor.facts import Verdict
 from osvc_ha.doctor.gather import gather
-from osvc_ha.doctor.used import Used, used_here
+from osvc_ha.doctor.used import used_here
 from osvc_ha.follower.siblings import resources_in
 from osvc_ha.host import Host
 from osvc_ha.install.places import find_places
-from osvc_ha.machine.accounts import account
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.operations.creation import KINDS, Creation, creations, with_ports
 from osvc_ha.operations.orders import Orders, refuse_unready
@@ -91,17 +90,7 @@ def _examine_here(planned: Cluster, host: Host) -> Dict[str, Any]:
     used = used_here(planned, evaluated, {})
     findings = examine(gather(host, {}, used), programs_only=True)
     problems = [f"{finding.found} ({finding.fix})" for _, finding in findings if finding.verdict is Verdict.FAIL]
-    problems += _missing_accounts(used)
     return {"node": planned.local, "problems": problems, "ports": sorted({port for _, port in host.listening()})}
-
-
-def _missing_accounts(used: Used) -> Iterator[str]:
-    for user in (keywords.get("user", "") for several in used.resources.values() for keywords in several):
-        try:
-            if user and not user.isdecimal():
-                account(user)
-        except ApplyError as error:
-            yield str(error)
 
 
 def _examine_all(planned: Cluster, words: Sequence[str], via: str, seconds: int, say: Say, host: Host) -> Set[int]:

@@ -46,6 +46,7 @@ FIRST: Tuple[Check, ...] = (
 )
 LAST: Tuple[Check, ...] = (
     Check("other programs", machine.others),
+    Check("accounts", machine.accounts),
     Check("backups", services.backups),
     Check("podman", services.podman),
     Check("strangers", services.strangers),
@@ -72,8 +73,8 @@ def _of_systems() -> Iterator[Check]:
 
 
 def examine(facts: Facts, programs_only: bool = False) -> Tuple[Tuple[str, Finding], ...]:
-    """Return every check's name and finding, in the order of the table. programs_only: only whether programs and packages are there."""
-    names = {"packages", "other programs", *(check.name for check in _of_systems())}
+    """Return every check's name and finding, in the order of the table. programs_only: only programs, packages and accounts."""
+    names = {"packages", "other programs", "accounts", *(check.name for check in _of_systems())}
     return tuple((check.name, check.judge(facts)) for check in find_checks() if check.name in names or not programs_only)
 
 

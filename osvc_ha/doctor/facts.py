@@ -212,7 +212,7 @@ class Facts:
     taken: ports of our servers that other programs use. own_name: the line of /etc/hosts that maps this node's name to a loopback address,
     and the command that changes it. lists: does Podman's inspect print a list?
     own: the findings of the systems' own doctor.py.
-    open_doors, unused, labels: sentences about servers without a login, unused values in [env], and labels.
+    open_ports, unused, labels: sentences about servers without a login, unused values in [env], and labels.
     shared_ports: sentences about listeners on a port that their own service needs. backups: of the services that run here.
     rowless: the usual names of the programs that have no check of their own.
     """
@@ -247,6 +247,7 @@ class Facts:
     boot: Optional[Boot] = None
     links: Optional[Links] = None
     rowless: Tuple[str, ...] = ()
+    missing_accounts: Tuple[str, ...] = ()
 
 
 @dataclass(frozen=True)

@@ -97,6 +97,7 @@ def _of_used(facts: Facts, used: Used, host: Host) -> Facts:
         rowless=tuple(keyword.usual for name in SYSTEMS for keyword in load_system(name).requires.programs if not keyword.row),
         kept=tuple(_kept([Path(haproxy["credentials_dir"]) for haproxy in haproxies], (*used.secret_files(), *named))),
         untold=used.untold,
+        missing_accounts=tuple(node.missing_accounts(used)),
         taken=node.taken(used, host),
         own=_own(facts.agent, used, host) if facts.agent else {},
     )

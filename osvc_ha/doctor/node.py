@@ -13,6 +13,7 @@ from osvc_ha.cluster.agent_words import UNITS
 from osvc_ha.doctor.facts import AgentFacts, Boot, Taken
 from osvc_ha.doctor.used import Keywords, Used
 from osvc_ha.host import Host
+from osvc_ha.machine.accounts import account
 from osvc_ha.machine.certificates import dns_names
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.machine.port_holders import holder
@@ -43,6 +44,16 @@ def taken(used: Used, host: Host) -> Tuple[Taken, ...]:
                 if by is not None and by.unit:
                     found.append(Taken(int(port), asked.server, by.said, by.way_out, service))
     return tuple(found)
+
+
+def missing_accounts(used: Used) -> Iterator[str]:
+    """Yield the accounts that a server would run as, and that this node lacks."""
+    users = {keywords.get("user", "") for several in used.resources.values() for keywords in several if launches(keywords)}
+    for user in sorted(name for name in users if name and not name.isdecimal()):
+        try:
+            account(user)
+        except ApplyError:
+            yield user
 
 
 def launches(keywords: Keywords) -> bool:

@@ -64,6 +64,7 @@ WRONG: list[tuple[str, dict[str, Any], Verdict, str, str]] = [
     ("ssh", {"boot": Boot(ssh={"n2": "Permission denied"})}, WARN, "does not reach n2: Permission denied", "ssh trust"),
     ("ssh", {"boot": Boot(ssh={"n2": "no such program"}, has_ssh=False)}, WARN, "does not reach n2", "apt-get install openssh"),
     ("certificate", {"boot": Boot(stored_names=FIRST, served_names=FIRST)}, WARN, "lacks n2, n3", "alt_names=n1 n2 n3"),
+    ("accounts", {"missing_accounts": ("mongodb",)}, FAIL, "no account mongodb", "useradd --system mongodb"),
     ("other programs", {**programs("mongod", ("mongod", "")), "rowless": ("mongod",)}, FAIL, "mongod", ""),
     ("hook", {"agent": {"hook": {}}}, WARN, "missing", "osvc-ha install"),
     ("hook", {"agent": {"hook": {"events": "NodeStale,ForgetPeer"}}}, WARN, "NodeStale,ForgetPeer", "osvc-ha install"),

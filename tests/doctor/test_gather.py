@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from osvc_ha.doctor import find_checks, gather
+from osvc_ha.doctor import find_checks, gather, node
 from osvc_ha.doctor.facts import AgentFacts, Facts, Program
 from osvc_ha.doctor.used import Used
 from osvc_ha.host import Host
@@ -125,3 +125,9 @@ def test_sockets_that_cannot_be_read_are_not_called_free(host: Host, monkeypatch
     monkeypatch.setattr("psutil.PROCFS_PATH", str(tmp_path))
     with pytest.raises(ObserveError, match="/net/tcp"):
         gather._listening()
+
+
+def test_only_a_server_on_the_node_needs_an_account_there():
+    """A container has its own accounts, and a number needs none."""
+    resources = ({"user": "root"}, {"user": "absent"}, {"user": "4711"}, {"user": ""}, {"user": "inside", "launch": "false"})
+    assert list(node.missing_accounts(Used({}, {"mongo": resources}))) == ["absent"]

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import shlex
 from dataclasses import replace
 from pathlib import PurePath
 from typing import Optional
@@ -45,6 +46,14 @@ def others(facts: Facts) -> Finding:
     )
     if missing:
         return fail(f"not installed, but a service here needs it: {', '.join(missing)}", f"type {missing[0]}  # after its installation")
+    return ok("none is missing")
+
+
+def accounts(facts: Facts) -> Finding:
+    """A server cannot start without its account."""
+    if missing := facts.missing_accounts:
+        commands = "; ".join(f"useradd --system {shlex.quote(user)}" for user in missing)
+        return fail(f"there is no account {', '.join(missing)}", f"{commands}  # with the same uid on every node")
     return ok("none is missing")
 
 
