@@ -57,7 +57,9 @@ def test_no_secret_is_in_a_snapshot(lab: Lab) -> None:
         text = json.dumps(lab.snapshot(name))
         assert SECRET not in text
         assert PASSWORD not in text
-        assert "/sec/" not in text
+        # The audit needs the names of sec objects, but not their configs, which have the encrypted values.
+        assert "crypt:" not in text
+        assert not [path for path in lab.cluster(name).objects if "/sec/" in path]
 
 
 def test_labels_lists_both_listeners(lab: Lab) -> None:
