@@ -31,7 +31,8 @@ def server_states(lab: Lab, node: str, backend: str) -> dict[str, str]:
     except ObserveError:
         return {}
     rows = [line.split() for line in answer.splitlines() if line[:1].isdigit() and len(line.split()) > 6]
-    return {row[3]: {0: "ready", 1: "maint", 8: "drain"}.get(int(row[6]) & 0x09, "?") for row in rows}
+    # via.NODE is a route through another node's HAProxy, and no instance.
+    return {row[3]: {0: "ready", 1: "maint", 8: "drain"}.get(int(row[6]) & 0x09, "?") for row in rows if not row[3].startswith("via.")}
 
 
 def runtime_dir(service: str) -> str:
