@@ -140,7 +140,7 @@ def test_a_replica_set_from_the_template_outlives_a_move_and_a_power_cut(replica
     """All vote, the first of the scope leads; a stop hands over, a node without power is replaced, and no acknowledged write is lost."""
     lab, found = replica_set.lab, replica_set
     found.await_well()
-    assert found.votes() == {f"{name}.{DOMAIN}:{PORT}": [1, 100 - number] for number, name in enumerate(lab.names)}
+    assert found.votes() == {f"{name}.{DOMAIN}:{PORT}": [1, 100] for name in lab.names}
     lab.wait("n1 leads", lambda: found.primary() == "n1")
 
     names = {name: f"{name}.{DOMAIN}" for name in lab.names}
@@ -154,6 +154,7 @@ def test_a_replica_set_from_the_template_outlives_a_move_and_a_power_cut(replica
         writer.progress()
     kept_all(found, writer)
     assert not writer.avoidable(), second
+    assert found.primary() == second, "the primary stays when n1 returns"
 
     leader = found.primary()
     with Writer(found.run, names, PORT, "cut", NAME, more="&socketTimeoutMS=3000") as writer:
