@@ -96,7 +96,8 @@ def unhurt(writers: Writers) -> None:
     assert seen.lost == 0, seen
 
 
-def undisturbed(writers: Writers) -> None:
-    """No client was refused or cut off either. A time-out says only that the machine is busy."""
+def undisturbed(writers: Writers, resets: int = 0) -> None:
+    """No client was refused, and at most so many connections were ended. A time-out says only that the machine is busy."""
     unhurt(writers)
-    assert {outcome for outcome, count in writers.seen.outcomes.items() if count} <= {"ok", "timeout"}, writers.seen
+    assert {outcome for outcome, count in writers.seen.outcomes.items() if count} <= {"ok", "timeout", "reset"}, writers.seen
+    assert writers.seen.outcomes.get("reset", 0) <= resets, writers.seen

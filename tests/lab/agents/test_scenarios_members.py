@@ -13,7 +13,7 @@ pytestmark = pytest.mark.timeout(400)
 
 
 def test_a_fourth_node_joins_and_leaves_under_load(serving: HaLab) -> None:
-    """It becomes a replica, a Sentinel and a door; after it left nobody knows it any more, and no client noticed."""
+    """It becomes a replica, a Sentinel and a proxy. After it has left, no group knows it. No client is refused."""
     three = serving.names
     with Writers(serving.machines, *three) as writers:
         serving.join("n4")
@@ -22,4 +22,5 @@ def test_a_fourth_node_joins_and_leaves_under_load(serving: HaLab) -> None:
         agree(serving, *three)
         agree(serving, *three, forgotten=("n4",), seconds=150)
         writers.flowing(time.time())
-    undisturbed(writers)
+    # Joining and leaving each reload HAProxy, whose old worker ends the one lasting connection of its node after hard_stop_after.
+    undisturbed(writers, resets=2 * len(three))
