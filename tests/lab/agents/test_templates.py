@@ -34,6 +34,9 @@ HAS_DRBD = f"printf '#!/bin/sh\\n' >{MODINFO}; chmod +x {MODINFO}; om node capab
 HAS_NO_DRBD = f"rm {MODINFO}; om node capabilities scan >/dev/null"
 # Template -> what is changed in it, and on how many nodes the service then is.
 FORMS = {
+    "app": (("--env image=example/shop:1 --env engine=podman --kw container#1main.type=podman", 3),),
+    "folder-copies": (("", 3),),
+    "folder-drbd": (("--env nodes='n1 n2'", 2),),
     "dns": (
         ("--env domain=ha.lab --env token_file=/etc/osvc_ha/credentials/cloudflare", 3),
         (f"--env domain=ha.lab {RFC2136} --env ingress=prod/svc/ingress --env 'global=*=round-robin redis=vip' --env nodes='n1 n2'", 2),
@@ -69,7 +72,7 @@ FORMS = {
     "volume-drbd": ((DISK, 2),),
     "volume-glusterfs": (("--env device=n1:/v0 --env backup_servers='n2 n3'", 3),),
 }
-FAILOVER = {"dns", "ingress-vip", "postgres-drbd", "volume-drbd"}
+FAILOVER = {"app", "dns", "folder-copies", "folder-drbd", "ingress-vip", "postgres-drbd", "volume-drbd"}
 
 
 def create(lab: HaLab, path: str, name: str, values: str, width: int = 3) -> None:
