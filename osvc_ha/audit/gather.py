@@ -30,8 +30,8 @@ BEHIND = re.compile(r"the copy on (\S+) is not current")
 LEADER = re.compile(r"(?:master|primary|leader): ([\w.-]+)")
 
 
-def gather(snapshot: Optional[Path], node: str, host: Host) -> Tuple[Cluster, Knowledge]:
-    """Read a snapshot, or this node's agent. No other node is asked."""
+def gather(snapshot: Optional[Path], node: str, host: Host, at_once: bool = False) -> Tuple[Cluster, Knowledge]:
+    """Read a snapshot, or this node's agent. No other node is asked. at_once: also read an agent that has just started."""
     if snapshot:
         cluster, document = snapshot_file(snapshot, host, node)
         try:
@@ -39,7 +39,7 @@ def gather(snapshot: Optional[Path], node: str, host: Host) -> Tuple[Cluster, Kn
         except ObserveError as error:
             raise ObserveError(f"{snapshot}: {error}") from error
     reader = Source(None, node, host)
-    cluster = reader.read()
+    cluster = reader.read() if at_once else reader.read_joined()
     reports = {name: report for name, report in reports_in(cluster.agent, reader.status, cluster.local).items() if name in cluster.alive()}
     paths = map(full_path, (*at(reader.status, "monitor", "services"), *at(reader.status, "cluster", "object")))
     return cluster, from_configs(cluster)._replace(

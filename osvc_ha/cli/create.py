@@ -56,7 +56,7 @@ def command(kind: str, service: str, pairs: Tuple[str, ...], here: bool, seconds
         raise ConfigError("--env: write NAME=VALUE, on one line")
     host, path, say = Host(), full_path(service), shape.progress()
     reader = options.Source(None, "", host)
-    cluster = reader.read()
+    cluster = reader.read_joined()
     folder = f"{find_places().share}/service_templates/{cluster.agent}"
     templates = {made.template: template_of(made.template, host) for made in KINDS.values()}
     wanted = creations(kind, path, dict(pair.partition("=")[::2] for pair in pairs), cluster, templates)

@@ -176,7 +176,7 @@ def _refuse(obstacles: List[str]) -> None:
 
 def _cluster(host: Host, needed: bool) -> Optional[Cluster]:
     with suppress(*([] if needed else [HaError])):
-        return options.Source(None, "", host).read()
+        return options.Source(None, "", host).read_joined()
     return None
 
 

@@ -43,7 +43,7 @@ def command(
     host = Host()
     if configs and status is None:
         raise ConfigError("--config: requires --status; without it the configs are read from the agent")
-    cluster, known = (_saved(status, agent, configs, node, host), None) if status else gather(snapshot, node, host)
+    cluster, known = (_saved(status, agent, configs, node, host), None) if status else gather(snapshot, node, host, at_once=True)
     audit = {FIELD: known.document()} if known and known.whole else {}
     taken = datetime.fromtimestamp(host.now(), timezone.utc).isoformat(timespec="seconds")
     text = json.dumps({**snapshot_of(cluster, cluster.containers, taken), **audit}, indent=1, sort_keys=True) + "\n"

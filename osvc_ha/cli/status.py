@@ -81,7 +81,8 @@ def command(
         evaluated = from_snapshot(cluster) if snapshot else reader.evaluated
         document = _page(reader, cluster, paths, _credentials(cluster, systems, logins, reader), evaluated, not snapshot, host)
         document = page.only(document, paths) if services else document
-        return document, _with_systems(document, systems, cluster, host)
+        unknown = not systems and reader.is_joining(cluster)
+        return document, _with_systems(document, systems, cluster, host) or (ObserveError.exit_code if unknown else 0)
 
     def text(document: dict[str, Any]) -> str:
         return listing.page_text(lambda console: page.fill_page(console, document, _taken(reader.taken, host)))

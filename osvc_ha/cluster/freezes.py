@@ -45,6 +45,11 @@ class Report(NamedTuple):
     votes: Tuple[int, int] = (0, 0)
     lines: Mapping[str, Tuple[Tuple[str, str], ...]] = {}
 
+    @property
+    def joining(self) -> bool:
+        """Has the agent just started? It may know no service yet, or only the states from before its node's reboot."""
+        return self.state in ("init", "rejoin")
+
 
 Reports = Mapping[str, Report]
 

@@ -55,7 +55,7 @@ def of_nodes(cluster: Cluster, reports: Reports) -> Iterator[Reason]:
     """Yield the living nodes on which the agent starts nothing."""
     for name in cluster.alive():
         unfreeze = _on(name, spelled(cluster.agent, "thaw_node"))
-        if reports.get(name, Report()).state in ("init", "rejoin"):
+        if reports.get(name, Report()).joining:
             yield Reason("", name, "its agent has just started, and waits for the other nodes")
         elif NODE in by_the_agent(cluster, reports, name):
             why = hindrance(cluster, reports)
@@ -100,7 +100,7 @@ def _why(service: Object, node: str, instance: Optional[Instance], cluster: Clus
             return "frozen by a stop or a freeze, or its deploy has not ended", f"{om} start"
         why = "frozen by its agent at the start" if own else "frozen by a stop or a freeze"
         return why, _on(node, spelled(cluster.agent, "thaw_instance", path=path))
-    if not instance.up and (cluster.node(node).frozen or report.state in ("init", "rejoin")):
+    if not instance.up and (cluster.node(node).frozen or report.joining):
         return "its node starts nothing", ""
     return f"{instance.avail}: {error or warnings or 'the agent has not started it'}", look
 

@@ -41,7 +41,7 @@ class Orders:
     def __init__(self, seconds: float, say: Callable[[str], None], host: Host) -> None:
         reader = Source(None, "", host)
         self.read, self.seconds, self.say, self.host = reader.read, seconds, say, host
-        self._reader, self._shown, self.local = reader, "", reader.read().local
+        self._reader, self._shown, self.local = reader, "", reader.read_joined().local
 
     def for_each(self, order: Callable[[Orders, str], None], paths: Iterable[str]) -> None:
         """Give one order for several services, a few at a time. One failure does not hold up the others."""

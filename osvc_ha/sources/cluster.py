@@ -10,18 +10,21 @@ from pathlib import Path
 from typing import Any, Optional, Tuple
 
 from osvc_ha.agents.feed import Feed
+from osvc_ha.agents.monitors import reports_in
+from osvc_ha.cluster.freezes import Report
 from osvc_ha.cluster.listeners import Problem
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.machine.lazy_log import LazyLog
 from osvc_ha.machine.output import note_names
-from osvc_ha.planner.errors import ConfigError
+from osvc_ha.planner.errors import ConfigError, ObserveError
 from osvc_ha.sources import surroundings
 from osvc_ha.sources.containers import Engines
 from osvc_ha.sources.last_labels import addresses_recalled, containers_recalled, recalled
 
 LOG = LazyLog("osvc_ha.cluster")
 RESOLVE_AGAIN = 60.0
+JOIN_SECONDS = 30.0
 
 
 class Source:
@@ -53,6 +56,19 @@ class Source:
         cluster = self._read()
         note_names((*cluster.nodes, *cluster.objects))
         return cluster
+
+    def read_joined(self) -> Cluster:
+        """Like ``read``, for a caller that concludes something from a service's absence. Waits for an agent that has just started."""
+        give_up = self._host.monotonic() + JOIN_SECONDS
+        while self.is_joining(cluster := self.read()):
+            if self._host.monotonic() >= give_up:
+                raise ObserveError(f"the agent of {cluster.local} has just started, and may not know all services; repeat this in a minute")
+            self._host.sleep(1.0)
+        return cluster
+
+    def is_joining(self, cluster: Cluster) -> bool:
+        """Had this node's agent just started at the last reading?"""
+        return reports_in(cluster.agent, self.status, cluster.local).get(cluster.local, Report()).joining
 
     def _read(self) -> Cluster:
         if self._snapshot is not None:

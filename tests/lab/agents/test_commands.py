@@ -5,7 +5,8 @@ from __future__ import annotations
 import json
 
 import pytest
-from ha_lab import REDIS, HaLab
+from agent_lab import OSVC_HA
+from ha_lab import INGRESS, REDIS, HaLab
 
 pytestmark = pytest.mark.timeout(300)
 
@@ -29,3 +30,12 @@ def test_status_tells_its_age_and_what_is_open(serving: HaLab) -> None:
     rows = {row["name"]: row for row in json.loads(told.out)["checks"]}
     assert open_door in rows["strangers"]["found"]
     assert rows["env values"]["verdict"] == rows["server ports"]["verdict"] == rows["labels"]["verdict"] == "ok"
+
+
+def test_status_after_a_boot_ends_with_0_only_when_the_node_serves(serving: HaLab) -> None:
+    """It is asked from the agent's first answer on."""
+    serving.cut_power("n2")
+    serving.boot("n2")
+    found = json.loads(serving.shell("n2", f"until {OSVC_HA} status --format json >/root/status; do :; done; cat /root/status"))
+    assert found["states"] == {INGRESS: "serving", REDIS: "serving"}
+    assert [store["in_sync"] for store in found["stores"]] == [3]
