@@ -249,12 +249,17 @@ class SettledFeed(Feed):
         # The status may be as old as the question: on a busy node the answer takes many seconds.
         asked = self._host.now()
         cluster = super().read()
-        started = _started(self.status, cluster)
-        # A start in the future means that the clock was set back.
-        age = MOST if started is None or started > self._host.now() else asked - started
-        if age < LEAST or (age < MOST and _has_gaps(cluster)):
+        if is_unsettled(self.status, cluster, asked, self._host.now()):
             raise ObserveError(f"OpenSVC's daemon has just started and may not know all nodes and services; that takes {MOST:g} s at most")
         return cluster
+
+
+def is_unsettled(status: Mapping[str, Any], cluster: Cluster, asked: float, now: float) -> bool:
+    """Was the daemon still learning the cluster when it was asked for this status?"""
+    started = _started(status, cluster)
+    # A start in the future means that the clock was set back.
+    age = MOST if started is None or started > now else asked - started
+    return age < LEAST or (age < MOST and _has_gaps(cluster))
 
 
 def _started(status: Mapping[str, Any], cluster: Cluster) -> Optional[float]:

@@ -16,6 +16,7 @@ from osvc_ha.cli.service import from_snapshot
 from osvc_ha.cluster.labels import discover
 from osvc_ha.cluster.links import broken
 from osvc_ha.cluster.needed_ports import clashes
+from osvc_ha.cluster.reasons import JUST_STARTED, Reason
 from osvc_ha.cluster.types import Cluster, full_path
 from osvc_ha.follower.probes import links_of
 from osvc_ha.follower.siblings import Evaluated
@@ -82,6 +83,8 @@ def command(
         document = _page(reader, cluster, paths, _credentials(cluster, systems, logins, reader), evaluated, not snapshot, host)
         document = page.only(document, paths) if services else document
         unknown = not systems and reader.is_joining(cluster)
+        if unknown and not document["reasons"]:
+            document["reasons"] = [Reason("", cluster.local, JUST_STARTED)._asdict()]
         return document, _with_systems(document, systems, cluster, host) or (ObserveError.exit_code if unknown else 0)
 
     def text(document: dict[str, Any]) -> str:

@@ -11,6 +11,7 @@ from osvc_ha.cluster.types import Cluster, Instance, Object
 
 SERVING, DEGRADED, DOWN, STOPPED = "serving", "degraded", "down", "stopped"
 RESTING = ("down", "stdby up", "stdby down")
+JUST_STARTED = "its agent has just started, and waits for the other nodes"
 
 
 class Reason(NamedTuple):
@@ -56,7 +57,7 @@ def of_nodes(cluster: Cluster, reports: Reports) -> Iterator[Reason]:
     for name in cluster.alive():
         unfreeze = _on(name, spelled(cluster.agent, "thaw_node"))
         if reports.get(name, Report()).joining:
-            yield Reason("", name, "its agent has just started, and waits for the other nodes")
+            yield Reason("", name, JUST_STARTED)
         elif NODE in by_the_agent(cluster, reports, name):
             why = hindrance(cluster, reports)
             then = "start the missing nodes; if they are lost for good: osvc-ha recover SERVICE" if not cluster.has_majority() else ""

@@ -9,7 +9,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any, Optional, Tuple
 
-from osvc_ha.agents.feed import Feed
+from osvc_ha.agents.feed import Feed, is_unsettled
 from osvc_ha.agents.monitors import reports_in
 from osvc_ha.cluster.freezes import Report
 from osvc_ha.cluster.listeners import Problem
@@ -50,6 +50,7 @@ class Source:
         self._resolved: Mapping[str, str] = {}
         self._resolved_for: Tuple[str, ...] = ()
         self._resolve_at = 0.0
+        self._asked = 0.0
 
     def read(self) -> Cluster:
         """Return the current Cluster. HaError when it cannot be read."""
@@ -68,11 +69,15 @@ class Source:
 
     def is_joining(self, cluster: Cluster) -> bool:
         """Had this node's agent just started at the last reading?"""
+        if self.status and is_unsettled(self.status, cluster, self._asked, self._host.now()):
+            return True
+        # After a boot, a busy agent 2.1 may need longer than a follower waits.
         return reports_in(cluster.agent, self.status, cluster.local).get(cluster.local, Report()).joining
 
     def _read(self) -> Cluster:
         if self._snapshot is not None:
             return self._piped or self._load(self._snapshot)
+        self._asked = self._host.now()
         cluster = self._feed.read()
         containers, problems = self._engines.containers()
         for problem in problems:

@@ -1,5 +1,7 @@
 """Commands on a node whose agent has just started. Agent 2.1 then answers as if the cluster had no service."""
 
+import time
+
 import pytest
 
 from osvc_ha.agents.feed import Feed
@@ -44,3 +46,11 @@ def test_a_command_waits_for_the_agent(osvc_ha, states):
     """So it may follow `om daemon restart` in a script."""
     states += ["rejoin", "idle", "idle"]
     assert (osvc_ha("audit").code, states) == (0, ["idle"])
+
+
+def test_status_does_not_trust_a_new_daemon_that_calls_itself_idle(osvc_ha, states, monkeypatch):
+    """The daemon may not have read its configs."""
+    monkeypatch.setattr("osvc_ha.agents.feed._started", lambda *_: time.time() - 5)
+    states.append("idle")
+    done = osvc_ha("status")
+    assert done.code == 3 and "has just started" in done.out
