@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import resource
+import sys
 import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
@@ -47,6 +48,8 @@ CRASH_EVENTS = {"2.1": "crash", "3": "NodeSplitAction"}
 FIX = "osvc-ha doctor --fix --yes"
 # The doctor's checks that no node on this machine can pass.
 BEYOND = ("open files",) if resource.getrlimit(resource.RLIMIT_NOFILE)[1] < 65536 else ()
+# Nodes have it at the same path, which is compiled into its programs.
+POSTGRES_17 = Path(sys.prefix, "versions", "postgresql-17")
 # The image has these packages.
 INSTALLED = ("curl ", "echo 'deb ", "apt-get ")
 
@@ -56,6 +59,8 @@ def packaged(agent: Agent) -> Contents:
     own = agent.contents("n1", Blueprint(nodes=()))
     mongod = Path(find_mongod()).resolve()
     mounts, links = {"/opt/mongodb": str(mongod.parents[1])}, {"/usr/bin/mongod": "/opt/mongodb/bin/mongod"}
+    if POSTGRES_17.exists():
+        mounts[str(POSTGRES_17)] = str(POSTGRES_17)
     if agent.version == "3":
         return Contents(
             {**mounts, "/usr/bin/om": own.links["/usr/bin/om"]}, {f"{UNITS}/opensvc-server.service": UNIT_3, CRASH_FILE: CRASH}, links
@@ -154,9 +159,21 @@ class BootLab(HaLab):
         """The installed file."""
         return f"{TEMPLATES}/{self.agent.version}/{name}.conf"
 
-    def follow(self, section: str, node: str = "") -> str:
-        """A runbook. node: in place of the one that it has as its example."""
-        return self.paste([replace(one, nodes=(node,)) if node else one for one in page("runbooks", self.agent.version)], section)
+    def follow(self, section: str, node: str = "", name: str = "runbooks") -> str:
+        """A section of a page. node: in place of the one that it has as its example."""
+        found = [replace(one, nodes=(node,)) if node else one for one in page(name, self.agent.version) if one.section == section]
+        assert found, f"docs/{name}.md has no commands under {section}"
+        return self.paste(found, section)
+
+    def do_task(self, name: str, section: str, node: str = "") -> str:
+        """Follow a page that has no loop of its own, and wait until everything serves again."""
+        printed = self.follow(section, node, name)
+        self.await_serving()
+        return printed
+
+    def leaders(self) -> dict[str, str]:
+        """The leading node of each system."""
+        return {one["system"]: one["leader"] for one in self.status("n1")[1]["stores"]}
 
     def paste(self, found: Any, *sections: str) -> str:
         """The blocks of these sections; what the last command printed."""

@@ -67,6 +67,11 @@ def lines(name: str, section: str) -> list[str]:
     ]
 
 
+def commands_of(file: str) -> list[str]:
+    """The lines of a page's first block."""
+    return re.search("```sh\n(.*?)\n```", (DOCS / file).read_text(encoding="utf-8"), re.DOTALL)[1].splitlines()
+
+
 def _all(page: str) -> Iterator[Block]:
     section = ""
     for part in PART.finditer(page):

@@ -3,7 +3,6 @@
 import json
 import re
 import time
-from pathlib import Path
 
 import compose_stack
 import containers
@@ -11,13 +10,13 @@ import pytest
 from agent_lab import OSVC_HA
 from compose_stack import COMPOSE, HOME, PASSWORD, seen_by
 from ha_lab import TEMPLATES, HaLab
+from pasted import commands_of
 
 from osvc_ha.host import Host
 from osvc_ha.lab.processes import wait_until
 from osvc_ha.machine.parallel import of_each
 
 pytestmark = [pytest.mark.timeout(2400), pytest.mark.skipif(bool(containers.why_not_docker()), reason="no dockerd")]
-DOCS = Path(__file__).resolve().parents[3] / "docs"
 WEB, NOTES = "shop/svc/web", "shop/svc/notes"
 WIKI = """services:
   setup: {image: "shop:1", command: [sh, -c, "echo started >>/www/page"], volumes: [/usr:/usr:ro, ./pages:/www]}
@@ -32,10 +31,6 @@ WIKI = """services:
 
 def typed(lab, line, folder=HOME):
     return lab.shell("n1", f"cd {folder}; {line.replace('osvc-ha', OSVC_HA)} 2>>/root/progress || ! tail /root/progress", 1500)
-
-
-def commands_of(page):
-    return re.search("```sh\n(.*?)\n```", (DOCS / page).read_text(), re.DOTALL)[1].splitlines()
 
 
 def assert_serves(lab, node, new):

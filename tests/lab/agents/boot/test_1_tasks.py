@@ -14,30 +14,18 @@ pytestmark = pytest.mark.timeout(1800)
 REDIS, SHOP = "prod/svc/redis", "prod/svc/shop"
 
 
-def paste(cluster, name, section):
-    found = [one for one in page(name, cluster.agent.version) if one.section == section]
-    assert found, f"docs/{name}.md has no commands under {section}"
-    printed = cluster.paste(found, section)
-    cluster.await_serving()
-    return printed
-
-
 def redis(cluster, command):
     return cluster.shell("n2", f"REDISCLI_AUTH=$(osvc-ha password {REDIS}) redis-cli {command}").strip()
 
 
-def leaders(cluster):
-    return {one["system"]: one["leader"] for one in cluster.status("n1")[1]["stores"]}
-
-
 def test_a_row_outlives_a_move_of_postgresql(cluster):
     """The last command prints what the tutorial shows."""
-    assert paste(cluster, "postgres", "Connect") == "hello\n"
+    assert cluster.do_task("postgres", "Connect") == "hello\n"
 
 
 def test_a_restore_brings_a_deleted_key_back(cluster):
     """On whichever node has taken the backup."""
-    paste(cluster, "backups", "")
+    cluster.do_task("backups", "")
     assert redis(cluster, "del hello") == "1"
     newest = json.loads(cluster.osvc_ha("n1", "backup", REDIS, "--list", "--format=json").out)["backups"][-1]
     found = page("backups", cluster.agent.version)
@@ -47,27 +35,27 @@ def test_a_restore_brings_a_deleted_key_back(cluster):
 
 def test_leaders_move(cluster):
     """To the named node, or else to any other one."""
-    before = leaders(cluster)
-    paste(cluster, "operations", "Moving the leader")
-    after = leaders(cluster)
+    before = cluster.leaders()
+    cluster.do_task("operations", "Moving the leader")
+    after = cluster.leaders()
     assert after["redis"] == "n2" and after["patroni"] != before["patroni"]
 
 
 def test_the_audit_lets_one_node_stop(cluster):
     """The services of the tutorials have no single point of failure."""
-    assert "n2" in paste(cluster, "audit", "Before you stop a node")
+    assert "n2" in cluster.do_task("audit", "Before you stop a node")
 
 
 def test_a_drill_passes_and_is_in_the_timeline(cluster):
     """The killed master is replaced."""
-    assert "passed" in paste(cluster, "drill", "")
-    assert "promoted" in paste(cluster, "drill", "The last failover")
+    assert "passed" in cluster.do_task("drill", "")
+    assert "promoted" in cluster.do_task("drill", "The last failover")
 
 
 def test_a_new_password_outlives_a_restart(cluster):
     """It works through the listener of another node."""
-    paste(cluster, "security", "A new password")
-    paste(cluster, "upgrade", "")
+    cluster.do_task("security", "A new password")
+    cluster.do_task("upgrade", "")
     assert cluster.shell("n1", "REDISCLI_AUTH=$(cat /root/new) redis-cli -h n3 get hello") == "world\n"
 
 
@@ -85,9 +73,9 @@ def test_an_application_gets_its_databases_and_outlives_its_node(cluster, bench)
 
     for node in cluster.names:
         cluster.shell(node, f"systemctl enable --now docker; {web_image('docker', 'example/shop:1.4')}; sync")
-    assert "none of" in paste(cluster, "applications", "")
+    assert "none of" in cluster.do_task("applications", "")
     inside(home("n1"), 'psql $DB_URL -c "CREATE TABLE orders AS SELECT 7"; redis-cli -u $REDIS_URL set cart 8')
-    paste(cluster, "applications", "New passwords")
+    cluster.do_task("applications", "New passwords")
     witness = cluster.others(lost := home("n1"))[0]
     ask = cluster.machines.outside(["curl", "-sfm1", f"http://{cluster.machines.addresses[witness]}:8080/run/bindings/db/host"])
     began = time.monotonic()

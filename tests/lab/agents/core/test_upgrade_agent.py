@@ -14,6 +14,7 @@ from agent_lab import OSVC_HA, Agent, Blueprint, Lab
 from agreement import SHOW_STAT, agree
 from ha_lab import REDIS, HaLab
 from namespaces import Contents
+from pasted import page
 from writers import Writers
 
 from osvc_ha.cluster.snapshot import snapshot_of
@@ -44,7 +45,7 @@ osvc.l4.target_port = 18080
 BLUEPRINT = Blueprint(nodes=("n1",), objects={"/etc/opensvc/namespaces/prod/svc/web.conf": CONF}, placed={WEB: ("n1",)}, labelled=True)
 OM3 = "/usr/bin/om3"
 # What replaces the package: the name `om`, and no root that was 2.1's (agent 3 would look for its config below it).
-INSTALL = f"mv {OM3} /usr/bin/om && rm /etc/default/opensvc"
+INSTALL = f"mv {OM3} /usr/bin/om && rm -f /etc/default/opensvc"
 LOG = "/var/log/watch.log"
 WATCH = f"setsid {OSVC_HA} watch haproxy >{LOG} 2>&1 </dev/null &"
 
@@ -122,18 +123,21 @@ def test_three_nodes_go_from_2_to_3_while_redis_serves(bench) -> None:
         def everywhere(line: str) -> list[str]:
             return [lab.shell(name, line) for name in lab.names]
 
+        def paste() -> None:
+            for command in (line for one in page("upgrade", lab.agent.version) if one.section == "Agent 2.1 to 3" for line in one.commands):
+                everywhere(command)
+
         lab.bring_up()
         agree(lab)
         servers = everywhere("pidof redis-server haproxy")
         with Writers(lab.machines, "n3", rate=10) as writers:
-            everywhere("om node freeze --local")
-            everywhere("om daemon stop")
-            everywhere(f"mv /etc/opensvc/namespaces/prod/svc /root/services-2.1 && {INSTALL}")
+            paste()
+            everywhere(INSTALL)
             lab.agent = opensvc3.agent(AGENTS[1])
             for name in lab.names:
                 lab.order(name, "run")
             lab.wait_complete()
-            everywhere("osvc-ha install && om node unfreeze")
+            paste()
             lab.bring_up()
             agree(lab)
         assert not writers.seen.lost and everywhere("pidof redis-server haproxy") == servers
