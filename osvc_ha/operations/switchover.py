@@ -2,14 +2,18 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
 
-from osvc_ha.planner.errors import ConfigError, NotConverged, UnsafePlan
+from osvc_ha.planner.errors import ApplyError, ConfigError, NotConverged, UnsafePlan
 from osvc_ha.planner.reconcile import one_by_one
 from osvc_ha.planner.types import Plan, Step, Verb
 
 from .records import offering, operations_of
 from .target import OM_SECONDS, Target
+
+# Agent 2.1 refuses an order while it restarts a resource, which it also does for a passing warning.
+BUSY = re.compile(r"instance on node \S+ in restarting state")
 
 
 def hands_over(target: Target) -> bool:
@@ -64,4 +68,11 @@ def carry_out(target: Target, steps: Plan, leader: str, to: str, seconds: int, s
 
 def switch(target: Target, to: str, seconds: int) -> None:
     """Have OpenSVC move a failover service."""
-    target.om("switch", *(("--to", to) if to else ()), "--wait", "--time", f"{seconds}s", seconds=seconds + OM_SECONDS)
+    give_up = target.host.monotonic() + seconds
+    while True:
+        try:
+            return target.om("switch", *(("--to", to) if to else ()), "--wait", "--time", f"{seconds}s", seconds=seconds + OM_SECONDS)
+        except ApplyError as error:
+            if not BUSY.search(str(error)) or target.host.monotonic() >= give_up:
+                raise
+        target.host.sleep(1.0)

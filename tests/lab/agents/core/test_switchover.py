@@ -1,6 +1,8 @@
 """`osvc-ha switchover` on real agents, with ssh between the nodes."""
 
+import fcntl
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from agent_lab import OSVC_HA
@@ -21,6 +23,21 @@ start = /usr/bin/touch /run/flag
 stop = /bin/rm -f /run/flag
 check = /usr/bin/test -e /run/flag
 """
+# Its start waits for a lock, and its check warns while /run/stale exists.
+RESTARTED = """
+[app#2]
+type = forking
+start = /usr/bin/flock /run/gate /bin/rm -f /run/stale
+stop = /bin/true
+check = /bin/sh -c 'test -e /run/stale && exit 2; test -e /run/flag'
+retcodes = 0:up 1:down 2:warn
+restart = 2
+"""
+
+
+def is_at_rest(lab, path):
+    service = lab.cluster("n1").object(path)
+    return service.placed() == ("n1",) and all(one.state == "idle" and not one.frozen for one in service.instances.values())
 
 
 def test_a_master_and_a_failover_service_are_moved_from_another_node(serving):
@@ -37,12 +54,29 @@ def test_a_master_and_a_failover_service_are_moved_from_another_node(serving):
 
     serving.file("n1", "/root/flag.conf").write_text(FAILOVER)
     serving.make(FLAG, "/root/flag.conf", width=2)
-
-    def is_at_rest():
-        service = serving.cluster("n1").object(FLAG)
-        return service.placed() == ("n1",) and all(one.state == "idle" and not one.frozen for one in service.instances.values())
-
-    serving.wait("the failover service", is_at_rest)
+    serving.wait("the failover service", lambda: is_at_rest(serving, FLAG))
     assert "n2 leads" in serving.shell("n3", f"{OSVC_HA} switchover {FLAG} --to n2 --yes")
     assert [serving.file(node, "/run/flag").exists() for node in ("n1", "n2")] == [False, True]
     serving.order("n1", "purge", seconds=90.0, path=FLAG)
+
+
+def test_a_switchover_waits_while_the_agent_restarts_a_resource(serving):
+    """New passwords of an application cause such a restart. Here it lasts until the agent has refused an order."""
+    if serving.agent.version != "2.1":
+        pytest.skip("only agent 2.1 has the state `restarting` for a resource")
+    path = "prod/svc/busy"
+    serving.file("n1", "/root/busy.conf").write_text(FAILOVER + RESTARTED)
+    serving.make(path, "/root/busy.conf", width=2)
+    serving.wait("the service", lambda: is_at_rest(serving, path))
+    serving.shell(
+        "n1", "mkdir /root/spy; echo '#!/bin/sh\n/usr/bin/om \"$@\" || ! touch /run/refused' >/root/spy/om; chmod +x /root/spy/om"
+    )
+    with ThreadPoolExecutor() as pool:
+        with serving.file("n1", "/run/gate").open("w") as gate:
+            fcntl.flock(gate, fcntl.LOCK_EX)
+            serving.shell("n1", f"touch /run/stale; om {path} print status --refresh")
+            serving.wait("the restart", lambda: serving.cluster("n1").object(path).instances["n1"].state == "restarting")
+            moved = pool.submit(serving.shell, "n1", f"PATH=/root/spy:$PATH {OSVC_HA} switchover {path} --yes")
+            serving.wait("a refusal", lambda: moved.done() or serving.file("n1", "/run/refused").exists())
+        assert "n2 leads" in moved.result()
+    serving.order("n1", "purge", seconds=90.0, path=path)
