@@ -12,6 +12,9 @@ from osvc_ha.lab.shells import via
 
 PATIENCE = 120
 
+# PostgreSQL 15.20 gives each new column the option pg_attver. The 17 that `make servers` finds may be too old to know it.
+NO_COLUMN_OPTIONS = "UPDATE pg_attribute SET attoptions = NULL WHERE attrelid >= 16384"
+
 
 def other_version(name):
     """The programs of one that `make test` installs."""

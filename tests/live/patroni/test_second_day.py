@@ -2,7 +2,7 @@
 
 import psycopg
 import pytest
-from operated import other_version
+from operated import NO_COLUMN_OPTIONS, other_version
 
 from osvc_ha.lab.postgres_programs import find_programs
 from osvc_ha.lab.processes import wait_until
@@ -45,7 +45,7 @@ def test_postgresql_15_becomes_17_from_the_last_leaders_data(lab):
     first, last = lab.begin("n1", "n2")
     lab.patronictl(first, "edit-config", "--force", "--pg", "work_mem=7MB")
     lab.stop(first)
-    lab.sql(lab.await_master(), "CREATE TABLE orders AS SELECT 7")
+    lab.sql(lab.await_master(), f"CREATE TABLE orders AS SELECT 7; {NO_COLUMN_OPTIONS}")
     assert "set it to the new version first" in lab.cli(last, command).err
     lab.give("patroni", programs=newer)
     assert "on all nodes first" in lab.cli(last, command).err
@@ -58,3 +58,20 @@ def test_postgresql_15_becomes_17_from_the_last_leaders_data(lab):
     lab.stop(last)
     assert lab.sql(lab.await_master(), "TABLE orders; SHOW work_mem; SHOW server_version").startswith("7\n7MB\n17.")
     assert all((lab.data(node).with_suffix(".15") / "PG_VERSION").exists() for node in lab.nodes)
+
+
+def test_a_failed_upgrade_names_its_cause_and_the_old_version_serves_again(lab):
+    """A column has an option that the new version does not know."""
+    newer, lab.nodes = other_version("postgresql-17"), ("n1",)
+    lab.give("patroni", synchronous="off")
+    lab.start_etcd("n1")
+    lab.start("n1")
+    unknown = "UPDATE pg_attribute SET attoptions = '{later=1}' WHERE attrelid = 'orders'::regclass AND attnum = 1"
+    lab.sql(lab.await_master(), f"CREATE TABLE orders AS SELECT 7; {unknown}")
+    lab.stop("n1")
+    lab.give("patroni", programs=newer)
+    said = lab.cli("n1", f"patroni upgrade --from {find_programs()} --yes").err
+    assert 'unrecognized parameter "later"' in said and "newest minor release" in said
+    lab.give("patroni", programs=find_programs())
+    lab.start("n1")
+    assert lab.sql(lab.await_master(), "TABLE orders") == "7"

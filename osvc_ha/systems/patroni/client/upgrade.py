@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from pathlib import Path
 from typing import Tuple
 
@@ -67,7 +68,7 @@ def upgrade(actual: Actual, wanted: Desired, old: Config, aside: Path, really: b
         words = [*run_as(config.user), "env", "-C", str(config.file(HOME)), *map(str, argv)]
         done = host.run(words, SECONDS, env=plain_environment(config.user))
         if done.code:
-            raise ApplyError(f"{argv[0]}: {done.words}; the old data is unchanged")
+            raise ApplyError(f"{argv[0]}: {_cause(done.out, host) or done.words}; the old data is unchanged")
         return done.out
 
     # After a failure it stays, with the reports of pg_upgrade.
@@ -91,6 +92,17 @@ def upgrade(actual: Actual, wanted: Desired, old: Config, aside: Path, really: b
     _begin_anew(actual, wanted, old, host)
     host.move(data, aside)
     host.move(new, data)
+
+
+def _cause(output: str, host: Host) -> str:
+    """Return the server's error from the log that pg_upgrade names, or "". Its own output only lists its steps."""
+    log = re.search(r'"(/[^"]+/pg_upgrade_dump_\d+\.log)"', output)
+    errors = re.findall(r"ERROR: +(.+)", host.read(Path(log[1])) or "") if log else []
+    if not (log and errors):
+        return ""
+    # A minor release may add an option that only the same day's releases of the other major versions know.
+    remedy = "; install the newest minor release of the new version" if errors[-1].startswith("unrecognized parameter") else ""
+    return f"{errors[-1]} (see {log[1]}){remedy}"
 
 
 def _begin_anew(actual: Actual, wanted: Desired, old: Config, host: Host) -> None:

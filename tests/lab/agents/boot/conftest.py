@@ -15,6 +15,12 @@ def debian(request):
     return request.param
 
 
+def all_serve(lab):
+    """The status ends with 0 for a stopped service too."""
+    code, document = lab.status("n1")
+    return code == 0 and all(one["serving"] for one in document["stores"])
+
+
 @pytest.fixture
 def cluster(agent, debian, bench):
     """docs/start.md with Redis, MongoDB and PostgreSQL, all serving. A test that leaves it otherwise costs the next one a new cluster."""
@@ -31,5 +37,5 @@ def cluster(agent, debian, bench):
 
     lab = bench.take(f"boot {agent.version} {debian}", make)
     yield lab
-    if lab.alive() != ("n1", "n2", "n3") or any(map(lab.frozen, lab.alive())) or lab.status("n1")[0]:
+    if lab.alive() != ("n1", "n2", "n3") or any(map(lab.frozen, lab.alive())) or not all_serve(lab):
         bench.clear()

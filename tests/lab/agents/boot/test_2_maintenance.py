@@ -2,6 +2,7 @@
 
 import pytest
 from boot_lab import POSTGRES_17
+from operated import NO_COLUMN_OPTIONS
 
 pytestmark = pytest.mark.timeout(1800)
 SERVERS = "-x 'redis-server|mongod|etcd|patroni'"
@@ -58,7 +59,7 @@ def test_postgresql_15_becomes_17(cluster, debian):
     """With its rows."""
     if debian != "12" or not POSTGRES_17.exists():
         pytest.skip("needs the PostgreSQL 15 of Debian 12, and the 17 of `make servers`")
-    sql(cluster, "CREATE TABLE upgraded AS SELECT 3")
+    sql(cluster, f"CREATE TABLE upgraded AS SELECT 3; {NO_COLUMN_OPTIONS}")
     for node in cluster.names:
         cluster.shell(node, f"ln -s {POSTGRES_17} /usr/lib/postgresql/17")
     cluster.follow("PostgreSQL under Patroni", name="upgrade")
