@@ -69,6 +69,7 @@ def creations(name: str, path: str, values: Mapping[str, str], cluster: Cluster,
     if name == "ingress" and ingress and path not in cluster.objects:
         if not values.keys() & {"bind", "nodes"}:
             raise ConfigError(f"{ingress} has every listener already; give a second ingress its own addresses with --env bind=ADDRESS")
+        _refuse_shared_address(Creation(path, kind, values, False).planned(templates[kind.template], cluster.nodes), cluster)
         values = {
             "config_file": f"/etc/osvc_ha/{short_name(path)}.cfg",
             "runtime_dir": f"/run/osvc_ha/{short_name(path)}.haproxy",
@@ -81,6 +82,18 @@ def creations(name: str, path: str, values: Mapping[str, str], cluster: Cluster,
         if (where in cluster.objects and not _has(cluster.objects[where], made.system)) or (where == path and made is not kind):
             raise ConfigError(f"{where} is needed as a service of {made.system}, and that name is taken; choose another name or namespace")
     return [Creation(where, made, given, where in cluster.objects) for where, made, given in wanted]
+
+
+def _refuse_shared_address(new: Object, cluster: Cluster) -> None:
+    """Each ingress has every listener. On an address of another ingress, the new one would start and find all ports taken."""
+    for other in (service for service in cluster.objects.values() if _has(service, "haproxy")):
+        for node in (node for node in new.scope if node in other.scope):
+            theirs, ours = (set(one.env.get(f"bind@{node}", one.env.get("bind", "")).replace(",", " ").split()) for one in (other, new))
+            if theirs & ours or "*" in theirs | ours:
+                raise ConfigError(
+                    f"{other.path} has bind={','.join(sorted(theirs))} on {node}, which overlaps bind={','.join(sorted(ours))}; "
+                    "give each ingress its own addresses in env.bind, or its own nodes"
+                )
 
 
 def ingress_of(cluster: Cluster) -> str:

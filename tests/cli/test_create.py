@@ -34,7 +34,16 @@ def test_what_is_needed_is_made_once_and_ports_never_clash(create):
         "test/svc/pg": {"osvc.l4.port": "15433", "port": "5434", "rest_port": "8009", "etcd_port": "2381"},
     }
     assert create("postgres", "test/svc/more")["test/svc/more"]["etcd_port"] == "2381"
-    assert create("ingress", "prod/svc/inner", bind="10.0.0.1")["prod/svc/inner"]["relay_port"] == "1217"
+
+
+def test_a_second_ingress_needs_its_own_addresses_or_nodes(create):
+    """On a shared address it would get no port."""
+    create("ingress", "prod/svc/outer", bind="10.0.0.2,10.0.0.3", nodes="n1")
+    for values in ({"bind": "10.0.0.3"}, {"nodes": "n1 n2"}):
+        with pytest.raises(ConfigError, match="on n1, which overlaps"):
+            create("ingress", "prod/svc/inner", **values)
+    assert create("ingress", "prod/svc/inner", bind="10.0.0.1", nodes="n1")["prod/svc/inner"]["relay_port"] == "1217"
+    assert list(create("ingress", "prod/svc/far", nodes="n2")) == ["prod/svc/far"]
 
 
 @pytest.mark.parametrize(
@@ -47,6 +56,7 @@ def test_what_is_needed_is_made_once_and_ports_never_clash(create):
         ("redis", "prod/svc/cache", {"port": "6379"}, "is no free port"),
         ("redis", "prod/svc/redis", {"grace": "5"}, "exists with another value"),
         ("ingress", "prod/svc/inner", {}, "has every listener already"),
+        ("ingress", "prod/svc/inner", {"bind": "10.0.0.1"}, r"prod/svc/ingress has bind=\* on n1"),
     ],
 )
 def test_a_mistake_is_refused_before_anything_is_made(create, kind, path, values, said):

@@ -14,6 +14,7 @@ from namespaces import OUTSIDER
 from outside_knot import DOMAIN, outside_knot
 from planted import plant, until
 
+from osvc_ha.cluster.agent_words import spelled
 from osvc_ha.lab.mongo_program import find_mongod, why_no_mongod
 
 pytestmark = [pytest.mark.timeout(900), pytest.mark.skipif(bool(why_no_mongod()), reason=why_no_mongod())]
@@ -96,11 +97,14 @@ def test_dns_gets_the_nodes_of_the_ingress(lab):
 
 
 def test_a_second_ingress_serves_its_own_address(lab):
-    """The first one goes on."""
+    """It is refused until the first one has left that address. The first one goes on."""
     lab.shell("n1", "ip address add 10.78.0.1/32 dev lo")
-    lab.shell("n1", f"{OSVC_HA} create ingress prod/svc/second --env nodes=n1 --env bind=10.78.0.1 --yes")
+    create = f"{OSVC_HA} create ingress prod/svc/second --env nodes=n1 --env bind=10.78.0.1 --yes"
+    assert "has bind=* on n1" in lab.shell("n1", f"! {create} 2>&1")
+    lab.shell("n1", spelled(lab.agent.version, "service_set", f"env.bind@n1={lab.machines.addresses['n1']}", path="data/svc/ingress"))
+    until("the address is free", lambda: "0.0.0.0:17017" not in lab.shell("n1", "ss -Hltn"), 60)
+    lab.shell("n1", create)
     url = lab.shell("n1", f"{OSVC_HA} url {MONGO} --password").strip().replace("/?", "/test?authSource=admin&")
-    # The kernel prefers a socket on the address itself to the first ingress's socket on all addresses.
     [pid] = set(re.findall(r'"haproxy",pid=(\d+)', lab.shell("n1", f"ss -Hltnp src 10.78.0.1:{urlsplit(url).port}")))
     assert "second" in lab.shell("n1", f"ps -o args= {pid}")
     for runs, address in enumerate(("10.78.0.1", lab.machines.addresses["n1"]), 1):
