@@ -16,10 +16,10 @@ def create(pytestconfig):
     templates = {kind.template: template_of(f"{folder}/{kind.template}.conf", Host()) for kind in KINDS.values()}
 
     def make(kind, path, open_ports=(), **values):
-        cluster = Cluster("", "", "n1", {"n1": Node("n1", True)}, dict(objects))
+        cluster = Cluster("", "", "n1", {name: Node(name, True) for name in ("n1", "n2")}, dict(objects))
         planned = with_ports(creations(kind, path, values, cluster, templates), cluster, templates, set(open_ports))
         new = [creation for creation in planned if not creation.exists]
-        objects.update({creation.path: creation.planned(templates[creation.kind.template], ["n1"]) for creation in new})
+        objects.update({creation.path: creation.planned(templates[creation.kind.template], cluster.nodes) for creation in new})
         return {creation.path: creation.values for creation in new}
 
     return make
