@@ -143,6 +143,8 @@ def test_a_node_that_is_back_before_anybody_is_asked_stays_the_master(settled):
     def report(step):
         if step.do == "ask":
             settled.kill("n1", number=signal.SIGCONT)
+            # On a busy machine the server does not run at once.
+            assert settled.server("n1", "GET", "seed") == "1"
 
     settled.dead = {"n1"}
     settled.kill("n1", number=signal.SIGSTOP)
