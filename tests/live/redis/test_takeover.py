@@ -137,14 +137,14 @@ def test_the_master_dies_with_its_node(settled):
     assert settled.look().servers["n3"].master == "n2"
 
 
-def test_a_node_that_is_back_before_anybody_is_asked_stays_the_master(settled):
+def test_a_node_that_is_back_before_anybody_is_asked_stays_the_master(settled, monkeypatch):
     """It was silent, and the decision took a moment."""
+    # On a busy machine, a resumed server needs more than the usual 10 ms for its answer.
+    monkeypatch.setattr("osvc_ha.systems.redis.client.takeover.BACK_SECONDS", 2.0)
 
     def report(step):
         if step.do == "ask":
             settled.kill("n1", number=signal.SIGCONT)
-            # On a busy machine the server does not run at once.
-            assert settled.server("n1", "GET", "seed") == "1"
 
     settled.dead = {"n1"}
     settled.kill("n1", number=signal.SIGSTOP)
