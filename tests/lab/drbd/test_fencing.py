@@ -7,8 +7,7 @@ from typing import Any
 import pytest
 from pasted import lines
 
-from osvc_ha.lab.uml.drbd import DrbdLab
-from osvc_ha.lab.uml.writing import END
+from osvc_ha.lab.uml.drbd import FOLDER, DrbdLab
 
 pytestmark = pytest.mark.timeout(300)
 
@@ -16,11 +15,12 @@ pytestmark = pytest.mark.timeout(300)
 def by_hand(lab: DrbdLab) -> None:
     """The manual's commands, with what their comments say."""
     node, commands = lab.nodes["n1"], [line.partition(" #")[0] for line in lines("operations-drbd", "A Primary that stands still")]
-    detach, state, resume, unmount, *rest, connect = commands
+    kill, detach, state, resume, unmount, *rest, connect = (line.replace("/the/filesystem", FOLDER) for line in commands)
+    assert node.must("cat /run/writer.pid").strip() in node.must(kill).split()
     node.must(detach)
     lab.until("no disk", lambda: node.must(state), lambda found: found.startswith(("Diskless", "Unconfigured")), 20)
-    node.run(f"{resume}; {END}")
-    lab.until("no mount", lambda: node.run(unmount.replace("/the/filesystem", "/srv/data")).code, lambda code: code == 0, 20)
+    node.run(resume)
+    lab.until("no mount", lambda: node.run(unmount).code, lambda code: code == 0, 20)
     node.must(" && ".join(rest))
     lab.nodes["n2"].run(connect)
     lab.reconnect("n2")
