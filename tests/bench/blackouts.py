@@ -86,7 +86,7 @@ def measure_on(lab: BootLab, runs: int, say: Say) -> Runs:
             )
         for name in lab.names:
             began = time.monotonic()
-            lab.follow("Patch day", name)
+            lab.follow("runbooks", "Patch day", name)
             for system, writer in writers.items():
                 found[f"gap {system}"].append(writer.gap(began))
             found["reboot lost"].append(sum(len(writer.lost()) for writer in writers.values()))

@@ -159,7 +159,7 @@ class BootLab(HaLab):
         """The installed file."""
         return f"{TEMPLATES}/{self.agent.version}/{name}.conf"
 
-    def follow(self, section: str, node: str = "", name: str = "runbooks") -> str:
+    def follow(self, name: str, section: str, node: str = "") -> str:
         """A section of a page. node: in place of the one that it has as its example."""
         found = [replace(one, nodes=(node,)) if node else one for one in page(name, self.agent.version) if one.section == section]
         assert found, f"docs/{name}.md has no commands under {section}"
@@ -167,7 +167,7 @@ class BootLab(HaLab):
 
     def do_task(self, name: str, section: str, node: str = "") -> str:
         """Follow a page that has no loop of its own, and wait until everything serves again."""
-        printed = self.follow(section, node, name)
+        printed = self.follow(name, section, node)
         self.await_serving()
         return printed
 

@@ -59,17 +59,13 @@ def page(name: str, version: str) -> Tuple[Block, ...]:
     return tuple(one for one in _all((DOCS / f"{name}.md").read_text(encoding="utf-8")) if one.agent in ("", version))
 
 
-def lines(name: str, section: str) -> list[str]:
-    """The lines of all blocks under a heading, for a test that knows where each is run."""
-    text = (DOCS / f"{name}.md").read_text(encoding="utf-8").split(f"\n## {section}\n")[1].partition("\n## ")[0]
+def lines(name: str, section: str = "") -> list[str]:
+    """The lines of all blocks under a heading, or before the first heading, for a test that knows where each is run."""
+    text = (DOCS / f"{name}.md").read_text(encoding="utf-8")
+    text = (text.split(f"\n## {section}\n")[1] if section else text).partition("\n## ")[0]
     return [
         line for fenced, indented in re.findall(r"(?m)^```sh\n([\s\S]*?)^```|^    (.+)", text) for line in (fenced or indented).splitlines()
     ]
-
-
-def commands_of(file: str) -> list[str]:
-    """The lines of a page's first block."""
-    return re.search("```sh\n(.*?)\n```", (DOCS / file).read_text(encoding="utf-8"), re.DOTALL)[1].splitlines()
 
 
 def _all(page: str) -> Iterator[Block]:

@@ -10,7 +10,7 @@ import pytest
 from agent_lab import OSVC_HA
 from compose_stack import COMPOSE, HOME, PASSWORD, seen_by
 from ha_lab import TEMPLATES, HaLab
-from pasted import commands_of
+from pasted import lines
 
 from osvc_ha.host import Host
 from osvc_ha.lab.processes import wait_until
@@ -67,7 +67,7 @@ def fail_a_copy(lab, line):
 
 
 def move_in(lab):
-    for number, line in enumerate(commands_of("compose.md")):
+    for number, line in enumerate(lines("compose")):
         if "--yes" in line:
             fail_a_copy(lab, line)
         assert_serves(lab, "n1", f"before{number}")
@@ -202,6 +202,6 @@ def test_one_command_replicates_the_folder_of_a_service(empty):
         f"{values} --env 'container_mounts=/usr:/usr:ro /var/uploads:/www'",
         1,
     )
-    typed(empty, commands_of("folders.md")[0])
+    typed(empty, lines("folders")[0])
     empty.order("n1", "switch", 90, path="prod/svc/shop", to="n3")
     assert empty.shell("n1", "curl -s --retry 9 --retry-all-errors http://n3:18090/file; cat /var/uploads/file") == "kept\nkept\n"

@@ -3,7 +3,7 @@
 import pytest
 from agent_lab import OSVC_HA
 from levels import why_not
-from pasted import commands_of
+from pasted import lines
 from uml_agents import AgentLab
 from uml_service import Service
 
@@ -18,7 +18,7 @@ def service_of(lab):
 
 def replicate(lab):
     lab.nodes["n1"].must("mkdir -p /var/uploads; echo kept >/var/uploads/file")
-    lab.nodes["n1"].must(commands_of("folders.md")[1].replace("osvc-ha", OSVC_HA), 900)
+    lab.nodes["n1"].must(lines("folders")[1].replace("osvc-ha", OSVC_HA), 900)
     assert "resource-and-stonith" in lab.nodes["n2"].must("drbdsetup show")
 
 

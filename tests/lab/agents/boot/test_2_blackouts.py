@@ -41,7 +41,7 @@ def test_a_majority_comes_back_without_the_third_node(cluster):
         cluster.wait("the child runs", lambda: cluster.status("n3", "child")[0] == 0)
         cluster.wait("degraded, and no more", lambda: cluster.status("n3")[0] == 6)
         cluster.boot("n1")
-        cluster.follow("A blackout")
+        cluster.follow("runbooks", "A blackout")
     cluster.order("n1", "purge", seconds=90.0, path="prod/svc/child")
 
 

@@ -51,7 +51,7 @@ def test_a_replica_copies_the_leaders_data_anew(cluster):
 def test_postgresql_keeps_its_rows_when_etcd_begins_anew(cluster):
     """Patroni's keys are gone, so its nodes compare their data."""
     sql(cluster, "CREATE TABLE kept AS SELECT 2")
-    cluster.follow("etcd has lost its majority", name="operations-postgres")
+    cluster.follow("operations-postgres", "etcd has lost its majority")
     assert sql(cluster, "TABLE kept") == "2"
 
 
@@ -62,5 +62,5 @@ def test_postgresql_15_becomes_17(cluster, debian):
     sql(cluster, f"CREATE TABLE upgraded AS SELECT 3; {NO_COLUMN_OPTIONS}")
     for node in cluster.names:
         cluster.shell(node, f"ln -s {POSTGRES_17} /usr/lib/postgresql/17")
-    cluster.follow("PostgreSQL under Patroni", name="upgrade")
+    cluster.follow("upgrade", "PostgreSQL under Patroni")
     assert sql(cluster, "TABLE upgraded; SHOW server_version").startswith("3\n17.")

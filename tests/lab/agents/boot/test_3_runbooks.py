@@ -15,7 +15,7 @@ def test_patch_day(cluster):
     with writing(cluster) as writers:
         began = time.monotonic()
         for name in cluster.names:
-            cluster.follow("Patch day", name)
+            cluster.follow("runbooks", "Patch day", name)
         all_write(writers)
         print({system: f"longest gap {one.gap(began):.1f} s" for system, one in writers.items()})
         assert {system: one.lost() for system, one in writers.items()} == {system: [] for system in writers}
@@ -30,7 +30,7 @@ def test_a_failed_start(cluster):
         "the reason", lambda: "start failed" in str(found := cluster.status("n2")) and "disable --now redis-sentinel" in str(found)
     )
     assert cluster.status("n2")[0] != 0
-    cluster.follow("A failed start")
+    cluster.follow("runbooks", "A failed start")
 
 
 def test_replacing_the_first_node_and_then_a_lost_majority(cluster):
@@ -42,7 +42,7 @@ def test_replacing_the_first_node_and_then_a_lost_majority(cluster):
         cluster.unpack("n4")
         cluster.paste([replace(blocks(cluster.agent.version)[0], nodes=("n4",))], "1. The agent")
         cluster.names = ("n2", "n3", "n4")
-        cluster.follow("Replacing the first node")
+        cluster.follow("runbooks", "Replacing the first node")
         all_write(writers)
         for one in writers.values():
             one.end()
@@ -52,6 +52,6 @@ def test_replacing_the_first_node_and_then_a_lost_majority(cluster):
         cluster.wait("n3 crashes, because it is alone", lambda: not cluster.machines.running("n3"))
         cluster.boot("n3")
         cluster.wait("n3 notes its freeze", lambda: cluster.has_noted_freeze("n3"))
-        cluster.follow("A lost majority")
+        cluster.follow("runbooks", "A lost majority")
         assert {system: one.lost() for system, one in writers.items()} == {system: [] for system in writers}
         assert len(cluster.shell("n3", "ls /var/backups/osvc_ha/*-cold-*.tar").split()) == 4
