@@ -150,9 +150,12 @@ def _meet(cluster: Cluster, node: str, binds: Binds, at: str) -> bool:
             at = address_of(cluster.node(node), cluster.resolved)
         except ConfigError:
             at = ""
-    # HAProxy's * is every IPv4 address, and its :: every address there is.
-    every = ("::",) if ":" in at else ANY
-    return any(bind in every or same_host(bind, at) for bind in binds)
+    return any(covers(bind, at) for bind in binds)
+
+
+def covers(bind: str, address: str) -> bool:
+    """Does a listener on ``bind`` take that address? HAProxy's * is every IPv4 address, and its :: every address there is."""
+    return bind in (("::",) if ":" in address else ANY) or same_host(bind, address)
 
 
 def published_by(owner: Object) -> Tuple[Published, ...]:

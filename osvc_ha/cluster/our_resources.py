@@ -34,7 +34,7 @@ def values_of(owner: Object, system: str, keyword: str, node: str = "") -> Itera
     """Yield the value of a keyword in each resource of that system, empty where it is not set."""
     for keys in owner.config.values():
         if is_of(system, keys):
-            yield filled(_value(keys, keyword, node), owner)
+            yield filled(_value(keys, keyword, node), owner, node)
 
 
 def down_after_of(owner: Optional[Object], node: str) -> int:
@@ -77,11 +77,15 @@ def fronts_of(cluster: Cluster, bind: Optional[Binds] = None) -> Mapping[str, Bi
     for owner in cluster.objects.values():
         if any(map(is_front, owner.config.values())):
             for node in owner.scope:
-                said = (address for text in values_of(owner, "haproxy", "bind", node) for address in _addresses(text))
-                found[node] = (*found.get(node, ()), *said)
+                found[node] = (*found.get(node, ()), *front_of(owner, node))
     if bind is None:
         return found or dict.fromkeys(cluster.nodes, EVERYWHERE)
     return dict.fromkeys((*(found or cluster.nodes), cluster.local), _addresses(",".join(bind)))
+
+
+def front_of(owner: Object, node: str) -> Binds:
+    """Return the addresses on which the HAProxy of one service listens there."""
+    return tuple(address for text in values_of(owner, "haproxy", "bind", node) for address in _addresses(text))
 
 
 def is_front(keys: Mapping[str, str]) -> bool:

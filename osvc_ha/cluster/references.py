@@ -16,9 +16,19 @@ MOST_ADDED_IN_ALL = 4 * MOST_ADDED
 _NO_WORDS: Mapping[str, str] = MappingProxyType({})
 
 
-def referred(value: str, env: Mapping[str, str], words: Mapping[str, str] = _NO_WORDS) -> str:
-    """Return a value with its references to the [env] section, and to these words, filled in. Unchanged if it would grow too long."""
-    return expanded(value, lambda word: env.get(word[len("env.") :]) if word.startswith("env.") else words.get(word))[0]
+def referred(value: str, env: Mapping[str, str], words: Mapping[str, str] = _NO_WORDS, node: str = "") -> str:
+    """Return a value with its references to the [env] section, and to these words, filled in. Unchanged if it would grow too long.
+
+    node: its own values, written KEY@NODE, come first.
+    """
+
+    def look_up(word: str) -> Optional[str]:
+        key = word.removeprefix("env.")
+        if key == word:
+            return words.get(word)
+        return env.get(f"{key}@{node}", env.get(key)) if node else env.get(key)
+
+    return expanded(value, look_up)[0]
 
 
 def expanded(value: str, look_up: Callable[[str], Optional[str]], deepest: int = _DEEPEST) -> Tuple[str, int]:

@@ -263,13 +263,13 @@ def short_name(path: str) -> str:
     return f"{namespace}.{name}"
 
 
-def filled(value: str, owner: Object) -> str:
-    """Return a value with its references filled in.
+def filled(value: str, owner: Object, node: str = "") -> str:
+    """Return a value with its references filled in, for one node or for all.
 
-    {env.x}, {name}, {svcname} and {namespace} are the same on every node. Any other reference stays, and no option accepts its braces.
+    These are {env.x}, {name}, {svcname} and {namespace}. Any other reference stays, and no option accepts its braces.
     """
     namespace, _, name = owner.path.split("/")
-    return referred(value, owner.referable, {"name": name, "svcname": name, "namespace": namespace})
+    return referred(value, owner.referable, {"name": name, "svcname": name, "namespace": namespace}, node)
 
 
 def settings_of(owner: Object, prefix: str) -> dict[str, str]:

@@ -8,7 +8,8 @@ from typing import Dict, List, NamedTuple, Set, Tuple
 
 from osvc_ha.cluster.bindings import beside
 from osvc_ha.cluster.labels import discover
-from osvc_ha.cluster.our_resources import is_of, values_of
+from osvc_ha.cluster.needed_ports import covers
+from osvc_ha.cluster.our_resources import front_of, is_of, values_of
 from osvc_ha.cluster.types import Cluster, Object, Sections, filled, short_name
 from osvc_ha.planner.errors import ConfigError
 
@@ -88,8 +89,8 @@ def _refuse_shared_address(new: Object, cluster: Cluster) -> None:
     """Each ingress has every listener. On an address of another ingress, the new one would start and find all ports taken."""
     for other in (service for service in cluster.objects.values() if _has(service, "haproxy")):
         for node in (node for node in new.scope if node in other.scope):
-            theirs, ours = (set(one.env.get(f"bind@{node}", one.env.get("bind", "")).replace(",", " ").split()) for one in (other, new))
-            if theirs & ours or "*" in theirs | ours:
+            theirs, ours = front_of(other, node), front_of(new, node)
+            if any(covers(one, two) or covers(two, one) for one in theirs for two in ours):
                 raise ConfigError(
                     f"{other.path} has bind={','.join(sorted(theirs))} on {node}, which overlaps bind={','.join(sorted(ours))}; "
                     "give each ingress its own addresses in env.bind, or its own nodes"

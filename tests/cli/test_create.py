@@ -10,9 +10,15 @@ from osvc_ha.planner.errors import ConfigError
 
 
 @pytest.fixture
-def create(pytestconfig):
+def objects():
+    """The services of the cluster."""
+    return {}
+
+
+@pytest.fixture
+def create(pytestconfig, objects):
     """Makes services in one cluster, and returns the values of the new ones."""
-    folder, objects = pytestconfig.rootpath / "service_templates/3", {}
+    folder = pytestconfig.rootpath / "service_templates/3"
     templates = {kind.template: template_of(f"{folder}/{kind.template}.conf", Host()) for kind in KINDS.values()}
 
     def make(kind, path, open_ports=(), **values):
@@ -39,11 +45,20 @@ def test_what_is_needed_is_made_once_and_ports_never_clash(create):
 def test_a_second_ingress_needs_its_own_addresses_or_nodes(create):
     """On a shared address it would get no port."""
     create("ingress", "prod/svc/outer", bind="10.0.0.2,10.0.0.3", nodes="n1")
-    for values in ({"bind": "10.0.0.3"}, {"nodes": "n1 n2"}):
+    for values in (*({"bind": one} for one in ("10.0.0.3", "ipv4@10.0.0.3", "0.0.0.0", "::")), {"nodes": "n1 n2"}):
         with pytest.raises(ConfigError, match="on n1, which overlaps"):
             create("ingress", "prod/svc/inner", **values)
     assert create("ingress", "prod/svc/inner", bind="10.0.0.1", nodes="n1")["prod/svc/inner"]["relay_port"] == "1217"
     assert list(create("ingress", "prod/svc/far", nodes="n2")) == ["prod/svc/far"]
+
+
+def test_an_ingress_may_have_its_own_address_on_one_node(create, objects):
+    """On the other node it still has every address."""
+    create("ingress", "prod/svc/outer")
+    objects["prod/svc/outer"].config["env"]["bind@n1"] = "10.0.0.2"
+    with pytest.raises(ConfigError, match=r"has bind=\* on n2"):
+        create("ingress", "prod/svc/inner", bind="10.0.0.1")
+    assert list(create("ingress", "prod/svc/inner", bind="10.0.0.1", nodes="n1")) == ["prod/svc/inner"]
 
 
 @pytest.mark.parametrize(
