@@ -127,6 +127,14 @@ def test_a_door_on_another_address_is_left_alone(
         assert [node for problem in problems for node in problem.nodes] == list(nodes)
 
 
+@pytest.mark.parametrize("agent", ["2.1", "3"])
+def test_the_address_of_an_ingress_for_one_node_counts_there(make_cluster: Callable[..., Cluster], agent: str) -> None:
+    """On n2 it leaves the node's address to the service."""
+    front = {**ingress("*", agent=agent), "env": {"bind": "*", "bind@n2": "127.0.0.1"}}
+    [problem] = found(make_cluster({"prod/svc/web": {"scope": ["n2", "n3"], "env": LABELS}, "prod/svc/ingress": front}))
+    assert problem.nodes == ("n3",)
+
+
 def test_an_ingress_on_nodes_of_its_own_meets_nobody(make_cluster: Callable[..., Cluster]) -> None:
     """Then one port for both is right."""
     web = {"scope": ["n2", "n3"], "env": LABELS}
