@@ -132,6 +132,7 @@ class BootLab(HaLab):
     def status(self, name: str, *words: str) -> tuple[int, dict[str, Any]]:
         """The exit code and the document of `osvc-ha status`."""
         done = self.osvc_ha(name, "status", *words, "--format", "json")
+        assert done.out, f"no status from {name}: {done}; these nodes run: {self.alive()}"
         document = json.loads(done.out)
         self.seen = f"{name}: {done.code}: {document.get('error') or (document['reasons'], document['stores'])}"
         return done.code, document
