@@ -103,13 +103,15 @@ def test_the_wrong_filesystem_is_said(xfs: Any) -> None:
 
 def test_after_an_error_it_is_checked_and_mounted_anew(ext4: Any) -> None:
     """errors=remount-ro has struck: status warns, and a start unmounts, checks and mounts."""
-    ext4.do("start", options="errors=remount-ro")
+    # The kernel thread that fills new inode tables may meet the aborted journal, and count a second error.
+    options = "errors=remount-ro,noinit_itable"
+    ext4.do("start", options=options)
     Path(f"/sys/fs/ext4/{Path(ext4.device).name}/trigger_fs_error").write_text("drill")
-    struck = ext4.do("status", options="errors=remount-ro")
+    struck = ext4.do("status", options=options)
     assert struck.status == "warn"
     assert struck.lines[0] == f"{ext4.place} is mounted read only after an error; it is unmounted, checked and mounted again"
     assert "has 1 filesystem errors" in " ".join(struck.lines)
-    again = ext4.do("start", options="errors=remount-ro")
+    again = ext4.do("start", options=options)
     assert (again.error, again.steps, again.status, again.lines) == ("", ("unmount", "check", "mount"), "up", ())
 
 
