@@ -4,6 +4,7 @@ import argparse
 import contextlib
 import functools
 import itertools
+import os
 import random
 import sys
 import tempfile
@@ -17,27 +18,36 @@ from schedule import drawn, fault, shrunk
 from soaked import Soaked
 
 LOGS = Path(__file__).resolve().parents[2] / "build" / "soak"
-TAILS = "ps -ef; om mon; find /run/osvc_ha /var/lib/osvc_ha /var/log/opensvc -name '*.log' | xargs tail -n 400"
+TAILS = "ps -ef; om mon; om '*/svc/*' print status; find /run/osvc_ha /var/lib/osvc_ha /var/log/opensvc -name '*.log' | xargs tail -n 400"
 
 
 def say(line):
     print(time.strftime("%T"), line, flush=True)
 
 
+def report(lab, failure):
+    """Say what has failed, and keep the nodes' logs. An overloaded machine misses time-outs too, so the load is part of it."""
+    say(f"{failure}; the load is {os.getloadavg()[0]:.0f} on {os.cpu_count()} cores, and the nodes' logs are in {LOGS}")
+    LOGS.mkdir(parents=True, exist_ok=True)
+    for node in lab.alive():
+        (LOGS / node).write_text(lab.machines.run(node, ["sh", "-c", TAILS]).out)
+
+
 def failing(agent, faults, seconds=float("inf"), round_trip=0):
     """The faults up to the first after which something did not hold; empty when all went well. On a new cluster."""
     with tempfile.TemporaryDirectory() as folder, contextlib.closing(Soaked(HaLab(agent, round_trip), Path(folder))) as cluster:
-        cluster.begin()
+        try:
+            cluster.begin()
+        except AssertionError as error:
+            report(cluster.lab, f"agent {agent.version}: not whole before any fault: {error}")
+            sys.exit(1)
         done, end = [], time.monotonic() + seconds
         for one in itertools.takewhile(lambda _: time.monotonic() < end, faults):
             done.append(one)
             try:
                 say(f"agent {agent.version}, fault {len(done)}: {one} on {cluster.suffer(one)}: all holds")
             except AssertionError as error:
-                say(f"agent {agent.version}, fault {len(done)}: {one}: VIOLATION: {error}; the nodes' logs are in {LOGS}")
-                LOGS.mkdir(parents=True, exist_ok=True)
-                for node in cluster.lab.alive():
-                    (LOGS / node).write_text(cluster.lab.machines.run(node, ["sh", "-c", TAILS]).out)
+                report(cluster.lab, f"agent {agent.version}, fault {len(done)}: {one}: VIOLATION: {error}")
                 return done
     return []
 
