@@ -40,11 +40,17 @@ class Bench:
         self.lab: Optional[Lab] = None
         self._of = ""
 
-    def take(self, of: str, make: Callable[[], Lab]) -> Lab:
-        """The cluster of this kind; another one that is there has to go."""
+    def take(self, of: str, make: Callable[[], Lab], *steps: Callable[[Lab], object]) -> Lab:
+        """The cluster of this kind; another one that is there has to go. So does one whose steps have failed."""
         if self.lab is None or self._of != of:
             self.clear()
             self.lab = make()
+            try:
+                for step in steps:
+                    step(self.lab)
+            except BaseException:
+                self.clear()
+                raise
             self._of = of
         return self.lab
 
@@ -77,13 +83,7 @@ def agent(request: pytest.FixtureRequest) -> Agent:
 @pytest.fixture
 def lab(agent: Agent, bench: Bench) -> Lab:
     """Nodes n1, n2, n3: a flex service on all of them, a failover service on n2, a secret. Leave it as you found it."""
-
-    def make() -> Lab:
-        found = Lab(agent)
-        found.add_secret()
-        return found
-
-    return bench.take(f"samples {agent.version}", make)
+    return bench.take(f"samples {agent.version}", lambda: Lab(agent), Lab.add_secret)
 
 
 @pytest.fixture

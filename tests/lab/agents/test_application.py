@@ -71,13 +71,7 @@ def deploy(lab):
 
 @pytest.fixture
 def lab(agent, bench):
-    def make():
-        found = HaLab(agent)
-        for step in (prepare, create_stores, deploy):
-            step(found)
-        return found
-
-    return bench.take(f"application {agent.version}", make)
+    return bench.take(f"application {agent.version}", lambda: HaLab(agent), prepare, create_stores, deploy)
 
 
 def running(lab, other_than=""):

@@ -44,13 +44,11 @@ def assert_serves(lab, node, new):
     assert (words(8080, "order"), words(8081, "note")) == (sorted(lab.written * 3), lab.written)
 
 
-def with_docker(agent):
-    lab = HaLab(agent)
+def add_docker(lab):
     lab.machines.kill("n4")
     lab.open_ssh()
     of_each(lambda node: containers.run_docker(lab.machines, node), lab.names)
     compose_stack.prepare(lab, "n1")
-    return lab
 
 
 def under_compose(lab):
@@ -77,13 +75,7 @@ def move_in(lab):
 
 @pytest.fixture
 def lab(agent, bench):
-    def make():
-        found = with_docker(agent)
-        under_compose(found)
-        move_in(found)
-        return found
-
-    return bench.take(f"compose {agent.version}", make)
+    return bench.take(f"compose {agent.version}", lambda: HaLab(agent), add_docker, under_compose, move_in)
 
 
 def settled(lab):
@@ -165,7 +157,7 @@ def test_a_purge_leaves_the_data_and_nothing_else(lab, bench):
 @pytest.fixture
 def empty(agent, bench):
     """Without the stack, whose six services keep two cores busy."""
-    return bench.take(f"docker {agent.version}", lambda: with_docker(agent))
+    return bench.take(f"docker {agent.version}", lambda: HaLab(agent), add_docker)
 
 
 def test_a_project_with_a_job_stays_on_its_node_and_is_replicated_later(empty):

@@ -34,22 +34,21 @@ shared = true
 """
 
 
+def create_mongo(lab):
+    lab.machines.kill("n4")
+    lab.open_ssh()
+    values = f"--env mongod={find_mongod()} --env cache_mb=256 --env oplog_mb=990 --env osvc.allow_bind=prod"
+    create = f"{OSVC_HA} create mongodb {MONGO} {values} --yes"
+    assert "members need host names" in lab.shell("n1", f"! {create} 2>&1")
+    create += " --env allow_addresses=true"
+    assert "n3: there is no account absent" in lab.shell("n1", f"! {create} --env account=absent 2>&1")
+    assert not lab.cluster("n1").objects
+    assert lab.shell("n1", f"{create} --env account=nobody").startswith("mongodb://")
+
+
 @pytest.fixture
 def lab(agent, bench):
-    def make():
-        found = HaLab(agent)
-        found.machines.kill("n4")
-        found.open_ssh()
-        values = f"--env mongod={find_mongod()} --env cache_mb=256 --env oplog_mb=990 --env osvc.allow_bind=prod"
-        create = f"{OSVC_HA} create mongodb {MONGO} {values} --yes"
-        assert "members need host names" in found.shell("n1", f"! {create} 2>&1")
-        create += " --env allow_addresses=true"
-        assert "n3: there is no account absent" in found.shell("n1", f"! {create} --env account=absent 2>&1")
-        assert not found.cluster("n1").objects
-        assert found.shell("n1", f"{create} --env account=nobody").startswith("mongodb://")
-        return found
-
-    return bench.take(f"create {agent.version}", make)
+    return bench.take(f"create {agent.version}", lambda: HaLab(agent), create_mongo)
 
 
 def test_a_process_has_its_login_on_each_node(lab):

@@ -48,26 +48,20 @@ def test_the_way_is_short(version: str) -> None:
     assert first <= MOST
 
 
-def begun(agent: Agent) -> Lab:
+def begin(lab: Lab) -> None:
     """Three machines, each with an agent that knows of no other, and the page pasted up to its first write."""
-    lab = Lab(agent, Blueprint(nodes=NODES[:1], spare=NODES[1:]))
-    try:
-        for name in lab.blueprint.spare:
-            lab.boot(name)
-            lab.wait(f"an agent on {name}", lambda name=name: lab.osvc_ha(name, "snapshot").code == 0)
-        began = time.monotonic()
-        assert paste(lab, "1. The agent", "2. osvc_ha", "3. Redis").strip() == "OK"
-        print(f"agent {agent.version}: the first write after {time.monotonic() - began:.0f} s")
-    except BaseException:
-        lab.close()
-        raise
-    return lab
+    for name in lab.blueprint.spare:
+        lab.boot(name)
+        lab.wait(f"an agent on {name}", lambda name=name: lab.osvc_ha(name, "snapshot").code == 0)
+    began = time.monotonic()
+    assert paste(lab, "1. The agent", "2. osvc_ha", "3. Redis").strip() == "OK"
+    print(f"agent {lab.agent.version}: the first write after {time.monotonic() - began:.0f} s")
 
 
 @pytest.fixture
 def started(agent: Agent, bench: Any) -> Lab:
     """Whoever goes on reading has Redis."""
-    lab: Lab = bench.take(f"start {agent.version}", lambda: begun(agent))
+    lab: Lab = bench.take(f"start {agent.version}", lambda: Lab(agent, Blueprint(nodes=NODES[:1], spare=NODES[1:])), begin)
     return lab
 
 

@@ -24,18 +24,7 @@ def all_serve(lab):
 @pytest.fixture
 def cluster(agent, debian, bench):
     """docs/start.md with Redis, MongoDB and PostgreSQL, all serving. A test that leaves it otherwise costs the next one a new cluster."""
-
-    def make():
-        lab = BootLab(agent, debian)
-        try:
-            lab.start()
-            lab.add_databases()
-        except BaseException:
-            lab.close()
-            raise
-        return lab
-
-    lab = bench.take(f"boot {agent.version} {debian}", make)
+    lab = bench.take(f"boot {agent.version} {debian}", lambda: BootLab(agent, debian), BootLab.start, BootLab.add_databases)
     yield lab
     if lab.alive() != ("n1", "n2", "n3") or any(map(lab.frozen, lab.alive())) or not all_serve(lab):
         bench.clear()
