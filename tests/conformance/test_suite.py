@@ -12,7 +12,7 @@ import pytest
 
 from osvc_ha.conformance import CASES, FAIL, NEVER, PASS, SKIP, find_cases, find_subject, find_subjects, name_of, text_of, tried
 from osvc_ha.conformance.bench import Bench
-from osvc_ha.conformance.bodies import Mark, Processes
+from osvc_ha.conformance.bodies import Processes
 from osvc_ha.conformance.executed import Executed
 from osvc_ha.conformance.held import held
 from osvc_ha.conformance.subject import Place, Subject, ready_at_once
@@ -131,8 +131,6 @@ def test_a_record_is_right(name: str) -> None:
     assert bool(subject.programs) != ("missing_program" in subject.never)
     assert bool(subject.owned + subject.theirs) != ("spoiled_files" in subject.never)
     assert (subject.unready is not ready_at_once) != ("hung_start" in subject.never)
-    if isinstance(subject.body, Mark) and subject.body.file in subject.owned:
-        assert "spoiled_files_while_running" in subject.never, "without its mark the resource is down, so this case cannot pass"
 
 
 def test_nothing_tried_is_no_pass(host: Host) -> None:

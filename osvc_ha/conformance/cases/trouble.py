@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from osvc_ha.conformance.bench import Bench, changes
+from osvc_ha.conformance.bodies import Mark
 from osvc_ha.conformance.verdict import Failed
 
 NOWHERE = "/nonexistent/program"
@@ -83,9 +84,11 @@ def spoiled_files(bench: Bench) -> None:
 
 def spoiled_files_while_running(bench: Bench) -> None:
     """A file is lost or overwritten while the resource runs: the status is never down, and stop succeeds, or names the file."""
-    owned, theirs = bench.subject.owned, bench.subject.theirs
-    for name, ways in (*((name, ("removed", "garbage")) for name in owned), *((name, ("garbage",)) for name in theirs)):
+    subject = bench.subject
+    for name in (*subject.owned, *subject.theirs):
         file = bench.home / name
+        # Without its mark a resource is down, which `program_dies` tries.
+        ways = ("removed", "garbage") if name in subject.owned and subject.body != Mark(name) else ("garbage",)
         for how in ways[:1] if bench.runner.slow else ways:
             bench.up()
             with _spoiled(file, how) as spoilt:

@@ -18,9 +18,6 @@ FOLDER = Subject(
     owned=(f"run/{ORDERS}",),
     stays=("folder/*",),
     body=Mark(f"run/{ORDERS}"),
-    never={
-        **dict.fromkeys(("missing_program", "hung_status", "hung_stop", "hung_start"), NO_PROGRAM),
-        "spoiled_files_while_running": "without senders the file is all that there is while it runs; `program_dies` removes it",
-    },
+    never=dict.fromkeys(("missing_program", "hung_status", "hung_stop", "hung_start"), NO_PROGRAM),
 )
 SUBJECTS = {"folder": FOLDER}

@@ -25,7 +25,7 @@ TRAEFIK = Subject(
     stays=("*.lock",),
     never={
         **dict.fromkeys(("missing_program", "hung_status", "hung_stop", "hung_start"), NO_PROGRAM),
-        "spoiled_files_while_running": "the file is all that there is while it runs; `program_dies` removes it",
+        "spoiled_files_while_running": "an overwritten file belongs to somebody else, so the resource is down",
     },
 )
 SUBJECTS = {"traefik": TRAEFIK}
