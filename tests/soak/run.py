@@ -27,10 +27,12 @@ def say(line):
 
 def report(lab, failure):
     """Say what has failed, and keep the nodes' logs. An overloaded machine misses time-outs too, so the load is part of it."""
-    say(f"{failure}; the load is {os.getloadavg()[0]:.0f} on {os.cpu_count()} cores, and the nodes' logs are in {LOGS}")
-    LOGS.mkdir(parents=True, exist_ok=True)
+    # Each failure has its own folder: the search for a shorter list of faults fails again, maybe for another reason.
+    logs = LOGS / time.strftime("%Y%m%d-%H%M%S")
+    say(f"{failure}; the load is {os.getloadavg()[0]:.0f} on {os.cpu_count()} cores, and the nodes' logs are in {logs}")
+    logs.mkdir(parents=True)
     for node in lab.alive():
-        (LOGS / node).write_text(lab.machines.run(node, ["sh", "-c", TAILS]).out)
+        (logs / node).write_text(lab.machines.run(node, ["sh", "-c", TAILS]).out)
 
 
 def failing(agent, faults, seconds=float("inf"), round_trip=0):
