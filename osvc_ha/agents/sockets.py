@@ -68,7 +68,8 @@ def _directory() -> Path:
     roots = (*((reported + "/var",) if reported else ()), *(ROOTS if named in ("", "/usr/share/opensvc") else ()))
     found = next((path for path in (Path(root, "lsnr") for root in roots) if _is_there(path)), None)
     if found is None:
-        raise ConfigError(f"this node has no OpenSVC agent ({', '.join(roots)}); use --snapshot FILE to read a snapshot")
+        missing = f"this node has no OpenSVC agent ({', '.join(dict.fromkeys(roots))}), or its daemon has never run: om daemon start"
+        raise ConfigError(f"{missing}; use --snapshot FILE to read a snapshot")
     if not os.access(found, os.X_OK):
         raise ConfigError(f"{found}: {ONLY_ROOT}")
     return found

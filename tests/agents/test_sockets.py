@@ -85,3 +85,13 @@ def _as_nobody(ask: Callable[[], object]) -> str:
         said = source.read()
     os.waitpid(child, 0)
     return said
+
+
+def test_a_daemon_that_has_never_run_is_named_with_its_remedy(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The daemon makes the directory of its sockets. The usual path is named once, although the defaults file repeats it."""
+    monkeypatch.setattr(sockets, "ROOTS", (f"{tmp_path}/var",))
+    monkeypatch.setattr(sockets, "DEFAULTS", (f"{tmp_path}/defaults",))
+    monkeypatch.delenv("OSVC_ROOT_PATH", raising=False)
+    (tmp_path / "defaults").write_text(f"OSVC_ROOT_PATH={tmp_path}")
+    with pytest.raises(ConfigError, match=rf"\({tmp_path}/var\), or its daemon has never run: om daemon start"):
+        find_agent()
