@@ -111,7 +111,7 @@ def _agent_word(word: str) -> str:
 
 
 LOG = logging.getLogger("osvc_ha.push")
-OM_SECONDS = 20.0
+OM_SECONDS, POLL_SECONDS = 20.0, 0.2
 # Seconds from a report to agent 2.1 until its evaluation is requested, and the minimum between two of these requests.
 EVALUATE_AFTER, EVALUATE_EVERY = 2.0, 30.0
 Resources = Mapping[str, Health]
@@ -285,7 +285,23 @@ class _Pusher:
             if reported:
                 self._due[path] = max(time.monotonic() + EVALUATE_AFTER, self._evaluated.get(path, 0.0) + EVALUATE_EVERY)
         else:
-            reported = self._asked.get(path) != resources and _ask_to_evaluate(self._host, agent_socket, path, resources)
+            reported = self._asked.get(path) != resources and self._await_evaluation(agent_socket, path, resources)
             self._asked[path] = resources
         if reported:
             LOG.debug("reported the status of %s to the agent", path)
+
+    def _await_evaluation(self, agent_socket: AgentSocket, path: str, resources: Resources) -> bool:
+        """Ask agent 3, and wait for its new status. Meanwhile the reports replace each other.
+
+        The agent queues every request, and a start or stop waits in the same queue. The next report must also be compared with the
+        result: the evaluation may still find a fault that is over by then.
+        """
+
+        def evaluated_at() -> object:
+            return rest.instance_status(self._host, agent_socket.socket, path, local_name()).get("updated_at")
+
+        before = evaluated_at()
+        asked = _ask_to_evaluate(self._host, agent_socket, path, resources)
+        if asked:
+            self._host.wait(lambda: self._ended or evaluated_at() != before, OM_SECONDS, POLL_SECONDS)
+        return asked

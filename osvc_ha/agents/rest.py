@@ -68,13 +68,17 @@ def refresh(host: Host, socket: Path, path: str) -> None:
     get(host, socket, f"/api/node/name/localhost/instance/path/{quote(full_path(path))}/action/status", "POST")
 
 
-def instance_resources(host: Host, socket: Path, path: str, node: str) -> Mapping[str, Mapping[str, Any]]:
-    """Map rid to resource status, from the agent's status of an instance; empty if the instance or its status does not exist yet."""
+def instance_status(host: Host, socket: Path, path: str, node: str) -> Mapping[str, Any]:
+    """Return the agent's status of an instance; empty if the instance or its status does not exist yet."""
     found = get(host, socket, "/api/instance?" + urlencode({"path": full_path(path), "node": node})).get("items")
     entries = [item for item in found if isinstance(item, Mapping)] if isinstance(found, list) else []
     where = f"agent 3 status of {path}: data"
-    reported = [some(some(entry, where, "data"), where, "status") for entry in entries]
-    resources = some(reported[0], f"{where}.status", "resources") if reported else {}
+    return some(some(entries[0], where, "data"), where, "status") if entries else {}
+
+
+def instance_resources(host: Host, socket: Path, path: str, node: str) -> Mapping[str, Mapping[str, Any]]:
+    """Map rid to resource status, from the agent's status of an instance."""
+    resources = some(instance_status(host, socket, path, node), f"agent 3 status of {path}: data.status", "resources")
     return {rid: resource for rid, resource in resources.items() if isinstance(resource, Mapping)}
 
 

@@ -1,4 +1,4 @@
-"""Run on a lab node: what the feeds do there, one line of JSON each. ``feed_probe.py follow|change|push|by_om|evaluated PATH ...``."""
+"""Run on a lab node: what the feeds do there, one line of JSON each. ``feed_probe.py COMMAND PATH ...``."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from pathlib import Path
 from osvc_ha.agents import feed
 from osvc_ha.agents.feed import SharedStatus
 from osvc_ha.agents.follow import follow_agent
-from osvc_ha.agents.push import push
+from osvc_ha.agents.push import push, pushing
 from osvc_ha.agents.sockets import AgentSocket, find_agent
 from osvc_ha.cluster.snapshot import snapshot_of
 from osvc_ha.cluster.types import Instance
@@ -26,6 +26,8 @@ from osvc_ha.planner.types import Status
 # An order takes a second, and on a busy machine ten.
 SECONDS = 90.0
 SPACING = 1.7
+# Between two checks of a follower.
+PACE = 0.2
 # Until the agent has done what it was told.
 PATIENCE = 15.0
 HOST = Host()
@@ -104,6 +106,30 @@ def push_one(path: str, rid: str, status: str, *lines: str) -> None:
     tell(pushed=push(HOST, path, {rid: Health(Status(status), lines)}))
 
 
+def flap(path: str, reports: str) -> None:
+    """A fault is reported so many times, and is over while the agent's check of it still runs. Tell how the agent ends up."""
+    up, held, checks = Path("/run/up"), Path("/run/held"), Path("/run/checks")
+
+    def becomes(avail: str) -> bool:
+        return HOST.wait(lambda: instance_here(find_agent(), path).avail == avail, PATIENCE)
+
+    checks.unlink()
+    held.touch()
+    up.unlink()
+    with pushing(HOST) as report:
+        for number in range(int(reports)):
+            report(path, {"app#1": Health(Status.DOWN, (f"silent for {number} s",))})
+            assert HOST.wait(checks.exists, PATIENCE)
+            time.sleep(PACE)
+        up.touch()
+        report(path, {"app#1": Health(Status.UP)})
+        time.sleep(PACE)
+        held.unlink()
+        recovered = becomes("down") and becomes("up")
+    assert HOST.wait(lambda: HOST.run(["pgrep", "-f", "instance status"], 5).code == 1, SECONDS)
+    tell(recovered=recovered, checks=checks.read_text().split())
+
+
 def by_om() -> None:
     """Is the cluster the same by ``om``?"""
 
@@ -120,7 +146,14 @@ def evaluated(path: str, section: str) -> None:
     tell(found=dict(feed.Feed(HOST).evaluated(path, section)))
 
 
-COMMANDS: dict[str, Callable[..., None]] = {"follow": follow, "change": change, "push": push_one, "by_om": by_om, "evaluated": evaluated}
+COMMANDS: dict[str, Callable[..., None]] = {
+    "follow": follow,
+    "change": change,
+    "push": push_one,
+    "flap": flap,
+    "by_om": by_om,
+    "evaluated": evaluated,
+}
 
 if __name__ == "__main__":
     COMMANDS[sys.argv[1]](*sys.argv[2:])

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from agent_lab import FLEX, Lab
+from agent_lab import FLEX, Blueprint, Lab
 
 # The cluster is started in the setup of the first test, which takes a minute on a machine that is busy.
 pytestmark = pytest.mark.timeout(300)
@@ -21,6 +21,18 @@ WEB = "root/svc/web"
 CHANGES = 4
 # Seconds: ten times what an idle machine takes, and far below what a resync would.
 LONGEST = 3.0
+SLOW_CONF = """[DEFAULT]
+id = 11111111-0000-0000-0000-000000000003
+nodes = n1
+orchestrate = ha
+
+[app#1]
+type = forking
+start = /bin/touch /run/up
+check = /bin/sh /etc/check
+"""
+CHECK = "test -e /run/up; code=$?; echo $code >>/run/checks; while sleep 1; test -e /run/held; do :; done; exit $code"
+SLOW_CHECK = Blueprint(nodes=("n1",), objects={"/etc/opensvc/web.conf": SLOW_CONF, "/etc/check": CHECK}, placed={WEB: ("n1",)})
 
 
 @pytest.fixture
@@ -102,3 +114,14 @@ def test_references_are_resolved_on_demand(lab: Lab) -> None:
         assert line["found"]["nodes"].split() == nodes.split()
     (line,) = probe(lab, "n1", "evaluated", FLEX, "env")
     assert (line["found"]["osvc.l4.port"], line["found"]["color"]) == ("6379", "blue")
+
+
+@pytest.mark.parametrize("reports", [1, 10])
+def test_a_short_fault_costs_agent_3_two_checks(agent, bench, reports) -> None:
+    """One check finds the fault, and one finds its end. More would slow a busy node down, and fewer would leave a false status."""
+    if agent.version != "3":
+        pytest.skip("agent 2.1 is given the status")
+    lab = bench.take(f"slow check {reports}", lambda: Lab(agent, SLOW_CHECK))
+    lab.order("n1", "freeze_node")
+    (line,) = probe(lab, "n1", "flap", WEB, str(reports))
+    assert (line["checks"], line["recovered"]) == (["1", "0"], True)
