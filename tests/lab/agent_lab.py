@@ -184,6 +184,18 @@ class Lab:
                 shutil.copy2(self.file(first, file), self.file(name, file))
         self.order(name, "run")
 
+    def boot_spare(self) -> list[str]:
+        """Power on the spare machines that are off, and wait for their agents. Return their names."""
+        off = [name for name in self.blueprint.spare if not self.machines.running(name)]
+        for name in off:
+            self.boot(name)
+            self.wait(f"an agent on {name}", lambda name=name: self.serves(name))
+        return off
+
+    def serves(self, name: str) -> bool:
+        """Does the node's agent answer?"""
+        return self.machines.running(name) and self.osvc_ha(name, "snapshot").code == 0
+
     def file(self, name: str, path: str) -> Path:
         """A file of a node that has power, as this machine reaches it."""
         return Path(f"/proc/{self.machines.process(name)}/root{path}")

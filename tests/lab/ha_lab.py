@@ -24,10 +24,7 @@ class HaLab(Lab):
     def __init__(self, agent: Agent, round_trip: float = 0) -> None:
         super().__init__(agent, BLUEPRINT, round_trip)
         try:
-            for name in BLUEPRINT.spare:
-                self.boot(name)
-                self.wait(f"an agent on {name}", lambda name=name: self.serves(name))
-            first, *others = BLUEPRINT.nodes + BLUEPRINT.spare
+            first, *others = self.names
             self.install(first)
             # Most of it is waiting for om.
             with ThreadPoolExecutor() as pool:
@@ -37,12 +34,9 @@ class HaLab(Lab):
             raise
 
     def ready_spare(self) -> None:
-        """The machines beside the cluster as they were at first: a scenario may have used one up."""
-        for name in BLUEPRINT.spare:
-            if not self.machines.running(name):
-                self.boot(name)
-                self.wait(f"an agent on {name}", lambda name=name: self.serves(name))
-                self.install(name)
+        """Power on the machines beside the cluster, with osvc_ha. They are off at first, and a scenario may have used one up."""
+        for name in self.boot_spare():
+            self.install(name)
 
     def install(self, name: str) -> None:
         """What osvc_ha needs on a node."""
@@ -56,10 +50,6 @@ class HaLab(Lab):
     def shell(self, name: str, line: str, seconds: float = 400.0) -> str:
         """The output of a command that has to succeed on a node."""
         return self.machines.shell(name, line, seconds)
-
-    def serves(self, name: str) -> bool:
-        """Does the node's agent answer?"""
-        return self.machines.running(name) and self.osvc_ha(name, "snapshot").code == 0
 
     def create(self) -> None:
         """Both services, from their templates as installed."""

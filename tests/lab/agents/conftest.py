@@ -107,8 +107,6 @@ def serving(installed: HaLab, bench: Bench) -> HaLab:
         return installed
     except AssertionError:
         bench.clear()
-        fresh = bench.take(f"servers {installed.agent.version}", lambda: HaLab(installed.agent))
+        fresh = bench.take(f"servers {installed.agent.version}", lambda: HaLab(installed.agent), HaLab.ready_spare, HaLab.bring_up, agree)
         assert isinstance(fresh, HaLab)
-        fresh.bring_up()
-        agree(fresh)
         return fresh

@@ -49,7 +49,6 @@ def prepare(lab):
         containers.run_docker(lab.machines, name)
         lab.shell(name, f"mkdir -p /var/notes; {IMAGE}")
 
-    lab.machines.kill("n4")
     lab.open_ssh()
     with ThreadPoolExecutor() as pool:
         list(pool.map(node, lab.names))

@@ -45,7 +45,6 @@ def assert_serves(lab, node, new):
 
 
 def add_docker(lab):
-    lab.machines.kill("n4")
     lab.open_ssh()
     of_each(lambda node: containers.run_docker(lab.machines, node), lab.names)
     compose_stack.prepare(lab, "n1")

@@ -35,7 +35,6 @@ shared = true
 
 
 def create_mongo(lab):
-    lab.machines.kill("n4")
     lab.open_ssh()
     values = f"--env mongod={find_mongod()} --env cache_mb=256 --env oplog_mb=990 --env osvc.allow_bind=prod"
     create = f"{OSVC_HA} create mongodb {MONGO} {values} --yes"

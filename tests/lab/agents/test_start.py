@@ -50,9 +50,7 @@ def test_the_way_is_short(version: str) -> None:
 
 def begin(lab: Lab) -> None:
     """Three machines, each with an agent that knows of no other, and the page pasted up to its first write."""
-    for name in lab.blueprint.spare:
-        lab.boot(name)
-        lab.wait(f"an agent on {name}", lambda name=name: lab.osvc_ha(name, "snapshot").code == 0)
+    lab.boot_spare()
     began = time.monotonic()
     assert paste(lab, "1. The agent", "2. osvc_ha", "3. Redis").strip() == "OK"
     print(f"agent {lab.agent.version}: the first write after {time.monotonic() - began:.0f} s")
