@@ -34,14 +34,14 @@ class Unfollowed:
         self._deaths: Optional[Deaths] = None
         self._cluster: Optional[Cluster] = None
         self._watched: Dict[int, Server] = {}
-        self._seedlists: Set[Server] = set()
+        self._reported: Set[Server] = set()
 
     def follow(self, cluster: Cluster, followed: Sequence[Followed]) -> None:
         """Watch the servers that the drivers name now. ObserveError when their files cannot be read."""
         self._cluster = cluster
         now = set(servers.named(self._host))
-        self._seedlists &= now
-        for server in now - self._seedlists:
+        self._reported &= now
+        for server in now - self._reported:
             if identity(server.pid, self._host) != server.begun:
                 self._died(server)
             elif self._watched.get(server.pid) != server:
@@ -59,7 +59,7 @@ class Unfollowed:
         self._deaths = None
 
     def _died(self, server: Server) -> None:
-        self._seedlists.add(server)
+        self._reported.add(server)
         threading.Thread(target=self._tell, args=(server,), name="tell a death", daemon=True).start()
 
     def _tell(self, server: Server) -> None:

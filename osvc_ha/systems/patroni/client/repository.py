@@ -56,22 +56,22 @@ class Stanza:
 
     def __init__(self, config: Config, host: Host) -> None:
         self.name, self._config, self._host = config.stanza, config, host
-        self._seedlists = self._info()
+        self._contents = self._info()
         # pgBackRest ends well also when it cannot reach a repository.
-        broken = [repo["status"]["message"] for repo in self._seedlists.get("repo", ()) if repo["status"]["code"] == 99]
+        broken = [repo["status"]["message"] for repo in self._contents.get("repo", ()) if repo["status"]["code"] == 99]
         if broken:
             raise ApplyError(f"pgbackrest info: {broken[0].splitlines()[0]}")
-        self.backups = archive.backups_in(self._seedlists)
+        self.backups = archive.backups_in(self._contents)
 
     @property
     def is_used(self) -> bool:
         """Does it have any backup or WAL?"""
-        return bool(self.backups) or any(archive.get("max") for archive in self._seedlists.get("archive", ()))
+        return bool(self.backups) or any(archive.get("max") for archive in self._contents.get("archive", ()))
 
     @cached_property
     def sizes(self) -> Dict[str, int]:
         """The label of each backup -> the bytes of its database."""
-        return {backup["label"]: backup["info"]["size"] for backup in self._seedlists.get("backup", ())}
+        return {backup["label"]: backup["info"]["size"] for backup in self._contents.get("backup", ())}
 
     @cached_property
     def owner(self) -> str:
@@ -106,7 +106,7 @@ class Stanza:
         return found
 
     def _archives(self, system: str) -> List[Tuple[str, str]]:
-        own = (item for item in self._seedlists.get("archive", ()) if archive.system_of(self._seedlists, item) == system)
+        own = (item for item in self._contents.get("archive", ()) if archive.system_of(self._contents, item) == system)
         return [(f"--repo={archive['database'].get('repo-key', 1)}", f"archive/{self.name}/{archive['id']}") for archive in own]
 
     def _list(self, repository: str, folder: str) -> Dict[str, Any]:

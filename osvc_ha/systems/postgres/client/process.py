@@ -44,15 +44,15 @@ class Recovery:
     def __init__(self, config: Config, pid: int, host: Host) -> None:
         self._config, self._pid, self._host = config, pid, host
         self._idle = Idle(host, min(MOST_SECONDS, config.ready_timeout / LOOKS))
-        self._seedlists = host.monotonic() + config.ready_timeout
+        self._next_warning = host.monotonic() + config.ready_timeout
         self._children: Tuple[Process, ...] = ()
         self._at_disk = False
 
     def stands(self) -> bool:
         """Has it done nothing for so long?"""
         seconds = self._idle.seconds(self._work)
-        if self._host.monotonic() >= self._seedlists and not self._idle.looks:
-            self._seedlists = self._host.monotonic() + TELL_SECONDS
+        if self._host.monotonic() >= self._next_warning and not self._idle.looks:
+            self._next_warning = self._host.monotonic() + TELL_SECONDS
             words = progress(self._config, self._children, self._host) or "it gets on"
             LOG.warning("postgres %s: the recovery takes longer than ready_timeout, and is waited for: %s", self._config.directory, words)
         patience = max(self._config.ready_timeout, DISK_SECONDS * self._at_disk)
