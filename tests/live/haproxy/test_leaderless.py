@@ -51,8 +51,11 @@ def test_clients_wait_for_the_leader_and_one_that_gave_up_writes_nothing(make_fr
 def test_the_wait_ends(make_front, group, ports, ask):
     """And the status still says that the listener has no leader."""
     port = next(ports)
-    front = serving(make_front, group, port, leader_wait="1")
-    front.say(f"disable health {BACKEND}/n3; set server {BACKEND}/n3 health down")
+    front = make_front(leader_wait="1")
+    # The checks have to fail for real: one that is under way would undo `set server … health down`, even after `disable health`.
+    front.service("cache", port, "redis", target_port=next(ports), sentinel_port=group.sentinel_port)
+    front.start()
+    wait_until("no leader", lambda: all(front.rows()[BACKEND, node]["status"] == "DOWN" for node in front.addresses), PATIENCE)
     assert ask(front.addresses["n1"], port, "PING") == ""
     assert int(front.rows()[BACKEND, "BACKEND"]["wretr"]) + int(front.rows()[BACKEND, "BACKEND"]["wredis"]) >= 20
     wait_until("the warning", lambda: "clients are refused: n1, n2, n3 fail" in str(front.health().lines), PATIENCE)
