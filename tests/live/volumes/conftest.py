@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import ctypes
 import os
 import shutil
 import signal
@@ -17,6 +18,8 @@ import ceph_cluster
 import gluster_nodes
 import pytest
 from volume_node import Told, told
+
+CLONE_FS, CLONE_NEWNS = 0x200, 0x20000
 
 
 def run(*argv: object) -> str:
@@ -56,25 +59,42 @@ class Disk:
         return str(self.place) in Path("/proc/self/mountinfo").read_text().split()
 
 
-def _attached(folder: Path, name: str, megabytes: int) -> str:
+@contextlib.contextmanager
+def _own_mounts() -> Iterator[None]:
+    """Hide this test's mounts from parallel tests. A mount namespace that they make would copy a mount, and keep its device busy."""
+    libc, cwd = ctypes.CDLL(None), Path.cwd()
+    with open("/proc/self/ns/mnt") as before:
+        assert libc.unshare(CLONE_NEWNS) == 0, "cannot make a mount namespace"
+        try:
+            run("mount", "--make-rprivate", "/")
+            yield
+        finally:
+            # setns refuses a thread that shares its directories with another thread, and it resets the working directory.
+            assert libc.unshare(CLONE_FS) == libc.setns(before.fileno(), CLONE_NEWNS) == 0, "cannot leave the mount namespace"
+            os.chdir(cwd)
+
+
+@contextlib.contextmanager
+def _attached(folder: Path, name: str, megabytes: int) -> Iterator[str]:
     image = folder / name
     with open(image, "wb") as file:
         file.truncate(megabytes << 20)
-    return run("losetup", "--find", "--show", image).strip()
+    device = run("losetup", "--find", "--show", image).strip()
+    with _own_mounts():
+        try:
+            yield device
+        finally:
+            _unmount_below(folder)
+            run("losetup", "--detach", device)
 
 
 def _disk(folder: Path, kind: str, *programs: str) -> Iterator[Disk]:
     reason = why_no_loop(f"mkfs.{kind}", *programs)
     if reason:
         pytest.skip(f"{kind}: {reason}")
-    device = _attached(folder, "image", 320 if kind == "xfs" else 64)
-    try:
+    with _attached(folder, "image", 320 if kind == "xfs" else 64) as device:
         run(f"mkfs.{kind}", "-q", device)
-        disk = Disk(kind, device, folder / kind)
-        yield disk
-    finally:
-        _unmount_below(folder)
-        run("losetup", "--detach", device)
+        yield Disk(kind, device, folder / kind)
 
 
 def _unmount_below(folder: Path) -> None:
@@ -102,10 +122,8 @@ def blank(tmp_path: Path) -> Iterator[Disk]:
     reason = why_no_loop("mkfs.ext4")
     if reason:
         pytest.skip(f"ext4: {reason}")
-    device = _attached(tmp_path, "blank", 64)
-    yield Disk("ext4", device, tmp_path / "shop")
-    _unmount_below(tmp_path)
-    run("losetup", "--detach", device)
+    with _attached(tmp_path, "blank", 64) as device:
+        yield Disk("ext4", device, tmp_path / "shop")
 
 
 @pytest.fixture
