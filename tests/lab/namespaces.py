@@ -9,12 +9,14 @@ and their disks, so that what a node wrote is there again after a power cut. The
 
 from __future__ import annotations
 
+import contextlib
+import ctypes
 import json
 import os
 import shutil
 import subprocess
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Optional
@@ -25,6 +27,7 @@ INIT = Path(__file__).resolve().with_name("node_init.py")
 # Children die with the thread that started them (prctl PR_SET_PDEATHSIG), and a node with its process 1.
 UNSHARE = ("setpriv", "--pdeathsig", "KILL", "unshare", "--kill-child", "--fork", "--pid", "--net")
 PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+CLONE_FS, CLONE_NEWNS = 0x200, 0x20000
 NETWORK = "10.77.0"
 OUTSIDER = f"{NETWORK}.254"
 # Where the switch sees the disks; nodes hide it behind their own.
@@ -47,6 +50,24 @@ class Contents:
 def why_not() -> str:
     """The reason they cannot be made here; empty when they can."""
     return "" if os.geteuid() == 0 and shutil.which("unshare") else "namespaces need root and unshare"
+
+
+@contextlib.contextmanager
+def own_mounts() -> Iterator[None]:
+    """Hide this test's mounts from parallel tests. A mount namespace that they make would copy a mount, and keep its device busy."""
+    libc, cwd = ctypes.CDLL(None), Path.cwd()
+    with open("/proc/self/ns/mnt") as before:
+        if libc.unshare(CLONE_NEWNS):
+            # Without that right, nothing can be mounted either.
+            yield
+            return
+        try:
+            subprocess.run(["mount", "--make-rprivate", "/"], check=True)
+            yield
+        finally:
+            # setns refuses a thread that shares its directories with another thread, and it resets the working directory.
+            assert libc.unshare(CLONE_FS) == libc.setns(before.fileno(), CLONE_NEWNS) == 0, "cannot leave the mount namespace"
+            os.chdir(cwd)
 
 
 def address_of(name: str) -> str:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import ctypes
 import os
 import shutil
 import signal
@@ -17,9 +16,8 @@ from typing import Any
 import ceph_cluster
 import gluster_nodes
 import pytest
+from namespaces import own_mounts
 from volume_node import Told, told
-
-CLONE_FS, CLONE_NEWNS = 0x200, 0x20000
 
 
 def run(*argv: object) -> str:
@@ -60,27 +58,12 @@ class Disk:
 
 
 @contextlib.contextmanager
-def _own_mounts() -> Iterator[None]:
-    """Hide this test's mounts from parallel tests. A mount namespace that they make would copy a mount, and keep its device busy."""
-    libc, cwd = ctypes.CDLL(None), Path.cwd()
-    with open("/proc/self/ns/mnt") as before:
-        assert libc.unshare(CLONE_NEWNS) == 0, "cannot make a mount namespace"
-        try:
-            run("mount", "--make-rprivate", "/")
-            yield
-        finally:
-            # setns refuses a thread that shares its directories with another thread, and it resets the working directory.
-            assert libc.unshare(CLONE_FS) == libc.setns(before.fileno(), CLONE_NEWNS) == 0, "cannot leave the mount namespace"
-            os.chdir(cwd)
-
-
-@contextlib.contextmanager
 def _attached(folder: Path, name: str, megabytes: int) -> Iterator[str]:
     image = folder / name
     with open(image, "wb") as file:
         file.truncate(megabytes << 20)
     device = run("losetup", "--find", "--show", image).strip()
-    with _own_mounts():
+    with own_mounts():
         try:
             yield device
         finally:
