@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 import contextlib
-import ctypes
 import itertools
-import os
 import tempfile
 import threading
 import time
@@ -28,7 +26,6 @@ SERVICES = {
     "patroni": ("pg", 15432, {}),
 }
 PAUSE, SECONDS = 0.1, 2
-CLONE_NEWNET = 0x40000000
 
 
 class Writer:
@@ -81,12 +78,12 @@ class Writer:
                     return True
             return False
 
-        with ThreadPoolExecutor(1, initializer=self._go_outside) as pool:
+        with ThreadPoolExecutor(1, initializer=self._lab.machines.join_network) as pool:
             self._lab.wait(f"an answer at port {self._port}", lambda: pool.submit(answered).result())
         return answers[0]
 
     def _write(self) -> None:
-        self._go_outside()
+        self._lab.machines.join_network()
         for node in itertools.cycle(self._lab.machines.names):
             if self._ended.wait(PAUSE):
                 return
@@ -99,11 +96,6 @@ class Writer:
 
     def _opened(self, node: str, seconds: float) -> Any:
         return contextlib.closing(self._drill.store(self._config, self._lab.machines.addresses[node], self._port, seconds, Host()))
-
-    def _go_outside(self) -> None:
-        """This thread, and those that it starts, are on the nodes' network."""
-        with open(f"/proc/{self._lab.machines.process('switch')}/ns/net") as network:
-            assert ctypes.CDLL(None, use_errno=True).setns(network.fileno(), CLONE_NEWNET) == 0, os.strerror(ctypes.get_errno())
 
 
 @contextlib.contextmanager

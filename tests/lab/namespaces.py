@@ -27,7 +27,7 @@ INIT = Path(__file__).resolve().with_name("node_init.py")
 # Children die with the thread that started them (prctl PR_SET_PDEATHSIG), and a node with its process 1.
 UNSHARE = ("setpriv", "--pdeathsig", "KILL", "unshare", "--kill-child", "--fork", "--pid", "--net")
 PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
-CLONE_FS, CLONE_NEWNS = 0x200, 0x20000
+CLONE_FS, CLONE_NEWNS, CLONE_NEWNET = 0x200, 0x20000, 0x40000000
 NETWORK = "10.77.0"
 OUTSIDER = f"{NETWORK}.254"
 # Where the switch sees the disks; nodes hide it behind their own.
@@ -146,6 +146,11 @@ class Machines:
     def process(self, name: str) -> int:
         """The node's process 1, as this machine counts: its files are below /proc/<pid>/root."""
         return self._inits[name]
+
+    def join_network(self, name: str = "switch") -> None:
+        """Move this thread, and the threads that it starts, into a node's network. The default is the network between the nodes."""
+        with open(f"/proc/{self.process(name)}/ns/net") as network:
+            assert ctypes.CDLL(None, use_errno=True).setns(network.fileno(), CLONE_NEWNET) == 0, os.strerror(ctypes.get_errno())
 
     def _on(self, name: str, env: Mapping[str, str]) -> tuple[str, ...]:
         variables = {"PATH": PATH, "HOME": "/root", "LANG": "C.UTF-8", **env}

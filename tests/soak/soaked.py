@@ -1,7 +1,6 @@
 """A cluster of real agents with all three groups: one fault on a node, and what has to hold after it."""
 
 import contextlib
-import ctypes
 import re
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -31,7 +30,7 @@ class Soaked:
 
     def begin(self):
         lab = self.lab
-        enter(lab.machines.process("switch"))
+        lab.machines.join_network()
         lab.deploy("prod/svc/etcd", "etcd", "")
         lab.deploy(Patroni.path, "postgres-patroni", "--env clients=samenet")
         values = f"--env allow_addresses=true --env mongod={find_mongod()} --env cache_mb=256 --env oplog_mb=990"
@@ -78,8 +77,7 @@ class Soaked:
                 for word in ("stop", "start", "thaw"):
                     list(pool.map(lambda one, word=word: lab.order(node, word, HEAL_SECONDS, path=one.path), self.groups.values()))
         elif kind == "slow":
-            # A thread can enter a network by itself, and what it starts is in there, too.
-            inside = undo.enter_context(ThreadPoolExecutor(1, initializer=enter, initargs=(lab.machines.process(node),)))
+            inside = undo.enter_context(ThreadPoolExecutor(1, initializer=lab.machines.join_network, initargs=(node,)))
             slowed, peers = contextlib.ExitStack(), [lab.machines.addresses[peer] for peer in lab.others(node)]
             undo.callback(lambda: inside.submit(slowed.close).result())
             inside.submit(slow, Host(), peers, int(HEAL_SECONDS), slowed).result()
@@ -112,12 +110,6 @@ class Soaked:
             left = self.lab.shell(node, "find /etc/osvc_ha /var/lib/osvc_ha -maxdepth 4 -name '.*' -o -name 'data.*'")
             assert not left, f"{node} has files that nobody needs: {left}"
         return leaders
-
-
-def enter(pid):
-    """This thread joins the network of a process."""
-    with open(f"/proc/{pid}/ns/net") as network:
-        assert ctypes.CDLL(None).setns(network.fileno(), 0) == 0, "cannot enter the nodes' network"
 
 
 def patiently(look, *given):
