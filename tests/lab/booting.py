@@ -15,7 +15,7 @@ import subprocess
 from collections.abc import Mapping
 from pathlib import Path
 
-from namespaces import DISKS, UNSHARE, Contents, Machines
+from namespaces import DISKS, UNSHARE, Contents, Machines, own_cgroups
 
 INIT = Path(__file__).resolve().with_name("boot_init.py")
 # EXT4_IOC_SHUTDOWN with EXT4_GOING_FLAGS_NOLOGFLUSH: from then on nothing reaches the disk, not even the journal.
@@ -46,7 +46,7 @@ LINKS = {
     **{f"{UNITS}/paths.target.wants/{name}": f"{UNITS}/{name}" for name in ("lab-crash.path", "lab-pages.path")},
 }
 # Where this machine has bound its controllers to cgroup v1, agent 3 starts nothing without one of them.
-PIDS = Path("/sys/fs/cgroup/pids")
+HIERARCHIES = ("", "pids")
 
 
 class BootingMachines(Machines):
@@ -56,10 +56,7 @@ class BootingMachines(Machines):
         super().__init__(count)
         self._image = image
         self._firmware: dict[str, int] = {}
-        own = dict(line.split(":", 2)[1:] for line in Path("/proc/self/cgroup").read_text().splitlines())
-        unified = self._host.run(["findmnt", "-nt", "cgroup2", "-o", "TARGET"]).out.split()[0]
-        below = [f"{unified}{own['']}", *([f"{PIDS}{own['pids']}"] if "pids" in own else [])]
-        self._cgroups = [Path(folder, f"osvc_ha-lab-{self._inits['switch']}") for folder in below]
+        self._cgroups = [folder for hierarchy, folder in own_cgroups().items() if hierarchy in HIERARCHIES]
 
     def boot(self, name: str, contents: Contents, plugged: bool = True) -> None:
         """Returns when systemd answers. plugged: else the node has no address until ``plug``."""
@@ -68,7 +65,7 @@ class BootingMachines(Machines):
         files = {**FILES, "/etc/hostname": f"{name}\n", "/etc/hosts": f"127.0.0.1 localhost\n{hosts}", **contents.files}
         files["/etc/fstab"] = "cgroup /run/cgroup-v1/pids cgroup pids 0 0\n" if len(self._cgroups) > 1 else ""
         wanted = {"name": name, "disk": f"{DISKS}/{name}", "image": str(self._image), "mounts": contents.mounts, "files": files}
-        wanted |= {"links": {**LINKS, **contents.links}, "cgroups": [str(folder / name) for folder in self._cgroups]}
+        wanted |= {"links": {**LINKS, **contents.links}, "cgroups": [str(folder / self.cgroup(name)) for folder in self._cgroups]}
         self._remove_cgroups(name)
         argv = [*UNSHARE[:3], *self._enter("switch", "-m"), *UNSHARE[3:], "--mount", "/usr/bin/python3", "-B", str(INIT)]
         self._parents[name] = parent = subprocess.Popen(argv, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
@@ -95,11 +92,6 @@ class BootingMachines(Machines):
             os.close(disk)
         super().kill(name)
 
-    def close(self) -> None:
-        """End every node, then the network."""
-        super().close()
-        self._remove_cgroups("")
-
     def _on(self, name: str, env: Mapping[str, str]) -> tuple[str, ...]:
         nsenter, *words = super()._on(name, env)
         return (nsenter, "--cgroup", "--root", "--wd", *words)
@@ -117,9 +109,3 @@ class BootingMachines(Machines):
         """The kernel frees a loop device some time after the last process of its node."""
         disk = self.directory / name
         return disk.exists() and bool(self._host.run(["losetup", "--associated", str(disk)]).out)
-
-    def _remove_cgroups(self, name: str) -> None:
-        for top in self._cgroups:
-            for folder, _, _ in os.walk(top / name, topdown=False):
-                with contextlib.suppress(OSError):
-                    os.rmdir(folder)

@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Tuple
 
 from namespaces import Machines
+from node_init import HIDDEN_CGROUPS
 
 from osvc_ha.host import Host
 from osvc_ha.lab.mongo_program import find_mongod
@@ -44,12 +45,24 @@ runroot = "/run/containers/storage"
 graphroot = "/var/lib/containers/storage"
 """
 # Where a node's control groups are a file system in memory (node_init.py), Podman needs the kernel's.
-HYBRID = f"""join() {{
-    mkdir -p /sys/fs/cgroup/$1
-    test -e /sys/fs/cgroup/$1/tasks || mount -t cgroup -o $2 cgroup /sys/fs/cgroup/$1
+# Each node gets a subtree, with all its processes. At the machine's root, the servers of all nodes would be in one opensvc.slice.
+# Together they would get as much CPU as a single `om` command.
+HYBRID = f"""node=$1
+join() {{
+    mount --mkdir -t cgroup -o $2 cgroup /run/hierarchy
+    above=/run/hierarchy$(grep "[:=]$1:" /proc/self/cgroup | cut -d: -f3)
+    mkdir -p "$above/$node"
+    test $1 != cpuset || cp "$above/cpuset.cpus" "$above/cpuset.mems" "$above/$node"
+    mount --mkdir --bind "$above/$node" /sys/fs/cgroup/$1
+    umount /run/hierarchy
 }}
+test ! -e /sys/fs/cgroup/cpu/system.slice || exit 0
 for kind in {KINDS}; do join $kind $kind; done
 join systemd none,name=systemd
+# runc takes the first mount of each hierarchy, even a hidden one.
+umount --lazy --no-canonicalize {HIDDEN_CGROUPS}
+mkdir -p /sys/fs/cgroup/cpu/system.slice
+for pid in $(ps -eo pid=); do echo $pid >/sys/fs/cgroup/cpu/system.slice/cgroup.procs || test ! -e /proc/$pid; done
 """
 UNIFIED = "test -e /sys/fs/cgroup/cgroup.procs || mount -t cgroup2 cgroup2 /sys/fs/cgroup\n"
 # Docker 20.10 makes a picture of a folder as Podman does; "build" wants a plugin of newer clients.
@@ -109,7 +122,7 @@ def configure(machines: Machines, name: str) -> None:
     for path, text in files.items():
         _run(machines, name, ["sh", "-c", f'mkdir -p {Path(path).parent} && printf %s "$1" > {path}', "sh", text])
     _run(machines, name, ["chmod", "755", "/usr/local/bin/podman", NO_SLICE_AT])
-    _run(machines, name, ["sh", "-ec", UNIFIED if unified else HYBRID])
+    _run(machines, name, ["sh", "-ec", UNIFIED if unified else HYBRID, "sh", machines.cgroup(name)])
 
 
 def prepare(machines: Machines, name: str, image: Image = REDIS) -> None:

@@ -1,7 +1,7 @@
 """Cluster nodes as Linux namespaces on one network of their own. Needs root.
 
 Nothing has a name outside: networks, mounts and processes belong to processes started here, and the kernel ends them
-with the process that started them. So two labs run side by side, and a killed test run leaves nothing behind.
+with the process that started them. So two labs run side by side, and a killed test run leaves at most empty cgroups behind.
 
 One process, the switch, outlives the nodes: it holds the network between them, from which an outsider can reach them,
 and their disks, so that what a node wrote is there again after a power cut. The disks are in memory and end with it.
@@ -68,6 +68,18 @@ def own_mounts() -> Iterator[None]:
             # setns refuses a thread that shares its directories with another thread, and it resets the working directory.
             assert libc.unshare(CLONE_FS) == libc.setns(before.fileno(), CLONE_NEWNS) == 0, "cannot leave the mount namespace"
             os.chdir(cwd)
+
+
+def own_cgroups() -> dict[str, Path]:
+    """Hierarchy -> the folder of this process's cgroup. The hierarchy of cgroup v2 is named ""."""
+    own = dict(line.split(":", 2)[1:] for line in Path("/proc/self/cgroup").read_text().splitlines())
+    mounts = [line.split() for line in Path("/proc/self/mounts").read_text().splitlines()]
+    return {
+        hierarchy: Path(target + path)
+        for hierarchy, path in own.items()
+        for _, target, kind, options, *_ in mounts
+        if (kind == "cgroup" and f",{hierarchy}," in f"{options},") or (kind == "cgroup2" and not hierarchy)
+    }
 
 
 def address_of(name: str) -> str:
@@ -147,6 +159,10 @@ class Machines:
         """The node's process 1, as this machine counts: its files are below /proc/<pid>/root."""
         return self._inits[name]
 
+    def cgroup(self, name: str) -> str:
+        """The name for a node's cgroups, below those of this process. ``close`` removes them."""
+        return f"osvc_ha-lab-{self._switch.pid}-{name}"
+
     def join_network(self, name: str = "switch") -> None:
         """Move this thread, and the threads that it starts, into a node's network. The default is the network between the nodes."""
         with open(f"/proc/{self.process(name)}/ns/net") as network:
@@ -195,6 +211,14 @@ class Machines:
         for name in tuple(self._parents):
             self.kill(name)
         self._end(self._switch, self._inits.pop("switch"))
+        for name in self.names:
+            self._remove_cgroups(name)
+
+    def _remove_cgroups(self, name: str) -> None:
+        for top in own_cgroups().values():
+            for folder, _, _ in os.walk(top / self.cgroup(name), topdown=False):
+                with contextlib.suppress(OSError):
+                    os.rmdir(folder)
 
     def _end(self, parent: subprocess.Popen[str], init: int) -> None:
         parent.kill()

@@ -23,6 +23,8 @@ MEMORY = "/run"
 # The agents' split_action and monitor_action write c or b here: on the real file that is the end of the machine.
 TRIGGER = Path(MEMORY, "sysrq-trigger")
 DANGEROUS = ("/proc/sysrq-trigger", "/proc/sys/kernel/sysrq")
+# The only path by which a node can unmount its copy of the machine's cgroup mounts.
+HIDDEN_CGROUPS = Path(MEMORY, "hidden-cgroups")
 
 
 def main() -> None:
@@ -48,6 +50,7 @@ def prepare(wanted: dict[str, Any]) -> None:
     # Over the disks of all nodes, which from here on are reached by the overlays alone.
     mount("-t", "tmpfs", "memory", MEMORY)
     mount("-t", "tmpfs", "memory", "/dev/shm")
+    HIDDEN_CGROUPS.symlink_to(f"/proc/1/fd/{os.open('/sys/fs/cgroup', os.O_PATH)}")
     # Of this network, and read-only; the control groups of the machine are not the agent's to write.
     mount("-t", "sysfs", "-o", "ro", "sysfs", "/sys")
     mount("-t", "tmpfs", "memory", "/sys/fs/cgroup")

@@ -1,9 +1,12 @@
-"""The nodes' network: what is left of it works when a node goes."""
+"""Lab nodes are independent of each other."""
 
 from __future__ import annotations
 
+from contextlib import closing
+
+import containers
 import pytest
-from namespaces import OUTSIDER, Contents, Machines, why_not
+from namespaces import OUTSIDER, Contents, Machines, own_cgroups, why_not
 
 from osvc_ha.host import Host
 from osvc_ha.lab.processes import wait_until
@@ -26,6 +29,20 @@ def test_who_is_outside_is_reached_at_once_after_a_node_has_gone() -> None:
             assert reached(machines, "n3")
     finally:
         machines.close()
+
+
+@pytest.mark.skipif("cpu" not in own_cgroups(), reason="no cgroup v1 hierarchy for the CPU alone")
+def test_nodes_with_containers_share_no_cgroup() -> None:
+    """Agents name their cgroups alike on each node. No cgroup outlives the lab."""
+    with closing(Machines(2)) as machines:
+        for name in machines.names:
+            machines.boot(name, Contents())
+            containers.configure(machines, name)
+            machines.shell(name, "cd /sys/fs/cgroup; mkdir cpu/shop.slice memory/shop.slice")
+            assert "1" in machines.shell(name, "cat /sys/fs/cgroup/cpu/system.slice/cgroup.procs").split()
+        made = [own_cgroups()[kind] / machines.cgroup(name) for kind in ("cpu", "memory") for name in machines.names]
+        assert all((folder / "shop.slice").exists() for folder in made)
+    assert not any(folder.exists() for folder in made)
 
 
 def reached(machines: Machines, name: str) -> bool:
