@@ -198,7 +198,8 @@ def test_a_purge_ends_the_logins_and_leaves_the_data(lab, bench):
     """No node keeps a file or a network of the application."""
     until("whole stores", lambda: whole(lab))
     lab.shell("n1", f"om {APP} purge")
-    until("no service", lambda: "kinto" not in lab.shell("n1", "om '**' ls"))
+    # Agent 2.1 runs five actions in a row, beside the checks of twelve services.
+    until("no service", lambda: "kinto" not in lab.shell("n1", "om '**' ls"), 420)
     asked = "SELECT datname FROM pg_database WHERE oid > 16000 UNION SELECT usename FROM pg_user WHERE usename ~ 'kinto'"
     assert lab.shell("n1", f'psql -Atc "{asked}" "$({OSVC_HA} url prod/svc/pg --password)"') == "kinto\n"
     assert not [
