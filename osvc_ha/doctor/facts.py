@@ -29,12 +29,16 @@ class Verdict(Enum):
 
 @dataclass(frozen=True)
 class Change:
-    """What `doctor --fix` does: write ``text`` to ``file``, if there is one, and run a shell command. shared: it reaches all nodes."""
+    """What `doctor --fix` does: write ``text`` to ``file``, if there is one, and run a shell command.
+
+    shared: the change reaches all nodes. tries: how often a command that fails is run.
+    """
 
     command: str
     file: str = ""
     text: str = ""
     shared: bool = False
+    tries: int = 1
 
     def __str__(self) -> str:
         """As a person would type it."""

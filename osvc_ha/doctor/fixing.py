@@ -62,6 +62,8 @@ def make(fix: Fix, host: Host, say: Callable[[Change], None]) -> Fix:
 def _make(change: Change, host: Host) -> None:
     if change.file:
         host.replace(Path(change.file), change.text, 0o644)
-    done = host.run(["sh", "-c", change.command], SECONDS)
-    if done.code:
-        raise ApplyError(f"{change.command}: {done.words}")
+    for _ in range(change.tries):
+        done = host.run(["sh", "-c", change.command], SECONDS)
+        if not done.code:
+            return
+    raise ApplyError(f"{change.command}: {done.words}")

@@ -92,7 +92,8 @@ def ssh(facts: Facts) -> Finding:
     said = "; ".join(f"root does not reach {name}: {why}" for name, why in sorted(refused.items()))
     if not facts.boot.has_ssh:
         return warn(said, "apt-get install openssh-client openssh-server  # on every node")
-    trust = Change(spelled(facts.agent.kind, "trust_ssh"), shared=True)
+    # Agent 3 asks each node with a token that lasts 5 s. At the first try the node generates its key, which can take longer.
+    trust = Change(spelled(facts.agent.kind, "trust_ssh"), shared=True, tries=2)
     if facts.agent.kind == "3":
         return advise(said, trust)
     # Agent 2.1 exchanges no host keys, so each is accepted at first sight.
