@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import json
 import socket
@@ -12,7 +13,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import grpc
 import pytest
-from websockets.sync.client import connect
+from websockets.asyncio.client import connect
 from websockets.sync.server import serve
 
 from osvc_ha.lab.processes import listening, wait_until
@@ -39,19 +40,24 @@ def local_router(door, url: str, rule: str = f"Host(`{SHOP}`)", **more) -> Itera
 def test_a_websocket_passes_another_node_and_outlives_a_new_file(lab, doors) -> None:
     """Another service's placement change closes no connection."""
     door = doors["n3"]
+
+    # The client with threads reads and writes one TLS connection at the same time. OpenSSL forbids that, and the request can get lost.
+    async def talk() -> None:
+        context = ssl.create_default_context(cafile=lab.certificate)
+        async with connect(f"wss://{SHOP}/", sock=socket.create_connection((door.address, door.port)), ssl=context) as peer:
+            for word in ("before", "after"):
+                await peer.send(word)
+                assert await asyncio.wait_for(peer.recv(), PATIENCE) == word.upper()
+                lab.service(word, ["n2"])
+                assert door.do(Verb.START).steps
+
     with serve(lambda peer: [peer.send(word.upper()) for word in peer], "127.0.0.1", 0) as server:
         threading.Thread(target=server.serve_forever, daemon=True).start()
         with local_router(doors["n1"], f"http://127.0.0.1:{server.socket.getsockname()[1]}"):
             lab.service("shop", ["n1"])
             door.do(Verb.START)
             wait_until("the server asks for an upgrade", lambda: door.ask(SHOP).status == 426, PATIENCE)
-            context = ssl.create_default_context(cafile=lab.certificate)
-            with connect(f"wss://{SHOP}/", sock=socket.create_connection((door.address, door.port)), ssl=context) as peer:
-                for word in ("before", "after"):
-                    peer.send(word)
-                    assert peer.recv(PATIENCE) == word.upper()
-                    lab.service(word, ["n2"])
-                    assert door.do(Verb.START).steps
+            asyncio.run(talk())
 
 
 def test_grpc_passes_another_node_in_both_directions(lab, doors) -> None:
