@@ -45,8 +45,8 @@ runroot = "/run/containers/storage"
 graphroot = "/var/lib/containers/storage"
 """
 # Where a node's control groups are a file system in memory (node_init.py), Podman needs the kernel's.
-# Each node gets a subtree, with all its processes. At the machine's root, the servers of all nodes would be in one opensvc.slice.
-# Together they would get as much CPU as a single `om` command.
+# Each node gets a subtree. Its running processes move there, but not the commands that a test starts later.
+# At the machine's root, the servers of all nodes would share one opensvc.slice, and the CPU time of a single `om` command.
 HYBRID = f"""node=$1
 join() {{
     mount --mkdir -t cgroup -o $2 cgroup /run/hierarchy

@@ -140,10 +140,13 @@ class Machines:
         """Let root log in from each of these nodes to each other."""
         make = "mkdir -p /root/.ssh; cd /root/.ssh; test -e lab || ssh-keygen -qt ed25519 -N '' -f lab; cat lab.pub"
         keys = "".join(self.shell(name, make) for name in names)
-        options = "-f /dev/null -h /root/.ssh/lab -o UsePAM=yes -o StrictModes=no"
         for name in names:
             self.shell(name, f"cd /root/.ssh; echo '{keys}' >authorized_keys; echo '{SSH_CONFIG}' >config")
-            self.shell(name, f"mkdir -p /run/sshd; pidof sshd || /usr/sbin/sshd {options}")
+            self.start_sshd(name, "-h /root/.ssh/lab")
+
+    def start_sshd(self, name: str, options: str = "") -> None:
+        """Start a node's ssh server unless it runs. This machine's sshd_config is ignored."""
+        self.shell(name, f"mkdir -p /run/sshd; pidof sshd || /usr/sbin/sshd -f /dev/null -o UsePAM=yes -o StrictModes=no {options}")
 
     def spawn(self, name: str, argv: Sequence[str]) -> subprocess.Popen[bytes]:
         """Start a program on a node; the caller waits for its end. Its output goes to ``<directory>/<name>.log``."""

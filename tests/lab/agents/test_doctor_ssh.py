@@ -22,8 +22,8 @@ def test_root_reaches_a_node_that_takes_long_to_generate_its_key(agent, bench):
         pytest.skip("agent 2.1 generates no key")
     lab = bench.take("no ssh keys", lambda: HaLab(agent))
     for node in lab.names:
-        lab.shell(node, "mkdir -p /run/sshd; rm -f /etc/ssh/ssh_host_*; ssh-keygen -A")
-        lab.shell(node, "/usr/sbin/sshd -f /dev/null -o UsePAM=yes -o StrictModes=no")
+        lab.shell(node, "rm -f /etc/ssh/ssh_host_*; ssh-keygen -A")
+        lab.machines.start_sshd(node)
     keygen = lab.file("n2", "/usr/local/bin/ssh-keygen")
     keygen.write_text(SLOW_KEYGEN)
     keygen.chmod(0o755)
