@@ -186,8 +186,8 @@ class BootLab(HaLab):
         return self._printed
 
     def _fix(self, name: str) -> str:
-        """No node can have more open files than this machine allows."""
-        done = self.machines.run(name, [*FIX.split(), "--format=json"], PATIENCE)
+        """The doctor fixes one node after the other. No node can have more open files than this machine allows."""
+        done = self.machines.run(name, [*FIX.split(), "--format=json"], PATIENCE * len(self.names))
         failed = [one for one in json.loads(done.out)["fixes"] if one["error"] and one["check"] not in BEYOND]
         assert failed == [] and (done.code == 0 or BEYOND), done
         return done.out

@@ -23,7 +23,11 @@ command = /bin/sh {CRASH_FILE}
 """
 # Without it the agent looks for ssh and rsync between the nodes, and warns.
 NO_SYNC = "\n[sync#i0]\ndisable = true\n"
-DEFAULTS = "OSVC_ROOT_PATH=/usr/share/opensvc\nOSVC_PYTHON=/usr/bin/python3\n"
+# The agent imports distutils. The copy in setuptools nearly doubles the CPU time of each `om`, and users need it only from Python 3.12 on.
+DEFAULTS = """OSVC_ROOT_PATH=/usr/share/opensvc
+OSVC_PYTHON=/usr/bin/python3
+if [ -e /usr/lib/python3.11/distutils/version.py ]; then export SETUPTOOLS_USE_DISTUTILS=stdlib; fi
+"""
 # What the package's postinstall makes; without the first, the monitor thread ends at each start.
 DIRECTORIES = ("/var/lib/opensvc/node", "/var/lib/opensvc/lock", "/var/lib/opensvc/compliance", "/var/log/opensvc", "/var/tmp/opensvc")
 
