@@ -15,7 +15,7 @@ from osvc_ha.agents import raw, rest
 from osvc_ha.cluster.agent_words import DAEMON_PIDS, WORDS
 from osvc_ha.cluster.reading import parse_json, strings
 from osvc_ha.cluster.types import Sections
-from osvc_ha.host import Host
+from osvc_ha.host import Completed, Host
 from osvc_ha.machine import processes
 from osvc_ha.planner.errors import ApplyError, ConfigError, ObserveError
 
@@ -29,6 +29,19 @@ VERSION_3 = re.compile(r"om version \S")
 NO_VERSION = "unknown flag: --version"
 HELP_3 = "the opensvc cluster management command"
 SECRET = re.compile(r"secret|password", re.IGNORECASE)
+# Agent 3 prints why it rejects an order in a table on standard output. Its standard error has only a count.
+REJECTED = re.compile(r"^\S+ +[0-]{36} +error: (.*\S)", re.MULTILINE)
+
+
+def reason_of(done: Completed) -> str:
+    """Return why a command has failed, which may be an order for a service."""
+    rejected = REJECTED.search(done.out)
+    return done._replace(err=rejected[1]).words if rejected else done.words
+
+
+def is_queued(reason: str) -> bool:
+    """Has agent 3 kept an order that it reports as rejected? It waits 0.3 s for a busy monitor, which takes the order later."""
+    return "timeout publishing" in reason
 
 
 def find_om(host: Host, root: Path) -> Optional[Om]:

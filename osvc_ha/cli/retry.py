@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import click
 
+from osvc_ha.agents.om import reason_of
 from osvc_ha.cli import options, shape
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError, ConfigError
@@ -34,7 +35,7 @@ def command(service: str, form: str) -> None:
         give_up = host.monotonic() + ACCEPT_SECONDS
         while (done := host.run(argv, OM_SECONDS)).code and "already" not in done.words.replace("already in progress", ""):
             if host.monotonic() > give_up:
-                raise ApplyError(f"{' '.join(argv)}: still refused after {ACCEPT_SECONDS:g} s: {done.words}; see `om mon`")
+                raise ApplyError(f"{' '.join(argv)}: still refused after {ACCEPT_SECONDS:g} s: {reason_of(done)}; see `om mon`")
             host.sleep(1.0)
     lines = [" ".join(argv) for argv in orders]
     shape.show(form, {"commands": lines}, [*lines, f"the agents start it now; see `osvc-ha status {found.path}`"])

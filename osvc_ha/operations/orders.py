@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Dict
 
 from osvc_ha.agents.monitors import reports_in
+from osvc_ha.agents.om import reason_of
 from osvc_ha.agents.service_login import SETTLE_SECONDS, Sec
 from osvc_ha.cluster.agent_words import WORDS
 from osvc_ha.cluster.config_text import text_of
@@ -58,7 +59,7 @@ class Orders:
         """Return the output of a program that has to succeed."""
         done = self.attempt(argv, node, seconds)
         if done.code:
-            raise ApplyError(f"{node}{node and ': '}{shlex.join(argv)}: {done.words}")
+            raise ApplyError(f"{node}{node and ': '}{shlex.join(argv)}: {reason_of(done)}")
         return done.out
 
     def give(self, argv: Sequence[str]) -> None:

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 
+from osvc_ha.agents.om import is_queued
 from osvc_ha.planner.errors import ApplyError, ConfigError, NotConverged, UnsafePlan
 from osvc_ha.planner.reconcile import one_by_one
 from osvc_ha.planner.types import Plan, Step, Verb
@@ -68,11 +69,23 @@ def carry_out(target: Target, steps: Plan, leader: str, to: str, seconds: int, s
 
 def switch(target: Target, to: str, seconds: int) -> None:
     """Have OpenSVC move a failover service."""
-    give_up = target.host.monotonic() + seconds
+    before, give_up = target.read().object(target.path).placed(), target.host.monotonic() + seconds
     while True:
         try:
             return target.om("switch", *(("--to", to) if to else ()), "--wait", "--time", f"{seconds}s", seconds=seconds + OM_SECONDS)
         except ApplyError as error:
+            # A second order would move the service twice.
+            if is_queued(str(error)):
+                return _await_move(target, before, to, seconds)
             if not BUSY.search(str(error)) or target.host.monotonic() >= give_up:
                 raise
         target.host.sleep(1.0)
+
+
+def _await_move(target: Target, before: Sequence[str], to: str, seconds: int) -> None:
+    def has_moved() -> bool:
+        service = target.read().object(target.path)
+        return any(service.instances[node].state == "idle" for node in service.placed() if (node == to if to else node not in before))
+
+    if not target.host.wait(has_moved, seconds, 0.5):
+        raise NotConverged(f"{target.path} has not moved within {seconds} s; the agent was busy, and may still move it; see `om mon`")

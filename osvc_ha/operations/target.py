@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any, List, Optional, Tuple
 
+from osvc_ha.agents.om import reason_of
 from osvc_ha.agents.raw import short
 from osvc_ha.cluster.labels import discover
 from osvc_ha.cluster.stores import reached_at
@@ -51,7 +52,7 @@ class Target:
         """Run a program on this node. ApplyError with its message."""
         done = self.host.run(argv, seconds)
         if done.code:
-            raise ApplyError(f"{' '.join(argv)}: {done.words}")
+            raise ApplyError(f"{' '.join(argv)}: {reason_of(done)}")
 
     def om(self, *words: str, seconds: float = OM_SECONDS) -> None:
         """Run a command of the agent for this service."""

@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import List
 
 from osvc_ha.agents.feed import Feed
+from osvc_ha.agents.om import is_queued, reason_of
 from osvc_ha.agents.push import push
 from osvc_ha.agents.raw import short
 from osvc_ha.cluster.types import Cluster
@@ -149,8 +150,9 @@ class Watcher:
         heir = next(iter(cluster.standbys(config.path, after=cluster.local)), "")
         if len(self._failures) > config.restarts and heir and cluster.object(config.path).topology != "flex":
             done = host.run(["om", short(config.path), "switch", "--to", heir], COMMAND_SECONDS)
-            LOG.warning("%s; the service moves to %s%s", why, heir, f", which the agent refuses: {done.words}" if done.code else "")
-            if not done.code:
+            refused = done.code and not is_queued(reason_of(done))
+            LOG.warning("%s; the service moves to %s%s", why, heir, f", which the agent refuses: {reason_of(done)}" if refused else "")
+            if not refused:
                 return
         LOG.warning("%s; the agent restarts it", why)
         host.run([*command_of(config.engine, host), "stop", container.name], COMMAND_SECONDS)

@@ -10,6 +10,8 @@ from agreement import agree
 from ha_lab import REDIS
 from writers import Writers, unhurt
 
+from osvc_ha.cluster.agent_words import spelled
+
 pytestmark = pytest.mark.timeout(400)
 FLAG = "prod/svc/flag"
 FAILOVER = """
@@ -62,8 +64,6 @@ def test_a_master_and_a_failover_service_are_moved_from_another_node(serving):
 
 def test_a_switchover_waits_while_the_agent_restarts_a_resource(serving):
     """New passwords of an application cause such a restart. Here it lasts until the agent has refused an order."""
-    if serving.agent.version != "2.1":
-        pytest.skip("only agent 2.1 has the state `restarting` for a resource")
     path = "prod/svc/busy"
     serving.file("n1", "/root/busy.conf").write_text(FAILOVER + RESTARTED)
     serving.make(path, "/root/busy.conf", width=2)
@@ -74,9 +74,10 @@ def test_a_switchover_waits_while_the_agent_restarts_a_resource(serving):
     with ThreadPoolExecutor() as pool:
         with serving.file("n1", "/run/gate").open("w") as gate:
             fcntl.flock(gate, fcntl.LOCK_EX)
-            serving.shell("n1", f"touch /run/stale; om {path} print status --refresh")
-            serving.wait("the restart", lambda: serving.cluster("n1").object(path).instances["n1"].state == "restarting")
+            serving.shell("n1", f"touch /run/stale; {spelled(serving.agent.version, 'instance_status', path=path)}")
+            serving.wait("the restart", lambda: serving.cluster("n1").object(path).instances["n1"].starting)
             moved = pool.submit(serving.shell, "n1", f"PATH=/root/spy:$PATH {OSVC_HA} switchover {path} --yes")
             serving.wait("a refusal", lambda: moved.done() or serving.file("n1", "/run/refused").exists())
         assert "n2 leads" in moved.result()
+    assert serving.file("n1", "/run/refused").exists()
     serving.order("n1", "purge", seconds=90.0, path=path)
