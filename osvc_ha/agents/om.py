@@ -31,6 +31,7 @@ HELP_3 = "the opensvc cluster management command"
 SECRET = re.compile(r"secret|password", re.IGNORECASE)
 # Agent 3 prints why it rejects an order in a table on standard output. Its standard error has only a count.
 REJECTED = re.compile(r"^\S+ +[0-]{36} +error: (.*\S)", re.MULTILINE)
+GOALS = {"provision": "provisioned", "start": "started", "stop": "stopped"}
 
 
 def reason_of(done: Completed) -> str:
@@ -42,6 +43,11 @@ def reason_of(done: Completed) -> str:
 def is_queued(reason: str) -> bool:
     """Has agent 3 kept an order that it reports as rejected? It waits 0.3 s for a busy monitor, which takes the order later."""
     return "timeout publishing" in reason
+
+
+def is_taken(order: str, done: Completed) -> bool:
+    """Does the agent work on an order that may be repeated? Agent 3 rejects the repetition of a queued order."""
+    return not done.code or (order in GOALS and f"(>{GOALS[order]}) already in progress" in reason_of(done))
 
 
 def find_om(host: Host, root: Path) -> Optional[Om]:

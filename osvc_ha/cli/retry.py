@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import click
 
-from osvc_ha.agents.om import reason_of
+from osvc_ha.agents.om import is_taken, reason_of
 from osvc_ha.cli import options, shape
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError, ConfigError
@@ -33,7 +33,7 @@ def command(service: str, form: str) -> None:
     orders = [["om", found.path.removeprefix("root/"), word] for word in ("abort", "clear", "provision" if new else "start")]
     for argv in orders:
         give_up = host.monotonic() + ACCEPT_SECONDS
-        while (done := host.run(argv, OM_SECONDS)).code and "already" not in done.words.replace("already in progress", ""):
+        while not is_taken(argv[2], done := host.run(argv, OM_SECONDS)) and "already" not in done.words.replace("already in progress", ""):
             if host.monotonic() > give_up:
                 raise ApplyError(f"{' '.join(argv)}: still refused after {ACCEPT_SECONDS:g} s: {reason_of(done)}; see `om mon`")
             host.sleep(1.0)

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Dict
 
 from osvc_ha.agents.monitors import reports_in
-from osvc_ha.agents.om import reason_of
+from osvc_ha.agents.om import is_taken, reason_of
 from osvc_ha.agents.service_login import SETTLE_SECONDS, Sec
 from osvc_ha.cluster.agent_words import WORDS
 from osvc_ha.cluster.config_text import text_of
@@ -70,7 +70,7 @@ class Orders:
             return service is not None and bool(service.scope) and service.instances.keys() >= set(service.scope)
 
         self.say(shlex.join(argv))
-        if argv[2] == "create" or not self.host.wait(lambda: not self.attempt(argv).code, BUSY_SECONDS, 4 * EVERY):
+        if argv[2] == "create" or not self.host.wait(lambda: is_taken(argv[2], self.attempt(argv)), BUSY_SECONDS, 4 * EVERY):
             self.run(argv)
         self.host.wait(is_known, self.seconds, EVERY)
 

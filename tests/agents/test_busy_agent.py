@@ -1,0 +1,95 @@
+"""Orders that agent 3 reports as rejected. The lab's test_switchover.py shows a queued order on the real agent."""
+
+from types import SimpleNamespace
+
+import pytest
+
+from osvc_ha.cli import retry
+from osvc_ha.cluster.types import Cluster, Instance, Node, Object
+from osvc_ha.host import Completed
+from osvc_ha.operations import orders
+from osvc_ha.operations.switchover import switch
+from osvc_ha.operations.target import Target
+from osvc_ha.planner.errors import ApplyError, NotConverged
+from osvc_ha.systems.application import SYSTEM
+from osvc_ha.systems.application.client import watcher
+from osvc_ha.testing import FakeHost
+
+SHOP = "prod/svc/shop"
+QUEUED = "timeout publishing instance.MonitorUpdate"
+
+
+def in_progress(goal):
+    return f"orchestration 96a81f02-3839-48bc-afa5-de10ffbe2e10 (>{goal}) already in progress"
+
+
+def rejecting(*reasons):
+    """A node whose `om` gives these reasons in turn, and then repeats the last one."""
+    left = iter(reasons)
+
+    def om(argv, text):
+        table = f"OBJECT  ORCHESTRATION_ID  STATUS\n{SHOP}  00000000-0000-0000-0000-000000000000  error: "
+        if argv[2] in ("abort", "clear"):
+            return Completed(0, "", "")
+        return Completed(1, f"{table}{next(left, reasons[-1])}  \n", "Error: actions rejected: 1\n")
+
+    return FakeHost(programs={"om": om, "docker": Completed(0, "", "")})
+
+
+def running_on(home, state="idle"):
+    instances = {"n1": Instance("n1", "down"), "n2": Instance("n2", "down"), home: Instance(home, "up", state=state)}
+    return Cluster("", "", "n1", {name: Node(name, True) for name in instances}, {SHOP: Object(SHOP, ("n1", "n2"), instances)})
+
+
+def target(host, read=lambda: running_on("n1")):
+    return Target(SHOP, None, None, read, False, None, None, host)
+
+
+@pytest.mark.parametrize("to", ["", "n2"])
+def test_a_queued_switch_is_given_once_and_ends_after_the_start(to):
+    """A second order would move the service back."""
+    host, states = rejecting(QUEUED), [running_on("n1"), running_on("n1"), running_on("n2", "starting"), running_on("n2")]
+    switch(target(host, lambda: states.pop(0)), to, 60)
+    assert len(host.ran) == 1 and not states
+
+
+def test_a_queued_switch_that_moves_nothing_is_no_success():
+    """The monitor may refuse the order later."""
+    with pytest.raises(NotConverged, match="has not moved within 60 s; the agent was busy, and may still move it"):
+        switch(target(rejecting(QUEUED)), "", 60)
+
+
+def test_a_rejected_switch_names_the_reason():
+    """The agent's standard error has only a count."""
+    with pytest.raises(ApplyError, match=r"\(>stopped\) already in progress$"):
+        switch(target(rejecting(in_progress("stopped"))), "", 60)
+
+
+@pytest.mark.parametrize("command", ["create", "retry"])
+def test_only_the_same_order_in_progress_counts_as_taken(monkeypatch, command):
+    """The first try was queued."""
+    cluster = running_on("n1", "provision failed")
+    for module in (orders, retry.options):
+        monkeypatch.setattr(module, "Source", lambda *_: SimpleNamespace(read=lambda: cluster, read_joined=lambda: cluster))
+
+    def provision(host):
+        monkeypatch.setattr(retry, "Host", lambda: host)
+        if command == "retry":
+            retry.command.callback(service=SHOP, form="text")
+        else:
+            orders.Orders(60, print, host).give(["om", SHOP, "provision"])
+        return host.ran.count(("om", SHOP, "provision"))
+
+    assert provision(rejecting(QUEUED, in_progress("provisioned"))) == 2
+    with pytest.raises(ApplyError, match=">purged"):
+        provision(rejecting(QUEUED, in_progress("purged")))
+
+
+@pytest.mark.parametrize(("reason", "restarted"), [(QUEUED, False), (in_progress("frozen"), True)])
+def test_a_failing_container_is_restarted_only_if_its_service_stays(monkeypatch, reason, restarted):
+    """A restart would delay the queued move."""
+    host, config = rejecting(reason), SYSTEM.parse({"path": SHOP, "engine": "docker", "restarts": "0"})
+    monkeypatch.setattr(watcher, "push", lambda *_: None)
+    watcher.Watcher(config, {}, host)._replace(watcher.Container("container#1", "shop", False), watcher.GONE, running_on("n1"))
+    assert host.ran[0][2] == "switch"
+    assert any("stop" in argv for argv in host.ran) == restarted
