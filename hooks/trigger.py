@@ -22,7 +22,7 @@ def main(text: str | None, *verbs: str) -> int:
     try:
         words = Words(sys.argv[1:], SECONDS)
         if words.rest and not verbs:
-            raise Mistake(f"{words.rest[0]}: it only pokes, and takes no words")
+            raise Mistake(f"{words.rest[0]}: this hook only wakes the followers; remove the argument")
     except Mistake as mistake:
         return complain(mistake)
     give_up = time.monotonic() + words.seconds

@@ -1,4 +1,4 @@
-"""redis.conf and mongodb.conf, which are closed to strangers: their sources are those that they differ from in a few values."""
+"""redis.conf and mongodb.conf, which refuse unauthenticated clients. Each is another template with a few changed values."""
 
 from __future__ import annotations
 
@@ -82,7 +82,7 @@ def _with(values: str, key: str, value: str) -> str:
     """[env] with another default for a value; a label that is not there comes last."""
     changed, count = re.subn(rf"^{re.escape(key)} =.*$", lambda _: f"{key} = {value}", values, flags=re.MULTILINE)
     if not count and not key.startswith("osvc."):
-        raise SystemExit(f"there is no {key} in [env] any more; mend the table in {__file__}")
+        raise SystemExit(f"there is no {key} in [env] any more; fix the table in {__file__}")
     return changed if count else f"{values}{key} = {value}\n"
 
 

@@ -31,7 +31,7 @@ groups:
         expr: time() - osvc_ha_last_look_timestamp_seconds > 300
         for: 1m
         labels: {severity: warning}
-        annotations: {summary: "The follower of {{ $labels.path }} does not look on {{ $labels.instance }}."}
+        annotations: {summary: "The follower of {{ $labels.path }} has made no check on {{ $labels.instance }} for five minutes."}
       - alert: OsvcHaDnsBudgetSpent
         expr: osvc_ha_dns_calls_left == 0
         for: 5m

@@ -59,7 +59,7 @@ def _mark(path: Path) -> Optional[Tuple[int, int, int]]:
 def follow_wakeups(path: Optional[Path], wake: Wake) -> Iterator[None]:
     """Listen on a unix datagram socket with mode 0600. Every datagram wakes; its content is ignored. Does nothing without a path.
 
-    The socket of a dead watcher is replaced. ConfigError when another watcher listens there, or the socket cannot be created.
+    The socket of a dead follower is replaced. ConfigError when another follower listens there, or the socket cannot be created.
     """
     if path is None:
         yield
@@ -67,7 +67,7 @@ def follow_wakeups(path: Optional[Path], wake: Wake) -> Iterator[None]:
     try:
         ear = _listen(path)
     except OSError as error:
-        raise ConfigError(f"{path}: cannot listen for pokes: {error.strerror or error}; choose another path with --poke") from error
+        raise ConfigError(f"{path}: cannot listen for wake-ups: {error.strerror or error}; choose another path with --poke") from error
     ours = path.stat().st_ino
     ended, end = socket.socketpair()
     thread = threading.Thread(target=_hear, args=(ear, ended, wake), name=f"poke {path}", daemon=True)
@@ -120,7 +120,7 @@ def _clear(path: Path) -> None:
         except ConnectionRefusedError:
             path.unlink()
             return
-    raise ConfigError(f"{path}: another watcher listens there; stop it, or choose another path with --poke")
+    raise ConfigError(f"{path}: another follower listens there; stop it, or choose another path with --poke")
 
 
 def _hear(ear: socket.socket, ended: socket.socket, wake: Wake) -> None:

@@ -78,7 +78,7 @@ def test_a_second_watcher_is_refused(tmp_path: Path) -> None:
     """Two watchers of one HAProxy are a mistake: the second says so, and the first still listens."""
     path, woken = tmp_path / "watch.sock", threading.Event()
     with follow_wakeups(path, woken.set):
-        with pytest.raises(ConfigError, match=r"watch\.sock: another watcher listens there"), follow_wakeups(path, lambda: None):
+        with pytest.raises(ConfigError, match=r"watch\.sock: another follower listens there"), follow_wakeups(path, lambda: None):
             pass
         poke(path)
         assert woken.wait(20)

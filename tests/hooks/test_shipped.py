@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import shutil
 import subprocess
 from pathlib import Path
@@ -22,10 +23,11 @@ def test_there_is_one_executable_for_each_hook_point() -> None:
 
 @pytest.mark.parametrize("name", NAMES + OTHERS)
 def test_help_shows_the_section_to_paste(name: str) -> None:
-    """Under the path that `osvc-ha install` makes."""
+    """Under the path that `osvc-ha install` makes, and in the words of docs/terms.md: follower, wake-up and check."""
     done = subprocess.run([HOOKS / name, "--help"], capture_output=True, text=True, timeout=10, env={})
     assert (done.returncode, done.stderr) == (0, "")
     assert f"/usr/share/osvc-ha/hooks/{name}" in done.stdout
+    assert re.findall(r"(?i)\b(?:watchers?|poke[sd]?|looks?)\b", done.stdout) == []
 
 
 @pytest.mark.parametrize("name", NAMES)

@@ -143,7 +143,8 @@ def test_the_real_command_refuses_what_is_wrong(node) -> None:
 def test_a_mistake_in_a_trigger_runs_nothing(node, hook: str, words: list[str]) -> None:
     """It is said, with exit code 2, so that a blocking trigger shows it at once."""
     done = node.run(hook, *words)
-    assert done.returncode == 2 and "--help" in done.stderr or "takes no words" in done.stderr or "seconds" in done.stderr
+    assert done.returncode == 2
+    assert "--help" in done.stderr or "remove the argument" in done.stderr or "seconds" in done.stderr
     assert node.record("begin") == []
 
 

@@ -114,7 +114,7 @@ class Config:
     )
     max_lag: float = keyword.seconds("Seconds a new member may be behind the primary when it gets its vote.", 10, 1, 3600)
     ready_timeout: float = keyword.seconds(
-        "Seconds start waits for a member that comes no nearer to having the data and its vote. The watcher gives the vote after that.",
+        "Seconds that start waits while a new member makes no progress. After that, the follower gives the member its vote.",
         120,
         1,
         86_400,
