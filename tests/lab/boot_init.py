@@ -5,6 +5,7 @@ Called by booting.py as node_init.py is by namespaces.py. A second line on stand
 
 from __future__ import annotations
 
+import contextlib
 import json
 import os
 import subprocess
@@ -15,12 +16,26 @@ from node_init import furnish, mount
 
 # Room for Redis, MongoDB, etcd and PostgreSQL.
 SIZE = "3G"
+RESERVED_BYTES = 1 << 20
 # mongod locks memory.
 CAPABILITIES = "--capability=CAP_NET_ADMIN,CAP_IPC_LOCK"
 # For the containers of a node.
 CALLS = "--system-call-filter=add_key keyctl bpf"
 VARIABLES = {"SYSTEMD_NSPAWN_UNIFIED_HIERARCHY": "1", "SYSTEMD_NSPAWN_API_VFS_WRITABLE": "network"}
 NSPAWN = "systemd-nspawn --quiet --boot --register=no --keep-unit --resolv-conf=off --timezone=off --link-journal=no --console=read-only"
+
+
+def overlay(image: str, disk: Path, root: Path) -> None:
+    """On a full disk, overlayfs cannot make its work directory and becomes read-only. A real root does not, so a file reserves the room."""
+    for name in ("upper", "work"):
+        (disk / name).mkdir(exist_ok=True)
+    with open(disk / "reserved", "wb") as reserved:
+        # ext4 hands out freed blocks only after a commit.
+        os.fsync(reserved.fileno())
+        mount("-t", "overlay", "overlay", "-o", f"lowerdir={image},upperdir={disk}/upper,workdir={disk}/work", str(root))
+        # On a full disk this takes what is left, and fails.
+        with contextlib.suppress(OSError):
+            os.posix_fallocate(reserved.fileno(), 0, RESERVED_BYTES)
 
 
 def main() -> None:
@@ -36,9 +51,7 @@ def main() -> None:
     for folder in (mounted, root):
         folder.mkdir(exist_ok=True)
     mount("-o", "loop", str(disk), str(mounted))
-    for name in ("upper", "work"):
-        (mounted / name).mkdir(exist_ok=True)
-    mount("-t", "overlay", "overlay", "-o", f"lowerdir={wanted['image']},upperdir={mounted}/upper,workdir={mounted}/work", str(root))
+    overlay(wanted["image"], mounted, root)
     if new:
         if not os.fork():
             os.chroot(root)
