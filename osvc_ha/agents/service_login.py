@@ -18,6 +18,7 @@ from typing import Any, Dict, Tuple
 from urllib.parse import quote, urlencode
 
 from osvc_ha.agents import raw, rest
+from osvc_ha.agents.config_files import superseding
 from osvc_ha.agents.sockets import find_agent
 from osvc_ha.cluster.alphabets import shown
 from osvc_ha.cluster.reading import parse_json
@@ -75,10 +76,11 @@ class Sec:
         if not self.exists():
             self._om("create")
             self._host.wait(self.exists, KNOWN_SECONDS, every=0.2)
-        if self._agent_socket.agent == "3":
-            self._om("key", word, "--name", key, "--from", "-", text=value)
-        elif "error" in self._ask("POST", key=key, data=value):
-            raise ApplyError(f"agent 2.1 does not store the key {key} of {self.path}; see its log")
+        with superseding(self.path):
+            if self._agent_socket.agent == "3":
+                self._om("key", word, "--name", key, "--from", "-", text=value)
+            elif "error" in self._ask("POST", key=key, data=value):
+                raise ApplyError(f"agent 2.1 does not store the key {key} of {self.path}; see its log")
 
     def delete(self) -> None:
         """Delete the object on all nodes."""

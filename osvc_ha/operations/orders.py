@@ -6,9 +6,9 @@ import shlex
 import tempfile
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 from typing import Dict
 
+from osvc_ha.agents.config_files import config_file
 from osvc_ha.agents.monitors import reports_in
 from osvc_ha.agents.om import is_taken, reason_of
 from osvc_ha.agents.service_login import SETTLE_SECONDS, Sec
@@ -160,7 +160,7 @@ class Orders:
 
     def _await_copied(self, path: str, nodes: Sequence[str]) -> None:
         """An agent starts a container without a word about a key or a change that it has not got yet."""
-        file = Path("/etc/opensvc/namespaces", f"{path}.conf")
+        file = config_file(path)
 
         def is_copied() -> bool:
             return len({done.out for done in of_each(lambda node: self.attempt(["sha256sum", str(file)], node), nodes).values()}) == 1

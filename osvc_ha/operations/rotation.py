@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Mapping
+from functools import partial
 from pathlib import Path
 from typing import Any, Dict
 
@@ -45,6 +46,8 @@ def rotate(
     for name in steps if yes else steps[:1]:
         say(STEPS[name])
         _step_everywhere(target, name, password, seconds)
+    if yes and _is_generated(target):
+        _await_stored(target, password, seconds)
     then = "the old password works until you repeat this with --finish" if "retire" in own and not finish else ""
     return Result({"steps": steps}, [STEPS[name] for name in steps], then)
 
@@ -61,7 +64,7 @@ def _step_everywhere(target: Target, step: str, password: str, seconds: int) -> 
     assert target.system
     # Nodes with an older release know only this spelling.
     words = (target.system.name, "rotate-password", target.path, "--step", step)
-    if step == "store" and target.config.password_file in service_login.files_of(target.path):
+    if step == "store" and _is_generated(target):
         # First, because each start writes the files anew from there.
         service_login.change(target.path, password, target.host)
     for node in target.read().object(target.path).scope:
@@ -70,6 +73,27 @@ def _step_everywhere(target: Target, step: str, password: str, seconds: int) -> 
         except ApplyError as error:
             then = "nothing was changed" if step == "check" else "fix that, and repeat this command"
             raise ApplyError(f"{node}: {step}: {error}; {then}") from error
+
+
+def _is_generated(target: Target) -> bool:
+    return target.config.password_file in service_login.files_of(target.path)
+
+
+def _await_stored(target: Target, password: str, seconds: int) -> None:
+    """A start takes the password from its node's agent, and fails with the old one."""
+
+    def has_it(node: str) -> bool:
+        try:
+            return target.ask(node, ("password", target.path), seconds=seconds) == password
+        except ApplyError:
+            return False
+
+    for node in target.read().object(target.path).scope:
+        if not target.host.wait(partial(has_it, node), seconds, every=1.0):
+            raise ApplyError(
+                f"{node}: the agent does not show the new password in {service_login.kept_at(target.path)} after {seconds} s, so a start"
+                " would fail there; check heartbeats and clocks with `osvc-ha doctor`, and repeat this command"
+            )
 
 
 def step_here(target: Target, step: str, own: Mapping[str, Step], password: str) -> None:
