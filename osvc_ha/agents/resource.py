@@ -71,6 +71,10 @@ class LastStart(NamedTuple):
         return f"{os.getppid()} {identity(os.getppid(), self.host)}"
 
 
+# How long another node may take to report that it has an order, and to stop its instance.
+ORDER_SECONDS, PEER_STOP_SECONDS = 5.0, 120.0
+
+
 @dataclass(frozen=True)
 class Resource:
     """A system with its keywords, as part of a service.
@@ -128,12 +132,17 @@ class Resource:
             report(Step("keep", "keywords", mistake))
         if verb in (Verb.STOP, Verb.UNPROVISION):
             servers.forget(self.path, self.rid, self.host)
+        cluster = self._cluster(verb)
         try:
-            outcome = reconcile(self.system, config, self._cluster(verb), verb, self.host, report)
-        except NotConverged:
-            if verb is not Verb.START:
+            outcome = reconcile(self.system, config, cluster, verb, self.host, report)
+        except HaError as error:
+            if verb is Verb.START and isinstance(error, NotConverged):
+                cluster = self.read()
+            elif verb is Verb.UNPROVISION and (purged := self._await_purge(cluster)):
+                cluster = purged
+            else:
                 raise
-            outcome = reconcile(self.system, config, self.read(), verb, self.host, report)
+            outcome = reconcile(self.system, config, cluster, verb, self.host, report)
         if verb is Verb.START:
             servers.keep(self.system, self.path, self.rid, outcome.actual, self.host)
         if verb is Verb.UNPROVISION:
@@ -141,6 +150,21 @@ class Resource:
             history.forget(self.system, config, self.host)
         if verb is Verb.START and not mistake:
             self._memory.keep(self._said())
+
+    def _await_purge(self, before: Cluster) -> Optional[Cluster]:
+        """Return the cluster if the other instances have turned out to go too; None otherwise.
+
+        The nodes begin a purge at their own pace. So the first one may have refused to leave members that only seemed to stay.
+        """
+        cluster, begun, patience = before, self.host.monotonic(), ORDER_SECONDS
+        while not cluster.is_last(self.path):
+            if any(instance.leaving for instance in cluster.other_instances(self.path)):
+                patience = PEER_STOP_SECONDS
+            if self.host.monotonic() - begun > patience:
+                return None
+            self.host.sleep(0.5)
+            cluster = self.read()
+        return None if cluster is before else cluster
 
     def steps(self, verb: Verb) -> Plan:
         """Return the steps that ``do`` would take now. HaError when they would be refused, or the state cannot be read."""

@@ -229,13 +229,16 @@ class Cluster:
         nodes = (self.node(instance.node) for instance in idle if not instance.up)
         return tuple(node.name for node in nodes if node.alive and not node.frozen)
 
+    def other_instances(self, path: str) -> Tuple[Instance, ...]:
+        """Return the instances of an object on the other nodes."""
+        found = self.objects.get(full_path(path))
+        return tuple(instance for node, instance in found.instances.items() if node != self.local) if found else ()
+
     def is_last(self, path: str) -> bool:
         """Is every other instance being purged or unprovisioned? A stopped instance still has data."""
-        found = self.objects.get(full_path(path))
-        others = [instance for node, instance in found.instances.items() if node != self.local] if found else []
         return all(
             instance.provisioned is False or (instance.state.startswith(GOING) and not instance.state.endswith("failed"))
-            for instance in others
+            for instance in self.other_instances(path)
         )
 
     def is_first_placed(self, path: str, node: str = "") -> bool:

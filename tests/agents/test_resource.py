@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
+from contextlib import nullcontext
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -17,6 +18,7 @@ from osvc_ha.host import Host
 from osvc_ha.planner.errors import ConfigError, NotConverged, ObserveError, UnsafePlan
 from osvc_ha.planner.types import Follows, Keyword, Status, Step, System, Verb
 from osvc_ha.registry import load_system
+from osvc_ha.testing import FakeHost
 
 PATH = "prod/svc/lamp"
 KEYWORDS = (Keyword("path", "", required=True), Keyword("colour", "", "white"))
@@ -124,6 +126,36 @@ def test_provisioned_is_what_unprovisioning_would_take_away() -> None:
     assert lamp.resource().provisioned() is False
     lamp.trouble = raising(ObserveError("no answer"))
     assert lamp.resource().provisioned() is None
+
+
+@pytest.mark.parametrize(
+    ("states", "removed"),
+    [
+        ({0: "idle", 2: "unprovisioning"}, True),
+        ({0: "stopping", 60: "idle", 61: "wait non-leader"}, True),
+        ({0: "idle", 2: "stopping", 60: "unprovisioning"}, True),
+        ({0: "idle"}, False),
+        ({0: "stopping", 3: "idle"}, False),
+        ({0: "stopping", 3: "purge failed"}, False),
+    ],
+)
+def test_a_member_that_cannot_leave_goes_only_if_a_slower_node_is_purged_too(states, removed):
+    """states: second -> what the other node reports from then on."""
+    lamp, host = Lamp(kept=True), FakeHost()
+    resource, begun = lamp.resource(scope=("n1", "n2")), host.monotonic()
+
+    def read():
+        other = Instance("n2", "down", state=states[max(second for second in states if second <= host.monotonic() - begun)])
+        return replace(resource.read(), objects={PATH: Object(PATH, ("n1", "n2"), {"n2": other})})
+
+    def observe(config, cluster, host):
+        if not cluster.is_last(PATH):
+            raise UnsafePlan("no majority")
+        return lamp
+
+    with nullcontext() if removed else pytest.raises(UnsafePlan, match="no majority"):
+        replace(resource, system=replace(resource.system, observe=observe), read=read, host=host).do(Verb.UNPROVISION)
+    assert lamp.kept is not removed
 
 
 def unread() -> Cluster:

@@ -48,3 +48,18 @@ def test_a_database_from_the_templates_outlives_the_stop_of_its_leader(agent, be
         lab.order("n1", "purge", seconds=90.0, path=path)
     lab.wait("no server", lambda: not any(lab.machines.run(node, ["pgrep", "postgres|patroni|etcd|pgbouncer"]).out for node in lab.names))
     bench.clear()
+
+
+def test_a_purge_of_etcd_waits_for_a_node_that_stops_slowly(agent, bench):
+    """Meanwhile the first node finds no majority that it could leave."""
+    lab, path = bench.take(f"patroni {agent.version}", lambda: HaLab(agent)), "prod/svc/slow"
+    lab.shell("n1", rf"sed '/^\[app#1member\]/a pre_stop@n3 = /bin/sleep 15' {TEMPLATES}/{agent.version}/etcd.conf >/run/slow.conf")
+    lab.make(path, "/run/slow.conf")
+    lab.wait(f"{path} up", lambda: len(lab.placed(path)) == 3)
+
+    def with_data():
+        return [node for node in lab.names if lab.shell(node, "find /var/lib -path '*slow*' -name '*.wal'; true")]
+
+    assert with_data() == ["n1", "n2", "n3"]
+    lab.order("n1", "purge", seconds=90.0, path=path)
+    lab.wait("no node has data", lambda: not with_data())
