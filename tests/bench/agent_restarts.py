@@ -41,7 +41,7 @@ while not said and time.monotonic() - began < 60:
 print(time.monotonic() - began if said else 60)
 """
 DOOR = {of: Case(f"agent {of}: HAProxy killed, until a client is served again", "s", (), 0.5) for of in ("2.1", "3")}
-FOLLOWER = {of: Case(f"agent {of}: follower killed, until the next one has looked", "s", ()) for of in ("2.1", "3")}
+FOLLOWER = {of: Case(f"agent {of}: follower killed, until the next one has checked", "s", ()) for of in ("2.1", "3")}
 FIGURES = (*DOOR.values(), *FOLLOWER.values())
 
 

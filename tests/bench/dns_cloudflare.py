@@ -43,7 +43,7 @@ Calls = list[tuple[str, str, int]]
 
 LOOK = Case("Cloudflare, 10,000 foreign records: observe and plan, against listing them", "s", (), 1.5)
 MEMORY = Case("Cloudflare, 10,000 foreign records: peak memory", "MB", (), 150.0, 150.0)
-QUIET = Case("Cloudflare, nothing changed: calls of a look for each 5,000 records", "calls", (), 1, 1)
+QUIET = Case("Cloudflare, nothing changed: calls of a check for each 5,000 records", "calls", (), 1, 1)
 QUIET_WRITES = Case("Cloudflare, nothing changed: writes", "calls", (), 0, 0)
 CHANGE = Case("Cloudflare, one placement change: calls", "calls", (), 2, 2)
 MANY = Case("Cloudflare, 1,000 changed records on the free plan: write calls", "calls", (), 6, 6)

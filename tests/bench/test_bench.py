@@ -74,7 +74,7 @@ PROMISED = (
     ("shared_port", "connection and TLS handshake, against a port of its own", 1.15, None),
     ("dns_cloudflare", "observe and plan, against listing", 1.5, None),
     ("dns_cloudflare", "peak memory", 150.0, 150.0),
-    ("dns_cloudflare", "calls of a look for each 5,000 records", 1, 1),
+    ("dns_cloudflare", "calls of a check for each 5,000 records", 1, 1),
     ("dns_cloudflare", "nothing changed: writes", 0, 0),
     ("dns_cloudflare", "one placement change: calls", 2, 2),
     ("dns_cloudflare", "1,000 changed records on the free plan: write calls", 6, 6),
