@@ -12,6 +12,8 @@ from osvc_ha.cluster.types import full_path
 from osvc_ha.planner.errors import ApplyError
 
 ETC = Path("/etc/opensvc")
+# The cluster's own config, as `om` names it.
+CLUSTER = "cluster"
 # Agent 2.1 passes dates on as floats, which cannot hold a much smaller step.
 STEP_NS = 1_000_000
 

@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any, Dict, List, Optional, Tuple
 
 from osvc_ha.agents import raw, rest
+from osvc_ha.agents.config_files import CLUSTER, superseding
 from osvc_ha.cluster.agent_words import DAEMON_PIDS, WORDS
 from osvc_ha.cluster.reading import parse_json, strings
 from osvc_ha.cluster.types import Sections
@@ -147,7 +148,8 @@ class Om:
 
     def _do(self, what: str, more: Sequence[str], path: str = "") -> None:
         argv = [self._program, *filter(None, (path,)), *self._words[what], *more]
-        done = self._host.run(argv, WRITE_SECONDS)
+        with superseding(CLUSTER):
+            done = self._host.run(argv, WRITE_SECONDS)
         if done.code:
             raise ApplyError(f"{' '.join(argv)}: {done.words}")
 

@@ -8,6 +8,7 @@ from functools import partial
 from pathlib import Path
 from typing import List, NamedTuple, Set, Tuple
 
+from osvc_ha.agents.config_files import CLUSTER, superseding
 from osvc_ha.agents.feed import Feed
 from osvc_ha.agents.om import daemon_pid
 from osvc_ha.cluster.agent_words import spelled
@@ -63,7 +64,8 @@ def _make(change: Change, host: Host) -> None:
     if change.file:
         host.replace(Path(change.file), change.text, 0o644)
     for _ in range(change.tries):
-        done = host.run(["sh", "-c", change.command], SECONDS)
+        with superseding(CLUSTER):
+            done = host.run(["sh", "-c", change.command], SECONDS)
         if not done.code:
             return
     raise ApplyError(f"{change.command}: {done.words}")

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from typing import Dict
 
-from osvc_ha.agents.config_files import config_file
+from osvc_ha.agents.config_files import config_file, superseding
 from osvc_ha.agents.monitors import reports_in
 from osvc_ha.agents.om import is_taken, reason_of
 from osvc_ha.agents.service_login import SETTLE_SECONDS, Sec
@@ -133,7 +133,7 @@ class Orders:
             self.stop(path)
             config = {**config, "DEFAULT": {**config["DEFAULT"], "id": identity_of(cluster.objects[path])}}
             more = ["--restore", *["--force"] * (cluster.agent == "3")]
-        with tempfile.NamedTemporaryFile("w", encoding="utf-8", suffix=".conf") as file:
+        with tempfile.NamedTemporaryFile("w", encoding="utf-8", suffix=".conf") as file, superseding(path):
             file.write(text_of(config, cluster.agent))
             file.flush()
             self.give(["om", path, "create", "--config", file.name, *more])

@@ -1,0 +1,62 @@
+"""After a clock was set back, the configs have dates in the future. The agents keep the copy with the latest date."""
+
+import shlex
+import sys
+
+import pytest
+
+from osvc_ha.cluster.agent_words import spelled
+
+pytestmark = pytest.mark.timeout(600)
+PRELUDE = """
+from osvc_ha.agents.om import Om
+from osvc_ha.doctor.facts import Change
+from osvc_ha.doctor.fixing import Fix, make
+from osvc_ha.host import Host
+from osvc_ha.operations.orders import Orders
+
+def install(mark):
+    Orders(90, print, Host()).install("prod/svc/dated", {"DEFAULT": {"nodes": "n1 n2 n3"}, "env": {"mark": mark}})
+"""
+
+
+@pytest.fixture
+def nodes(installed, bench):
+    """No later test gets this cluster: its changes would be undone."""
+    installed.open_ssh()
+    yield installed
+    bench.clear()
+
+
+def call(nodes, code):
+    nodes.shell("n1", shlex.join([sys.executable, "-c", PRELUDE + code]))
+
+
+def date_ahead(nodes, file):
+    """The agents copy the date along with the change."""
+    nodes.shell("n2", f"cp -p {file} {file}~ && echo '#ahead' >>{file}~ && touch -d '+1 hour' {file}~ && mv {file}~ {file}")
+    nodes.wait("the date on all nodes", lambda: all_have(nodes, file, "#ahead"))
+
+
+def all_have(nodes, file, text):
+    return all(text in nodes.shell(name, f"cat {file}; true") for name in nodes.names)
+
+
+def test_an_import_replaces_a_service_on_all_nodes(nodes):
+    """The copies are equal, too, when the old one has come back."""
+    file = "/etc/opensvc/namespaces/prod/svc/dated.conf"
+    call(nodes, "install('first')")
+    date_ahead(nodes, file)
+    call(nodes, "install('second')")
+    assert all_have(nodes, file, "second")
+
+
+def test_a_keyword_of_the_cluster_reaches_all_nodes(nodes):
+    """First as the installer sets it, then as the doctor does."""
+    file = "/etc/opensvc/cluster.conf"
+    date_ahead(nodes, file)
+    call(nodes, f"Om({nodes.agent.version!r}, 'om', Host()).set_cluster({{'node.loc_city': 'Lyon'}})")
+    nodes.wait("the keyword on all nodes", lambda: all_have(nodes, file, "Lyon"))
+    command = spelled(nodes.agent.version, "cluster_set", "node.loc_city=Porto")
+    call(nodes, f"assert not make(Fix('city', (Change(command={command!r}),)), Host(), print).error")
+    nodes.wait("the doctor's keyword on all nodes", lambda: all_have(nodes, file, "Porto"))
