@@ -4,6 +4,8 @@ import pytest
 from agent_lab import OSVC_HA
 from ha_lab import INGRESS, TEMPLATES, HaLab
 
+from osvc_ha.cluster.agent_words import spelled
+
 pytestmark = pytest.mark.timeout(600)
 PG = "prod/svc/pg"
 LOCAL = {"2.1": "", "3": "instance"}
@@ -53,7 +55,9 @@ def test_a_database_from_the_templates_outlives_the_stop_of_its_leader(agent, be
 def test_a_purge_of_etcd_waits_for_a_node_that_stops_slowly(agent, bench):
     """Meanwhile the first node finds no majority that it could leave."""
     lab, path = bench.take(f"patroni {agent.version}", lambda: HaLab(agent)), "prod/svc/slow"
-    lab.shell("n1", rf"sed '/^\[app#1member\]/a pre_stop@n3 = /bin/sleep 15' {TEMPLATES}/{agent.version}/etcd.conf >/run/slow.conf")
+    # Agent 2.1 goes on when all instances are down, even if a stop has not ended.
+    lab.file("n3", "/run/slow").write_text(f"{spelled(agent.version, 'instance_status', path=path)} & sleep 15")
+    lab.shell("n1", rf"sed '/^\[app#1member\]/a post_stop@n3 = /bin/sh /run/slow' {TEMPLATES}/{agent.version}/etcd.conf >/run/slow.conf")
     lab.make(path, "/run/slow.conf")
     lab.wait(f"{path} up", lambda: len(lab.placed(path)) == 3)
 
