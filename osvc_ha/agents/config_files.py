@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator
+import time
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
@@ -16,6 +17,9 @@ ETC = Path("/etc/opensvc")
 CLUSTER = "cluster"
 # Agent 2.1 passes dates on as floats, which cannot hold a much smaller step.
 STEP_NS = 1_000_000
+POLL_SECONDS = 0.002
+# An agent that has seen the early date needs this long to fetch the old copy.
+FETCH_SECONDS = 1.0
 
 
 def config_file(path: str) -> Path:
@@ -32,12 +36,48 @@ def superseding(path: str) -> Iterator[None]:
     """
     file = config_file(path)
     before = _date(file)
-    yield
-    if 0 < _date(file) < before:
+    if before <= time.time_ns():
+        yield
+        return
+    # Not at the top: each status check imports this module.
+    from concurrent.futures import ThreadPoolExecutor
+    from threading import Event
+
+    old, ended = _content(file), Event()
+    # An agent can bring the old copy back before `om` has ended, so the date is set meanwhile.
+    with ThreadPoolExecutor(1) as pool:
+        changed = pool.submit(_keep_ahead, file, before, old, ended.wait)
         try:
-            os.utime(file, ns=(before + STEP_NS, before + STEP_NS))
-        except OSError as error:
-            raise ApplyError(f"{file}: cannot set its date: {error.strerror}; fix that, and repeat this command") from error
+            yield
+        finally:
+            ended.set()
+    if changed.result():
+        time.sleep(FETCH_SECONDS)
+        if _content(file) == old:
+            date = time.strftime("%F %T", time.localtime(before // 10**9))
+            raise ApplyError(f"{file}: the agent has undone the change, because the old copy is dated {date}; repeat this command")
+
+
+def _keep_ahead(file: Path, date: int, old: bytes, await_end: Callable[[float], bool]) -> bool:
+    """Date each write after the one before. Return whether one has changed the content."""
+    changed = ended = False
+    while not ended:
+        ended = await_end(POLL_SECONDS)
+        if 0 < _date(file) < date:
+            date += STEP_NS
+            changed = changed or _content(file) != old
+            try:
+                os.utime(file, ns=(date, date))
+            except OSError as error:
+                raise ApplyError(f"{file}: cannot set its date: {error.strerror}; fix that, and repeat this command") from error
+    return changed
+
+
+def _content(file: Path) -> bytes:
+    try:
+        return file.read_bytes()
+    except OSError:
+        return b""
 
 
 def _date(file: Path) -> int:
