@@ -65,6 +65,10 @@ mkdir -p /sys/fs/cgroup/cpu/system.slice
 for pid in $(ps -eo pid=); do echo $pid >/sys/fs/cgroup/cpu/system.slice/cgroup.procs || test ! -e /proc/$pid; done
 """
 UNIFIED = "test -e /sys/fs/cgroup/cgroup.procs || mount -t cgroup2 cgroup2 /sys/fs/cgroup\n"
+# Agent 3 names a relative cgroup for a container. runc resolves that from its own cgroup, which has to be in the node's subtree.
+DOCKERD = f"""test -e /sys/fs/cgroup/cgroup.procs || for kind in {KINDS} systemd; do echo $$ >/sys/fs/cgroup/$kind/cgroup.procs; done
+setsid dockerd >/var/log/dockerd.log 2>&1 </dev/null &
+"""
 # Docker 20.10 makes a picture of a folder as Podman does; "build" wants a plugin of newer clients.
 IMAGE_SCRIPT = """engine=$1 image=$2 command=$3 program=$(readlink -f "$4"); shift 4
 rm -rf /root/image && mkdir -p /root/image/bin /root/image/tmp && cd /root/image
@@ -147,7 +151,7 @@ def web_image(engine: str, name: str) -> str:
 def run_docker(machines: Machines, name: str) -> None:
     """Docker's daemon, as a node has it that runs Docker."""
     configure(machines, name)
-    _run(machines, name, ["sh", "-c", "setsid dockerd >/var/log/dockerd.log 2>&1 </dev/null &"])
+    _run(machines, name, ["sh", "-c", DOCKERD])
     ready = Host().wait(lambda: machines.run(name, ["docker", "version"]).code == 0, 60.0, every=0.5)
     assert ready, machines.run(name, ["tail", "/var/log/dockerd.log"]).out
 
