@@ -32,12 +32,11 @@ orchestrate = no
 type = docker
 image = {WEB.name}
 command = httpd -f -p 80 -h /www
-netns = bridge
 rm = true
 start_timeout = 30s
 pre_stop = /bin/sleep 1
 volume_mounts = /var/www:/www:ro
-run_args = --stop-signal KILL -l traefik.enable=true -l traefik.http.services.shop.loadbalancer.server.port=80 \
+run_args = --net bridge --stop-signal KILL -l traefik.enable=true -l traefik.http.services.shop.loadbalancer.server.port=80 \
 -l traefik.http.routers.shop.entrypoints=websecure -l "traefik.http.routers.www.rule=Host(`www.{{env.zone}}`) || Host(`m.{{env.zone}}`)"
 
 [sync#i0]

@@ -28,6 +28,7 @@ def test_a_service_is_reached_through_every_node_and_one_address(web: Web) -> No
     web.deploy_traefik()
     web.deploy_shop()
     assert [web.ask("n1"), web.ask("n2", "shop.n2")] == ["n1", "n2"]
+    lab.wait("no warning", lambda: {one.overall for one in lab.cluster("n1").object(SHOP).instances.values()} == {"up"})
     lab.order("n1", "stop", seconds=90.0, path=SHOP)
     lab.wait("n2 answers for all", lambda: {web.ask(node, name) for node in lab.names for name in ("shop", f"shop.{node}", "m")} == {"n2"})
 
