@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import nullcontext
 from functools import partial
 from pathlib import Path
 from typing import Any, Dict, List, Optional, Tuple
@@ -148,7 +149,7 @@ class Om:
 
     def _do(self, what: str, more: Sequence[str], path: str = "") -> None:
         argv = [self._program, *filter(None, (path,)), *self._words[what], *more]
-        with superseding(CLUSTER):
+        with superseding(CLUSTER) if what.startswith("cluster_") else nullcontext():
             done = self._host.run(argv, WRITE_SECONDS)
         if done.code:
             raise ApplyError(f"{' '.join(argv)}: {done.words}")
