@@ -137,6 +137,8 @@ def test_provisioned_is_what_unprovisioning_would_take_away() -> None:
         ({0: "idle"}, False),
         ({0: "stopping", 3: "idle"}, False),
         ({0: "stopping", 3: "purge failed"}, False),
+        ({0: "stopping", 3: "deleted"}, True),
+        ({0: "stopping", 3: "dead"}, False),
     ],
 )
 def test_a_member_that_cannot_leave_goes_only_if_a_slower_node_is_purged_too(states, removed):
@@ -145,8 +147,10 @@ def test_a_member_that_cannot_leave_goes_only_if_a_slower_node_is_purged_too(sta
     resource, begun = lamp.resource(scope=("n1", "n2")), host.monotonic()
 
     def read():
-        other = Instance("n2", "down", state=states[max(second for second in states if second <= host.monotonic() - begun)])
-        return replace(resource.read(), objects={PATH: Object(PATH, ("n1", "n2"), {"n2": other})})
+        state = states[max(second for second in states if second <= host.monotonic() - begun)]
+        instances = {} if state in ("deleted", "dead") else {"n2": Instance("n2", "down", state=state)}
+        nodes = {"n1": Node("n1", True), "n2": Node("n2", state != "dead")}
+        return Cluster("1", "test", "n1", nodes, {PATH: Object(PATH, ("n1", "n2"), instances)})
 
     def observe(config, cluster, host):
         if not cluster.is_last(PATH):
