@@ -164,9 +164,7 @@ class Resource:
                 return None
             self.host.sleep(0.5)
             cluster = self.read()
-        # The instance of a lost node vanishes as a purged one does, but this node's data may then be the last copy.
-        has_lost_node = not set(before.alive()) <= set(cluster.alive())
-        return None if cluster is before or has_lost_node else cluster
+        return None if cluster is before else cluster
 
     def steps(self, verb: Verb) -> Plan:
         """Return the steps that ``do`` would take now. HaError when they would be refused, or the state cannot be read."""

@@ -138,12 +138,19 @@ def is_provisioned(value: object) -> Optional[bool]:
     return value is not False
 
 
-def instance_of(known: Known, where: str, node: str, avail: Any, overall: Any, frozen: bool, provisioned: Any, state: Any) -> Instance:
+def is_removing(monitor: Mapping[str, Any]) -> bool:
+    """Does an instance's monitor have the order to remove all instances? Both agents use these words."""
+    return monitor.get("global_expect") in ("purged", "unprovisioned")
+
+
+def instance_of(
+    known: Known, where: str, node: str, avail: Any, overall: Any, frozen: bool, provisioned: Any, state: Any, removing: bool
+) -> Instance:
     """Return one report as an Instance.
 
     Equal ones share it: a thousand services on ten nodes have ten thousand reports, nearly all equal.
     """
-    key = (node, avail, overall, frozen, provisioned, state)
+    key = (node, avail, overall, frozen, provisioned, state, removing)
     try:
         found = known.get(key)
     except TypeError as error:
@@ -151,7 +158,7 @@ def instance_of(known: Known, where: str, node: str, avail: Any, overall: Any, f
     if found is None:
         if not isinstance(avail, str):
             raise ObserveError(f"{_at(where, 'avail')} should be a string, not {kind_of(avail)}")
-        found = known[key] = Instance(node, avail, str(overall or ""), frozen, is_provisioned(provisioned), str(state or ""))
+        found = known[key] = Instance(node, avail, str(overall or ""), frozen, is_provisioned(provisioned), str(state or ""), removing)
     return found
 
 

@@ -125,7 +125,8 @@ def _instance(node: str, instances: Mapping[str, Any], where: str, known: Known)
     # null is an instance of which only some resources are provisioned.
     provisioned = "mixed" if report.get("provisioned", True) is None else report.get("provisioned", True)
     avail, frozen = text_at(report, where, "avail"), report.get("frozen") is True
-    return instance_of(known, where, node, avail, report.get("overall"), frozen, provisioned, report.get("state", "idle"))
+    state, removing = report.get("state", "idle"), report.get("removing") is True
+    return instance_of(known, where, node, avail, report.get("overall"), frozen, provisioned, state, removing)
 
 
 def _object_out(found: Object) -> Dict[str, Any]:
@@ -141,6 +142,7 @@ def _object_out(found: Object) -> Dict[str, Any]:
                 "frozen": instance.frozen,
                 "provisioned": instance.provisioned,
                 "state": instance.state,
+                **({"removing": True} if instance.removing else {}),
             }
             for node, instance in found.instances.items()
         },

@@ -60,7 +60,7 @@ def _spelled(label: str) -> Optional[str]:
 class Instance:
     """One object on one node. ``avail`` and ``overall`` are the agent's words; ``state`` its monitor's (idle, starting, stopping ...).
 
-    provisioned: None when only some of its resources are.
+    provisioned: None when only some of its resources are. removing: the agent has the order to purge or unprovision all instances.
     """
 
     node: str
@@ -69,6 +69,7 @@ class Instance:
     frozen: bool = False
     provisioned: Optional[bool] = True
     state: str = "idle"
+    removing: bool = False
 
     @property
     def up(self) -> bool:
@@ -235,7 +236,15 @@ class Cluster:
         return tuple(instance for node, instance in found.instances.items() if node != self.local) if found else ()
 
     def is_last(self, path: str) -> bool:
-        """Is every other instance being purged or unprovisioned? A stopped instance still has data."""
+        """Is every other instance being purged or unprovisioned? A stopped instance still has data.
+
+        The instance of a lost node vanishes as a purged one does. It counts as gone only under an order for the whole service.
+        """
+        service = self.objects.get(full_path(path))
+        own = service.instances.get(self.local) if service else None
+        has_lost_node = service and any(not node.alive and name in service.scope for name, node in self.nodes.items())
+        if has_lost_node and not (own and own.removing):
+            return False
         return all(
             instance.provisioned is False or (instance.state.startswith(GOING) and not instance.state.endswith("failed"))
             for instance in self.other_instances(path)

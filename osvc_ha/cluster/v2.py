@@ -11,7 +11,19 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, Dict, FrozenSet, Iterator, NamedTuple, Optional, Set, Tuple
 
-from osvc_ha.cluster.reading import Known, actor_path, instance_of, names_at, preferred, section, sections_by_path, some, strings, text_at
+from osvc_ha.cluster.reading import (
+    Known,
+    actor_path,
+    instance_of,
+    is_removing,
+    names_at,
+    preferred,
+    section,
+    sections_by_path,
+    some,
+    strings,
+    text_at,
+)
 from osvc_ha.cluster.types import Cluster, Instance, Node, Object, Sections
 from osvc_ha.planner.errors import ObserveError
 
@@ -189,6 +201,6 @@ def _declared(config: Sections) -> Tuple[str, str]:
 
 
 def _instance(node: str, report: Mapping[str, Any], where: str, known: Known) -> Instance:
-    state = some(report, where, "monitor").get("status", "")
-    provisioned = report.get("provisioned", True)
-    return instance_of(known, where, node, report["avail"], report.get("overall"), bool(report.get("frozen")), provisioned, state)
+    monitor = some(report, where, "monitor")
+    frozen, provisioned, state = bool(report.get("frozen")), report.get("provisioned", True), monitor.get("status", "")
+    return instance_of(known, where, node, report["avail"], report.get("overall"), frozen, provisioned, state, is_removing(monitor))

@@ -10,7 +10,19 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, Dict, FrozenSet, Tuple
 
-from osvc_ha.cluster.reading import Known, actor_path, instance_of, names_at, preferred, section, sections_by_path, some, strings, text_at
+from osvc_ha.cluster.reading import (
+    Known,
+    actor_path,
+    instance_of,
+    is_removing,
+    names_at,
+    preferred,
+    section,
+    sections_by_path,
+    some,
+    strings,
+    text_at,
+)
 from osvc_ha.cluster.types import Cluster, Instance, Node, Object, Sections
 from osvc_ha.planner.errors import ObserveError
 
@@ -123,9 +135,9 @@ def _object(path: str, report: Mapping[str, Any], instances: Mapping[str, Instan
 def _instance(node: str, entry: Mapping[str, Any], where: str, known: Known) -> Instance:
     status = section(entry, where, "status")
     avail = text_at(status, f"{where}.status", "avail")
-    state = some(entry, where, "monitor").get("state", "")
-    frozen = _is_set(status.get("frozen_at"))
-    return instance_of(known, where, node, avail, status.get("overall"), frozen, status.get("provisioned", True), state)
+    monitor = some(entry, where, "monitor")
+    frozen, provisioned, state = _is_set(status.get("frozen_at")), status.get("provisioned", True), monitor.get("state", "")
+    return instance_of(known, where, node, avail, status.get("overall"), frozen, provisioned, state, is_removing(monitor))
 
 
 def _is_set(moment: object) -> bool:

@@ -11,6 +11,7 @@ import pytest
 
 from osvc_ha.agents import service_login
 from osvc_ha.agents.sockets import AgentSocket
+from osvc_ha.cluster.snapshot import cluster_from_snapshot, snapshot_of
 from osvc_ha.cluster.types import Cluster, Instance, Node, Object
 from osvc_ha.host import Completed
 from osvc_ha.planner.errors import ConfigError, ObserveError
@@ -201,6 +202,16 @@ def test_a_stopped_instance_keeps_the_password(others: dict[str, str], last: boo
     nodes = {name: Node(name, True) for name in ("n1", "n2", "n3")}
     cluster = Cluster("", "", "n1", nodes, {SERVICE: Object(SERVICE, tuple(nodes), instances)})
     assert cluster.is_last(SERVICE) is last
+
+
+@pytest.mark.parametrize(("lost", "removing", "last"), [("n2", False, False), ("n2", True, True), ("n3", False, True)])
+def test_a_lost_node_keeps_the_password_unless_the_whole_service_goes(lost, removing, last):
+    """The agents drop the instance of a lost node. A node outside the scope has no data."""
+    nodes = {name: Node(name, name != lost) for name in ("n1", "n2", "n3")}
+    service = Object(SERVICE, ("n1", "n2"), {"n1": Instance("n1", "down", state="unprovisioning", removing=removing)})
+    cluster = Cluster("", "", "n1", nodes, {SERVICE: service})
+    assert cluster.is_last(SERVICE) is last
+    assert cluster_from_snapshot(snapshot_of(cluster)).is_last(SERVICE) is last
 
 
 def test_no_password_has_to_be_said_aloud() -> None:

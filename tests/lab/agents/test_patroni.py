@@ -52,6 +52,10 @@ def test_a_database_from_the_templates_outlives_the_stop_of_its_leader(agent, be
     bench.clear()
 
 
+def with_data(lab, name):
+    return [node for node in lab.alive() if lab.shell(node, f"find /var/lib -path '*{name}*' -name '*.wal'; true")]
+
+
 def test_a_purge_of_etcd_waits_for_a_node_that_stops_slowly(agent, bench):
     """Meanwhile the first node finds no majority that it could leave."""
     lab, path = bench.take(f"patroni {agent.version}", lambda: HaLab(agent)), "prod/svc/slow"
@@ -60,10 +64,25 @@ def test_a_purge_of_etcd_waits_for_a_node_that_stops_slowly(agent, bench):
     lab.shell("n1", rf"sed '/^\[app#1member\]/a post_stop@n3 = /bin/sh /run/slow' {TEMPLATES}/{agent.version}/etcd.conf >/run/slow.conf")
     lab.make(path, "/run/slow.conf")
     lab.wait(f"{path} up", lambda: len(lab.placed(path)) == 3)
-
-    def with_data():
-        return [node for node in lab.names if lab.shell(node, "find /var/lib -path '*slow*' -name '*.wal'; true")]
-
-    assert with_data() == ["n1", "n2", "n3"]
+    assert with_data(lab, "slow") == ["n1", "n2", "n3"]
     lab.order("n1", "purge", seconds=90.0, path=path)
-    lab.wait("no node has data", lambda: not with_data())
+    lab.wait("no node has data", lambda: not with_data(lab, "slow"))
+
+
+def test_the_survivor_of_etcd_keeps_data_and_password_until_the_whole_service_is_purged(agent, bench):
+    """The survivor may have the last copy."""
+    lab, path = bench.take(f"patroni {agent.version}", lambda: HaLab(agent)), "prod/svc/lone"
+    lab.deploy(path, "etcd", "")
+    password = lab.shell("n1", f"{OSVC_HA} password {path}")
+    for node in lab.others("n1"):
+        lab.cut_power(node)
+    lab.wait("n1 is alone", lambda: list(lab.cluster("n1").object(path).instances) == ["n1"])
+    lab.shell("n1", spelled(agent.version, "freeze_instance", path=path))
+    words = ["unprovision", "--local"] if agent.version == "2.1" else ["instance", "unprovision"]
+    refused = lab.machines.run("n1", ["om", path, *words], seconds=180.0)
+    assert "data may be needed; start them, or purge the whole service" in refused.err
+    assert with_data(lab, "lone") == ["n1"]
+    assert lab.shell("n1", f"{OSVC_HA} password {path}") == password
+    lab.order("n1", "purge", seconds=90.0, path=path)
+    lab.wait("n1 has no data", lambda: not with_data(lab, "lone"))
+    bench.clear()
