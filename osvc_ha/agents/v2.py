@@ -15,6 +15,7 @@ import logging
 import os
 import signal
 import subprocess
+import threading
 from collections.abc import Generator, Mapping
 from typing import Any, ClassVar, Optional
 
@@ -100,6 +101,7 @@ class HaDriver(AgentResource):  # type: ignore[misc]
     keywords: ClassVar[list[dict[str, Any]]]
     provisions: ClassVar[bool] = True
     group: ClassVar[str] = GROUP
+    rstatus: Any
     # The agent remembers that it has provisioned something, and would not do it again when that is gone.
     refresh_provisioned_on_provision = True
 
@@ -173,6 +175,32 @@ class HaDriver(AgentResource):  # type: ignore[misc]
         super().action_main(action)
         if self.svc.options.dry_run and action in DRY_RUNS:
             self.call(DRY_RUNS[action], dry_run=True)
+
+    def status(self, **kwargs: Any) -> Any:
+        """Return the status. Within the daemon, the published status stands in for a missing cache."""
+        if (published := self._published()) and self.rstatus is None:
+            self.rstatus = self.load_status_last()
+            if self.rstatus == core.status.UNDEF:
+                self.rstatus = core.status.status_value(published["status"])
+                self.status_logs = [line.partition(": ")[::2] for line in published.get("log", ())]
+                self.last_status_info = published.get("info", {})
+        return super().status(**kwargs)
+
+    def provisioned_data(self) -> Any:
+        """Return the provisioned state. Within the daemon, the published state stands in for a missing cache."""
+        if (published := self._published()) and self.is_provisioned_flag() is None:
+            return published.get("provisioned")
+        return super().provisioned_data()
+
+    def _published(self) -> Mapping[str, Any]:
+        """Return what the daemon last published about this resource; nothing outside the daemon's threads.
+
+        When a peer returns or changes a label, the daemon evaluates each resource without a cached status (daemon/shared.py,
+        on_nodes_info_change). Meanwhile it sends no heartbeat. So a check that waits for a server would get this node declared dead.
+        """
+        instance_of = getattr(threading.current_thread(), "get_service_instance", None)
+        instance = instance_of(self.svc.path, os.uname().nodename.lower()) if instance_of else None
+        return dict((instance or {}).get("resources", {}).get(self.rid, {}))
 
     def _health(self) -> Any:
         return self.call("status")

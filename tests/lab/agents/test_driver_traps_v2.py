@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Iterator
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -198,3 +199,31 @@ def test_a_volume_is_mounted_stays_and_is_unmounted(services: Services) -> None:
     assert (told["avail"], told["resources"]["fs#1"]["status"]) == ("up", "up")
     assert services.om("goods", "stop --local").code == 0
     assert services.seen("goods")["avail"] == "down" and services.sh("ls /var/at/goods") == ""
+
+
+def test_a_slow_check_does_not_stop_the_heartbeats(services: Services) -> None:
+    """After news of a peer, the daemon itself evaluates each resource without a cache. A refresh removes the cache while it runs."""
+    lab, path = services.lab, "prod/svc/slow"
+    services.sh("mkdir -p /var/slow", "n2")
+    services.create("slow", LOCAL.format("slow"), "n2")
+    assert services.om("slow", "provision --local --leader --disable-rollback", "n2").code == 0
+    lab.wait("the service is up", lambda: lab.placed(path) == ("n2",))
+
+    def has_arrived(label):
+        assert "n2" in lab.cluster("n1").alive()
+        return label in lab.file("n2", "/var/lib/opensvc/nodes_info.json").read_text()
+
+    services.sh(f"cd '/var/lib/opensvc/namespaces/{path}/fs#1' && rm status.last provisioned && mv {PROGRAM} /tmp/program", "n2")
+    try:
+        services.write("n2", PROGRAM, '#!/bin/sh\nwhile [ -e /tmp/program ]; do sleep 1; done\nexec "$0" "$@"\n')
+        services.sh(f"chmod +x {PROGRAM}", "n2")
+        # The daemon reads the second label only when it is done with the first.
+        for label in ("first-news", "second-news"):
+            services.sh(f"om node set --kw labels.news={label}", "n1")
+            lab.wait(f"n2 has {label}", partial(has_arrived, label))
+        instance = lab.cluster("n2").object(path).instances["n2"]
+        assert (instance.avail, instance.overall, instance.provisioned) == ("up", "up", True)
+        assert "on nodes info change" not in lab.file("n2", "/var/log/opensvc/node.log").read_text(), "the daemon's words for an exception"
+    finally:
+        services.sh(f"mv /tmp/program {PROGRAM}", "n2")
+        services.sh("om node unset --kw labels.news", "n1")
