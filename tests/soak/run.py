@@ -18,7 +18,11 @@ from schedule import drawn, fault, shrunk
 from soaked import Soaked
 
 LOGS = Path(__file__).resolve().parents[2] / "build" / "soak"
-TAILS = "ps -ef; om mon; om '*/svc/*' print status; find /run/osvc_ha /var/lib/osvc_ha /var/log/opensvc -name '*.log' | xargs tail -n 400"
+# The agent may hang, and the logs matter most then.
+TAILS = """
+ps -ef; timeout -s KILL 20 sh -c "om mon; om '*/svc/*' print status"
+find /run/osvc_ha /var/lib/osvc_ha /var/log/opensvc -name '*.log' | xargs tail -n 400
+"""
 
 
 def say(line):
@@ -32,7 +36,7 @@ def report(lab, failure):
     say(f"{failure}; the load is {os.getloadavg()[0]:.0f} on {os.cpu_count()} cores, and the nodes' logs are in {logs}")
     logs.mkdir(parents=True)
     for node in lab.alive():
-        (logs / node).write_text(lab.machines.run(node, ["sh", "-c", TAILS]).out)
+        (logs / node).write_text(lab.machines.run(node, ["sh", "-c", TAILS], seconds=120.0).out)
 
 
 def failing(agent, faults, seconds=float("inf"), round_trip=0):
