@@ -6,6 +6,7 @@ For 2.1, polling the socket (1-2 ms per call) is cheaper and faster than its eve
 from __future__ import annotations
 
 import shlex
+import socket
 import threading
 import time
 from collections.abc import Mapping
@@ -78,6 +79,8 @@ class SharedStatus:
 __all__ = ["Feed", "Reading", "local_name"]
 
 LOG = LazyLog("osvc_ha.feed")
+# How often a daemon is asked again after a time-out.
+RETRIES = 2
 
 # Two of them are equal as long as nothing that a Cluster contains has changed.
 Reading = Tuple[Cluster, Mapping[str, str]]
@@ -105,8 +108,12 @@ class Feed:
     def read(self) -> Cluster:
         """Return the cluster as this node's agent sees it. ConfigError without an agent, ObserveError when the agent does not answer."""
         try:
-            cluster = self._through(find_agent())
+            cluster = self._patiently(find_agent())
         except HaError as error:
+            # om would ask the same daemon. On 2.1 that takes a second of CPU from a daemon that is overloaded or starting.
+            has_ended = self.status and not self._by_om and isinstance(error.__cause__, ConnectionRefusedError)
+            if has_ended or _is_time_out(error):
+                raise
             return self._otherwise(error)
         if self._by_om:
             self._by_om = False
@@ -130,6 +137,15 @@ class Feed:
                 return strings(_words(om.evaluated(self._host, path, section, local)))
             except HaError as second:
                 raise _both(error, second) from error
+
+    def _patiently(self, agent_socket: AgentSocket) -> Cluster:
+        for _ in range(RETRIES):
+            try:
+                return self._through(agent_socket)
+            except ObserveError as error:
+                if not _is_time_out(error):
+                    raise
+        return self._through(agent_socket)
 
     def _through(self, agent_socket: AgentSocket) -> Cluster:
         self.status = status = self.shared_status.take(agent_socket) or self.shared_status.status(agent_socket)
@@ -221,6 +237,10 @@ def _parsed(agent: str, status: Mapping[str, Any], configs: Mapping[str, Section
 def _words(keywords: Mapping[str, Any]) -> Dict[str, Any]:
     """Convert evaluated lists to the notation of a config."""
     return {key: shlex.join(map(str, value)) if isinstance(value, (list, tuple, set)) else value for key, value in keywords.items()}
+
+
+def _is_time_out(error: HaError) -> bool:
+    return isinstance(error.__cause__, socket.timeout)
 
 
 def _both(first: HaError, second: HaError) -> HaError:

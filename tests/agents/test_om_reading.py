@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import logging
+import socket
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -12,6 +13,7 @@ import pytest
 from osvc_ha.agents import om as om_reading
 from osvc_ha.agents import raw
 from osvc_ha.agents.feed import Feed
+from osvc_ha.agents.sockets import find_agent
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ConfigError, ObserveError
 
@@ -54,6 +56,30 @@ def test_a_socket_that_fails_is_done_without(agent: Agent, host: Host, om: Path,
         assert reader.read() == expected
     assert [record.levelname for record in caplog.records] == ["WARNING", "INFO"]
     assert "reading with om instead" in caplog.text
+
+
+def test_a_slow_daemon_is_asked_again_without_om(agent, host, om, monkeypatch):
+    """Each follower and each check would start om, and keep the node overloaded."""
+    monkeypatch.setattr(raw, "SECONDS", 0.3)
+    of_2_1(om, agent)
+    agent.silent = True
+    with pytest.raises(ObserveError, match="timed out$"):
+        Feed(host).read()
+    assert host.wait(lambda: len(agent.asked) == 3, 10.0, 0.01)
+
+
+def test_a_follower_waits_for_its_daemon_without_om(agent, host, om):
+    """A new reader still tries om: the socket may be left over from an agent that has moved."""
+    reader, path = Feed(host), find_agent().socket
+    expected = reader.read()
+    of_2_1(om, agent)
+    path.unlink()
+    with socket.socket(socket.AF_UNIX) as left_over:
+        left_over.bind(str(path))
+    with pytest.raises(ObserveError, match="Connection refused$"):
+        reader.read()
+    reader = Feed(host)
+    assert [reader.read(), reader.read()] == [expected, expected]
 
 
 def test_configs_are_asked_of_om_only_when_they_changed(agent: Agent, host: Host, om: Path) -> None:
