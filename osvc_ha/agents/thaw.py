@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Callable
 from dataclasses import replace
+from functools import cache
 from pathlib import Path
 from typing import Dict, FrozenSet, NamedTuple, Tuple
 
@@ -36,14 +37,22 @@ class Look(NamedTuple):
         return self.reports[self.cluster.local]
 
 
+class Agent(NamedTuple):
+    """What a thaw needs of the agent. timeout: after this silence a node without quorum begins to crash itself."""
+
+    om: Om
+    timeout: float
+
+
 class Thaw:
     """Removes the freezes that an agent has set by itself.
 
-    timeout: after this silence a node without quorum begins to crash itself. say: gets a sentence for each change and each wait.
+    agent: costs a second of CPU on 2.1, and most runs do not need it, because each returning heartbeat starts one.
+    say: gets a sentence for each change and each wait.
     """
 
-    def __init__(self, om: Om, timeout: float, host: Host, say: Callable[[str], None]) -> None:
-        self._om, self._timeout, self._host, self._say = om, timeout, host, say
+    def __init__(self, agent: Callable[[], Agent], host: Host, say: Callable[[str], None]) -> None:
+        self._agent, self._host, self._say = cache(agent), host, say
         self._feed = Feed(host)
         self._steady: Tuple[Tuple[str, ...], float] = ((), 0.0)
         # The label as it should be. The agent reports it later, and a full disk may refuse it.
@@ -70,6 +79,10 @@ class Thaw:
                 look = self.look()
                 heard = host.monotonic()
                 joined = heard if look.here.state in JOINING else joined
+                if (look.own or look.here.state in JOINING) and not self._agent.cache_info().currsize:
+                    # That takes a while, and a thaw must rest on a new reading.
+                    self._agent()
+                    continue
                 why = self._act(look)
                 if not look.own and heard - joined > AFTER:
                     return ""
@@ -105,36 +118,37 @@ class Thaw:
         if together != self._steady[0]:
             self._steady = together, now
         missing = " and ".join(sorted(set(cluster.nodes) - set(together)))
-        if not why and missing and now - self._steady[1] < self._timeout:
-            return f"{missing} may be cut off, and needs {self._timeout:g} s to notice that"
+        if look.own and not why and missing and now - self._steady[1] < self._agent().timeout:
+            return f"{missing} may be cut off, and needs {self._agent().timeout:g} s to notice that"
         return why or ("the agent has not joined yet" if look.here.state in JOINING else "")
 
     def _ask(self, node: str) -> Report:
         """Return a peer of agent 2.1. One that does not answer hears nobody."""
         try:
-            return reports_in("2.1", self._om.status(node), node).get(node, Report())
+            return reports_in("2.1", self._agent().om.status(node), node).get(node, Report())
         except HaError:
             return Report()
 
     def _thaw(self, key: str, look: Look) -> None:
+        om = self._agent().om
         if _frozen_at(key) != look.here.flags[key].at:
             return
-        self._om.thaw(key)
+        om.thaw(key)
         self._say(f"unfroze {key or 'this node'}, which the agent had frozen at its rejoin; {' '.join(look.cluster.alive())} are up")
         if key == NODE:
             self._host.wait(lambda: not self._feed.read().node(look.cluster.local).frozen, REPORT_SECONDS, POLL)
             # A frozen node does not crash when it loses its majority, and the agent asks that question only once.
             if not self._feed.read().has_majority():
-                self._om.freeze_node()
+                om.freeze_node()
                 self._mark(look, Flag(_frozen_at(NODE)).mark)
                 self._say("froze this node again, because the majority was lost at that moment")
 
     def _mark(self, look: Look, label: str) -> None:
         if label == look.cluster.node(look.cluster.local).labels.get(LABEL, ""):
             return
-        self._label = {LABEL: label}
+        om, self._label = self._agent().om, {LABEL: label}
         with contextlib.suppress(HaError):
-            self._om.set_node({f"labels.{LABEL}": label}) if label else self._om.unset_node(f"labels.{LABEL}")
+            om.set_node({f"labels.{LABEL}": label}) if label else om.unset_node(f"labels.{LABEL}")
             self._host.run(["sync", "--file-system", "/etc"])
 
 

@@ -2,17 +2,20 @@
 
 from __future__ import annotations
 
+import shutil
 import syslog
 
 import click
 
 from osvc_ha.agents.om import find_om
 from osvc_ha.agents.sockets import local_name
-from osvc_ha.agents.thaw import Thaw
+from osvc_ha.agents.thaw import Agent, Thaw
 from osvc_ha.doctor.parsing import longest_timeout
 from osvc_ha.host import Host
 from osvc_ha.install.places import agent_python
 from osvc_ha.planner.errors import ConfigError, NotConverged
+
+NO_AGENT = "this node has no OpenSVC agent; run this on a node of the cluster"
 
 
 @click.command()
@@ -27,13 +30,19 @@ def command(within: float) -> None:
     Exit code 6: the node stays frozen.
     """
     host = Host()
-    om = find_om(host, agent_python(host).root)
-    if om is None:
-        raise ConfigError("this node has no OpenSVC agent; run this on a node of the cluster")
+    if shutil.which("om") is None:
+        raise ConfigError(NO_AGENT)
     syslog.openlog("osvc_ha")
-    why = Thaw(om, longest_timeout(om.cluster_config(), local_name()), host, _say).run(within)
+    why = Thaw(lambda: _agent(host), host, _say).run(within)
     if why:
         raise NotConverged(f"this node is still frozen after {within:g} s: {why}")
+
+
+def _agent(host: Host) -> Agent:
+    om = find_om(host, agent_python(host).root)
+    if om is None:
+        raise ConfigError(NO_AGENT)
+    return Agent(om, longest_timeout(om.cluster_config(), local_name()))
 
 
 def _say(sentence: str) -> None:
