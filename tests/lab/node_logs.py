@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from booting import BootingMachines
 from namespaces import Machines
 
 from osvc_ha.lab.processes import Run
@@ -35,6 +36,14 @@ def logs_in(directory: Path) -> Iterator[tuple[str, str]]:
             with contextlib.suppress(OSError):
                 if text := _end_of(file):
                     yield f"log {file.relative_to(directory)}", text
+
+
+def logs_on_disks(machines: BootingMachines) -> Iterator[tuple[str, str]]:
+    """The disk of a node that boots can be read only through its processes."""
+    for node in filter(machines.running, machines.names):
+        for folder in ("/run/osvc_ha", "/var/lib/osvc_ha", "/var/log/opensvc"):
+            for title, text in logs_in(Path(f"/proc/{machines.process(node)}/root{folder}")):
+                yield f"{title} in {node}:{folder}", text
 
 
 def _end_of(file: Path) -> str:
@@ -80,5 +89,6 @@ def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestR
         if own := (getattr(item, "funcargs", None) or {}).get("tmp_path"):
             directories.append(own)
         report.sections += [*_saved, *(log for directory in directories for log in logs_in(directory))]
+        report.sections += [log for nodes in _open if isinstance(nodes, BootingMachines) for log in logs_on_disks(nodes)]
     _saved.clear()
     return report
