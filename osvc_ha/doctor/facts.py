@@ -96,6 +96,7 @@ class AgentFacts:
     datagrams: the UDP ports among ``ports``. idle: every service here with a follower is stopped. podman: services with a Podman container.
     services: does any service exist? withheld: services of other nodes that are alive, whose config this node does not get.
     rejoin: the section of that hook. majorities: service -> the flex_min that it should have, where it has another.
+    parallel: node.max_parallel of agent 2.1 on this node; 0 if it is not set.
     """
 
     kind: str
@@ -121,6 +122,7 @@ class AgentFacts:
     withheld: Tuple[str, ...] = ()
     rejoin: Mapping[str, str] = field(default_factory=dict)
     majorities: Mapping[str, int] = field(default_factory=dict)
+    parallel: Optional[int] = None
 
 
 @dataclass(frozen=True)

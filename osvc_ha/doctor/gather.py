@@ -116,6 +116,9 @@ def _agent(facts: Facts, om: Om, settings: Settings, host: Host) -> Tuple[Facts,
     else:
         ready, grace, split = (om.node_value(f"node.{name}", True) or default for name, default in DEFAULTS_2.items())
         agent = parsing.from_v2(agent, status, NodeFacts(ready=parsing.seconds(ready), grace=parsing.seconds(grace), split=split))
+        # Not evaluated: om shows a default of 10, but the daemon takes half the number of CPUs, and at least 2.
+        parallel = om.node_value("node.max_parallel") or config.get("node", {}).get("max_parallel", "")
+        agent = replace(agent, parallel=int(parallel) if parallel.isdecimal() else 0)
     used = used_here(cluster, feed.evaluated, settings)
     problems = (*(problem for problem in listeners.problems if problem.closes), *clashes(cluster, listeners.listeners))
     return replace(

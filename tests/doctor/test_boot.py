@@ -12,6 +12,7 @@ from osvc_ha.doctor.facts import Boot, Change, Verdict
 from osvc_ha.doctor.fixing import fixes_in
 from osvc_ha.doctor.unused import unused_values
 from osvc_ha.host import Completed, Host
+from osvc_ha.install.state import rejoin_section
 
 ALL = frozenset({"n1", "n2", "n3"})
 BOOT = Boot(after=(), stored_names=ALL, served_names=ALL, first="find /var/lib/opensvc/osvcd.pid")
@@ -29,6 +30,14 @@ def test_an_older_cluster_is_told_of_the_hook_and_the_wait(spoilt, well):
     assert "hook#osvc_ha_rejoin.command=/usr/share/osvc-ha/hooks/rejoin" in hook
     assert commands(facts, shared=False) == {"blackout": [grace]} and grace.endswith("node.rejoin_grace_period=15s")
     assert commands(spoilt({"nodes": nodes, "quorum": False})) == {}
+
+
+@pytest.mark.parametrize(("parallel", "services", "wanted"), [(0, 0, 10), (2, 5, 10), (10, 12, 12), (10, 10, None), (None, 12, None)])
+def test_agent_2_must_start_all_services_at_once(spoilt, parallel, services, wanted):
+    """Each node starts them in another order, and they wait for each other."""
+    native = {f"prod/svc/pg{number}": {} for number in range(services)}
+    facts = spoilt({"kind": "2.1", "rejoin": dict(rejoin_section("2.1")), "parallel": parallel, "native": native})
+    assert commands(facts, shared=False).get("blackout") == (wanted and [f"om node set --kw node.max_parallel={wanted}"])
 
 
 def test_the_agent_is_ordered_after_a_vpn_that_runs(spoilt, finding):

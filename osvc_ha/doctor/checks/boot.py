@@ -11,6 +11,8 @@ from osvc_ha.install.state import REJOIN, rejoin_section
 CERTIFICATE = "om system/sec/cert"
 # A rejoin may take two heartbeat time-outs before its length is worth a warning.
 PATIENT = 2
+# How many services agent 3 starts at once by default.
+PARALLEL = 10
 
 
 def blackout(facts: Facts) -> Finding:
@@ -34,6 +36,10 @@ def blackout(facts: Facts) -> Finding:
     if agent.quorum and grace is not None and grace > PATIENT * timeout:
         said.append(f"a majority waits {grace:g} s for a missing node (node.rejoin_grace_period), and {timeout:g} s are enough")
         changes.append(Change(spelled(agent.kind, "node_set", f"node.rejoin_grace_period={timeout:g}s")))
+    parallel = max(PARALLEL, len(agent.native))
+    if agent.parallel is not None and agent.parallel < parallel:
+        said.append(f"node.max_parallel is {agent.parallel or 'not set'}, so a start that waits for etcd can block the start of etcd")
+        changes.append(Change(spelled(agent.kind, "node_set", f"node.max_parallel={parallel}")))
     if changes:
         return advise("; ".join(said), *changes)
     return ok("a majority comes back by itself" if agent.quorum else f"[{REJOIN}] is there, and acts when cluster.quorum is on")
