@@ -21,7 +21,7 @@ ELAPSED = re.compile(r"(monotonic|perf_counter|process_time)\(\) -|outage|\btook
 def suite(tmp_path):
     """A small project with our plugins. ``suite(files, *options)`` writes the files below tests/, and runs pytest."""
     (tmp_path / "tests/lab").mkdir(parents=True)
-    for name in (*PLUGINS, "namespaces"):
+    for name in (*PLUGINS, "booting", "namespaces"):
         shutil.copy(TESTS / "lab" / f"{name}.py", tmp_path / "tests/lab")
     (tmp_path / "pytest.ini").write_text("[pytest]\npythonpath = tests/lab\ntestpaths = tests\naddopts = --import-mode=importlib\n")
     (tmp_path / "tests/conftest.py").write_text(f"import levels\n\npytest_plugins = {PLUGINS}\nlevels.SERVERS = ()\n")
