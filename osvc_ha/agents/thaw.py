@@ -80,8 +80,9 @@ class Thaw:
                 heard = host.monotonic()
                 joined = heard if look.here.state in JOINING else joined
                 if (look.own or look.here.state in JOINING) and not self._agent.cache_info().currsize:
-                    # That takes a while, and a thaw must rest on a new reading.
+                    # That takes a while, so the reading is old afterwards, and the rejoin may just have ended.
                     self._agent()
+                    joined = host.monotonic()
                     continue
                 why = self._act(look)
                 if not look.own and heard - joined > AFTER:
