@@ -52,6 +52,11 @@ def is_taken(order: str, done: Completed) -> bool:
     return not done.code or (order in GOALS and f"(>{GOALS[order]}) already in progress" in reason_of(done))
 
 
+def holds_agent_2(root: Path) -> bool:
+    """Is agent 2.1 installed in this directory?"""
+    return (root / "opensvc" / "core").is_dir()
+
+
 def find_om(host: Host, root: Path) -> Optional[Om]:
     """Return this node's ``om``; None without an agent. root: the directory of agent 2.1 (OSVC_ROOT_PATH).
 
@@ -71,7 +76,7 @@ def find_om(host: Host, root: Path) -> Optional[Om]:
     if is_3:
         return Om("3", program, host)
     # Agent 2.1 does not know --version. Its om is a script in the agent's directory.
-    if (root / "opensvc" / "core").is_dir():
+    if holds_agent_2(root):
         return Om("2.1", program, host)
     raise ConfigError(
         f"{program}: belongs neither to agent 3 (`om --version` answers {done.words!r}) nor to agent 2.1 (not found in {root}); check PATH"

@@ -74,15 +74,16 @@ class Thaw:
         """Run until the rejoin is over and no such freeze is left. Returns why one is left after these seconds, else ""."""
         host = self._host
         give_up, heard, joined = host.monotonic() + seconds, host.monotonic(), host.monotonic()
+        has_agent = False
         while True:
             try:
                 look = self.look()
                 heard = host.monotonic()
                 joined = heard if look.here.state in JOINING else joined
-                if (look.own or look.here.state in JOINING) and not self._agent.cache_info().currsize:
+                if (look.own or look.here.state in JOINING) and not has_agent:
                     # That takes a while, so the reading is old afterwards, and the rejoin may just have ended.
                     self._agent()
-                    joined = host.monotonic()
+                    has_agent, joined = True, host.monotonic()
                     continue
                 why = self._act(look)
                 if not look.own and heard - joined > AFTER:

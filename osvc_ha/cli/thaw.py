@@ -2,20 +2,20 @@
 
 from __future__ import annotations
 
+import contextlib
 import shutil
 import syslog
+from pathlib import Path
 
 import click
 
-from osvc_ha.agents.om import find_om
+from osvc_ha.agents.om import Om, find_om, holds_agent_2
 from osvc_ha.agents.sockets import local_name
 from osvc_ha.agents.thaw import Agent, Thaw
 from osvc_ha.doctor.parsing import longest_timeout
 from osvc_ha.host import Host
 from osvc_ha.install.places import agent_python
-from osvc_ha.planner.errors import ConfigError, NotConverged
-
-NO_AGENT = "this node has no OpenSVC agent; run this on a node of the cluster"
+from osvc_ha.planner.errors import ConfigError, NotConverged, ObserveError
 
 
 @click.command()
@@ -30,18 +30,25 @@ def command(within: float) -> None:
     Exit code 6: the node stays frozen.
     """
     host = Host()
-    if shutil.which("om") is None:
-        raise ConfigError(NO_AGENT)
+    root = agent_python(host).root
+    # A missing or foreign om ends the command at once. The om of 2.1 is too slow to start just for that check.
+    if not (shutil.which("om") and holds_agent_2(root)):
+        with contextlib.suppress(ObserveError):
+            _om(host, root)
     syslog.openlog("osvc_ha")
-    why = Thaw(lambda: _agent(host), host, _say).run(within)
+    why = Thaw(lambda: _agent(_om(host, root)), host, _say).run(within)
     if why:
         raise NotConverged(f"this node is still frozen after {within:g} s: {why}")
 
 
-def _agent(host: Host) -> Agent:
-    om = find_om(host, agent_python(host).root)
+def _om(host: Host, root: Path) -> Om:
+    om = find_om(host, root)
     if om is None:
-        raise ConfigError(NO_AGENT)
+        raise ConfigError("this node has no OpenSVC agent; run this on a node of the cluster")
+    return om
+
+
+def _agent(om: Om) -> Agent:
     return Agent(om, longest_timeout(om.cluster_config(), local_name()))
 
 
