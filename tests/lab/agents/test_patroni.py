@@ -81,6 +81,7 @@ def test_the_survivor_of_etcd_keeps_data_and_password_until_the_whole_service_is
     words = ["unprovision", "--local"] if agent.version == "2.1" else ["instance", "unprovision"]
     refused = lab.machines.run("n1", ["om", path, *words], seconds=180.0)
     assert "data may be needed; start them, or purge the whole service" in refused.err
+    assert refused.code == {"2.1": 1, "3": 0}[agent.version], "as docs/drivers.md says"
     assert with_data(lab, "lone") == ["n1"]
     assert lab.shell("n1", f"{OSVC_HA} password {path}") == password
     lab.order("n1", "purge", seconds=90.0, path=path)
