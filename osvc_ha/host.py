@@ -192,8 +192,10 @@ class Host:
                 peer.sendall(text.encode())
                 while not chunks or (chunks[-1] and not (end and chunks[-1].endswith(end.encode()))):
                     left = give_up - time.monotonic()
-                    if left <= 0 or size > LARGEST_REPLY:
-                        raise ObserveError(f"{address}: timed out after {seconds - left:.3g} s; {size} bytes of the answer had arrived")
+                    if left <= 0:
+                        raise socket.timeout(f"timed out after {seconds - left:.3g} s; {size} bytes of the answer had arrived")
+                    if size > LARGEST_REPLY:
+                        raise ObserveError(f"{address}: the answer is larger than {LARGEST_REPLY} bytes")
                     peer.settimeout(left)
                     chunks.append(peer.recv(262144))
                     size += len(chunks[-1])

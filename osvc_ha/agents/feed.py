@@ -133,6 +133,7 @@ class Feed:
             keywords = rest.config(self._host, agent_socket.socket, path).get(section, {})
             return strings(_words(rest.evaluated(self._host, agent_socket.socket, path, section, keywords, local)))
         except HaError as error:
+            # This helps after a time-out too: the om of 2.1 evaluates the file itself.
             try:
                 return strings(_words(om.evaluated(self._host, path, section, local)))
             except HaError as second:

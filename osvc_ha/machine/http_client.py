@@ -77,7 +77,7 @@ class _Peer(socket.socket):
         """http.client reads everything through this method."""
         left = self.until - time.monotonic()
         if left <= 0:
-            raise OSError(None, f"timed out after {self._seconds:g} s; {self._size} bytes of the answer had arrived")
+            raise socket.timeout(f"timed out after {self._seconds:g} s; {self._size} bytes of the answer had arrived")
         if self._size > self.most:
             raise OSError(None, f"the answer is larger than {self.most} bytes")
         self.settimeout(None if left == math.inf else left)

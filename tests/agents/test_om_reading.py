@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import itertools
 import json
 import logging
 import socket
 from pathlib import Path
+from types import SimpleNamespace
 from typing import TYPE_CHECKING
 
 import pytest
@@ -66,6 +68,14 @@ def test_a_slow_daemon_is_asked_again_without_om(agent, host, om, monkeypatch):
     with pytest.raises(ObserveError, match="timed out$"):
         Feed(host).read()
     assert host.wait(lambda: len(agent.asked) == 3, 10.0, 0.01)
+
+
+def test_a_time_out_between_the_parts_of_an_answer_starts_no_om(agent, host, om, monkeypatch):
+    """On an overloaded node the reader itself may get no CPU until its deadline is over."""
+    of_2_1(om, agent)
+    monkeypatch.setattr("osvc_ha.host.time", SimpleNamespace(monotonic=itertools.count(step=2 * raw.SECONDS).__next__))
+    with pytest.raises(ObserveError, match="0 bytes of the answer had arrived$"):
+        Feed(host).read()
 
 
 def test_a_follower_waits_for_its_daemon_without_om(agent, host, om):
