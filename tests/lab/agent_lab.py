@@ -26,6 +26,9 @@ from osvc_ha.host import Completed
 SECONDS = 60.0
 # Agent 2.1 refuses orders while it starts a resource again that is `warn`, as Redis is for a moment when its Sentinel forgets a member.
 RESTARTING = "in restarting state"
+# The pause of docs/start.md. A daemon of 2.1 keeps the order to purge for 3 s and until its next idle loop, 15 s later.
+# Its status leaves out objects without a config, so there is no condition to wait for.
+AFTER_A_PURGE = 30.0
 OSVC_HA = str(Path(sys.executable).with_name("osvc-ha"))
 SECRET = "hunter2-in-a-sec-object"
 PASSWORD = "hunter2-in-an-env-key"
@@ -136,7 +139,7 @@ class Lab:
 
     def __init__(self, agent: Agent, blueprint: Blueprint = SAMPLES, round_trip: float = 0) -> None:
         self.agent = agent
-        self._purged: set[str] = set()
+        self._free_at: dict[str, float] = {}
         self.blueprint = blueprint
         count = len(blueprint.nodes + blueprint.spare)
         self.machines = FarMachines(count, round_trip) if round_trip else Machines(count)
@@ -202,10 +205,8 @@ class Lab:
 
     def order(self, name: str, what: str, seconds: float = 30.0, **values: str) -> str:
         """Have a node's agent do something; its output."""
-        if what == "purge" and self.agent.version == "2.1":
-            self._purged.add(values["path"])
-        if what == "create" and values["path"] in self._purged:
-            self.wait(f"no node wants {values['path']} purged", lambda: not self._wants_purged(name, values["path"]))
+        if what == "create":
+            time.sleep(max(0.0, self._free_at.get(values["path"], 0.0) - time.monotonic()))
         argv, tries = shlex.split(self.agent.words[what].format(**values)), []
 
         def answered() -> bool:
@@ -215,13 +216,9 @@ class Lab:
         self.wait(f"{name} takes the order {what}", answered)
         done = tries[-1]
         assert done.code == 0, f"{name}: {what}: {done.words}\n{done.out}"
+        if what == "purge" and self.agent.version == "2.1":
+            self._free_at[values["path"]] = time.monotonic() + AFTER_A_PURGE
         return done.out
-
-    def _wants_purged(self, name: str, path: str) -> bool:
-        """An idle daemon of 2.1 keeps that order for a while after the service is gone, and a new service of the name is purged too."""
-        nodes = json.loads(self.order(name, "daemon_status"))["monitor"]["nodes"].values()
-        monitors = [node.get("services", {}).get("status", {}).get(path, {}).get("monitor", {}) for node in nodes]
-        return any(monitor.get("global_expect") == "purged" for monitor in monitors)
 
     def osvc_ha(self, name: str, *words: str, seconds: float = 30.0) -> Completed:
         """Run osvc-ha on a node."""

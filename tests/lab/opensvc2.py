@@ -50,7 +50,6 @@ def agent(checkout: str) -> Agent:
 WORDS = {
     "run": "sh -c 'om daemon start >/dev/null 2>&1 </dev/null &'",
     "daemon_stop": "om daemon stop",
-    "daemon_status": "om daemon status --format json",
     "daemon_restart": "om daemon restart",
     "token": "om cluster get --kw cluster.secret",
     "join": "om daemon join --node n1 --secret {token}",
