@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import shutil
 import syslog
+from functools import cache
 from pathlib import Path
 
 import click
@@ -15,7 +16,7 @@ from osvc_ha.agents.thaw import Agent, Thaw
 from osvc_ha.doctor.parsing import longest_timeout
 from osvc_ha.host import Host
 from osvc_ha.install.places import agent_python
-from osvc_ha.planner.errors import ConfigError, NotConverged, ObserveError
+from osvc_ha.planner.errors import ApplyError, ConfigError, NotConverged, ObserveError
 
 
 @click.command()
@@ -30,13 +31,15 @@ def command(within: float) -> None:
     Exit code 6: the node stays frozen.
     """
     host = Host()
-    root = agent_python(host).root
-    # A missing or foreign om ends the command at once. The om of 2.1 is too slow to start just for that check.
-    if not (shutil.which("om") and holds_agent_2(root)):
-        with contextlib.suppress(ObserveError):
-            _om(host, root)
+    root = cache(lambda: agent_python(host).root)
+    om = cache(lambda: _om(host, root()))
+    # A missing or foreign om ends the command at once. A time-out on a node that boots does not: the thaw asks again.
+    with contextlib.suppress(ApplyError, ObserveError):
+        # The om of 2.1 is too slow to start just for this check.
+        if not (shutil.which("om") and holds_agent_2(root())):
+            om()
     syslog.openlog("osvc_ha")
-    why = Thaw(lambda: _agent(_om(host, root)), host, _say).run(within)
+    why = Thaw(lambda: _agent(om()), host, _say).run(within)
     if why:
         raise NotConverged(f"this node is still frozen after {within:g} s: {why}")
 
