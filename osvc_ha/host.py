@@ -16,7 +16,7 @@ from typing import NamedTuple, Optional, Tuple
 
 from osvc_ha.machine import durable
 from osvc_ha.machine.child import command, launched
-from osvc_ha.machine.connect import connect
+from osvc_ha.machine.connect import LARGEST_ANSWER, connect
 from osvc_ha.machine.output import clean
 from osvc_ha.machine.ports import ask_kernel, sockets
 from osvc_ha.machine.whole_files import read_text
@@ -24,7 +24,6 @@ from osvc_ha.planner.errors import ApplyError, ObserveError
 
 RUN_SECONDS = 10.0
 SOCKET_SECONDS = 2.0
-LARGEST_REPLY = 64 * 1024 * 1024
 
 
 class Completed(NamedTuple):
@@ -194,8 +193,8 @@ class Host:
                     left = give_up - time.monotonic()
                     if left <= 0:
                         raise socket.timeout(f"timed out after {seconds - left:.3g} s; {size} bytes of the answer had arrived")
-                    if size > LARGEST_REPLY:
-                        raise ObserveError(f"{address}: the answer is larger than {LARGEST_REPLY} bytes")
+                    if size > LARGEST_ANSWER:
+                        raise ObserveError(f"{address}: the answer is larger than {LARGEST_ANSWER} bytes")
                     peer.settimeout(left)
                     chunks.append(peer.recv(262144))
                     size += len(chunks[-1])
@@ -213,12 +212,14 @@ class Host:
         return ask(path, method, route, seconds)
 
     def alive(self, pid: int) -> bool:
-        """Is there such a process (a zombie is not one)?"""
+        """Is there such a process? A zombie counts until its last thread has ended, because that thread keeps ports and locks."""
         try:
             stat = Path(f"/proc/{pid}/stat").read_text()
         except OSError:
             return False
-        return stat.rpartition(")")[2].split()[0] not in "ZX"
+        fields = stat.rpartition(")")[2].split()
+        state, threads = fields[0], int(fields[17])
+        return state not in "ZX" or threads > 1
 
     def kill(self, pid: int, signal: int) -> None:
         """Send a signal; a process that is gone is no error."""

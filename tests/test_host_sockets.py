@@ -99,6 +99,17 @@ def test_a_peer_that_drips_for_ever_ends_at_the_deadline(host: Host, peer: Peer)
     assert time.monotonic() - began >= 0.3
 
 
+def test_a_peer_that_floods_does_not_fill_the_memory(host: Host, peer: Peer) -> None:
+    """The error names the limit, long before the deadline."""
+
+    def behave(connection: socket.socket) -> None:
+        while True:
+            connection.sendall(b"." * 1_000_000)
+
+    with pytest.raises(ObserveError, match=r"peer\.sock: the answer is larger than 67108864 bytes"):
+        host.exchange(peer(behave), "x", seconds=60)
+
+
 def test_a_peer_that_closes_without_a_byte_is_no_answer(host: Host, peer: Peer) -> None:
     """An empty reply is not an empty list of servers."""
     with pytest.raises(ObserveError, match=r"peer\.sock: (closed without an answer|Connection reset by peer|Broken pipe)"):

@@ -4,21 +4,16 @@ from __future__ import annotations
 
 import contextlib
 import fnmatch
-import os
-import signal
 import subprocess
-import time
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 from typing import ContextManager, Protocol, Tuple
 
 from osvc_ha.conformance.verdict import Failed
-from osvc_ha.lab.process import Process, residents
+from osvc_ha.lab.process import Process, kill_residents, residents
 
-GONE_SECONDS = 5.0
 UMOUNT_SECONDS = 30.0
-EVERY = 0.05
 
 
 class Body(Protocol):
@@ -61,12 +56,7 @@ class Processes:
 
     def end(self, home: Path) -> None:
         """Send SIGKILL until no process is left."""
-        give_up = time.monotonic() + GONE_SECONDS
-        while (left := residents(home)) and time.monotonic() < give_up:
-            for pid in left:
-                with contextlib.suppress(ProcessLookupError):
-                    os.kill(pid, signal.SIGKILL)
-            time.sleep(EVERY)
+        kill_residents(home)
 
     def hang(self, home: Path, beside: Path) -> ContextManager[None]:
         """Send SIGSTOP to each process."""

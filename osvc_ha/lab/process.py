@@ -190,6 +190,21 @@ def residents(directory: Path) -> List[int]:
     return sorted(pid for pid in map(int, filter(str.isdigit, os.listdir("/proc"))) if pid != os.getpid() and _lives(pid, str(directory)))
 
 
+def kill_residents(directory: Path, seconds: float = 10.0) -> List[int]:
+    """Send SIGKILL to the processes of a directory, and wait until their ports and files are free. Returns the survivors."""
+    host, left = Host(), residents(directory)
+    # The deadline starts after the first search, which may take as long on a busy machine.
+    give_up = time.monotonic() + seconds
+    while left and time.monotonic() < give_up:
+        for pid in left:
+            with contextlib.suppress(ProcessLookupError, PermissionError):
+                os.kill(pid, signal.SIGKILL)
+        time.sleep(0.02)
+        # A process may have forked. A killed one has no directory any more, but a thread that waits for the disk keeps its ports.
+        left = sorted({*residents(directory), *filter(host.alive, left)})
+    return left
+
+
 def _lives(pid: int, directory: str) -> bool:
     try:
         if os.geteuid() not in (0, os.stat(f"/proc/{pid}").st_uid):

@@ -7,7 +7,6 @@ run ends: normally, by an exception, Ctrl-C, SIGTERM, or a closed terminal. Only
 from __future__ import annotations
 
 import contextlib
-import os
 import resource
 import shutil
 import signal
@@ -23,7 +22,7 @@ from typing import Any, Dict, List, Optional, Tuple
 
 from osvc_ha.planner.errors import ApplyError
 
-from .process import Process, residents
+from .process import Process, kill_residents
 
 END_SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 # Below the kernel's ephemeral range (32768-60999): a client's own port cannot take a server's.
@@ -193,22 +192,9 @@ class Run:
             process.wait(max(0.0, give_up - time.monotonic()))
             process.kill()
             process.close()
-        left = self._end_residents()
+        left = kill_residents(self.directory)
         if not left:
             shutil.rmtree(self.directory, ignore_errors=True)
-        return left
-
-    def _end_residents(self) -> List[int]:
-        """End the processes that still belong to the directory. Repeats, because one may fork in the meantime."""
-        left = residents(self.directory)
-        # The deadline starts after the first search, which may take as long on a busy machine.
-        give_up = time.monotonic() + END_SECONDS
-        while left and time.monotonic() < give_up:
-            for pid in left:
-                with contextlib.suppress(ProcessLookupError, PermissionError):
-                    os.kill(pid, signal.SIGKILL)
-            time.sleep(0.02)
-            left = residents(self.directory)
         return left
 
 

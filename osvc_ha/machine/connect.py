@@ -6,6 +6,9 @@ import socket
 
 from osvc_ha.machine import distance
 
+# Bytes. A peer that never stops sending must not fill the memory.
+LARGEST_ANSWER = 64 * 1024 * 1024
+
 
 def connect(address: str, seconds: float) -> socket.socket:
     """Connect to the path of a unix socket, or to host:port. OSError when that fails. ``seconds``: of this and of each wait after it."""

@@ -11,10 +11,9 @@ from http.client import BadStatusLine, HTTPConnection, HTTPException, HTTPRespon
 from typing import Any, Optional, Tuple
 
 from osvc_ha.cluster.alphabets import shown
-from osvc_ha.machine.connect import connect
+from osvc_ha.machine.connect import LARGEST_ANSWER, connect
 from osvc_ha.planner.errors import ObserveError
 
-LARGEST_ANSWER = 64 * 1024 * 1024
 LARGEST_CHUNK = 262144
 ERRORS = (OSError, HTTPException)
 

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 ValueT = TypeVar("ValueT")
 PROC = Path("/proc")
 # In /proc/<pid>/stat, counted from the state on: proc_pid_stat(5).
-STATE, FLAGS, THREADS, BEGUN = 0, 6, 17, 19
+STATE, FLAGS, BEGUN = 0, 6, 19
 # Among the flags: PF_EXITING, PF_KTHREAD.
 WITHOUT_PROGRAM = 0x4 | 0x200000
 EXEC_SECONDS, EXEC_POLL = 1.0, 0.001
@@ -103,8 +103,7 @@ def has_ended(pid: int, was: str, host: Host) -> bool:
 
     The main thread may be a zombie first. The sockets stay open until the last thread has ended.
     """
-    fields = _stat(pid, host)
-    return not fields or fields[BEGUN] != was or (fields[STATE] in ("Z", "X") and int(fields[THREADS]) <= 1)
+    return started(pid, host) != was or not host.alive(pid)
 
 
 def read(pid: int, attribute: Callable[[psutil.Process], ValueT], default: ValueT) -> ValueT:

@@ -16,7 +16,7 @@ from types import SimpleNamespace
 import pytest
 
 from osvc_ha.host import Host
-from osvc_ha.lab.process import Process, residents
+from osvc_ha.lab.process import Process, kill_residents, residents
 from osvc_ha.lab.processes import Reserved, Run, listening, reserve, wait_until
 from osvc_ha.planner.errors import ApplyError
 
@@ -181,6 +181,20 @@ def test_only_what_lives_in_the_directory_is_a_resident(run: Run, tmp_path: Path
         for each in (named, outside):
             each.terminate()
             each.close()
+
+
+def test_the_port_of_a_killed_resident_is_free_afterwards(run: Run, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The first signal ends only the main thread, as when another thread waits for the disk."""
+    with reserve(1, 1) as place:
+        at = place.addresses[0], place.ports[0]
+        script = (
+            "import ctypes, socket, sys, threading, time; threading.Thread(target=time.sleep, args=(1000,)).start(); "
+            f"server = socket.create_server({at}); sys.stdin.read(); ctypes.CDLL(None).pthread_exit(0)"
+        )
+        slow, kill = run.start("slow", [sys.executable, "-c", script], held=True).await_ready(lambda: listening(*at), 60), os.kill
+        monkeypatch.setattr(os, "kill", lambda pid, number: kill(pid, number) if state(pid) == "Z" else slow.release())
+        assert kill_residents(run.directory) == []
+        assert not listening(*at)
 
 
 def test_shell_of_somebody_reading_the_logs_is_left_alone(run: Run) -> None:

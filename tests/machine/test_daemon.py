@@ -6,14 +6,16 @@ import contextlib
 import os
 import signal
 import subprocess
+import sys
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
 
 from osvc_ha.host import Host
+from osvc_ha.lab.processes import listening, reserve, wait_until
 from osvc_ha.machine import processes
-from osvc_ha.machine.daemon import Idle, Start, after, end, how_it_ended
+from osvc_ha.machine.daemon import Idle, Start, after, end, end_process, how_it_ended
 from osvc_ha.machine.logs import Logs, last_since
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.testing import FakeHost
@@ -183,3 +185,18 @@ def test_one_that_works_is_not_idle(host: Host, monkeypatch: pytest.MonkeyPatch)
         now[0] = moment
         seen.append((idle.seconds(lambda work=work: work), idle.looks))
     assert seen == [(0.5, 0), (0.0, 0), (3.0, 1), (5.0, 2), (0.0, 0)]
+
+
+def test_a_server_has_ended_only_with_its_last_thread(host: Host, shell: Shell) -> None:
+    """A thread that waits for the disk outlives the main thread, and keeps the port from the next start."""
+    with reserve(1, 1) as place:
+        at = place.addresses[0], place.ports[0]
+        script = (
+            f"import ctypes, socket, threading, time; server = socket.create_server({at}); "
+            "threading.Thread(target=time.sleep, args=(1000,)).start(); ctypes.CDLL(None).pthread_exit(0)"
+        )
+        pid = shell(f'exec {sys.executable} -c "{script}"')
+        wait_until("the end of its main thread", lambda: not processes.identity(pid, host), 60)
+        assert listening(*at)
+        end_process("server", pid, host)
+        assert not listening(*at)

@@ -7,23 +7,20 @@ import contextlib
 import os
 import secrets
 import shutil
-import signal
 import socket
 import struct
-import time
 from collections.abc import Iterator
 
 from osvc_ha.conformance.bodies import Mark, stopped
 from osvc_ha.conformance.subject import Keywords, Place, Subject
 from osvc_ha.host import Host
-from osvc_ha.lab.process import residents
+from osvc_ha.lab.process import kill_residents
 from osvc_ha.planner.errors import ApplyError
 
 ZONE, DOMAIN, KEY = "example.com", "ha.example.com", "osvc-ha"
 # RFC 1035, 4.1.1 and 3.2: a flag, the four bits of what went wrong, a type, a class.
 AUTHORITATIVE, REFUSED, SOA, INTERNET = 0x04, 0x0F, 6, 1
 READY_SECONDS = 20.0
-END_SECONDS = 10.0
 CONFIG = """server:
     listen: {address}@{port}
     rundir: {directory}
@@ -111,12 +108,7 @@ def _answers(place: Place) -> bool:
 
 
 def _end(place: Place) -> None:
-    give_up = time.monotonic() + END_SECONDS
-    while (left := residents(place.beside)) and time.monotonic() < give_up:
-        for pid in left:
-            with contextlib.suppress(ProcessLookupError):
-                os.kill(pid, signal.SIGKILL)
-        time.sleep(0.02)
+    kill_residents(place.beside)
 
 
 @contextlib.contextmanager
