@@ -11,7 +11,6 @@ import resource
 import shutil
 import signal
 import socket
-import sys
 import tempfile
 import threading
 import time
@@ -121,6 +120,7 @@ class Run:
         self._processes: List[Process] = []
         self._pidfiles: List[Path] = []
         self._handlers: Dict[signal.Signals, Any] = {}
+        self._ignore_until = 0.0
         self.directory = Path()
 
     def __enter__(self) -> Run:
@@ -129,7 +129,7 @@ class Run:
             for number in END_SIGNALS:
                 # Respect nohup, which ignores SIGHUP. An ignored SIGINT only means that a shell started us in the background.
                 if number != signal.SIGHUP or signal.getsignal(number) is not signal.SIG_IGN:
-                    self._handlers[number] = signal.signal(number, _end)
+                    self._handlers[number] = signal.signal(number, self._end)
         return self
 
     def __exit__(self, *error: object) -> None:
@@ -137,6 +137,12 @@ class Run:
             left = self._end_all()
         if left:
             raise ApplyError(f"processes {', '.join(map(str, left))} of {self.directory} survived SIGKILL; the directory is kept")
+
+    def _end(self, number: int, frame: Optional[FrameType]) -> None:
+        # A parent may follow Ctrl-C with SIGTERM at once. A second exception on the way to the clean-up would skip the clean-up.
+        if time.monotonic() >= self._ignore_until:
+            self._ignore_until = time.monotonic() + END_SECONDS
+            raise KeyboardInterrupt if number == signal.SIGINT else SystemExit(128 + number)
 
     @contextlib.contextmanager
     def _uninterrupted(self) -> Iterator[None]:
@@ -216,9 +222,3 @@ def _cpu_seconds() -> float:
     """Of this process, and of its children that have ended."""
     children = resource.getrusage(resource.RUSAGE_CHILDREN)
     return time.process_time() + children.ru_utime + children.ru_stime
-
-
-def _end(number: int, frame: Optional[FrameType]) -> None:
-    if number == signal.SIGINT:
-        raise KeyboardInterrupt
-    sys.exit(128 + number)

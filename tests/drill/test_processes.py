@@ -197,6 +197,24 @@ def test_the_port_of_a_killed_resident_is_free_afterwards(run: Run, monkeypatch:
         assert not listening(*at)
 
 
+def test_two_signals_at_once_still_end_the_servers(tmp_path: Path) -> None:
+    """Ctrl-C reaches a run in a namespace, and its parent sends SIGTERM right after."""
+    script = """
+import os, signal
+from osvc_ha.lab.processes import END_SIGNALS, Run
+with Run() as run:
+    run.start("server", ["sleep", "1000"])
+    signal.pthread_sigmask(signal.SIG_BLOCK, END_SIGNALS)
+    os.kill(os.getpid(), signal.SIGINT)
+    os.kill(os.getpid(), signal.SIGTERM)
+    signal.pthread_sigmask(signal.SIG_UNBLOCK, END_SIGNALS)
+"""
+    done = subprocess.run([sys.executable, "-c", script], env={**os.environ, "TMPDIR": str(tmp_path)}, timeout=60)
+    left = residents(tmp_path)
+    kill_residents(tmp_path)
+    assert (left, done.returncode) == ([], -signal.SIGINT)
+
+
 def test_shell_of_somebody_reading_the_logs_is_left_alone(run: Run) -> None:
     """A program on a terminal is no leftover, even when it stands in the run's directory."""
     pid, terminal = pty.fork()
