@@ -34,10 +34,11 @@ def command(within: float) -> None:
     root = cache(lambda: agent_python(host).root)
     om = cache(lambda: _om(host, root()))
     # A missing or foreign om ends the command at once. A time-out on a node that boots does not: the thaw asks again.
-    with contextlib.suppress(ApplyError, ObserveError):
+    with contextlib.suppress(ApplyError):
         # The om of 2.1 is too slow to start just for this check.
-        if not (shutil.which("om") and holds_agent_2(root())):
-            om()
+        if not (holds_agent_2(root()) and shutil.which("om")):
+            with contextlib.suppress(ObserveError):
+                om()
     syslog.openlog("osvc_ha")
     why = Thaw(lambda: _agent(om()), host, _say).run(within)
     if why:

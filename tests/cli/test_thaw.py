@@ -2,6 +2,7 @@
 
 import pytest
 
+from osvc_ha.host import Host
 from osvc_ha.install import places
 
 
@@ -15,12 +16,17 @@ def test_a_missing_or_foreign_om_is_a_mistake_and_no_freeze(osvc_ha, tmp_path, m
     assert words in done.err
 
 
-def test_a_failed_first_check_does_not_end_the_thaw(osvc_ha, tmp_path, monkeypatch):
-    """The shell that reads the agent's defaults fails. The thaw still goes on to wait for the daemon."""
-    (tmp_path / "om").symlink_to("/bin/false")
-    (tmp_path / "defaults").write_text("exit 1\n")
+@pytest.mark.parametrize(
+    ("defaults", "code", "words"), [("exec /bin/sleep 1000", 6, "still frozen after 0 s"), ("exit 1", 3, "the shell cannot read it")]
+)
+def test_a_slow_shell_does_not_end_the_thaw_but_a_broken_file_does(osvc_ha, tmp_path, monkeypatch, defaults, code, words):
+    """A shell reads the agent's defaults. After its time-out, the thaw goes on to wait for the daemon."""
+    (tmp_path / "defaults").write_text(defaults)
     monkeypatch.setenv("PATH", str(tmp_path))
     monkeypatch.setattr(places, "DEFAULTS", (str(tmp_path / "defaults"),))
+    if "sleep" in defaults:
+        run = Host.run
+        monkeypatch.setattr(Host, "run", lambda host, argv, seconds=0, **more: run(host, argv, 0.1, **more))
     done = osvc_ha("thaw", "--within", "0")
-    assert done.code == 6
-    assert "this node is still frozen after 0 s" in done.err
+    assert done.code == code
+    assert words in done.err
