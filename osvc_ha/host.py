@@ -214,7 +214,7 @@ class Host:
     def alive(self, pid: int) -> bool:
         """Is there such a process? A zombie counts until its last thread has ended, because that thread keeps ports and locks."""
         try:
-            stat = Path(f"/proc/{pid}/stat").read_text()
+            stat = Path(f"/proc/{pid}/stat").read_text(errors="replace")
         except OSError:
             return False
         fields = stat.rpartition(")")[2].split()

@@ -96,8 +96,14 @@ def end(name: str, living: Callable[[], Sequence[int]], host: Host, *gentle: Tup
     living: those that are left. Whether they are ours is the caller's to know.
     """
     before = ""
+    pids: Sequence[int] = ()
+
+    def left() -> Sequence[int]:
+        # A search by command line loses a process that is ending, while its ports and locks are still held.
+        return living() or [pid for pid in pids if host.alive(pid)]
+
     for number, seconds in (*gentle, (signal.SIGKILL, KILL_SECONDS)):
-        pids = living()
+        pids = left()
         if not pids:
             return
         now = signal.Signals(number).name
@@ -105,10 +111,10 @@ def end(name: str, living: Callable[[], Sequence[int]], host: Host, *gentle: Tup
             LOG.warning("%s: process %s still runs %s; sending %s", name, _listed(pids), before, now)
         for pid in pids:
             host.kill(pid, number)
-        if host.wait(lambda: not living(), seconds, POLL):
+        if host.wait(lambda: not left(), seconds, POLL):
             return
         before = f"{seconds:g} s after {now}"
-    raise ApplyError(f"{name}: process {_listed(living())} survives SIGKILL: it waits for a device; /proc/<pid>/stack shows for which")
+    raise ApplyError(f"{name}: process {_listed(left())} survives SIGKILL: it waits for a device; /proc/<pid>/stack shows for which")
 
 
 def end_process(name: str, pid: int, host: Host, *gentle: Tuple[int, float]) -> None:

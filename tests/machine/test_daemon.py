@@ -200,3 +200,15 @@ def test_a_server_has_ended_only_with_its_last_thread(host: Host, shell: Shell) 
         assert listening(*at)
         end_process("server", pid, host)
         assert not listening(*at)
+
+
+def test_a_server_that_the_search_has_lost_is_ended_all_the_same(host: Host, shell: Shell) -> None:
+    """SIGTERM ends only the main thread of this one, and its command line is gone with that thread."""
+    script = (
+        "import ctypes, signal, threading, time; signal.pthread_sigmask(signal.SIG_BLOCK, [15]); "
+        "threading.Thread(target=time.sleep, args=(1000,)).start(); signal.sigwait([15]); ctypes.CDLL(None).pthread_exit(0)"
+    )
+    pid = shell(f'exec {sys.executable} -c "{script}"')
+    wait_until("its second thread", lambda: len(os.listdir(f"/proc/{pid}/task")) == 2, 60)
+    end("server", lambda: [pid] if processes.command_line(pid, host) else [], host, (signal.SIGTERM, 0.3))
+    assert not host.alive(pid)
