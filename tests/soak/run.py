@@ -18,10 +18,11 @@ from schedule import drawn, fault, shrunk
 from soaked import Soaked
 
 LOGS = Path(__file__).resolve().parents[2] / "build" / "soak"
-# The agent may hang, and the logs matter most then.
+# The agent may hang, and the logs matter most then. om.log is the output of agent 3's daemon.
 TAILS = """
 ps -ef; timeout -s KILL 20 sh -c "om mon; om '*/svc/*' print status"
 find /run/osvc_ha /var/lib/osvc_ha /var/log/opensvc -name '*.log' | xargs tail -n 400
+tail -v -n 5000 /var/log/om.log
 """
 
 
@@ -33,7 +34,8 @@ def report(lab, failure):
     """Say what has failed, and keep the nodes' logs. An overloaded machine misses time-outs too, so the load is part of it."""
     # Each failure has its own folder: the search for a shorter list of faults fails again, maybe for another reason.
     logs = LOGS / time.strftime("%Y%m%d-%H%M%S")
-    say(f"{failure}; the load is {os.getloadavg()[0]:.0f} on {os.cpu_count()} cores, and the nodes' logs are in {logs}")
+    say(failure)
+    say(f"the load is {os.getloadavg()[0]:.0f} on {os.cpu_count()} cores, and the nodes' logs are in {logs}")
     logs.mkdir(parents=True)
     for node in lab.alive():
         (logs / node).write_text(lab.machines.run(node, ["sh", "-c", TAILS], seconds=120.0).out)
@@ -51,7 +53,8 @@ def failing(agent, faults, seconds=float("inf"), round_trip=0):
         for one in itertools.takewhile(lambda _: time.monotonic() < end, faults):
             done.append(one)
             try:
-                say(f"agent {agent.version}, fault {len(done)}: {one} on {cluster.suffer(one)}: all holds")
+                node, healed = cluster.suffer(one)
+                say(f"agent {agent.version}, fault {len(done)}: {one} on {node}: all holds after {healed:.0f} s")
             except AssertionError as error:
                 report(cluster.lab, f"agent {agent.version}, fault {len(done)}: {one}: VIOLATION: {error}")
                 return done

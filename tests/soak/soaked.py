@@ -49,17 +49,19 @@ class Soaked:
         self.lab.close()
 
     def suffer(self, fault):
-        """Returns the node. AssertionError names what does not hold afterwards."""
+        """Returns the node, and the seconds from the fault's end until all was whole. AssertionError names what does not hold."""
         node, began = self._leaders.get(fault.victim, fault.victim), time.monotonic()
         with contextlib.ExitStack() as undo:
             self._make(fault.kind, node, undo)
             time.sleep(fault.seconds)
-        self._leaders = patiently(self._whole, time.monotonic())
+        ended = time.monotonic()
+        self._leaders = patiently(self._whole, ended)
+        healed = time.monotonic() - ended
         for name, group in self.groups.items():
             excused = name == "redis" and fault.kind not in KEEPS_REDIS
             lost = sorted(round(at - began, 1) for at in patiently(group.lost) if not (excused and at > began - REPLICATED))
             assert not lost, f"{name} has lost writes that it acknowledged so many seconds after the fault on {node}: {lost}"
-        return node
+        return node, healed
 
     def _make(self, kind, node, undo):
         lab = self.lab
@@ -113,11 +115,14 @@ class Soaked:
 
 
 def patiently(look, *given):
-    """What ``look`` returns as soon as it does not fail."""
-    give_up = time.monotonic() + HEAL_SECONDS
+    """What ``look`` returns as soon as it does not fail. The error lists what failed when, to tell a slow recovery from a stuck one."""
+    began, first_seen = time.monotonic(), {}
     while True:
         try:
             return look(*given)
         except (AssertionError, *ERRORS) as error:
-            assert time.monotonic() < give_up, f"after {HEAL_SECONDS:g} s: {error}"
+            waited = time.monotonic() - began
+            first_seen.setdefault(str(error), waited)
+            steps = "".join(f"\n  {seconds:3.0f} s: {failure}" for failure, seconds in first_seen.items())
+            assert waited < HEAL_SECONDS, f"after {HEAL_SECONDS:g} s: {error}{steps}"
         time.sleep(1)
