@@ -5,8 +5,8 @@ a second through the listener of a replica's node. Where the leader is cut off, 
 side: what two leaders had both acknowledged would count as lost. For the other nodes, a leader that is cut off is the same as a leader
 without power. The command of a planned move is the driver's stop, without an agent.
 
-The outage after a killed PostgreSQL varies because the nodes share their cores. Around the leader's restart, Patroni on each replica
-opens a new connection for every health check, and takes CPU from the recovery.
+The outage after a killed PostgreSQL varies, probably because the nodes share their cores. Around the leader's restart, Patroni on each
+replica opens a new connection for every health check, which takes CPU. Nodes with their own cores were not measured.
 """
 
 from __future__ import annotations
