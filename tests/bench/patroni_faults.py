@@ -15,7 +15,7 @@ import json
 import sys
 from functools import partial
 
-from patroni_stage import cut_leader, measured, serving
+from patroni_stage import WritersOnly, cut_leader, measured, serving
 from stage import Say, timed, until_moved
 
 from osvc_ha.lab.report import Case
@@ -73,6 +73,6 @@ def _run(lab, names):
 
 
 if __name__ == "__main__":
-    with serving(node_silence=4) as nodes:
+    with serving(kind=WritersOnly, node_silence=4) as nodes:
         found = [list(_run(nodes, sys.argv[2:])) for _ in range(int(sys.argv[1]))]
     json.dump(list(zip(*found)), sys.stdout)

@@ -15,7 +15,7 @@ from stage import sleep_until
 from osvc_ha.follower.loop import UNWELL
 from osvc_ha.lab.load import wait_flowing
 from osvc_ha.lab.postgres_programs import why_no_patroni
-from osvc_ha.lab.processes import Run
+from osvc_ha.lab.processes import Run, wait_until
 from osvc_ha.lab.scenes import run_under
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lab"))
@@ -50,6 +50,16 @@ class Cabled(CableLab, Nodes):
         return ledgers[0].outage, lost
 
 
+class WritersOnly(Cabled):
+    """Without the lab's listener for readers, which the template does not have."""
+
+    def await_listeners(self, seconds=30.0):
+        wait_until("the listener of every node", lambda: all(self.role(node, self.write_port) == "master" for node in self.nodes), seconds)
+
+    def labels(self):
+        return {name: value for name, value in super().labels().items() if not name.startswith("osvc.l4.read")}
+
+
 def cut_leader(lab, leader, standby, client):
     lab.cut(leader)
     lab.flowing(client)
@@ -57,8 +67,8 @@ def cut_leader(lab, leader, standby, client):
 
 
 @contextlib.contextmanager
-def serving(followed=True, **keywords):
-    with Run("osvc_ha-bench-") as run, (lab := Cabled(run)).opened():
+def serving(followed=True, kind=Cabled, **keywords):
+    with Run("osvc_ha-bench-") as run, (lab := kind(run)).opened():
         lab.give("patroni", clients="samenet", **keywords)
         lab.bring_up()
         for node in lab.nodes if followed else ():
