@@ -34,6 +34,7 @@ KINDS = {
         for system, name in NAMES.items()
     },
     "lost": ("blackout: commits and majority writes lost", "writes", 0, 0),
+    "old lost": ("blackout: Redis writes lost from before the last 2 s", "writes", 0, 0),
     "thawed": ("blackout: a person's freezes undone", "nodes", 0, 0),
     **{f"gap {system}": (f"reboot: longest gap of {name}", "s", None, None) for system, name in NAMES.items()},
     "reboot lost": ("reboot: acknowledged writes lost", "writes", 0, 0),
@@ -47,21 +48,21 @@ FIGURES = tuple(CASES.values())
 Runs = dict[str, list[float]]
 
 
-def measure(runs: int, say: Say) -> list[Case]:
-    """One cluster for each agent."""
+def measure(runs: int, say: Say, round_trip: float = 0.0) -> list[Case]:
+    """One cluster for each agent. round_trip: in seconds."""
     if why := boot_image.why_not():
         say(f"{why}: not measured")
         return []
     return [
         replace(CASES[agent.version, key], runs=tuple(found))
         for agent in agents(say)
-        for key, found in _of(agent, runs, say).items()
+        for key, found in _of(agent, runs, say, round_trip).items()
         if found
     ]
 
 
-def _of(agent: Agent, runs: int, say: Say) -> Runs:
-    lab = BootLab(agent, "13")
+def _of(agent: Agent, runs: int, say: Say, round_trip: float) -> Runs:
+    lab = BootLab(agent, "13", round_trip)
     try:
         lab.start()
         lab.add_databases()
@@ -105,7 +106,9 @@ def _blackout(lab: BootLab, writers: dict[str, Writer], delays: dict[str, float]
         lab.boot(name)
     for system, writer in writers.items():
         found[f"first {system}"].append(writer.first_after(booted[second]))
-    found["lost"].append(len(durable_losses(writers)))
+    losers = [system for system, _ in durable_losses(writers)]
+    found["lost"].append(len(losers) - losers.count("redis"))
+    found["old lost"].append(losers.count("redis"))
     if stays_off:
         lab.boot(last)
     if frozen:

@@ -33,6 +33,7 @@ import drbd_guard
 import drbd_partitions
 import drbd_promotion
 import far_apart
+import far_blackouts
 import folder_copies
 import folder_sqlite
 import headline
@@ -82,6 +83,7 @@ MODULES = (
     far_apart,
     agent_power,
     blackouts,
+    far_blackouts,
     agent_placement,
     agent_restarts,
     reloads,

@@ -16,6 +16,7 @@ import boot_image
 import opensvc2
 from agent_lab import CRASH, CRASH_FILE, Agent, Blueprint
 from booting import UNITS, BootingMachines
+from far_machines import FarMachines
 from ha_lab import TEMPLATES, HaLab
 from namespaces import Contents
 from pasted import NODES, Block, blocks, page
@@ -76,12 +77,18 @@ def packaged(agent: Agent) -> Contents:
     return Contents(mounts, files, {**links, **own.links})
 
 
-class BootLab(HaLab):
-    """n1, n2 and n3 with the Redis of docs/start.md. n4 has no power yet."""
+class FarBootingMachines(FarMachines, BootingMachines):
+    """Nodes that boot, and reach each other through the delay line."""
 
-    def __init__(self, agent: Agent, debian: str) -> None:
+
+class BootLab(HaLab):
+    """n1, n2 and n3 with the Redis of docs/start.md. n4 has no power yet. round_trip: in seconds. power_cuts: by time.monotonic."""
+
+    def __init__(self, agent: Agent, debian: str, round_trip: float = 0.0) -> None:
         self.agent, self.names, self.seen, self._purged = agent, NODES, "", set()
-        self.machines: BootingMachines = BootingMachines(len(NODES) + 1, boot_image.image(debian))
+        count, image = len(NODES) + 1, boot_image.image(debian)
+        self.machines: BootingMachines = FarBootingMachines(count, round_trip, image) if round_trip else BootingMachines(count, image)
+        self.power_cuts: list[float] = []
         self._contents = packaged(agent)
         self._printed = ""
 
@@ -115,6 +122,7 @@ class BootLab(HaLab):
 
     def cut_power(self, *names: str) -> None:
         """All of them lose their network before any loses its disk."""
+        self.power_cuts.append(time.monotonic())
         for name in names:
             self.machines.cut(name)
         for name in names:

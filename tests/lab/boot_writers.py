@@ -26,6 +26,8 @@ SERVICES = {
     "patroni": ("pg", 15432, {}),
 }
 PAUSE, SECONDS = 0.1, 2
+# The seconds of writes that a power cut may cost Redis with `appendfsync = everysec` (docs/boot.md).
+UNSYNCED = 2.0
 
 
 class Writer:
@@ -55,13 +57,13 @@ class Writer:
         times = sorted(ended for _, ended in self.acknowledged.copy().values() if ended > since)
         return max(later - earlier for earlier, later in zip(times, times[1:]))
 
-    def lost(self) -> list[int]:
-        """The acknowledged writes that have vanished since the last call."""
-        due = set(self.acknowledged.copy())
-        gone = sorted(due - self._ask(lambda store: set(store.newest(2**30))))
+    def lost(self, unsynced: float = 0.0) -> list[int]:
+        """The acknowledged writes that have vanished since the last call, except those within ``unsynced`` seconds of a power cut."""
+        due = self.acknowledged.copy()
+        gone = sorted(due.keys() - self._ask(lambda store: set(store.newest(2**30))))
         for number in gone:
             del self.acknowledged[number]
-        return gone
+        return [number for number in gone if all(abs(due[number][1] - cut) >= unsynced for cut in self._lab.power_cuts)]
 
     def end(self) -> None:
         """Write no more."""
@@ -116,7 +118,6 @@ def all_write(writers: dict[str, Writer]) -> float:
     return max(one.first_after(now) for one in writers.values())
 
 
-def durable_losses(writers: dict[str, Writer]) -> list[int]:
-    """What MongoDB and PostgreSQL have lost. Redis may lose its last second in a blackout."""
-    writers["redis"].lost()
-    return writers["mongo"].lost() + writers["patroni"].lost()
+def durable_losses(writers: dict[str, Writer]) -> list[tuple[str, int]]:
+    """The lost writes that must outlast a power cut, each with its system."""
+    return [(system, number) for system, writer in writers.items() for number in writer.lost(UNSYNCED if system == "redis" else 0.0)]

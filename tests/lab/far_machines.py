@@ -13,10 +13,10 @@ ROUTER = "cd /proc/sys/net/ipv4; echo 1 >ip_forward; echo 0 | tee conf/*/rp_filt
 
 
 class FarMachines(Machines):
-    """round_trip: in seconds."""
+    """round_trip: in seconds. rest: for another kind of Machines, in a class that inherits from both."""
 
-    def __init__(self, count, round_trip):
-        super().__init__(count)
+    def __init__(self, count, round_trip, *rest):
+        super().__init__(count, *rest)
         argv = self.outside([sys.executable, delay_line.__file__, str(count + 1)])
         self._line = subprocess.Popen(argv, stdin=subprocess.PIPE, text=True, bufsize=1)
         assert self._host.wait(lambda: f"far{count}" in self._host.run(self.outside(["ip", "link"])).out, 30), "no delay line"
