@@ -1,6 +1,6 @@
 """Wakes the follower when the cluster changes. Agent 2.1 is polled, agent 3 sends events.
 
-An event only causes a quick look at the cluster, and only a difference to the last look wakes the follower. So a storm of
+An event only causes a quick check of the cluster, and only a difference to the last check wakes the follower. So a storm of
 irrelevant events has no effect, and an event that arrives before the status has changed is not lost.
 """
 
@@ -28,7 +28,7 @@ from osvc_ha.planner.errors import HaError, ObserveError
 if TYPE_CHECKING:
     from osvc_ha.machine.http_client import Stream
 
-# What following needs for both agents: a bell that wakes the thread, and the last look at the cluster.
+# What following needs for both agents: a bell that wakes the thread, and the last check of the cluster.
 
 LOG = logging.getLogger("osvc_ha.follow")
 Wake = Callable[[], None]
@@ -42,7 +42,7 @@ class Bell:
         self.ended = False
 
     def ring(self) -> None:
-        """Look closely for a while."""
+        """Check often for a while."""
         self._rung.set()
 
     def end(self) -> None:
@@ -61,9 +61,9 @@ class Bell:
 
 
 class ChangeDetector:
-    """Remembers the last look at the cluster, and wakes the follower when the next one differs.
+    """Remembers the last check of the cluster, and wakes the follower when the next one differs.
 
-    cost: seconds that the last look took. ours: did it find a new status of an instance on this node?
+    cost: seconds that the last check took. ours: did it find a new status of an instance on this node?
     peers: the other nodes that were alive.
     """
 
@@ -77,7 +77,7 @@ class ChangeDetector:
         self.peers: Tuple[str, ...] = ()
 
     def look(self, agent_socket: AgentSocket) -> bool:
-        """Look, and wake the follower after a difference or a failure. HaError when the agent does not answer."""
+        """Check, and wake the follower after a difference or a failure. HaError when the agent does not answer."""
         began = time.monotonic()
         now = self._reader.read(agent_socket)
         self.cost = time.monotonic() - began
@@ -95,7 +95,7 @@ class ChangeDetector:
         return True
 
     def failed(self, words: str) -> None:
-        """Report a failed look, once. The follower is not woken, because an unknown state is not a change."""
+        """Report a failed check, once. The follower is not woken, because an unknown state is not a change."""
         if not self.failures:
             LOG.warning("%s; the last known state stays in use until the agent answers", words)
         self.failures += 1
@@ -111,7 +111,7 @@ def _instances_here(cluster: Cluster) -> Dict[str, Optional[Instance]]:
 # The agent's event stream is too slow. Its listener sends events once a second, and delays an event that follows another one within
 # 0.3 s (daemon/listener.py, janitor_events; journaled_data.py, emit).
 
-# Seconds between two questions: normally, and for a while after a poke.
+# Seconds between two questions: normally, and for a while after a wake-up.
 CALM = 0.18
 CLOSE = 0.025
 CLOSE_FOR = 1.0
@@ -187,7 +187,7 @@ def pause(cost: float, close: bool) -> float:
     return min(SLOWEST, max(least, cost / share))
 
 
-# Follows agent 3 through server-sent events on its unix socket. Events only cause a look at the cluster; their content is ignored.
+# Follows agent 3 through server-sent events on its unix socket. Events only cause a check of the cluster; their content is ignored.
 
 ROUTE = "/api/node/name/localhost/daemon/event"
 # The events about parts of a Cluster. An agent that does not know one of them refuses the request, and is then asked for all events.
@@ -257,14 +257,14 @@ class Events:
 
 
 class Pace:
-    """When to look next: at once after an event, then after 20, 40, 80 ms and so on for a second, then rarely."""
+    """When to check next: at once after an event, then after 20, 40, 80 ms and so on for a second, then rarely."""
 
     def __init__(self, now: float) -> None:
         self._gap = 0.0
         self._last = now - BACKSTOP
         self._close_until = 0.0
         self._least = CLOSEST
-        # When the looks so far are within their share.
+        # When the checks so far are within their share.
         self._paid = now
         self._costs: Deque[float] = deque(maxlen=RECENT)
         self.at = now
@@ -277,9 +277,9 @@ class Pace:
 
     def looked(self, now: float, cost: float) -> None:
         """Note that a check has ended."""
-        # The minimum of the last costs counts: on a busy machine a look takes longer than its CPU time.
+        # The minimum of the last costs counts: on a busy machine a check takes longer than its CPU time.
         self._costs.append(cost)
-        # One look alone says nothing. The first is slow while a node starts its services, and events would wait twenty times as long.
+        # One check alone says nothing. The first is slow while a node starts its services, and events would wait twenty times as long.
         self._last, self._least = now, max(CLOSEST, min(self._costs) / SHARE if len(self._costs) > 1 else 0.0)
         self._paid = min(max(self._paid, now), now + CREDIT) + self._least
         close = now - cost < self._close_until

@@ -31,7 +31,7 @@ class Server(NamedTuple):
 
 
 def keep(system: System[Any, Any, Any], service: str, rid: str, actual: Any, host: Host) -> None:
-    """Name the processes of a resource, as its last look found them. A full disk is no error."""
+    """Name the processes of a resource, as its last check found them. A full disk is no error."""
     if not rid or system.failover.servers is None or system.follows is not Follows.NOTHING:
         return
     found = ((pid, identity(pid, host)) for pid in system.failover.servers(actual))

@@ -73,7 +73,7 @@ def forget(system: AnySystem, config: Any, host: Host) -> None:
 
 
 def verdict(system: AnySystem, config: Any, cluster: Cluster, actual: Any, host: Host) -> Optional[Verdict]:
-    """Return None for a system without backups. actual: None without a look; then a node that has never had one misses none."""
+    """Return None for a system without backups. actual: None without a check; then a node that has never had one misses none."""
     if not has_backups(system.name):
         return None
     path = full_path(config.path)

@@ -140,7 +140,7 @@ def listeners_of(source: Labelled, placed: Placed, problems: List[Problem]) -> L
 
 @lru_cache(maxsize=2048)
 def _remembered(source: Labelled, placed: Placed) -> Tuple[Tuple[Listener, ...], Tuple[Problem, ...]]:
-    """From one look of a follower to the next, few labels change."""
+    """From one check of a follower to the next, few labels change."""
     problems: List[Problem] = []
     listeners = _read(source, placed, problems)
     return tuple(listeners), tuple(problems)

@@ -30,7 +30,7 @@ class Placement(Enum):
     DRAIN = "drain"
     MAINT = "maint"
 
-    # Enum's own hash is written in Python, and a look takes it for every server.
+    # Enum's own hash is written in Python, and a check takes it for every server.
     __hash__ = object.__hash__
 
 

@@ -175,7 +175,7 @@ class Kept:
 
 @dataclass(frozen=True)
 class Watcher:
-    """A follower's last report. looked_at: 0 before its first look. trouble: problems that it cannot solve."""
+    """A follower's last report. looked_at: 0 before its first check. trouble: problems that it cannot solve."""
 
     path: str
     pid: int

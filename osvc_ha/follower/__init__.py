@@ -1,4 +1,4 @@
-"""The long-lived process that looks again whenever something changes, and reports what it found.
+"""The long-lived process that checks again whenever something changes, and reports what it found.
 
 A system's plan decides what is right; nothing is decided here.
 """

@@ -17,20 +17,20 @@ from osvc_ha.planner.errors import HaError
 
 
 class Companion(Protocol):
-    """Some threads, with what they need to know from the follower's looks."""
+    """Some threads, with what they need to know from the follower's checks."""
 
     def follow(self, cluster: Cluster, followed: Sequence[Followed]) -> None:
-        """Take over the new state. This is called after each look of the follower, which logs an HaError."""
+        """Take over the new state. This is called after each check of the follower, which logs an HaError."""
 
     def look(self) -> None:
-        """Make the threads look now. Any thread may call it."""
+        """Make the threads check now. Any thread may call it."""
 
     def stop(self) -> None:
         """End the threads."""
 
 
 class Companions:
-    """All companions of one follower, as one. wake: makes the follower look."""
+    """All companions of one follower, as one. wake: makes the follower check."""
 
     def __init__(self, host: Host, wake: Callable[[], None] = lambda: None) -> None:
         self._all: Tuple[Companion, ...] = (Surveyor(wake), Grants(host), OldWorkers(host), Masters(host), Unfollowed(host))
@@ -77,7 +77,7 @@ class Grants:
             self._paths.follow(cluster)
 
     def look(self) -> None:
-        """Make all fast paths look now."""
+        """Make all fast paths check now."""
         paths = self._paths
         if paths is not None:
             paths.look()
@@ -107,7 +107,7 @@ class Masters:
             part.follow(cluster, followed)
 
     def look(self) -> None:
-        """Make all threads look now."""
+        """Make all threads check now."""
         for part in self._parts:
             part.look()
 

@@ -1,7 +1,7 @@
 """Holds the writes of this node's Redis master while it is cut off from its replicas: one thread for each followed group.
 
 Redis goes on to acknowledge writes for min-replicas-max-lag, and all of them are lost when the others choose a new master. So the master's
-node knocks at the other nodes (probes.py). While too few of them answer, writes are paused:
+node probes the other nodes (probes.py). While too few of them answer, writes are paused:
 
 - *A pause decides nothing.* If the network was only slow, the writes go on, and none has failed.
 - *It ends by itself*, and is renewed. So a follower that dies leaves none behind, and the longer pause of a handover is never cut short.
@@ -36,7 +36,7 @@ from osvc_ha.systems.redis.state import Desired
 from osvc_ha.systems.redis.state.replies import in_sync, number, parse_info
 
 LOG = logging.getLogger("osvc_ha.follower.cut_off")
-# Three knocks in a row have no answer. Answers from far away come late, but as often.
+# Three probes in a row have no answer. Answers from far away come late, but as often.
 SILENT_SECONDS = 1.5 * CALM_SECONDS
 PAUSE_MS = 400
 ROLE_SECONDS = 1.0
@@ -58,7 +58,7 @@ def holds(replication: Mapping[str, str], needed: int, cut_off: bool) -> bool:
 
 
 class _Guard(threading.Thread):
-    """Of one group. It knocks only while this node's server is the master."""
+    """Of one group. It probes only while this node's server is the master."""
 
     def __init__(self, wanted: Desired, host: Host) -> None:
         super().__init__(name=f"cut off {wanted.config.path}", daemon=True)
@@ -137,7 +137,7 @@ class CutOffMasters:
             self._guards[key].start()
 
     def look(self) -> None:
-        """Do nothing: they look all the time."""
+        """Do nothing: they check all the time."""
 
     def stop(self) -> None:
         """End the threads."""

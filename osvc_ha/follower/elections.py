@@ -26,7 +26,7 @@ class Elections:
         self._wake = wake
         self._host = host
         self._ended = threading.Event()
-        # By system, of the last look: its keywords may change.
+        # By system, of the last check: its keywords may change.
         self._seen: Dict[str, Tuple[Followed, Cluster]] = {}
 
     def __enter__(self) -> Elections:
@@ -37,7 +37,7 @@ class Elections:
         self._ended.set()
 
     def look(self, resource: Followed, cluster: Cluster, actual: Any, began: float) -> None:
-        """Take over what the follower's look was made with, and begin to wait."""
+        """Take over what the follower's check was made with, and begin to wait."""
         name, neighbours = resource.system.name, resource.system.failover.neighbours
         if neighbours is None or neighbours.elections is None:
             return

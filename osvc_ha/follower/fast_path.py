@@ -25,7 +25,7 @@ LOG = logging.getLogger("osvc_ha.sentinel.fast_path")
 EVENTS = ("+try-failover", "+failover-state-wait-promotion", "+promoted-slave", "+config-update-from", "+switch-master")
 LOOK_EVERY = 0.01
 LOOK_FOR = 5.0
-# After ``look`` was called: one look when all is well, otherwise it goes on for this long.
+# After ``look`` was called: one check when all is well, otherwise it goes on for this long.
 POKED_FOR = 1.0
 RENEW = 1.0
 
@@ -53,8 +53,8 @@ class FastPath(Attendant):
         self._host = host
 
     def attend(self, heard: Heard) -> None:
-        """Look again and again until the Sentinels agree on who may take writes, or until it takes too long."""
-        # After a new subscription one look is enough, in case an event came before.
+        """Check again and again until the Sentinels agree on who may take writes, or until it takes too long."""
+        # After a new subscription one check is enough, in case an event came before.
         seconds = LOOK_FOR if heard.speakers else POKED_FOR if heard.poked else 0.0
         give_up = time.monotonic() + seconds
         pushed = 0.0

@@ -1,6 +1,6 @@
 """The follower's loop: many wake-ups, but only one reconcile at a time.
 
-A wake-up only means "look again". All wake-ups during a reconcile cause one more reconcile. A periodic resync finds changes that no
+A wake-up only means "check again". All wake-ups during a reconcile cause one more reconcile. A periodic resync finds changes that no
 event reported.
 """
 
@@ -28,9 +28,9 @@ LOG = logging.getLogger("osvc_ha.follower.loop")
 FIRST_BACK_OFF = 1.0
 LONGEST_BACK_OFF = 30.0
 LONG_SLEEP = 0.5
-# No event reports HAProxy's health checks, so look again after this time while a system is not well.
+# No event reports HAProxy's health checks, so check again after this time while a system is not well.
 UNWELL = 5.0
-# After a step, look again for this long: another step may become due (Sentinel forgets one member every 30 s).
+# After a step, check again for this long: another step may become due (Sentinel forgets one member every 30 s).
 ACTIVE_SECONDS = 60.0
 
 
@@ -45,8 +45,8 @@ class Followed:
 class StoppableHost(Host):
     """A Host for a process that may be asked to end while a step waits, for example for the reload budget.
 
-    Only long sleeps are interrupted, with an ApplyError: nothing is half done there, and the next look continues. Short sleeps wait for the
-    end of something that has started, and are not interrupted.
+    Only long sleeps are interrupted, with an ApplyError: nothing is half done there, and the next check continues. Short sleeps wait for
+    the end of something that has started, and are not interrupted.
     """
 
     def __init__(self) -> None:
@@ -78,10 +78,10 @@ class Watch:
     """Runs ``follow`` for each system after every wake-up, and every ``resync`` seconds.
 
     read: returns the Cluster, or raises an HaError; then nothing is changed.
-    settle: seconds to wait before reading, so that a burst of events causes one look.
+    settle: seconds to wait before reading, so that a burst of events causes one check.
     after: called with each Cluster and the followed systems. Its HaError is logged.
-    tell: called after each look with the reason why the cluster could not be read (or ""), the systems' health, and the last cluster.
-    seen: each is called with every system's state, and when the look at it began (time.monotonic).
+    tell: called after each check with the reason why the cluster could not be read (or ""), the systems' health, and the last cluster.
+    seen: each is called with every system's state, and when its check began (time.monotonic).
     siblings: called with each Cluster, returns more systems to follow. After its HaError the previous ones stay.
     count: called after each system's reconcile with its name, the seconds, whether it failed, and its health.
     runs: the number of reconciles.
@@ -125,7 +125,7 @@ class Watch:
         self.runs = 0
 
     def wake(self) -> None:
-        """Look again soon. May be called from any thread and from a signal handler."""
+        """Check again soon. May be called from any thread and from a signal handler."""
         # If the buffer is full, a wake-up is already waiting.
         with contextlib.suppress(BlockingIOError):
             self._waker.send(b"w")
@@ -204,7 +204,7 @@ class Watch:
         return not trouble
 
     def _judge(self, resource: Followed, cluster: Cluster, actual: Any, trouble: str, began: float) -> Health:
-        """Return the system's health: from the reconcile's last look, or from a new look if there was none. Adds why it is not followed."""
+        """Return the system's health: from the reconcile's last check, or from a new one if there was none. Adds why it is not followed."""
         system, config = resource.system, resource.config
         try:
             if actual is None:
@@ -227,7 +227,7 @@ class Watch:
                 pass
 
     def _pause(self) -> float:
-        """Return the seconds until the next look without a wake-up: ``resync``, or less after a failure, increasing with each failure."""
+        """Return the seconds until the next check without a wake-up: ``resync``, or less after a failure, increasing with each failure."""
         if not self._failures:
             active = time.monotonic() < self._active_until or any(health.lines for health in self._health.values())
             return min(self._resync, UNWELL) if active else self._resync

@@ -1,6 +1,6 @@
 """Holds the writes of this node's Redis master while a Sentinel replaces it: one thread for each followed group.
 
-``systems/redis/plan/replaced.py`` decides, and says why. An event only means "look now".
+``systems/redis/plan/replaced.py`` decides, and says why. An event only means "check now".
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ LONGEST_LOOK = 0.12
 
 
 class OldMaster(Attendant):
-    """Follows one group until ``stop``. wanted: what OpenSVC wants of it, at the follower's last look."""
+    """Follows one group until ``stop``. wanted: what OpenSVC wants of it, at the follower's last check."""
 
     def __init__(self, group: Group, wanted: Desired, host: Host) -> None:
         super().__init__(group, EVENTS)
@@ -55,7 +55,7 @@ class OldMaster(Attendant):
         self.questions[self._here] = (("ROLE",), ("PUBSUB", "NUMSUB", channel(wanted.config)))
 
     def attend(self, heard: Heard) -> None:
-        """Look and act until no failover concerns this node's master any more."""
+        """Check and act until no failover concerns this node's master any more."""
         config = self.wanted.config
         # The Sentinel gives up each of its two waits for the replica after failover-timeout.
         give_up = time.monotonic() + 2 * config.failover_timeout / 1000
@@ -72,7 +72,7 @@ class OldMaster(Attendant):
                 return
 
     def _act(self, only: Collection[Peer], front: Tuple[Proxy, ...]) -> bool:
-        """Look, and do what is next. True when it is over."""
+        """Check, and do what is next. True when it is over."""
         began = time.monotonic()
         answers = self.ask(only)
         stale = time.monotonic() - began > distance.allow(LONGEST_LOOK, 2.5, *(peer.host for peer in answers))

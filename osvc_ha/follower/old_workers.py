@@ -21,31 +21,31 @@ from osvc_ha.systems.haproxy.plan.listeners import electing
 from osvc_ha.systems.haproxy.state import parse_runtime
 
 LOG = logging.getLogger("osvc_ha.follower.old_workers")
-# The master's socket is closed for a moment in a reload. After so many failures HAProxy is left until the follower's next look.
+# The master's socket is closed for a moment in a reload. After so many failures HAProxy is left until the follower's next check.
 TRIES = 10
 END_SECONDS = 1.0
 
 
 class OldWorkers:
-    """A companion of the follower. Without old workers it costs one question for each of the follower's looks."""
+    """A companion of the follower. Without old workers it costs one question for each of the follower's checks."""
 
     def __init__(self, host: Host) -> None:
         self._host = host
         self._config: Optional[Config] = None
         self._woken, self._ended = threading.Event(), threading.Event()
         self._thread = threading.Thread(target=self._run, name="old workers", daemon=True)
-        # (pid, backend, server) of the last look. An old worker gets no new sessions, and listing its sessions is slow.
+        # (pid, backend, server) of the last check. An old worker gets no new sessions, and listing its sessions is slow.
         self._cut: FrozenSet[Tuple[int, str, str]] = frozenset()
 
     def follow(self, cluster: Cluster, followed: Sequence[Followed]) -> None:
-        """Watch the old workers. The look before this call may have reloaded HAProxy."""
+        """Watch the old workers. The check before this call may have reloaded HAProxy."""
         self._config = next((resource.config for resource in followed if resource.system.name == "haproxy"), None)
         if self._config is not None and self._thread.ident is None:
             self._thread.start()
         self._woken.set()
 
     def look(self) -> None:
-        """Do nothing: while there is an old worker, it looks all the time."""
+        """Do nothing: while there is an old worker, it checks all the time."""
 
     def stop(self) -> None:
         """End the thread."""
@@ -69,7 +69,7 @@ class OldWorkers:
                     return
 
     def _cut_off(self, config: Config) -> bool:
-        """One look. False when there is no old worker."""
+        """One check. False when there is no old worker."""
         workers = old_workers(self._host.exchange(str(config.master_socket), PROCESSES))
         if not workers:
             return False

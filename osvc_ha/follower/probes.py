@@ -23,7 +23,7 @@ from osvc_ha.sentinel.endpoints import Address, resolve
 if TYPE_CHECKING:
     from osvc_ha.follower.loop import Followed
 
-# Is a node there? ``Probe`` knocks at one port of it, and the node's kernel answers, whatever its programs do.
+# Is a node there? ``Probe`` connects to one of its ports, and the node's kernel answers, whatever its programs do.
 #
 # The kernel answers a connection request also while the server is stopped, busy or dead, but not when the node has no power. We take the
 # request back before the connection is confirmed, so that the server never hears of it: no log line, no login, no TLS. HAProxy's checks of
@@ -52,7 +52,7 @@ def request(address: Address) -> socket.socket:
 
 
 class Probe:
-    """One port of one node. Each knock is a request of its own, because the kernel repeats a lost one only after 1, 3 and 7 s."""
+    """One port of one node. Each probe is a request of its own, because the kernel repeats a lost one only after 1, 3 and 7 s."""
 
     def __init__(self, address: Address) -> None:
         self._address = address
@@ -147,7 +147,7 @@ def links_of(cluster: Cluster) -> Tuple[Link, ...]:
 
 
 class Surveyor:
-    """A companion of the follower. wake: makes the follower look, when the proxies have to allow for a longer round trip."""
+    """A companion of the follower. wake: makes the follower check, when the proxies have to allow for a longer round trip."""
 
     def __init__(self, wake: Callable[[], None]) -> None:
         self._wake = wake

@@ -24,7 +24,7 @@ LOG = logging.getLogger("osvc_ha.follower.report")
 
 
 class Teller:
-    """Reports after each look. A failure is logged once, and does not affect the follower.
+    """Reports after each check. A failure is logged once, and does not affect the follower.
 
     directory: contains ``watch.json``. service: the service whose resource the follower is, or "".
     Enter the context only when no other follower uses the directory.
@@ -48,7 +48,7 @@ class Teller:
         self._open.close()
 
     def tell(self, problem: str, systems: Mapping[str, Health], cluster: Optional[Cluster]) -> None:
-        """Report one look."""
+        """Report one check."""
         systems = {name: health.through(clean) for name, health in systems.items()}
         seen = Seen(os.getpid(), self._host.now(), clean(problem), systems)
         self._write(seen)

@@ -1,6 +1,6 @@
 """A node that loses its power: its silence is a guess, so a majority of the group has to share it.
 
-The thread of ``Listener`` knocks ten times a second at the node that has a followed group's role (master, primary), if that is another
+The thread of ``Listener`` probes, ten times a second, the node that has a followed group's role (master, primary), if that is another
 one (probes.py). When it has been silent for the group's ``node_silence``, the members that are left are asked when they last heard from it.
 If a majority of all members, the silent one counted, has heard nothing either, the system's TAKEOVER runs, as for a server that has died
 (takeover.py). It only asks: Sentinel, or the replica set, decides.
@@ -23,9 +23,9 @@ one because its own cable is bad finds no majority either.
 As soon as another one has the role, this node ends its connections to the silent server. For MongoDB that is too late and too little
 (``Neighbours.hangs_up``): a secondary waits for the silent one's oplog and for its vote, connects again, and w:majority waits with it. So
 those connections are ended again and again once a majority shares the silence, and mongod goes on as after a death. A secondary may copy
-from another secondary, and changes its source without an event. So the followers of such a group knock at every other node.
+from another secondary, and changes its source without an event. So the followers of such a group probe every other node.
 
-Without a majority nothing is ended, and no node is left out of a look: the link to it may be broken, or lose packets.
+Without a majority nothing is ended, and no node is left out of a check: the link to it may be broken, or lose packets.
 
 The followers ask in turn, so that nobody asks twice: the second one begins TURN_SECONDS later, and finds that the silent node has no role
 any more. Should both ask all the same, a failover that runs is left alone.
@@ -94,7 +94,7 @@ def is_shared(witnesses: int, members: int) -> bool:
 
 
 class _Node:
-    """Another node of a group. cluster: of the follower's last look."""
+    """Another node of a group. cluster: of the follower's last check."""
 
     def __init__(self, resource: Followed, neighbours: Neighbours[Any, Any], name: str, place: Tuple[str, int], cluster: Cluster) -> None:
         self.one, self.neighbours, self.name, self.place, self.cluster = resource, neighbours, name, place, cluster
@@ -182,7 +182,7 @@ class Listener:
         self._thread.join()
 
     def marking(self, read: Callable[[], Cluster]) -> Callable[[], Cluster]:
-        """Reads the cluster, and says which nodes are silent for a majority: no look waits for their answers."""
+        """Reads the cluster, and says which nodes are silent for a majority: no check waits for their answers."""
 
         def marked() -> Cluster:
             cluster, silent = read(), [node.name for node in self._nodes.values() if node.is_lost and node.shared]
@@ -193,7 +193,7 @@ class Listener:
         return marked
 
     def look(self, resource: Followed, cluster: Cluster, actual: Any, began: float) -> None:
-        """Take over from the follower's look who has the role now. Where nobody is seen to have it, who had it may have fallen silent."""
+        """Take over from the follower's check who has the role now. Where nobody is seen to have it, who had it may have fallen silent."""
         neighbours, name = resource.system.failover.neighbours, resource.system.name
         if neighbours is None or not resource.config.node_silence:
             return

@@ -1,6 +1,6 @@
 """A thread that acts on the events of one Redis group's Sentinels: ``Attendant``. ``Attendants`` are those of all groups.
 
-An event only means "look now". The thread then asks the servers and Sentinels themselves, and the text of the event does not count.
+An event only means "check now". The thread then asks the servers and Sentinels themselves, and the text of the event does not count.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ def is_about(event: str, master: str) -> bool:
 
 @dataclass(frozen=True)
 class Heard:
-    """Why to look. speakers: the Sentinels that sent an event about the group. poked: ``look`` was called.
+    """Why to check. speakers: the Sentinels that sent an event about the group. poked: ``look`` was called.
 
     new: a Sentinel has accepted the subscription, and an event may have come before it. stalled: this process could not listen for a while,
     and what the others have to say meanwhile may come late (TCP sends it again after up to a second).
@@ -49,7 +49,7 @@ class Heard:
 
 
 class Attendant(threading.Thread):
-    """Attends to one group until ``stop``. looks: how often it looked. ended: set when it has to end."""
+    """Attends to one group until ``stop``. looks: how often it checked. ended: set when it has to end."""
 
     def __init__(self, group: Group, events: Sequence[str]) -> None:
         super().__init__(name=f"{type(self).__name__} {group.id}", daemon=True)
@@ -67,7 +67,7 @@ class Attendant(threading.Thread):
         self._subscriptions = {sentinel: Subscription(node, sentinel, events) for node, sentinel in group.sentinels}
 
     def attend(self, heard: Heard) -> None:
-        """Look, and act on it."""
+        """Check, and act on it."""
         raise NotImplementedError
 
     @property
@@ -81,7 +81,7 @@ class Attendant(threading.Thread):
         self.look()
 
     def look(self) -> None:
-        """Look now, without an event. Any thread may call this, any number of times: there is one look in each POKED_EVERY."""
+        """Check now, without an event. Any thread may call this, any number of times: there is one check in each POKED_EVERY."""
         # When the buffer is full, the thread is being woken already.
         with contextlib.suppress(OSError):
             self._mouth.send(b"l")
@@ -123,7 +123,7 @@ class Attendant(threading.Thread):
         return any([is_about(event, self.group.master) for event in subscription.advance()])
 
     def _is_poked(self) -> bool:
-        """Was ``look`` called? One look answers all calls, and for POKED_EVERY no others are read."""
+        """Was ``look`` called? One check answers all calls, and for POKED_EVERY no others are read."""
         now = time.monotonic()
         if now < self._muted_until:
             return False
@@ -135,7 +135,7 @@ class Attendant(threading.Thread):
         return True
 
     def ask(self, only: Collection[Peer] = (), suspects: Collection[Peer] = ()) -> Mapping[Peer, Answer]:
-        """Return one look, at ``only`` these members or at all.
+        """Return one check, of ``only`` these members or of all.
 
         A server that hangs costs LOOK_SECONDS, so it is left out of the looks at all for a while, and longer each time.
         suspects: if all of these hang, they are left out for the longest time at once.

@@ -4,13 +4,13 @@ Theory.
 
 1. *A death is no guess.* The servers' own time-outs tell a dead server from a slow one, and take seconds. The kernel of this node knows at
    once. So the others are asked at once (Verb.TAKEOVER), and decide as they always do.
-2. *Nobody waits for anybody.* The loop may be in the middle of a look that waits for the dead server, so a takeover reads the cluster
+2. *Nobody waits for anybody.* The loop may be in the middle of a check that waits for the dead server, so a takeover reads the cluster
    itself, in a thread of its own. The plans of FOLLOW leave a group alone that fails over.
 3. *The plan decides, also against asking.* It gets the cluster as it is now: while OpenSVC stops the instance, its own handover counts.
 4. *A crash loop is left to the usual rules:* the servers' own, or the agent's. What has killed a server twice would kill the next one, too.
    This is decided here, because only this process remembers the first time. A new follower begins anew.
-5. *A server that is missing at the first look may have died before the follower was there,* so it is a death, too. Its plan tells.
-6. *The loop looks after the takeover,* or half a second later. Its look tells OpenSVC, which starts the server again. That needs CPU, and
+5. *A server that is missing at the first check may have died before the follower was there,* so it is a death, too. Its plan tells.
+6. *The loop checks after the takeover,* or half a second later. Its check tells OpenSVC, which starts the server again. That needs CPU, and
    clients wait for the takeover.
 """
 
@@ -41,7 +41,7 @@ Replaced = Callable[[str, float], None]
 class Takeovers:
     """Watches the servers that the loop sees, and runs a TAKEOVER for each that dies. One at a time.
 
-    read: reads the cluster, for this object alone. wake: makes the loop look.
+    read: reads the cluster, for this object alone. wake: makes the loop check.
     replaced: called after a leader's takeover, with the system's name and the time at which the leader was lost.
     """
 
@@ -66,7 +66,7 @@ class Takeovers:
         self._deaths.__exit__()
 
     def look(self, resource: Followed, cluster: Cluster, actual: Any, began: float) -> None:
-        """Take over what the loop has seen of a system. began: when it began to look (time.monotonic)."""
+        """Take over what the loop has seen of a system. began: when it began to check (time.monotonic)."""
         name, system = resource.system.name, resource.system
         first = name not in self._followed
         self._cluster, self._followed[name] = cluster, resource
@@ -82,7 +82,7 @@ class Takeovers:
     def run(self, resource: Followed, why: str, lost: Collection[str] = ()) -> bool:
         """Run one TAKEOVER now, and log in one line what was asked, or why nothing was. Returns True when anything was asked.
 
-        May be called from any thread, after the loop's first look. lost: nodes that have died, although OpenSVC may not know it yet. For
+        May be called from any thread, after the loop's first check. lost: nodes that have died, although OpenSVC may not know it yet. For
         the plan they are not alive, and they are not asked anything.
         """
         steps: List[Step] = []
@@ -125,7 +125,7 @@ class Takeovers:
             self._wake()
 
     def _now(self, lost: Collection[str]) -> Cluster:
-        """Return the cluster now. While the agent does not answer, the one of the loop's last look."""
+        """Return the cluster now. While the agent does not answer, the one of the loop's last check."""
         last = self._cluster
         assert last is not None, "the loop has not checked yet"
         try:

@@ -14,7 +14,7 @@ HOOK = "hook#osvc_ha"
 LABEL = "osvc_ha"
 # The label of a node whose agent cannot import the drivers; otherwise the label is the version.
 BROKEN = "broken"
-# The events after which the followers have to look. Separated by spaces, because neither agent splits at commas
+# The events after which the followers have to check. Separated by spaces, because neither agent splits at commas
 # (utilities/converters, converters.go).
 EVENTS: Mapping[str, str] = {
     "2.1": "forget_peer hb_beating hb_stale instance_start instance_stop monitor_started resource_degraded resource_restart "

@@ -195,7 +195,7 @@ class Lab:
         self.member_watchers[node] = self._watch(node, self.system, "--runtime-dir", str(self._followed(node)))
 
     def await_followed(self, seconds: float = 30.0) -> None:
-        """Wait until these followers have looked once: from then on they know the server that may die."""
+        """Wait until these followers have checked once: from then on they know the server that may die."""
 
         def looked(node: str) -> bool:
             seen = parse_seen(self.host.read(self._followed(node) / "watch.json"))

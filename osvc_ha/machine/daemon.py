@@ -130,7 +130,7 @@ class Idle:
     """Measures for how long a process has done nothing: a server that saves, or recovers, is waited for as long as it works."""
 
     def __init__(self, host: Host, every: float = 0.0) -> None:
-        """every: seconds between two looks, since each reads /proc."""
+        """every: seconds between two checks, since each reads /proc."""
         self._host, self._every = host, every
         self._since = self._looked = host.monotonic()
         self._done: object = None

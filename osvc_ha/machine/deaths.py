@@ -89,7 +89,7 @@ Named = Tuple[str, int]
 class Deaths:
     """Watches processes, and calls ``died`` once for each that ends, with its owner and its pid. ``died`` must return soon.
 
-    A process is watched until it ends, even if later looks do not name it: a server that hangs tells nobody its pid, and may still die.
+    A process is watched until it ends, even if later checks do not name it: a server that hangs tells nobody its pid, and may still die.
     """
 
     def __init__(self, died: Callable[[str, int], None], host: Host) -> None:
@@ -98,7 +98,7 @@ class Deaths:
         self._lock = threading.Lock()
         # The pidfd, or None, and the identity of each process.
         self._watched: Dict[Named, Tuple[Optional[int], str]] = {}
-        # Reported already. A look that began before the death still names them.
+        # Reported already. A check that began before the death still names them.
         self._ended: Set[Named] = set()
         self._woken, self._waker = os.pipe()
         self._thread = threading.Thread(target=self._run, name="deaths", daemon=True)
@@ -113,10 +113,10 @@ class Deaths:
         os.close(self._woken)
 
     def watch(self, owner: str, pids: Collection[int], looked_at: float) -> bool:
-        """Watch the processes that a look has named. One that has ended already is reported at once. False: look again.
+        """Watch the processes that a check has named. One that has ended already is reported at once. False: check again.
 
-        looked_at: when that look began (time.monotonic). The kernel uses pids again, so a process that is younger than the look may be
-        another one. It is not watched before a later look names it, too.
+        looked_at: when that check began (time.monotonic). The kernel uses pids again, so a process that is younger than the check may be
+        another one. It is not watched before a later check names it, too.
         """
         named = {(owner, pid) for pid in pids if pid > 0}
         ended, doubted = set(), False

@@ -144,7 +144,7 @@ def _account(uid: str) -> str:
 
 # The process of a server that may run in a container. There it has another pid, which is the one that it says of itself.
 
-# Address and port -> process and its identity. The search reads /proc of every process, and a follower looks often.
+# Address and port -> process and its identity. The search reads /proc of every process, and a follower checks often.
 _FOUND: Dict[Tuple[str, int], Tuple[int, str]] = {}
 
 

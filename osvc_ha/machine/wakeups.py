@@ -1,4 +1,4 @@
-"""The sources of wake-ups. Each only means "look again"."""
+"""The sources of wake-ups. Each only means "check again"."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ Wake = Callable[[], None]
 def follow_file(path: Optional[Path], wake: Wake, every: float) -> Iterator[None]:
     """While the context lasts, wake whenever the file is replaced. Does nothing without a path.
 
-    The file is polled, which works on every file system. A missed change is seen at the next look.
+    The file is polled, which works on every file system. A missed change is seen at the next check.
     """
     if path is None:
         yield
@@ -85,7 +85,7 @@ def follow_wakeups(path: Optional[Path], wake: Wake) -> Iterator[None]:
 
 
 def poke(path: Path) -> None:
-    """Make the watcher at this socket look again. It is no error if it is gone or busy: then it looks anyway."""
+    """Make the watcher at this socket check again. It is no error if it is gone or busy: then it checks anyway."""
     with contextlib.suppress(OSError), socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as mouth:
         mouth.setblocking(False)
         mouth.sendto(b"look", str(path))
@@ -131,7 +131,7 @@ def _hear(ear: socket.socket, ended: socket.socket, wake: Wake) -> None:
         ready = {number for number, _ in poller.poll()}
         if ended.fileno() in ready:
             return
-        # Limited, so that constant pokes cannot delay the wake-up for ever.
+        # Limited, so that constant messages cannot delay the wake-up for ever.
         with contextlib.suppress(BlockingIOError):
             for _ in range(MOST_WAKEUPS):
                 ear.recv(1)

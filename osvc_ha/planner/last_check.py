@@ -1,4 +1,4 @@
-"""The result of a follower's last look, in a file for its resource, ``osvc-ha status`` and ``osvc-ha doctor``. Pure.
+"""The result of a follower's last check, in a file for its resource, ``osvc-ha status`` and ``osvc-ha doctor``. Pure.
 
 {"pid": 4711, "looked_at": 1790000000.0, "problem": "",
  "systems": {"haproxy": {"status": "up", "lines": [...], "facts": [["name", "value"]]}}}
@@ -15,7 +15,7 @@ from osvc_ha.planner.types import Status
 
 
 class Seen(NamedTuple):
-    """One look. looked_at: seconds since the epoch. problem: why the cluster could not be read, or "". systems: name -> health."""
+    """One check. looked_at: seconds since the epoch. problem: why the cluster could not be read, or "". systems: name -> health."""
 
     pid: int = 0
     looked_at: float = 0.0
@@ -40,7 +40,7 @@ def render_seen(seen: Seen) -> str:
 
 
 def parse_seen(text: Optional[str]) -> Seen:
-    """Parse the file. A missing, damaged or unknown one counts as no look; the next look replaces it."""
+    """Parse the file. A missing, damaged or unknown one counts as no check; the next check replaces it."""
     try:
         found = json.loads(text or "{}")
         return Seen(

@@ -22,7 +22,7 @@ AGAIN_SECONDS, LONGEST_REST = 0.25, 1.0
 class Outcome:
     """Holds the result of a verb. steps: what was done, or would be, in order. notes: warnings for the operator.
 
-    actual: the state at the last look, for ``judge``; None when there was no look.
+    actual: the state at the last check, for ``judge``; None when there was no check.
     """
 
     verb: Verb
@@ -49,7 +49,7 @@ class Health:
 
 
 def rest_after(looked: float, least: float) -> float:
-    """Seconds between two looks of a wait. A slow look means a busy machine, whose servers need the CPU more than the next look does."""
+    """Seconds between two checks of a wait. A slow check means a busy machine, whose servers need the CPU more than the next check does."""
     return max(least, min(LONGEST_REST, 3 * looked))
 
 
@@ -87,7 +87,7 @@ def reconcile(system: System[Any, Any, Any], config: Any, cluster: Cluster, verb
 
 
 def _step_by_step(system: System[Any, Any, Any], config: Any, cluster: Cluster, verb: Verb, host: Host, report: Report) -> Outcome:
-    """Look, act, and look again until nothing is left. It ends, because a step may come again only within its ``patience``."""
+    """Check, act, and check again until nothing is left. It ends, because a step may come again only within its ``patience``."""
     begun: Dict[Tuple[str, str], float] = {}
     done: List[Step] = []
     failure: Optional[HaError] = None

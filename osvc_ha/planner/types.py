@@ -179,7 +179,7 @@ class PortKeyword(NamedTuple):
 class Neighbours(Generic[ConfigT, ActualT]):
     """How a group notices that the node of its master or primary has lost its power. Its keyword ``node_silence`` says after how long.
 
-    head: the node that has that role, by a look; "" when that cannot be told. place: (host, port) of a node's member.
+    head: the node that has that role, by a check; "" when that cannot be told. place: (host, port) of a node's member.
     unheard: how many members have heard nothing for ``node_silence`` from that node; and how many there are, its own
     included. elections: waits until this node's member knows of another state of the group than the given one, and returns that; "" when it
     cannot wait. Only for groups that tell nobody else. hangs_up: its members wait for a silent node until their connections to it are

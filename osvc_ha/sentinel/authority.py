@@ -1,4 +1,4 @@
-"""Who is entitled to take writes now: ``authority``. Pure.
+"""Who may take writes now: ``authority``. Pure.
 
 HAProxy's own checks decide this by themselves: the node says role:master, and a majority of the Sentinels names it. A grant only makes
 HAProxy faster, so it must never go further than what the Sentinels cannot take back any more. For a grant the node must say ROLE master,
@@ -22,7 +22,7 @@ and one of these must hold:
     later epoch wins. The node with the grant loses its replicas, min-replicas-to-write stops its writes, and the grant expires within 3 s.
     The writes in between are lost, as in any asynchronous failover.
 
-(c) *Abdication.* The node that a majority still names says that it is a replica *of* this one. Only the node that was entitled to write
+(c) *Abdication.* The node that a majority still names says that it is a replica *of* this one. Only the node that was allowed to write
     can hand this on, and a planned handover does so before Sentinel announces the new master.
 
 (d) *Succession.* A Sentinel leads a failover away from the node that a majority names. That node does not say master: it is dead, silent

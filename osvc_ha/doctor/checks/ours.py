@@ -121,7 +121,7 @@ def hook(facts: Facts) -> Finding:
 def watcher(facts: Facts) -> Finding:
     """Check that a follower runs.
 
-    Without a follower, this node's HAProxy does not learn of placement changes. The follower records each look (docs/watch.md).
+    Without a follower, this node's HAProxy does not learn of placement changes. The follower records each check (docs/watch.md).
     """
     if facts.agent is not None and facts.agent.idle:
         return ok("not running, because its service is stopped here")

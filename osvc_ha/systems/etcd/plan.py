@@ -48,7 +48,7 @@ def resolve(why: str, desired: Desired) -> Step:
 def change(do: str, member: Member, why: str, actual: Actual, desired: Desired) -> Step:
     """Add or remove a member; before that, save a snapshot.
 
-    etcd refuses a change until its members have been connected for 5 s, so it is repeated. A follower looks again by itself.
+    etcd refuses a change until its members have been connected for 5 s, so it is repeated. A follower checks again by itself.
     """
     at, patience = desired.url(actual.leader), 0.0 if desired.verb is Verb.FOLLOW else desired.config.ready_timeout
     members = f"{zlib.crc32(' '.join(sorted(member.id for member in actual.members)).encode()):08x}"

@@ -56,7 +56,7 @@ def parse_answer(reported: Mapping[str, Any]) -> Answer:
 
 @dataclass(frozen=True)
 class Actual:
-    """One look.
+    """One check.
 
     age: seconds since the process began. listens: it answers other members, which it does without a majority, too.
     identity: the id of the cluster that the data belongs to; "" until it has answered, None when osvc_ha has made no data here.

@@ -23,7 +23,7 @@ END_SECONDS = 15.0
 
 
 def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
-    """Return the process, and its last look."""
+    """Return the process, and its last check."""
     seen = parse_seen(host.read(config.seen_file))
     pid = _find(config, host)
     command = _command(processes.command_line(pid, host)) if pid else ()
@@ -61,7 +61,7 @@ def _await(config: Config, step: Step, host: Host) -> None:
     """For a follower that an earlier start has launched. That start gave it its time, so one that hangs is ended."""
     start = Start(config.program, host, Logs(host, config.log_file))
     start.adopt(_find(config, host))
-    # It may have looked, and its report be lost: without a wake-up it looks again only after its resync.
+    # It may have checked, and its report be lost: without a wake-up it checks again only after its resync.
     poke(config.runtime_dir / "watch.sock")
     try:
         _await_look(config, start, host)

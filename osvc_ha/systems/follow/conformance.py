@@ -46,7 +46,7 @@ def _prepare(place: Place, keywords: Keywords) -> None:
 
 
 def _age(place: Place) -> None:
-    """Date the follower's last look back by an hour. The follower is stopped, so it does not write there itself."""
+    """Date the follower's last check back by an hour. The follower is stopped, so it does not write there itself."""
     file = place.home / "follower" / "watch.json"
     seen = json.loads(file.read_text(encoding="utf-8"))
     file.write_text(json.dumps({**seen, "looked_at": time.time() - 3600}), encoding="utf-8")

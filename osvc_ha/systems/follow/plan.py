@@ -4,8 +4,8 @@ Theory.
 
 1. *OpenSVC keeps it alive.* It is a resource like any other, so a follower that was killed is started again, on a node
    that leaves the service it is stopped, and what it has to say is in the resource's status.
-2. *It runs when it has looked*, not when there is a process: start waits for the first look, and a follower that has not
-   looked for two resyncs hangs, and is replaced.
+2. *It runs when it has checked*, not when there is a process: start waits for the first check, and a follower that has not
+   checked for two resyncs hangs, and is replaced.
 3. *Another command is another follower.* New keywords reach it by ending the old one and starting anew, which costs
    nothing: all it knows is in the world, and what it does is cut short nowhere (see watch.py).
 4. *Its problems are warnings*, never a reason to be down: it does its work for all that is well.

@@ -10,7 +10,7 @@ from osvc_ha.planner.last_check import Seen
 
 @dataclass(frozen=True)
 class Actual:
-    """The process and what it saw last. pid: 0 when it does not run. argv: the command that runs. age: seconds since its last look.
+    """The process and what it saw last. pid: 0 when it does not run. argv: the command that runs. age: seconds since its last check.
 
     files: there is something in its directory.
     """
@@ -29,7 +29,7 @@ class Actual:
 
 @dataclass(frozen=True)
 class Desired:
-    """Whether it should run (None: it may do either), with which command, and after how many seconds without a look it hangs.
+    """Whether it should run (None: it may do either), with which command, and after how many seconds without a check it hangs.
 
     gone: nothing of it is to stay.
     """

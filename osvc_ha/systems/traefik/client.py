@@ -62,7 +62,7 @@ def apply(config: Config, step: Step, host: Host) -> None:
         if step.do == "remove":
             host.remove(config.target)
         elif text is not None or step.context.there:
-            # Without a file, a STOP has removed it since the follower looked.
+            # Without a file, a STOP has removed it since the follower's check.
             host.replace(config.target, step.payload or _awaited(config, step, host), MODE, through=config.lock_file.parent)
     if step.do == "write" and step.context.there and _version(config, host):
         wanted = digest_of(host.read(config.target) or "")

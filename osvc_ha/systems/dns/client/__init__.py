@@ -146,7 +146,7 @@ def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
     held = bool(config.path) and holds(config, host)
     if (config.path and not held) or not writer_of(config, cluster, Verb.START)[0] or _is_leaving(config, cluster):
         return Actual(holds=held)
-    # Read this before the zone: a write in between then makes the look outdated.
+    # Read this before the zone: a write in between then makes the check outdated.
     before = written(config, host)
     actual = Actual(held, None, "", host.now(), local_addresses(host), recall(config, host), before, _seedlists(config, host))
     if config.provider == "cloudflare":
@@ -186,7 +186,7 @@ def apply_all(config: Config, plan: Plan, host: Host) -> None:
     """Do the steps on this node's files one by one, and all changes of the zone in one call of the provider.
 
     ApplyError contains the provider's message. Changes are skipped when another process of this node has written since they were
-    planned: the next look plans again.
+    planned: the next check plans again.
     """
     changes: List[Step] = []
     for step in plan:

@@ -20,14 +20,14 @@ from .provider import Wanted, nothing
 READ = "Zone.DNS:Edit"
 # The API's maximum.
 PAGE = 5000
-# For this long after a write, its answer replaces the next look: the one that ends the same reconcile.
+# For this long after a write, its answer replaces the next check: the one that ends the same reconcile.
 FRESH = 5.0
 NAMED = 10
 LOOKS = 3
 
 
 class Cloudflare:
-    """One look costs one call per 5,000 records. One write costs one batch, and the look after it no call."""
+    """One check costs one call per 5,000 records. One write costs one batch, and the check after it no call."""
 
     def __init__(self, config: Config, cluster_id: str, host: Host) -> None:
         self.config = config
@@ -143,7 +143,7 @@ class Cloudflare:
         return tuple(f"{record}: {way}" for record in lost)
 
     def _add(self, written: Sequence[tuple[Do, Record]]) -> None:
-        """Update the last look with Cloudflare's answer to a write."""
+        """Update the last check with Cloudflare's answer to a write."""
         if self._seen is None:
             return
         ours = {record.ident: record for record in self._seen.ours}

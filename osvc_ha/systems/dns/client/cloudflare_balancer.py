@@ -68,7 +68,7 @@ class Balancers:
         return refused
 
     def _repeated(self, change: Change) -> None:
-        """Make one change. After a call without an answer, look again and do what is still missing."""
+        """Make one change. After a call without an answer, check again and do what is still missing."""
         for tried in range(1, TRIES + 1):
             try:
                 (self._gone if change.do is Do.DELETE else self._there)(change.record)

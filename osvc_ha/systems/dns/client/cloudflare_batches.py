@@ -107,7 +107,7 @@ class Batches:
         return refusal.status in (404, 400) and bool({1001, 7003} & set(refusal.codes))
 
     def _batch(self, changes: list[Change]) -> None:
-        """Send one batch. After a call without an answer, look again and send what is still missing."""
+        """Send one batch. After a call without an answer, check again and send what is still missing."""
         left = changes
         for tried in range(1, TRIES + 1):
             try:
@@ -142,7 +142,7 @@ class Batches:
             self.written += [(do, record_of(row, self.mark)) for row in done.get(part) or ()]
 
     def _single(self, change: Change) -> None:
-        """Send one record. After a call without an answer, look again and send it only if it is still missing."""
+        """Send one record. After a call without an answer, check again and send it only if it is still missing."""
         for tried in range(1, TRIES + 1):
             try:
                 row = self._called(change)

@@ -132,7 +132,7 @@ def _way_out(refusal: Refusal, right: str, where: str, verified: Callable[[], Op
 
 
 TRIES = 4
-# The deadline of one look or write with all its retries, in deadlines of one call.
+# The deadline of one check or write with all its retries, in deadlines of one call.
 PATIENCE = 3.0
 
 Ask = Callable[[Any], Any]
@@ -256,7 +256,7 @@ class Calls:
 
 @functools.lru_cache(maxsize=1)
 def _trusted() -> Any:
-    """Return the trusted certificates, read once: that takes 20 ms and more, as long as the rest of a look."""
+    """Return the trusted certificates, read once: that takes 20 ms and more, as long as the rest of a check."""
     import httpx
 
     return as_servers_verify(httpx.create_ssl_context())

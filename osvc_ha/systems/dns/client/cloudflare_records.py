@@ -45,7 +45,7 @@ def record_of(row: Mapping[str, Any], mark: str) -> Record:
 
 
 class Reading:
-    """Converts rows to records. An unmodified row keeps its record: creating 10,000 of them is most of the time of a look."""
+    """Converts rows to records. An unmodified row keeps its record: creating 10,000 of them is most of the time of a check."""
 
     def __init__(self, mark: str) -> None:
         self.mark = mark
@@ -71,7 +71,7 @@ class Reading:
 @contextlib.contextmanager
 def undisturbed() -> Iterator[None]:
     """Pause Python's garbage collector of reference cycles. It would scan all rows repeatedly while they are read, which takes a third
-    of a look, and they have no cycles.
+    of a check, and they have no cycles.
     """
     if not gc.isenabled():
         yield

@@ -1,6 +1,6 @@
 """What is remembered about a zone: its id, its lowest TTL, the maximum batch size, and which records were ours.
 
-It is stored in the runtime directory, so that a look by a new process costs one call. Losing it only costs calls.
+It is stored in the runtime directory, so that a check by a new process costs one call. Losing it only costs calls.
 """
 
 from __future__ import annotations

@@ -42,7 +42,7 @@ NOT_WHOLE = (
 
 
 class Rfc2136:
-    """One zone on its primary, for one cluster. Keep the object between looks: it remembers the zone, and then reads only changes."""
+    """One zone on its primary, for one cluster. Keep the object between checks: it remembers the zone, and then reads only changes."""
 
     def __init__(self, config: Config, cluster_id: str, host: Host) -> None:
         key = read_key(Path(config.tsig_key_file), host) if config.tsig_key_file else None

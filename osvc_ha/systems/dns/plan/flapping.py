@@ -19,7 +19,7 @@ Memory = Mapping[str, Turn]
 
 
 def turned(actual: Actual, desired: Desired) -> Memory:
-    """Return the memory after this look; the same object when nothing changed."""
+    """Return the memory after this check; the same object when nothing changed."""
     seen = {NODE + name: alive for name, alive in desired.alive.items()}
     seen.update({INGRESS + name: name in desired.ingress for name in desired.ingress_scope})
     fresh = {key: Turn(well, actual.now) for key, well in seen.items() if _is_news(actual.memory.get(key), well)}

@@ -119,7 +119,7 @@ class Outlook:
 
 
 def outlook(actual: Actual, desired: Desired) -> Outlook:
-    """Compute the changes. The result is kept for this look: the plan, the guard and the notes all use it."""
+    """Compute the changes. The result is kept for this check: the plan, the guard and the notes all use it."""
     for of, found in desired.worked_out:
         if of is actual:
             return cast(Outlook, found)

@@ -103,7 +103,7 @@ class Inquiry:
         self._note = self._noted_here = False
 
     def decide(self, seconds: float) -> Tuple[Answer, Evidence]:
-        """Look repeatedly, until nothing can change the answer or the time is up."""
+        """Check repeatedly, until nothing can change the answer or the time is up."""
         give_up = time.monotonic() + seconds
         while True:
             evidence = self.evidence()

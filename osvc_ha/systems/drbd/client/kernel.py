@@ -37,7 +37,7 @@ BLOCK = Path("/sys/block")
 
 @dataclass
 class Memory:
-    """Holds the result of the last look at a resource: ``shown``, what `drbdsetup show` printed; ``shape``, its minors.
+    """Holds the result of the last check of a resource: ``shown``, what `drbdsetup show` printed; ``shape``, its minors.
 
     role_only: since then only its role was changed, so ``shown`` still holds. files: what `drbdadm dump` said, and when.
     """

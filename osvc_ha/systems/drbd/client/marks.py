@@ -97,7 +97,7 @@ def lineage_of(resource: str, host: Host, drbdadm: str = "drbdadm") -> Lineage:
 
 
 class Marks:
-    """The marks of a split brain and of a running resync. DRBD's handlers (hooks/drbd-*) and our own looks leave them."""
+    """The marks of a split brain and of a running resync. DRBD's handlers (hooks/drbd-*) and our own checks leave them."""
 
     def __init__(self, config: Config, host: Host, directory: Optional[Path] = None) -> None:
         self.file = (directory or NOTES) / f"{config.res}.split-brain"

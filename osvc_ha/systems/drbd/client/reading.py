@@ -109,7 +109,7 @@ def _private(file: Path) -> str:
 T = TypeVar("T")
 RELEASE = Path("/proc/sys/kernel/osrelease")
 NO_RESOURCES = "no resources defined"
-# For so long a process need not ask again: one START of an agent looks several times.
+# For so long a process need not ask again: one START of an agent checks several times.
 HOLDS_SECONDS = 2.0
 
 
@@ -202,7 +202,7 @@ def _configuration(config: Config, proc: str, host: Host, again: bool) -> Tuple[
 
 
 def _marked(marks: Marks, text: Optional[str], resource: Optional[Resource], dropped: str) -> Tuple[Optional[Split], Tuple[int, ...]]:
-    """Return the marks after this look: it leaves one where it sees a split brain, and removes those that no longer hold."""
+    """Return the marks after this check: it leaves one where it sees a split brain, and removes those that no longer hold."""
     resyncing = marks.resyncing(volume.number for volume in resource.volumes) if resource else ()
     if resource is not None and all_same(resource):
         # A mark that this process may not remove is ignored while all copies are identical.

@@ -185,7 +185,7 @@ def wait(config: Config, step: Step, host: Host) -> None:
 
 
 def promote(config: Config, step: Step, host: Host) -> None:
-    """Look once more, then `primary`, never with --force."""
+    """Check once more, then `primary`, never with --force."""
     desired: Desired = step.context
 
     def attempt() -> bool:

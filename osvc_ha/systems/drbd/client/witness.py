@@ -57,7 +57,7 @@ class Eyes:
         return load_cluster(self._snapshot, self._host)[0]
 
     def insist(self, give_up: float) -> Cluster:
-        """Look until there is an answer; the HaError of the last look once ``time.monotonic()`` is past ``give_up``."""
+        """Check until there is an answer; the HaError of the last check once ``time.monotonic()`` is past ``give_up``."""
         while True:
             try:
                 return self.look()
@@ -152,7 +152,7 @@ def unfence(resource: str, nodes: Tuple[str, ...], notes: Path, reach: Optional[
     """Remove the fence here, then (unless ``reach`` is None) on every other node. Returns a sentence for each node where it failed.
 
     A failure does no harm: the generation of the data shows that the record is old (marks.py), and the mark of a split brain is removed
-    by the first look that sees all copies identical.
+    by the first check that sees all copies identical.
     """
     for gone in nodes:
         Fenced(resource, host, notes).remove(gone)

@@ -101,7 +101,7 @@ def _keep_here(config: Config, actual: Actual, other: str, yes: bool, dry_run: b
         click.echo(f"would run here: drbdadm connect {config.res}, which waits for {other}")
     if not (apart or actual.split is not None) or not go_on(f"Does {actual.local} stay?", yes, dry_run):
         return
-    # Last: while it is StandAlone, a look would read the reason in the kernel's log, and leave the mark again.
+    # Last: while it is StandAlone, a check would read the reason in the kernel's log, and leave the mark again.
     if apart:
         drbdadm(config, host, "connect")
         click.echo(f"{actual.local} waits for {other}")

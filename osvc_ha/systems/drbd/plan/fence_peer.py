@@ -80,7 +80,7 @@ class Evidence:
 class Answer:
     """The exit code, and the reason in one sentence.
 
-    final: more time would change nothing; otherwise the handler looks again until its deadline. ask: ask the peer to outdate itself.
+    final: more time would change nothing; otherwise the handler checks again until its deadline. ask: ask the peer to outdate itself.
     note: record the peer as fenced, and decide again.
     """
 

@@ -77,7 +77,7 @@ IPV6_ADDRESSES = Path("/proc/net/if_inet6")
 
 
 def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
-    """Return one look: marks, file, process, loaded config, server states, ports in use, credentials. Raises ObserveError."""
+    """Return one check: marks, file, process, loaded config, server states, ports in use, credentials. Raises ObserveError."""
     found = owners(config, cluster.id, host)
     another = is_anothers(config, found)
     # When another service's HAProxy cannot be read, our STOP still has nothing to do and ends well.

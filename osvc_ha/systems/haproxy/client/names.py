@@ -12,7 +12,7 @@ from osvc_ha.host import Host
 from osvc_ha.systems.haproxy.config import Config
 from osvc_ha.systems.haproxy.state import unreached_names, worker_in
 
-# A slow resolver must not hold up the follower. Its answer counts at the next look.
+# A slow resolver must not hold up the follower. Its answer counts at the next check.
 RESOLVE_SECONDS = 0.3
 _FOUND: Dict[str, Tuple[str, ...]] = {}
 _ASKING: Dict[str, threading.Thread] = {}

@@ -172,7 +172,7 @@ def _desired(config: Config, cluster: Cluster, verb: Verb, round_trip: int) -> D
 def _rendered(
     config: Config, listener: Listener, addresses: frozenset[Tuple[str, str]], itself: str, down_after: int, peers: Peers
 ) -> Tuple[Fragment, ...]:
-    """From one look of a follower to the next, few listeners change."""
+    """From one check of a follower to the next, few listeners change."""
     return tuple(fragments_of(config, listener, dict(addresses), itself, down_after, peers))
 
 
@@ -200,7 +200,7 @@ def _at(config: Config, cluster: Cluster, listener: Listener) -> Optional[Config
 
 
 def plan(actual: Actual, desired: Desired) -> Plan:
-    """Return the steps from one look at HAProxy to what is wanted."""
+    """Return the steps from one check of HAProxy to what is wanted."""
     desired = _at_distance(actual, desired)
     theirs = others(actual, desired)
     if theirs:

@@ -97,7 +97,7 @@ class Desired:
     cluster: its id. wrong: service or listener with a mistake in its labels -> node -> placement.
     barred: listeners on a port that their own service or Traefik needs on this node now.
     held_only: listeners that may keep their port, but may not open it (``service_port``).
-    farther: the same for nodes that are so many milliseconds apart, which only a look can tell.
+    farther: the same for nodes that are so many milliseconds apart, which only a check can tell.
     """
 
     running: Optional[bool]

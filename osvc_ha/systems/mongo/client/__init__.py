@@ -50,7 +50,7 @@ def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
     if not here.serves or here.set_name != config.replica_set:
         return actual
     tuning = settings.Parameters(wanted, host).observe(cluster.object(config.path))
-    # While a node is silent, a takeover may wait for this look.
+    # While a node is silent, a takeover may wait for this check.
     own = {} if wanted.silent else in_force(wanted, host)
     return replace(actual, tuning=tuning, renewals=settings.renewals(wanted, host), in_force=own)
 
@@ -62,7 +62,7 @@ def _stranger(config: Config, here: MemberView, host: Host) -> str:
 
 
 def settle(config: Config, step: Step, host: Host) -> None:
-    """Look again, plan again and do that, until there is nothing left to do.
+    """Check again, plan again and do that, until there is nothing left to do.
 
     ApplyError with what is left when nothing has come nearer for ``ready_timeout``: to copy much data takes hours, and would begin anew.
     """
@@ -92,7 +92,7 @@ def settle(config: Config, step: Step, host: Host) -> None:
 
 
 def _carry_out(config: Config, steps: tuple[Step, ...], host: Host) -> str:
-    """Return why a reconfig came to nothing, or "": the next look decides whether it is still wanted."""
+    """Return why a reconfig came to nothing, or "": the next check decides whether it is still wanted."""
     for step in steps:
         try:
             apply(config, step, host)

@@ -333,7 +333,7 @@ def session(peer: Peer, seconds: float = LOOK_SECONDS, login: bool = True) -> It
     preload("pymongo")
     give_up, aside, ends = time.monotonic() + seconds, Aside(), contextlib.ExitStack()
     try:
-        # pymongo tries a refused port again and again until its deadline: one member down would make each look as long as that.
+        # pymongo tries a refused port again and again until its deadline: one member down would make each check as long as that.
         probe(peer, aside, give_up)
         if login and peer.username and peer.no_login:
             raise Trouble(Fault.LOGIN, f"{peer}: {peer.no_login}")
@@ -399,7 +399,7 @@ def options_of(peer: Peer, seconds: float, login: bool) -> Mapping[str, Any]:
         "serverSelectionTimeoutMS": milliseconds,
         "connectTimeoutMS": milliseconds,
         "socketTimeoutMS": milliseconds,
-        # One look needs no second opinion: no repeated reads, no streaming monitor with its extra connection (an option since 4.6).
+        # One check needs no second opinion: no repeated reads, no streaming monitor with its extra connection (an option since 4.6).
         "retryReads": False,
         "retryWrites": False,
         **({"serverMonitoringMode": "poll"} if pymongo.version_tuple >= (4, 6) else {}),

@@ -39,7 +39,7 @@ END_SECONDS = 60.0
 TERMINATE_AFTER_SECONDS = 20.0
 # One whose port is closed has no clients: it reads its journal, or writes its last checkpoint. What that lacks is in the journal.
 CLOSED_SECONDS = 30.0
-# Each look costs some reading of /proc.
+# Each check costs some reading of /proc.
 LOOK_EVERY = 1.0
 
 
@@ -190,7 +190,7 @@ def _shut_down(peer: Peer, seconds: float, force: bool) -> bool:
 
 
 def rotate(config: Config, step: Step, host: Host) -> None:
-    """Rename mongod.log, and have mongod open a new one. ApplyError when it does not: the next look finds no mongod.log, and asks again."""
+    """Rename mongod.log, and have mongod open a new one. ApplyError if it does not: the next check finds no mongod.log, and asks again."""
     try:
         Path(config.log).replace(f"{config.log}.1")
     except FileNotFoundError:

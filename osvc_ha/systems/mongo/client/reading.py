@@ -31,7 +31,7 @@ Replies = Dict[str, Mapping[str, Any]]
 LATE_SECONDS = 0.5
 # Three conversations, while there is no user yet.
 ROUND_TRIPS = 60
-# A node that the cluster does not hear is asked all the same, and not waited for: every look while it is gone would take that long.
+# A node that the cluster does not hear is asked all the same, and not waited for: every check while it is gone would take that long.
 LOST_SECONDS = 0.25
 NO_ANSWER = f"{{}}: no answer within {LOOK_SECONDS + LATE_SECONDS:g} s"
 UNRESOLVED = "does not resolve here"

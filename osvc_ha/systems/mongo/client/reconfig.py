@@ -39,7 +39,7 @@ COMMIT_SECONDS = 10.0
 INCOMPATIBLE = 103
 RACED = frozenset({109, INCOMPATIBLE, 308, 117, 50, 10107, 13435, 13436, 11602, 189, 11600, 91})
 NOT_PRIMARY = frozenset({10107, 13435, 11602, 189})
-# The greatest age of a decision when it is carried out. Where others change the configuration again and again, there is no time to look
+# The greatest age of a decision when it is carried out. Where others change the configuration again and again, there is no time to check
 # between two of their changes, so the members are looked at all the while.
 FRESH_SECONDS = 1.0
 NEVER = float("-inf")
@@ -77,7 +77,7 @@ class Decision:
         self._made = NEVER
 
     def renew(self) -> bool:
-        """Look and plan again; as ``decide_again``, which raises when it is no longer wanted. False: it cannot be told now."""
+        """Check and plan again; as ``decide_again``, which raises when it is no longer wanted. False: it cannot be told now."""
         wanted: Desired = self._step.context
         if not decide_again(self._step, look(self._config, wanted, self._host), wanted):
             return False
@@ -183,7 +183,7 @@ class _Change:
             return True, ""
         if not self._decision.fresh and not self._decision.renew():
             return False, "no member is primary"
-        # Should it have been changed while that looked, its version is taken, and this is refused.
+        # If the configuration has changed during that check, the version is taken, and mongod refuses this one.
         # It answers once the new one is on a majority (4.4 and later).
         talk.ask("replSetReconfig", new, maxTimeMS=max(1, int(seconds * 1000)))
         return True, ""
@@ -212,7 +212,7 @@ UNKNOWN_OPTION = frozenset({9, 72, 40415})
 # The first member of a new set, and its first user: done on this node's own mongod, through the localhost exception.
 
 INITIATE_SECONDS = 30.0
-# Another run on this node looks twice, waits in between, and begins the set.
+# Another run on this node checks twice, waits in between, and begins the set.
 LOCK_SECONDS = 40.0
 ALREADY_INITIALIZED, USER_EXISTS = 23, 51003
 

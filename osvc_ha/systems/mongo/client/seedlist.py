@@ -19,7 +19,7 @@ POLL = 0.5
 
 
 def tell(config: Config, step: Step, host: Host) -> None:
-    """Write the file, and have the followers of this node look, of which one may follow the records."""
+    """Write the file, and have the followers of this node check, of which one may follow the records."""
     file = seedlist_file(Path(config.seedlists), config.path)
     host.replace(file, step.payload, 0o644)
     beside = file.parent.parent

@@ -9,12 +9,12 @@ What the plans rest on:
 2. *A reconfig is safe when* (C1) at most one member gains or loses its vote, so that any old majority and any new one share a member;
    (C2) the previous configuration is on a majority, so that no older one can elect a primary; (C3) writes acknowledged under it are on a
    majority too, which the server checks. C1 is checked on the documents themselves (state/documents.py), C2 before and after each
-   reconfig. Hence one change, a look, the next change. ``force`` skips all three and can roll back acknowledged writes: no step here uses
+   reconfig. Hence one change, a check, the next change. ``force`` skips all three and can roll back acknowledged writes: no step here uses
    it, only `osvc-ha mongo force-reconfig`, for a person who names the survivors.
 3. *The document is edited, never rewritten.* What a person has set (hidden, delayed, arbiter, tags, horizons, a voter's priority 0) stays.
    Members that osvc_ha adds have the tag ``osvc_ha``, and only their votes and priority are changed.
 4. *A set is initiated once.* By the first node of the scope, with itself as the only member, after every instance that runs or starts has
-   shown in two looks that it is in no set and has no data (start.py, PAUSE). Two sets initiated by mistake would have different
+   shown in two checks that it is in no set and has no data (start.py, PAUSE). Two sets initiated by mistake would have different
    replicaSetIds, which every node sees and refuses. After that, each instance asks the primary to add its own member, and no other.
 5. *A member joins without a vote*: while it copies data it would count for majorities that it cannot help to reach. It gets its vote when
    it is SECONDARY and close to the primary, by its own START, or by FOLLOW if that START was killed. At most seven members vote, and an odd
@@ -33,8 +33,8 @@ What the plans rest on:
 9. *The members that clients find* follow placement, not the last heartbeat (seeds.py).
 10. *When the primary has died* a secondary is asked at once to stand for election, and the members vote as ever (takeover.py).
 
-Some steps decide late: ``wait-ready`` and ``settle`` look and plan again by the same pure functions, because the primary may change while a
-member copies data. Every reconfig step edits the configuration as it is at that moment.
+Some steps decide late: ``wait-ready`` and ``settle`` check and plan again by the same pure functions, because the primary may change while
+a member copies data. Every reconfig step edits the configuration as it is at that moment.
 """
 
 from __future__ import annotations
@@ -128,7 +128,7 @@ def guard(actual: Actual, desired: Desired, plan: Plan) -> None:
 
 
 def decide_again(step: Step, actual: Actual, desired: Desired) -> bool:
-    """Is this step still planned, by a new look? False: unknown, because there is no primary now.
+    """Is this step still planned, by a new check? False: unknown, because there is no primary now.
 
     NotWantedError when it is not planned any more, ApplyError with the sentence of a ``resolve`` step.
     """

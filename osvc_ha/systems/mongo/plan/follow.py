@@ -4,7 +4,7 @@ Only the first placed node acts, while it sees a majority of the cluster and the
 then a surplus vote is taken, then a missing one is given, then priorities are corrected. A removal comes before a new vote: in between, a
 set of three then has two voters that both answer, rather than four of which one does not.
 
-Only one change is planned at a time: the step ``settle`` looks again after each.
+Only one change is planned at a time: the step ``settle`` checks again after each.
 """
 
 from __future__ import annotations

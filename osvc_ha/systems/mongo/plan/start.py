@@ -20,10 +20,10 @@ from .votes import may_vote, priorities, vote, wants_vote
 MOST_ASKED = 3
 """A new set needs a majority of this many nodes, or of the scope if that is smaller, to have shown that they have no data."""
 FIRST_PAUSE, PAUSE = 1.0, 2.0
-"""Seconds between the two looks that have to agree before a set is initiated: on the first node of the scope, and on any other.
+"""Seconds between the two checks that have to agree before a set is initiated: on the first node of the scope, and on any other.
 
-A mongod that starts a moment later may listen only after another node's last look, when OpenSVC has not yet told that node about it. Its
-own last look comes a pause later, and sees the set that the other node has initiated by then. The longer pause is one heartbeat, so the
+A mongod that starts a moment later may listen only after another node's last check, when OpenSVC has not yet told that node about it. Its
+own last check comes a pause later, and sees the set that the other node has initiated by then. The longer pause is one heartbeat, so the
 other nodes leave it to the first.
 """
 
@@ -149,7 +149,7 @@ def _moves(actual: Actual, desired: Desired) -> Iterator[Step]:
         return
     if here.state == "PRIMARY" and here.no_users and desired.config.username:
         yield _create_users(desired)
-    # The step itself asks whether the configuration is on a majority. While a person changes it again and again, a look may never see it
+    # The step itself asks whether the configuration is on a majority. While a person changes it again and again, a check may never see it
     # so.
     if not head or config is None:
         return
@@ -248,5 +248,5 @@ def further(now: Way, best: Way) -> bool:
 
 
 def furthest(now: Way, best: Way) -> Way:
-    """Return what the next look is compared with."""
+    """Return what the next check is compared with."""
     return now[0], min(now[1], best[1])

@@ -4,7 +4,7 @@
     write-config      node   host            renders mongod.conf (state/mongod_conf.py) into the directory; makes the data directory
     launch            node   host            starts mongod, unless it runs and only does not listen yet; waits until it accepts connections
     wait              node   host            waits until a mongod that something else starts accepts connections
-    initiate          set    host, priority, under the host's lock: looks, and again ``pause`` seconds later; if both plans begin with
+    initiate          set    host, priority, under the host's lock: checks, and again ``pause`` seconds later; if both plans begin with
                              pause           this step: replSetInitiate with this member alone (documents.first_config); waits
                                              until it is a writable primary
     create-users      node   host            creates the user through the localhost exception, on a primary that has no users; does
@@ -28,7 +28,7 @@
     stop              node   host            ends mongod, and waits until it is gone. Forced if it is still primary: the plan has
                                              decided that it may go
     remove-directory  node   host            removes what osvc_ha made in the directory; never the keyfile, nor anything else
-    wait-ready        set                    loops: looks again, plan(actual, context) again, does its steps but
+    wait-ready        set                    loops: checks again, plan(actual, context) again, does its steps but
     settle                                   for these two; until that plan is empty. ApplyError with its last sentence after
                                              ready_timeout, and at once with the sentence of a ``resolve``
     await-majority    set                    nothing: members that come back, or a person, have to do it (Step.theirs)
@@ -38,7 +38,7 @@
 with version + 1 (None: already done; UnsafePlan: no longer right); replSetReconfig without force on that primary; wait until it is
 committed (commitmentStatus). After a race (ConfigurationInProgress, NewReplicaSetConfigurationIncompatible, NotWritablePrimary,
 CurrentConfigNotCommittedYet): read again, until the deadline. Before each attempt after a failed one, and always before ``remove`` and
-``vote``: look again, and go on only if the step is still planned (``decide_again``). ``change``: a state.documents.Change as text.
+``vote``: check again, and go on only if the step is still planned (``decide_again``). ``change``: a state.documents.Change as text.
 """
 
 from __future__ import annotations

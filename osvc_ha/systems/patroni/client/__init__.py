@@ -31,7 +31,7 @@ def parse_here(keywords: Mapping[str, str]) -> Config:
 
 
 def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
-    """Return what the members and etcd say, then this node's processes and files: a death during the look is seen."""
+    """Return what the members and etcd say, then this node's processes and files: a death during the check is seen."""
     wanted = desired(config, cluster, Verb.FOLLOW)
     given = read_given(config, host, wanted.addresses[wanted.local])
     answers, closed = members.ask_all(wanted, given)

@@ -33,7 +33,7 @@ class Survey(NamedTuple):
 
 
 def survey(config: Config, cluster: Cluster, host: Host) -> Survey:
-    """Return one look at all members."""
+    """Return one check of all members."""
     actual, wanted = observe(config, cluster, host), desired(config, cluster, Verb.START)
     leader = actual.answers.get(actual.stored.leader)
     if actual.given.trouble or actual.paused or leader is None or not leader.primary:

@@ -61,7 +61,7 @@ GUIDE = "move it away, and let `osvc-ha patroni import` copy it"
 
 
 def read_disk(actual: Actual, desired: Desired, host: Host) -> Disk:
-    """Read the data directory. actual: the look so far."""
+    """Read the data directory. actual: the check so far."""
     config, data = desired.config, desired.config.file(DATA)
     names = host.names(data)
     space = shutil.disk_usage(data.parent) if names else None

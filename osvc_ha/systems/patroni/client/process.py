@@ -72,7 +72,7 @@ def _launch(desired: Desired, step: Step, host: Host) -> None:
     config, given = desired.config, read_given(desired.config, host)
     start = Start(config.patroni, host, Logs(host, config.file(LOG), matters=_matters, port=config.rest_port))
     variables = {**plain_environment(config.user), "HOME": str(config.file(HOME)), **first_contact(desired)}
-    # The agent and the follower may both start it, and a stop may have begun since the look.
+    # The agent and the follower may both start it, and a stop may have begun since the check.
     with host.lock(config.file(LOCK), LOCK_SECONDS):
         if find(config, host) or host.read(config.file(STARTED)) is None:
             return

@@ -13,7 +13,7 @@ from .steps import RACE_SECONDS, heirs, release, step, stranger, upkeep
 
 # TAKEOVER: a process of this node has died, or the leader's node is silent.
 #
-# - *PostgreSQL has died.* Patroni would see it at its next look, so it is woken.
+# - *PostgreSQL has died.* Patroni would see it at its next check, so it is woken.
 # - *Patroni has died.* Nobody renews its key or answers the listeners' checks, so it is started again. It finds its role in etcd.
 # - *Both have died on the leader.* This node takes no more writes, which is what the ttl would prove 20 s later. So its key is freed, as
 #   after a clean stop. Only in synchronous mode: otherwise its disk may have acknowledged commits that no replica has.

@@ -101,7 +101,7 @@ class Disk:
 
 @dataclass(frozen=True)
 class Actual:
-    """One look.
+    """One check.
 
     pid, age: Patroni's process. files: ours, by name; STARTED is there from a start to a stop. no_etcd: why ``stored`` is empty.
     answers: by node. closed: nodes where nothing listens on the REST port. last_error: in this node's log.

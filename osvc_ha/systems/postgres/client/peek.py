@@ -13,7 +13,7 @@ import json
 import os
 import sys
 
-# Importing typing would slow down every look.
+# Importing typing would slow down every check.
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from typing import Any, Dict, List, Optional, Tuple

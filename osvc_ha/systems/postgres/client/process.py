@@ -212,7 +212,7 @@ def await_end(config: Config, step: Step, host: Host) -> None:
 
 
 def remove_pid_file(config: Config, step: Step, host: Host) -> None:
-    """Remove a stale pid file. Looks once more: not if any process works there, the file names another by now, or the volume is gone."""
+    """Remove a stale pid file. Checks once more: not if any process works there, the file names another by now, or the volume is gone."""
     file = Path(config.directory) / "postmaster.pid"
     pid = noted(config, host).pid
     found = running(config, host, pid)
@@ -222,7 +222,7 @@ def remove_pid_file(config: Config, step: Step, host: Host) -> None:
 
 
 def remove_lock(config: Config, step: Step, host: Host) -> None:
-    """Remove a stale lock file. Looks once more, at the holder."""
+    """Remove a stale lock file. Checks the holder once more."""
     file = Path(f"{config.socket}.lock")
     holder = lock_holder(config, host)
     if holder > 0 and holder in running(config, host).others:

@@ -116,7 +116,7 @@ class Answer:
 
 @dataclass(frozen=True)
 class Actual:
-    """One look. postmaster: the pid of the one in this directory, 0 for none. orphans: processes that a dead one left running.
+    """One check. postmaster: the pid of the one in this directory, 0 for none. orphans: processes that a dead one left running.
 
     progress: how far a recovery is, or "". age: seconds since the postmaster started. elsewhere: the data directory that it serves instead
     of this one, or "". left_behind: ``setting=file`` of files that stay on this node. no_locale: (database, locale) where no client can

@@ -41,7 +41,7 @@ def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
     if found.here.answers and not found.strangers(config):
         tuning = directives.Directives(wanted, host).observe(cluster.object(config.path))
         found = replace(found, tuning=tuning, renewals=tuple(renewal.renewals(wanted, host)))
-        # While a node is silent, a takeover may wait for this look.
+        # While a node is silent, a takeover may wait for this check.
         found = found if wanted.silent else replace(found, read_back=read_back(found, wanted, host))
     return known_strangers(config, found, at, cluster, host) if config.launch else _with_pids(config, found, at, host)
 

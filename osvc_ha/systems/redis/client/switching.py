@@ -24,7 +24,7 @@ from .reading import channel, observe_authority, observe_group
 
 # A peer that stops answering under the pause must not use up the pause.
 ASK_SECONDS = 0.1
-# A look that is cut short begins with a new handshake the next time: on a busy machine none would ever end.
+# A check that is cut short begins with a new handshake the next time: on a busy machine none would ever end.
 ASK_SECONDS_TLS = 0.5
 POLL = 0.005
 LINGER_SECONDS, LINGER_POLL = 0.5, 0.05
@@ -124,7 +124,7 @@ def demote(config: Config, step: Step, host: Host) -> None:
             risen = _risen(observe_authority(config, wanted.addresses, host, ASK_SECONDS_TLS if config.tls else ASK_SECONDS), wanted.local)
             break
         except ApplyError:
-            # The promoted one has just closed all connections: one that speaks TLS may need longer than a look.
+            # The promoted one has just closed all connections: one that speaks TLS may need longer than a check.
             if host.monotonic() >= give_up:
                 raise
         host.sleep(POLL)

@@ -1,4 +1,4 @@
-"""The steps of a takeover, as plan/takeover.py orders them. Each looks again: what was true a moment ago may have ended with its node."""
+"""The steps of a takeover, as plan/takeover.py orders them. Each checks again: what was true a moment ago may have ended with its node."""
 
 from __future__ import annotations
 
@@ -82,7 +82,7 @@ def ask(config: Config, step: Step, host: Host) -> None:
         raise ApplyError(f"{old} answers again, and stays the master")
     refused: List[str] = []
     for node in nodes:
-        # Only what may have changed since the last look: a container engine restarts a server within milliseconds.
+        # Only what may have changed since the last check: a container engine restarts a server within milliseconds.
         view = observe_authority(config, wanted.addresses, host, only={node, old} - set(wanted.dead))
         vote = next(vote for vote in view.votes if vote.sentinel == node)
         if any(claim.node == old and claim.role == "master" for claim in view.claims):

@@ -20,7 +20,7 @@ What the plans rest on:
 6. *FOLLOW changes membership and settings, never roles* (follow.py), and only on the first placed node that sees a majority of the
    cluster.
 
-Some steps decide late: ``join``, ``monitor`` and ``demote`` look again and use the same pure functions, because the master may change
+Some steps decide late: ``join``, ``monitor`` and ``demote`` check again and use the same pure functions, because the master may change
 while a server loads its data.
 """
 

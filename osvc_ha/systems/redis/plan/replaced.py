@@ -12,13 +12,13 @@ Sentinel has begun already:
 
 Sentinel decides everything. Only the writes are held here, and REPLICAOF is sent to the master that the Sentinel has made.
 
-- *The failover is given up* (``-failover-abort-*``). The Sentinel says that it leads none any more, and the next look releases the writes.
+- *The failover is given up* (``-failover-abort-*``). The Sentinel says that it leads none any more, and the next check releases the writes.
   While it does not answer, they stay held: it may go on.
 - *The election is lost, or takes long.* Until a Sentinel is elected, the master goes on: it may be the only one for a long time.
 - *Two Sentinels have been asked.* They may promote two replicas. Then the writes stay held until one of them is a replica again.
 - *The event comes late.* If a replica is master already, the switch is finished at once. What was written in between is lost.
 - *The follower is killed under the pause.* At the promotion the fence stops the writes, with or without the pause. Sentinel makes the old
-  master a replica about ten seconds later. The next follower looks as soon as it starts, and finishes the switch then. If the failover was
+  master a replica about ten seconds later. The next follower checks as soon as it starts, and finishes the switch then. If the failover was
   given up, the pause ends by itself, and FOLLOW removes the fence.
 - *The master hangs.* The pause waits in its socket, so that it is in force when the master comes back.
 - *The chosen replica hangs.* Sentinel gives up after failover-timeout. The pause ends before, and writes go on until the fence notices that
@@ -42,7 +42,7 @@ from .stop import handover_plan, release
 
 @dataclass(frozen=True)
 class Next:
-    """Says how the plan goes on. steps: to do now. over: look no more until the next event."""
+    """Says how the plan goes on. steps: to do now. over: check no more until the next event."""
 
     steps: Plan = ()
     over: bool = False
@@ -58,7 +58,7 @@ def next_steps(
 ) -> Next:
     """Plan the next steps.
 
-    begun: the steps, by name, since the event. led: the ``leaders`` of all looks since then. proxies: the HAProxies of this node.
+    begun: the steps, by name, since the event. led: the ``leaders`` of all checks since then. proxies: the HAProxies of this node.
     """
     node = desired.local
     role = next((claim.role for claim in view.claims if claim.node == node), "")

@@ -11,7 +11,7 @@
     release     the pause and the fence end, unless that would let an old master accept writes
     settle      a majority of the Sentinels reports the new master
 
-Killed before Sentinel heard of ``failover``: the pause ends, the master goes on, and the next look removes the fence. Killed after it:
+Killed before Sentinel heard of ``failover``: the pause ends, the master goes on, and the next check removes the fence. Killed after it:
 Sentinel goes on, the fence stops the old master's writes at the promotion, with or without the pause, and Sentinel makes it a replica
 within seconds. The next STOP finishes the switch at ``demote``.
 

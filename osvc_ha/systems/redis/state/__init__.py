@@ -18,7 +18,7 @@ from osvc_ha.planner.values import joined
 from osvc_ha.sentinel.authority import Claim, View, Vote
 from osvc_ha.systems.redis.config import Config
 
-# What a look finds beside the servers' roles: this node's directory and HAProxies, and the settings in force.
+# What a check finds beside the servers' roles: this node's directory and HAProxies, and the settings in force.
 
 
 @dataclass(frozen=True)

@@ -11,7 +11,7 @@ Theory.
 4. *Nodes are checked, not services*: two checks a second for each node, however many services there are.
 5. *One bad file freezes all files of Traefik.* So the file says only what the running version knows, and Traefik's API tells whether it is
    in force. A mistake in a label leaves the last good routes of that service, and changes no other.
-6. *The follower changes a file, and only START makes one*: a STOP removes it, and a look that began before must not bring it back.
+6. *The follower changes a file, and only START makes one*: a STOP removes it, and a check that began before must not bring it back.
 7. *Every node gives the same answer*: guards.py.
 8. *A broken link is routed around*: state/rendering.py.
 """
@@ -47,7 +47,7 @@ from .ways import ways
 
 THERE = {Verb.START: True, Verb.STOP: False, Verb.UNPROVISION: False}
 LISTED = 3
-# Seconds in which the file is written again: Traefik may learn of a router or a middleware between two looks.
+# Seconds in which the file is written again: Traefik may learn of a router or a middleware between two checks.
 PATIENCE = 10.0
 
 

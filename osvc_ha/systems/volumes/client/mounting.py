@@ -122,7 +122,7 @@ def _damaged(config: Config, host: Host) -> str:
     """For a damaged filesystem, mount reports a wrong type or a bad option. A check that changes nothing shows the damage."""
     look = ["xfs_repair", "-n"] if config.kind is Kind.XFS else ["fsck.ext4", "-f", "-n"]
     done = host.run([*look, config.device], seconds=min(LOOK_SECONDS, config.fsck_timeout))
-    # A journal that is still to be replayed makes every look a complaint.
+    # A journal that is still to be replayed makes every check a complaint.
     if not done.code or UNREPLAYED.search(done.out + done.err):
         return ""
     if config.kind is Kind.EXT4:

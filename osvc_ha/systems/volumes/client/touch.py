@@ -6,7 +6,7 @@
 A file operation on a hung mount may never return, and cannot always be killed: once the FUSE process has read a request, the
 kernel waits for the answer (fs/fuse/dev.c, request_wait_answer). So a child does it, this process waits only for the given time,
 and the child holds a lock meanwhile: the next one waits for the lock, where it can be killed. One process waits in the
-kernel for ever, not one for each look.
+kernel for ever, not one for each check.
 """
 
 from __future__ import annotations
