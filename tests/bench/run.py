@@ -27,6 +27,7 @@ import asked_failover
 import auditing
 import blackouts
 import cut_off_master
+import cut_off_writes
 import dns_cloudflare
 import dns_knot
 import drbd_guard
@@ -78,6 +79,7 @@ MODULES = (
     killed_master,
     paused_master,
     cut_off_master,
+    cut_off_writes,
     silent_node,
     stalls,
     far_apart,
