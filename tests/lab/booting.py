@@ -85,7 +85,8 @@ class BootingMachines(Machines):
 
     def kill(self, name: str) -> None:
         """Cut the power. The cable goes first, so that no peer hears a connection close."""
-        if self.running(name):
+        # A node that shuts down, as after Ctrl-C, loses its cable before its last process ends.
+        if self.running(name) and f"port-{name}@" in self._host.run(self.outside(["ip", "link"])).out:
             self.cut(name)
             disk = os.open(f"/proc/{self._firmware[name]}/root{DISKS}/{name}.mounted", os.O_RDONLY)
             fcntl.ioctl(disk, SHUTDOWN, struct.pack("I", NO_FLUSH))
