@@ -7,19 +7,22 @@ its HAProxy, also when the links are back. A figure is their lost writes divided
 
 from __future__ import annotations
 
-import contextlib
 import sys
 from dataclasses import replace
+from pathlib import Path
 
 from stage import Say
 
 from osvc_ha.lab import far_lab, far_scenes
-from osvc_ha.lab.apart import apart
 from osvc_ha.lab.report import Case
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lab"))
+
+import cut_scene
 
 LEAST_RUNS = 3
 WRITERS = 2
-# (profile, way) of far_scenes.main -> its figure.
+# (profile, way) of cut_scene.play -> its figure.
 CASES = {
     ("2", "followers"): Case("cut-off side, nodes 2 ms apart: lost writes", "s", (), 0.5),
     ("200", "followers"): Case("cut-off side, nodes 200 ms apart: lost writes", "s", (), 0.7),
@@ -33,22 +36,7 @@ def measure(runs: int, say: Say) -> list[Case]:
     if why := far_lab.why_not():
         say(f"{why}: not measured")
         return []
-    cases = []
-    for words, case in CASES.items():
-        rows = apart(__file__, ["redis", *words, *["cut"] * runs], say)
-        cases.append(replace(case, runs=tuple(seen["lost"] / (WRITERS * far_scenes.RATE) for _, seen, *_ in rows)))
-    return cases
-
-
-@contextlib.contextmanager
-def _cut_and_heal(lab: far_lab.FarLab, leader: str):
-    # A scene ends only when all writers write again, so the links come back first.
-    with far_scenes.FAULTS["power"](lab, leader):
-        pass
-    lab.await_whole()
-    yield
-
-
-if __name__ == "__main__":
-    far_scenes.FAULTS["cut"] = _cut_and_heal
-    sys.exit(far_scenes.main(sys.argv[1:]))
+    rate = WRITERS * far_scenes.RATE
+    return [
+        replace(case, runs=tuple(seen.lost / rate for seen in cut_scene.play("redis", *words, runs, say))) for words, case in CASES.items()
+    ]

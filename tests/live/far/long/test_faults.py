@@ -3,6 +3,7 @@
 import contextlib
 import sys
 
+import cut_scene
 import pytest
 
 from osvc_ha.lab import far_lab
@@ -21,6 +22,13 @@ def test_only_the_loss_of_the_leader_replaces_it(system):
     assert {one.fault: one.replaced for one in played} == REPLACES
     assert [one.fault for one in played if one.returned or one.seen.lost] == []
     assert played[0].seen.failed == 0
+
+
+@pytest.mark.parametrize("system", ["mongo", "patroni"])
+def test_a_leader_that_is_cut_off_acknowledges_nothing_that_gets_lost(system):
+    """Not to the writers on its own node either."""
+    [seen] = cut_scene.play(system, "100+1", "followers", 1, print)
+    assert seen.lost == 0
 
 
 @pytest.mark.parametrize("system", ["redis", "mongo", "patroni"])
