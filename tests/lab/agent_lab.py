@@ -138,18 +138,20 @@ class Lab:
     """The nodes of a blueprint under one agent. round_trip: seconds between any two of them."""
 
     def __init__(self, agent: Agent, blueprint: Blueprint = SAMPLES, round_trip: float = 0) -> None:
-        self.agent = agent
-        self._free_at: dict[str, float] = {}
+        self._begin(agent, blueprint.nodes)
         self.blueprint = blueprint
         count = len(blueprint.nodes + blueprint.spare)
         self.machines = FarMachines(count, round_trip) if round_trip else Machines(count)
-        self.seen = ""
-        self.names = blueprint.nodes
         try:
             self.settle()
         except BaseException:
             self.machines.close()
             raise
+
+    def _begin(self, agent: Agent, names: tuple[str, ...]) -> None:
+        """The state of every lab, also of one that has no blueprint."""
+        self.agent, self.names, self.seen = agent, names, ""
+        self._free_at: dict[str, float] = {}
 
     def add_secret(self) -> None:
         """A sec object of the cluster."""

@@ -85,7 +85,7 @@ class BootLab(HaLab):
     """n1, n2 and n3 with the Redis of docs/start.md. n4 has no power yet. round_trip: in seconds. power_cuts: by time.monotonic."""
 
     def __init__(self, agent: Agent, debian: str, round_trip: float = 0.0) -> None:
-        self.agent, self.names, self.seen, self._purged = agent, NODES, "", set()
+        self._begin(agent, NODES)
         count, image = len(NODES) + 1, boot_image.image(debian)
         self.machines: BootingMachines = FarBootingMachines(count, round_trip, image) if round_trip else BootingMachines(count, image)
         self.power_cuts: list[float] = []
