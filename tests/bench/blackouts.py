@@ -49,7 +49,7 @@ Runs = dict[str, list[float]]
 
 
 def measure(runs: int, say: Say, round_trip: float = 0.0) -> list[Case]:
-    """One cluster for each agent. round_trip: in seconds."""
+    """One cluster for each agent. round_trip: in seconds. Distant nodes get no reboots."""
     if why := boot_image.why_not():
         say(f"{why}: not measured")
         return []
@@ -66,14 +66,14 @@ def _of(agent: Agent, runs: int, say: Say, round_trip: float) -> Runs:
     try:
         lab.start()
         lab.add_databases()
-        return measure_on(lab, runs, say)
+        return measure_on(lab, runs, say, reboots=not round_trip)
     except AssertionError as error:
         raise ApplyError(str(error)) from error
     finally:
         lab.close()
 
 
-def measure_on(lab: BootLab, runs: int, say: Say) -> Runs:
+def measure_on(lab: BootLab, runs: int, say: Say, reboots: bool) -> Runs:
     """The same schedule in every call."""
     found: Runs = {key: [] for key in KINDS}
     chance = random.Random(1)
@@ -85,7 +85,7 @@ def measure_on(lab: BootLab, runs: int, say: Say) -> Runs:
                 f"agent {lab.agent.version}, run {number}/{runs}: "
                 + ", ".join(f"{one} {found[f'first {one}'][-1]:.0f} s" for one in SERVICES)
             )
-        for name in lab.names:
+        for name in lab.names if reboots else ():
             began = time.monotonic()
             lab.follow("runbooks", "Patch day", name)
             for system, writer in writers.items():

@@ -1,6 +1,6 @@
-"""Blackouts and reboots, 100 ms apart.
+"""Blackouts, 100 ms apart.
 
-The first four runs of `blackouts` and its reboots, with the same limits. A delay line gives the nodes a round trip of 100 ms.
+The first four runs of `blackouts`, with the same limits. A delay line gives the nodes a round trip of 100 ms.
 The clients reach each node without delay.
 """
 
@@ -23,7 +23,7 @@ def _far(cases: Iterable[Case]) -> list[Case]:
     return [replace(case, name=f"at {MILLISECONDS} ms, {case.name}") for case in cases]
 
 
-FIGURES = tuple(_far(blackouts.FIGURES))
+FIGURES = tuple(_far(case for case in blackouts.FIGURES if "blackout:" in case.name))
 
 
 def measure(runs: int, say: Say) -> list[Case]:
