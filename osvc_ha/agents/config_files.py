@@ -28,6 +28,14 @@ def config_file(path: str) -> Path:
     return folder / f"{short(path)}.conf"
 
 
+def dated_after(moment: float) -> dict[str, float]:
+    """Return the files that the agents copy and that have a later date, each with its date. Both are seconds since the epoch."""
+    # os.walk skips a folder that the agent removes meanwhile.
+    files = (Path(folder, name) for folder, _, names in os.walk(ETC) for name in names if name.endswith(".conf"))
+    dates = {str(file): _date(file) / 1e9 for file in files if file != ETC / "node.conf"}
+    return {file: date for file, date in dates.items() if date > moment}
+
+
 @contextmanager
 def superseding(path: str) -> Iterator[None]:
     """Date the change of an object after the copy that it replaces.

@@ -37,6 +37,7 @@ FIRST: Tuple[Check, ...] = (
     Check("ssh", boot.ssh),
     Check("certificate", boot.certificate),
     Check("clocks", cluster.clocks),
+    Check("config dates", cluster.config_dates),
     Check("own name", services.own_name),
     Check("agent ports", machine.agent_ports),
     Check("server ports", services.taken),

@@ -221,6 +221,7 @@ class Facts:
     open_ports, unused, labels: sentences about servers without a login, unused values in [env], and labels.
     shared_ports: sentences about listeners on a port that their own service needs. backups: of the services that run here.
     rowless: the usual names of the programs that have no check of their own.
+    postdated: the agent's config files whose date is in the future, each with that date.
     """
 
     agent: Optional[AgentFacts] = None
@@ -244,6 +245,7 @@ class Facts:
     taken: Tuple[Taken, ...] = ()
     own_name: Tuple[str, str] = ("", "")
     lists: bool = False
+    postdated: Mapping[str, float] = field(default_factory=dict)
     own: Mapping[str, Finding] = field(default_factory=dict)
     open_ports: Tuple[str, ...] = ()
     unused: Tuple[str, ...] = ()

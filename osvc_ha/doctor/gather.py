@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Dict, Optional, Tuple
 
 from osvc_ha import __version__, install
+from osvc_ha.agents.config_files import dated_after
 from osvc_ha.agents.feed import Feed
 from osvc_ha.agents.om import Om
 from osvc_ha.agents.sockets import find_agent
@@ -20,6 +21,7 @@ from osvc_ha.cluster.labels import discover
 from osvc_ha.cluster.needed_ports import clashes
 from osvc_ha.doctor import PART, network, node, parsing
 from osvc_ha.doctor.backups import verdicts
+from osvc_ha.doctor.checks.cluster import GREAT
 from osvc_ha.doctor.checks.machine import HUGE_PAGES, OVERCOMMIT, SOMAXCONN
 from osvc_ha.doctor.exposed import open_to_strangers
 from osvc_ha.doctor.facts import AgentFacts, Bounds, Facts, Finding, Kept, NodeFacts, Program, Socket, Watcher
@@ -64,6 +66,8 @@ def gather(host: Host, settings: Settings, planned: Optional[Used] = None) -> Fa
         now=host.now(),
         own_name=node.own_name(host, ""),
         lists=node.lists(host),
+        # A copy has the date of the node that has changed it, whose clock may be a little ahead.
+        postdated=dated_after(host.now() + GREAT),
     )
     with contextlib.suppress(ObserveError):
         facts = replace(facts, sockets=_listening(), datagrams=node.datagrams(host))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import time
 from math import ceil
 from typing import Tuple
 
@@ -227,6 +228,18 @@ def clocks(facts: Facts) -> Finding:
     if vague:
         return unknown(f"{', '.join(vague)} did not report the time in time", "chronyc tracking  # on each node")
     return ok(f"{', '.join(sorted(peers))} within {GREAT:g} s of ours" if peers else "one node")
+
+
+def config_dates(facts: Facts) -> Finding:
+    """A clock that was ahead leaves such dates. There is no fix: with earlier dates, the old copy of a node that is away would win."""
+    if facts.agent is None:
+        return unknown(facts.silence)
+    if not facts.postdated:
+        return ok("none is in the future")
+    date, file = max((date, file) for file, date in facts.postdated.items())
+    until = time.strftime("%F %T UTC", time.gmtime(date))
+    said = f"{file} is dated {until}, so a change by `om` may not reach the other nodes"
+    return warn(said, f"find /etc/opensvc -name '*.conf' -newermt now  # change none of these before {until}")
 
 
 def _surely(bounds: Tuple[float, float]) -> float:

@@ -1,5 +1,6 @@
 """After a clock was set back, the configs have dates in the future. The agents keep the copy with the latest date."""
 
+import json
 import shlex
 import sys
 
@@ -60,3 +61,17 @@ def test_a_keyword_of_the_cluster_reaches_all_nodes(nodes):
     command = spelled(nodes.agent.version, "cluster_set", "node.loc_city=Porto")
     call(nodes, f"assert not make(Fix('city', (Change(command={command!r}),)), Host(), print).error")
     nodes.wait("the doctor's keyword on all nodes", lambda: all_have(nodes, file, "Porto"))
+
+
+def test_the_doctor_names_the_file_on_another_node(nodes):
+    """Not node.conf, which no agent copies."""
+
+    def finding():
+        checks = json.loads(nodes.osvc_ha("n3", "doctor", "--format=json", seconds=120).out)["checks"]
+        return next(one for one in checks if one["name"] == "config dates")
+
+    nodes.shell("n3", "touch -d '+2 hours' /etc/opensvc/node.conf")
+    assert finding()["verdict"] == "ok"
+    date_ahead(nodes, "/etc/opensvc/cluster.conf")
+    found = finding()
+    assert found["verdict"] == "warn" and "/etc/opensvc/cluster.conf is dated" in str(found)

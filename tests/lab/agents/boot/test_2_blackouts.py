@@ -68,7 +68,7 @@ def test_a_node_that_a_person_froze_stays_frozen(cluster):
     cluster.await_serving()
 
 
-def test_a_late_address_and_a_full_disk_and_a_wrong_clock(cluster):
+def test_a_late_address_and_a_full_disk_and_a_wrong_clock(cluster, bench):
     """n1's VPN connects after its agent has frozen it. n2's disk is full. n3's files are from an hour ahead, as after a clock was reset."""
     with writing(cluster) as writers:
         cluster.shell(
@@ -94,6 +94,8 @@ def test_a_late_address_and_a_full_disk_and_a_wrong_clock(cluster):
         cluster.shut_down("n2")
         cluster.boot("n2")
         cluster.await_serving()
+    # The dates stay, and a later test's change of the cluster's nodes would not reach n3.
+    bench.clear()
 
 
 def blackout(cluster):
