@@ -9,10 +9,10 @@ import shlex
 import socket
 import threading
 import time
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from functools import partial
 from pathlib import Path
-from typing import Any, Dict, Optional, Tuple
+from typing import Any, Dict, Optional, Tuple, TypeVar
 
 from osvc_ha.agents import om, raw, rest
 from osvc_ha.agents.config_memory import ConfigMemory
@@ -35,6 +35,7 @@ from osvc_ha.planner.errors import ConfigError, HaError, ObserveError
 # Seconds for which a left document is valid. A later change causes another wake-up.
 FRESH = 0.25
 Document = Mapping[str, Any]
+Answer = TypeVar("Answer")
 
 
 class SharedStatus:
@@ -108,7 +109,7 @@ class Feed:
     def read(self) -> Cluster:
         """Return the cluster as this node's agent sees it. ConfigError without an agent, ObserveError when the agent does not answer."""
         try:
-            cluster = self._patiently(find_agent())
+            cluster = _patiently(partial(self._through, find_agent()))
         except HaError as error:
             # om would ask the same daemon. On 2.1 that takes a second of CPU from a daemon that is overloaded or starting.
             has_ended = self.status and not self._by_om and isinstance(error.__cause__, ConnectionRefusedError)
@@ -125,28 +126,21 @@ class Feed:
 
         Lists become words. HaError when it cannot be read.
         """
-        local = local_name()
+        local, agent_socket = local_name(), None
         try:
             agent_socket = find_agent()
             if agent_socket.agent == "2.1":
                 return strings(_words(raw.evaluated(self._host, agent_socket.socket, path, local).get(section, {})))
-            keywords = rest.config(self._host, agent_socket.socket, path).get(section, {})
-            return strings(_words(rest.evaluated(self._host, agent_socket.socket, path, section, keywords, local)))
+            keywords = _patiently(partial(rest.config, self._host, agent_socket.socket, path)).get(section, {})
+            return strings(_words(_patiently(partial(rest.evaluated, self._host, agent_socket.socket, path, section, keywords, local))))
         except HaError as error:
-            # This helps after a time-out too: the om of 2.1 evaluates the file itself.
+            # The om of 2.1 evaluates the file itself. That of 3 has the slow daemon evaluate all sections, which takes a second of CPU.
+            if agent_socket and agent_socket.agent == "3" and _is_time_out(error):
+                raise
             try:
                 return strings(_words(om.evaluated(self._host, path, section, local)))
             except HaError as second:
                 raise _both(error, second) from error
-
-    def _patiently(self, agent_socket: AgentSocket) -> Cluster:
-        for _ in range(RETRIES):
-            try:
-                return self._through(agent_socket)
-            except ObserveError as error:
-                if not _is_time_out(error):
-                    raise
-        return self._through(agent_socket)
 
     def _through(self, agent_socket: AgentSocket) -> Cluster:
         self.status = status = self.shared_status.take(agent_socket) or self.shared_status.status(agent_socket)
@@ -238,6 +232,16 @@ def _parsed(agent: str, status: Mapping[str, Any], configs: Mapping[str, Section
 def _words(keywords: Mapping[str, Any]) -> Dict[str, Any]:
     """Convert evaluated lists to the notation of a config."""
     return {key: shlex.join(map(str, value)) if isinstance(value, (list, tuple, set)) else value for key, value in keywords.items()}
+
+
+def _patiently(ask: Callable[[], Answer]) -> Answer:
+    for _ in range(RETRIES):
+        try:
+            return ask()
+        except ObserveError as error:
+            if not _is_time_out(error):
+                raise
+    return ask()
 
 
 def _is_time_out(error: HaError) -> bool:

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from osvc_ha.agents import om as om_reading
-from osvc_ha.agents import raw
+from osvc_ha.agents import raw, rest
 from osvc_ha.agents.feed import Feed
 from osvc_ha.agents.sockets import find_agent
 from osvc_ha.host import Host
@@ -163,3 +163,15 @@ def test_an_error_of_om_is_not_taken_for_a_section_without_keywords(agent: Agent
     install(om, """echo '{"error": "container#1.image not found"}'""")
     with pytest.raises(ObserveError, match="image not found"):
         Feed(host).evaluated("root/svc/fo", "app#1")
+
+
+def test_a_section_is_not_asked_of_om_while_agent_3_is_slow(agent, host, om, monkeypatch):
+    """Its om has the same daemon evaluate the whole config, which keeps that daemon slow."""
+    monkeypatch.setattr(rest, "SECONDS", 0.2)
+    install(om, f"touch {om.parent}/started")
+    with socket.socket(socket.AF_UNIX) as stalled:
+        stalled.bind(str(find_agent().socket.with_name("http.sock")))
+        stalled.listen(16)
+        with pytest.raises(ObserveError, match="timed out"):
+            Feed(host).evaluated("root/svc/fo", "app#1")
+    assert not (om.parent / "started").exists()
