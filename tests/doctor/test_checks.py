@@ -58,7 +58,7 @@ WRONG: list[tuple[str, dict[str, Any], Verdict, str, str]] = [
     ("versions", {"agent": {"nodes": {"n1": NODE, "n2": NODE}}}, UNKNOWN, "no heartbeat from n3", ""),
     ("blackout", {"agent": {"rejoin": {}}}, WARN, "stay frozen after a blackout", "hook#osvc_ha_rejoin"),
     ("flex_min", {"agent": {"majorities": {"prod/svc/db": 2}}}, WARN, "prod/svc/db is not the majority", "flex_min=2"),
-    ("config dates", {"postdated": {"/a.conf": 2e9, "/b.conf": 1.9e9}}, WARN, "/a.conf is dated 2033-05-18", "before 2033-05-18 03:33:20"),
+    ("config dates", {"now": 1000.0, "postdated": {"/a.conf": 4570.0, "/b.conf": 1100.0}}, WARN, "/a.conf is dated 60 min", "for 60 min"),
     ("pid file", {"boot": Boot(after=())}, WARN, "osvcd.pid empty", "ExecStartPre"),
     ("links", {"links": Links((Link("n2", None, 20, 20),))}, WARN, "n2 no answer", "osvc-ha status"),
     ("vpn", {"boot": Boot(after=(), vpns=("tailscaled.service",))}, WARN, "not ordered after tailscaled", "After=tailscaled"),

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import math
-import time
 from math import ceil
 from typing import Tuple
 
@@ -237,9 +236,9 @@ def config_dates(facts: Facts) -> Finding:
     if not facts.postdated:
         return ok("none is in the future")
     date, file = max((date, file) for file, date in facts.postdated.items())
-    until = time.strftime("%F %T UTC", time.gmtime(date))
-    said = f"{file} is dated {until}, so a change by `om` may not reach the other nodes"
-    return warn(said, f"find /etc/opensvc -name '*.conf' -newermt now  # change none of these before {until}")
+    minutes = math.ceil((date - facts.now) / 60)
+    said = f"{file} is dated {minutes} min in the future, so a change by `om` may not reach the other nodes"
+    return warn(said, f"find /etc/opensvc -name '*.conf' -newermt now  # change none of these for {minutes} min")
 
 
 def _surely(bounds: Tuple[float, float]) -> float:
