@@ -7,6 +7,7 @@ process. A stop removes it first, so a process that is still named has died.
 from __future__ import annotations
 
 import contextlib
+from collections.abc import Collection, Iterable
 from pathlib import Path
 from typing import Any, NamedTuple, Tuple
 from urllib.parse import quote, unquote
@@ -34,7 +35,19 @@ def keep(system: System[Any, Any, Any], service: str, rid: str, actual: Any, hos
     """Name the processes of a resource, as its last check found them. A full disk is no error."""
     if not rid or system.failover.servers is None or system.follows is not Follows.NOTHING:
         return
-    found = ((pid, identity(pid, host)) for pid in system.failover.servers(actual))
+    _name(service, rid, ((pid, identity(pid, host)) for pid in system.failover.servers(actual)), host)
+
+
+def release(pids: Collection[int], host: Host) -> None:
+    """Stop naming processes that are about to be ended while their resource goes on. The next check names their successors."""
+    with contextlib.suppress(ObserveError):
+        found = named(host)
+        for service, rid in {(one.service, one.rid) for one in found if one.pid in pids}:
+            others = (one for one in found if (one.service, one.rid) == (service, rid) and one.pid not in pids)
+            _name(service, rid, ((one.pid, one.begun) for one in others), host)
+
+
+def _name(service: str, rid: str, found: Iterable[Tuple[int, str]], host: Host) -> None:
     text = "".join(f"{pid} {begun}\n" for pid, begun in found if begun)
     try:
         if not text:

@@ -41,9 +41,10 @@ class Node:
         head = {"format": "osvc-ha-snapshot", "version": 1, "local": "n1", "cluster": {"id": "lab", "name": "lab"}}
         self.sh(f"echo '{json.dumps({**head, 'nodes': nodes, 'objects': self.objects})}' >/root/cluster.json")
 
-    def do(self, verb, name, more=""):
+    def do(self, verb, name, more="", rid=""):
         words = f"resource application {verb} --service prod/svc/{name} --snapshot /root/cluster.json --set engine={self.engine} {more}"
-        return self.sh(f"{sys.executable} {applications.__file__} /root/secs {words}", verb != "status")
+        variables = f"OPENSVC_RID={rid}" if rid else ""
+        return self.sh(f"{variables} {sys.executable} {applications.__file__} /root/secs {words}", verb != "status")
 
     def run(self, name, command, image=CLI, options="--rm --user 4711"):
         own = f"/run/osvc_ha/applications/prod.{name}"
@@ -117,6 +118,22 @@ def test_the_status_names_a_container_that_fails_its_check_or_dies(node):
         wait_until(said, lambda said=said: said in node.do("status", "shop", keywords), 60, 0.5)
     node.do("stop", "shop")
     assert node.sh("pgrep -f '[c]lient.watcher'", False) == ""
+
+
+def test_a_proxy_that_is_replaced_or_removed_has_not_died(node):
+    """The follower reports the end of each named process, and the agent would then restart the resource."""
+
+    def named():
+        return set(node.sh("cut -d' ' -f1 /run/osvc_ha/servers/*").split())
+
+    node.declare("shop", labels_of("redis", "second"))
+    for labels in (labels_of("queue", "first"), {}):
+        node.do("start", "shop", rid="app#1")
+        watcher, proxy = node.sh("pgrep -f '[c]lient.watcher'; cat /run/osvc_ha/applications/prod.shop/proxy.pid").split()
+        assert named() == {watcher, proxy}
+        node.declare("shop", labels)
+        node.do("provision", "shop")
+        assert named() == {watcher}
 
 
 def test_a_container_gets_its_files_and_waits_for_the_health_of_another(node):

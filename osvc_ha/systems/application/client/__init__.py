@@ -10,6 +10,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import replace
 from typing import Dict, List
 
+from osvc_ha.agents import servers
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.machine import processes
@@ -91,14 +92,17 @@ def _remove_file(config: Config, name: str, host: Host) -> None:
 
 def _load(config: Config, step: Step, host: Host) -> None:
     """HAProxy returns when it listens. If it refuses the file, the earlier process goes on."""
-    text, earlier = host.read(config.file(PROXY)) or "", map(str, _proxies(config, host))
-    done = host.run([config.haproxy, "-D", "-f", str(config.file(PROXY)), "-p", str(config.file(PID)), "-sf", *earlier], START_SECONDS)
+    text, earlier = host.read(config.file(PROXY)) or "", _proxies(config, host)
+    servers.release(earlier, host)
+    argv = [config.haproxy, "-D", "-f", str(config.file(PROXY)), "-p", str(config.file(PID)), "-sf", *map(str, earlier)]
+    done = host.run(argv, START_SECONDS)
     if done.code:
         raise ApplyError(done.words)
     host.replace(config.file(LOADED), text, 0o600)
 
 
 def _end(config: Config, step: Step, host: Host) -> None:
+    servers.release(_proxies(config, host), host)
     end("proxy", lambda: _proxies(config, host), host, (signal.SIGTERM, END_SECONDS))
 
 
