@@ -171,6 +171,7 @@ WRONG: list[tuple[str, dict[str, Any], Verdict, str, str]] = [
 # Check, what is different and still right.
 RIGHT: list[tuple[str, dict[str, Any]]] = [
     ("packages", {"absent": {"dns": ("cloudflare",)}}),
+    ("config dates", {"agent": {"members": ("n1",)}, "now": 1000.0, "postdated": {"/a.conf": 4570.0}}),
     ("drivers", {"agent": V2, "drivers": {"a.py": ""}}),
     # n2 has all of them, n3 tells nothing of that service.
     (

@@ -235,10 +235,14 @@ def config_dates(facts: Facts) -> Finding:
         return unknown(facts.silence)
     if not facts.postdated:
         return ok("none is in the future")
+    if len(facts.agent.members) < 2:
+        return ok("one node copies no config")
     date, file = max((date, file) for file, date in facts.postdated.items())
     minutes = math.ceil((date - facts.now) / 60)
     said = f"{file} is dated {minutes} min in the future, so a change by `om` may not reach the other nodes"
-    return warn(said, f"find /etc/opensvc -name '*.conf' -newermt now  # change none of these for {minutes} min")
+    return warn(
+        said, f"find /etc/opensvc -name '*.conf' ! -path /etc/opensvc/node.conf -newermt now  # change none of these for {minutes} min"
+    )
 
 
 def _surely(bounds: Tuple[float, float]) -> float:

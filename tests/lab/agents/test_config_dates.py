@@ -75,3 +75,4 @@ def test_the_doctor_names_the_file_on_another_node(nodes):
     date_ahead(nodes, "/etc/opensvc/cluster.conf")
     found = finding()
     assert found["verdict"] == "warn" and "/etc/opensvc/cluster.conf is dated" in str(found)
+    assert nodes.shell("n3", found["fix"]).split() == ["/etc/opensvc/cluster.conf"]
