@@ -7,12 +7,13 @@ process. A stop removes it first, so a process that is still named has died.
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Collection, Iterable
+from collections.abc import Callable, Collection, Iterable, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple, Tuple
 from urllib.parse import quote, unquote
 
 from osvc_ha.host import Host
+from osvc_ha.machine.daemon import end
 from osvc_ha.machine.lazy_log import LazyLog
 from osvc_ha.machine.processes import identity
 from osvc_ha.planner.errors import ApplyError, ObserveError
@@ -45,6 +46,12 @@ def release(pids: Collection[int], host: Host) -> None:
         for service, rid in {(one.service, one.rid) for one in found if one.pid in pids}:
             others = (one for one in found if (one.service, one.rid) == (service, rid) and one.pid not in pids)
             _name(service, rid, ((one.pid, one.begun) for one in others), host)
+
+
+def retire(name: str, living: Callable[[], Sequence[int]], host: Host, *gentle: Tuple[int, float]) -> None:
+    """End processes as ``daemon.end`` does, without a report of their death."""
+    release(living(), host)
+    end(name, living, host, *gentle)
 
 
 def _name(service: str, rid: str, found: Iterable[Tuple[int, str]], host: Host) -> None:

@@ -40,14 +40,15 @@ class Nodes:
     def file(self, name, path):
         return Path(f"/proc/{self.machines.process(name)}/root{path}")
 
-    def attempt(self, name, verb, *keywords, lost=(), instances=None):
-        """lost: nodes that have power, and that this node's agent misses."""
+    def attempt(self, name, verb, *keywords, lost=(), instances=None, rid=""):
+        """lost: nodes that have power, and that this node's agent misses. rid: the resource, as an agent names it."""
         nodes = {node: {"alive": node in self.alive() and node not in lost} for node in self.names}
         head = {"format": "osvc-ha-snapshot", "version": 1, "local": name, "cluster": {"id": "lab", "name": "lab"}}
         objects = {"prod/svc/files": {"scope": self.names, "instances": instances or {}}}
         self.file(name, "/run/cluster.json").write_text(json.dumps({**head, "nodes": nodes, "objects": objects}))
         words = ["resource", "folder", verb, "--service=prod/svc/files", "--snapshot=/run/cluster.json"]
-        return self.machines.run(name, [PROGRAM, *words, *(f"--set={pair}" for pair in (*self.keywords, *keywords))], 300)
+        variables = ["env", f"OPENSVC_RID={rid}"] if rid else []
+        return self.machines.run(name, [*variables, PROGRAM, *words, *(f"--set={pair}" for pair in (*self.keywords, *keywords))], 300)
 
     def do(self, name, verb, *keywords, **view):
         done = self.attempt(name, verb, *keywords, **view)

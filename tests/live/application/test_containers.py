@@ -120,7 +120,7 @@ def test_the_status_names_a_container_that_fails_its_check_or_dies(node):
     assert node.sh("pgrep -f '[c]lient.watcher'", False) == ""
 
 
-def test_a_proxy_that_is_replaced_or_removed_has_not_died(node):
+def test_a_proxy_or_watcher_that_is_replaced_or_removed_has_not_died(node):
     """The follower reports the end of each named process, and the agent would then restart the resource."""
 
     def named():
@@ -134,6 +134,8 @@ def test_a_proxy_that_is_replaced_or_removed_has_not_died(node):
         node.declare("shop", labels)
         node.do("provision", "shop")
         assert named() == {watcher}
+    node.do("start", "shop", "--set health_interval=7")
+    assert node.sh("ls /run/osvc_ha/servers") == ""
 
 
 def test_a_container_gets_its_files_and_waits_for_the_health_of_another(node):

@@ -66,6 +66,16 @@ def test_a_planned_move_loses_nothing_even_after_the_senders_have_died(nodes):
     assert "aside" not in nodes.do("n2", "status")
 
 
+def test_senders_that_are_replaced_have_not_died(nodes):
+    """The follower reports the end of each named process, and the agent would then restart the resource."""
+    nodes.do("n1", "start", rid="app#1")
+    earlier = set(nodes.sh("n1", "cut -d' ' -f1 /run/osvc_ha/servers/*").split())
+    nodes.do("n1", "start", "final_timeout=99")
+    later = set(nodes.sh("n1", "pgrep -f 'client[.]sender'").split())
+    assert len(earlier) == 2 and not earlier & later
+    assert nodes.sh("n1", "ls /run/osvc_ha/servers") == ""
+
+
 def test_of_two_active_nodes_the_later_one_wins_and_the_other_sets_its_writes_aside(nodes):
     """One broken link is not enough for a second start."""
     assert "still gets copies from n1" in nodes.attempt("n2", "start", lost=["n1"]).err

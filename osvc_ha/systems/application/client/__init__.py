@@ -15,7 +15,7 @@ from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.machine import processes
 from osvc_ha.machine.accounts import account, own_folder, plain_environment
-from osvc_ha.machine.daemon import Start, after, end
+from osvc_ha.machine.daemon import Start, after
 from osvc_ha.machine.logs import Logs
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.planner.types import Step, Verb
@@ -102,8 +102,7 @@ def _load(config: Config, step: Step, host: Host) -> None:
 
 
 def _end(config: Config, step: Step, host: Host) -> None:
-    servers.release(_proxies(config, host), host)
-    end("proxy", lambda: _proxies(config, host), host, (signal.SIGTERM, END_SECONDS))
+    servers.retire("proxy", lambda: _proxies(config, host), host, (signal.SIGTERM, END_SECONDS))
 
 
 def _connect(config: Config, step: Step, host: Host) -> None:
@@ -113,7 +112,7 @@ def _connect(config: Config, step: Step, host: Host) -> None:
 
 
 def _end_watcher(config: Config, host: Host) -> None:
-    end("watcher", lambda: _watchers(config, host), host, (signal.SIGTERM, END_SECONDS))
+    servers.retire("watcher", lambda: _watchers(config, host), host, (signal.SIGTERM, END_SECONDS))
     host.remove(config.file(HEALTH))
 
 

@@ -10,10 +10,11 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Dict
 
+from osvc_ha.agents import servers
 from osvc_ha.host import Host
 from osvc_ha.machine import processes
 from osvc_ha.machine.accounts import plain_environment
-from osvc_ha.machine.daemon import Start, after, end
+from osvc_ha.machine.daemon import Start, after
 from osvc_ha.machine.lazy_log import LazyLog
 from osvc_ha.machine.logs import Logs
 from osvc_ha.planner.errors import ApplyError, HaError
@@ -92,4 +93,4 @@ def deactivate(config: Config, host: Host) -> None:
 
 
 def _end(config: Config, host: Host) -> None:
-    end("sender", lambda: list(senders(config, host)), host, (signal.SIGTERM, END_SECONDS))
+    servers.retire("sender", lambda: list(senders(config, host)), host, (signal.SIGTERM, END_SECONDS))
