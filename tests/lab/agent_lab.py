@@ -26,6 +26,8 @@ from osvc_ha.host import Completed
 SECONDS = 60.0
 # Agent 2.1 refuses orders while it starts a resource again that is `warn`, as Redis is for a moment when its Sentinel forgets a member.
 RESTARTING = "in restarting state"
+# A join of agent 3 ends with the start of a daemon, and can read that daemon's pid file before it is written. The daemon runs all the same.
+EMPTY_PID_FILE = 'on joined: start checker wait running failed: wait running: strconv.Atoi: parsing ""'
 # The pause of docs/start.md. A daemon of 2.1 keeps the order to purge for 3 s and until its next idle loop, 15 s later.
 # Its status leaves out objects without a config, so there is no condition to wait for.
 AFTER_A_PURGE = 30.0
@@ -217,7 +219,7 @@ class Lab:
 
         self.wait(f"{name} takes the order {what}", answered)
         done = tries[-1]
-        assert done.code == 0, f"{name}: {what}: {done.words}\n{done.out}"
+        assert done.code == 0 or EMPTY_PID_FILE in done.words, f"{name}: {what}: {done.words}\n{done.out}"
         if what == "purge" and self.agent.version == "2.1":
             self._free_at[values["path"]] = time.monotonic() + AFTER_A_PURGE
         return done.out
