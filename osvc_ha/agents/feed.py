@@ -6,19 +6,18 @@ For 2.1, polling the socket (1-2 ms per call) is cheaper and faster than its eve
 from __future__ import annotations
 
 import shlex
-import socket
 import threading
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from functools import partial
 from pathlib import Path
-from typing import Any, Dict, Optional, Tuple, TypeVar
+from typing import Any, Dict, Optional, Tuple
 
 from osvc_ha.agents import om, raw, rest
 from osvc_ha.agents.config_memory import ConfigMemory
 from osvc_ha.agents.moments import moment
 from osvc_ha.agents.peer_configs import PeerConfigs, is_of_peers
-from osvc_ha.agents.sockets import ONLY_ROOT, AgentSocket, find_agent, local_name
+from osvc_ha.agents.sockets import ONLY_ROOT, AgentSocket, find_agent, is_time_out, local_name
 from osvc_ha.cluster.reading import some, strings
 from osvc_ha.cluster.types import Cluster, Sections
 from osvc_ha.cluster.v2 import Objects, cluster_from_v2
@@ -35,7 +34,6 @@ from osvc_ha.planner.errors import ConfigError, HaError, ObserveError
 # Seconds for which a left document is valid. A later change causes another wake-up.
 FRESH = 0.25
 Document = Mapping[str, Any]
-Answer = TypeVar("Answer")
 
 
 class SharedStatus:
@@ -80,8 +78,6 @@ class SharedStatus:
 __all__ = ["Feed", "Reading", "local_name"]
 
 LOG = LazyLog("osvc_ha.feed")
-# How often a daemon is asked again after a time-out.
-RETRIES = 2
 
 # Two of them are equal as long as nothing that a Cluster contains has changed.
 Reading = Tuple[Cluster, Mapping[str, str]]
@@ -109,11 +105,11 @@ class Feed:
     def read(self) -> Cluster:
         """Return the cluster as this node's agent sees it. ConfigError without an agent, ObserveError when the agent does not answer."""
         try:
-            cluster = _patiently(partial(self._through, find_agent()))
+            cluster = self._through(find_agent())
         except HaError as error:
             # om would ask the same daemon. On 2.1 that takes a second of CPU from a daemon that is overloaded or starting.
             has_ended = self.status and not self._by_om and isinstance(error.__cause__, ConnectionRefusedError)
-            if has_ended or _is_time_out(error):
+            if has_ended or is_time_out(error):
                 raise
             return self._otherwise(error)
         if self._by_om:
@@ -131,11 +127,11 @@ class Feed:
             agent_socket = find_agent()
             if agent_socket.agent == "2.1":
                 return strings(_words(raw.evaluated(self._host, agent_socket.socket, path, local).get(section, {})))
-            keywords = _patiently(partial(rest.config, self._host, agent_socket.socket, path)).get(section, {})
-            return strings(_words(_patiently(partial(rest.evaluated, self._host, agent_socket.socket, path, section, keywords, local))))
+            keywords = rest.config(self._host, agent_socket.socket, path).get(section, {})
+            return strings(_words(rest.evaluated(self._host, agent_socket.socket, path, section, keywords, local)))
         except HaError as error:
             # The om of 2.1 evaluates the file itself. That of 3 has the slow daemon evaluate all sections, which takes a second of CPU.
-            if agent_socket and agent_socket.agent == "3" and _is_time_out(error):
+            if agent_socket and agent_socket.agent == "3" and is_time_out(error):
                 raise
             try:
                 return strings(_words(om.evaluated(self._host, path, section, local)))
@@ -232,20 +228,6 @@ def _parsed(agent: str, status: Mapping[str, Any], configs: Mapping[str, Section
 def _words(keywords: Mapping[str, Any]) -> Dict[str, Any]:
     """Convert evaluated lists to the notation of a config."""
     return {key: shlex.join(map(str, value)) if isinstance(value, (list, tuple, set)) else value for key, value in keywords.items()}
-
-
-def _patiently(ask: Callable[[], Answer]) -> Answer:
-    for _ in range(RETRIES):
-        try:
-            return ask()
-        except ObserveError as error:
-            if not _is_time_out(error):
-                raise
-    return ask()
-
-
-def _is_time_out(error: HaError) -> bool:
-    return isinstance(error.__cause__, socket.timeout)
 
 
 def _both(first: HaError, second: HaError) -> HaError:

@@ -371,6 +371,8 @@ def _opened(agent_socket: AgentSocket) -> Stream:
 
 FIRST_BACK_OFF = 0.2
 LONGEST_BACK_OFF = 2.0
+# The thread only reads, so a stop need not wait for a slow daemon's answer.
+END_SECONDS = 5.0
 
 
 @contextlib.contextmanager
@@ -391,7 +393,7 @@ def follow_agent(host: Host, wake: Wake, shared_status: Optional[SharedStatus] =
         yield bell.ring
     finally:
         bell.end()
-        thread.join()
+        thread.join(END_SECONDS)
 
 
 Follow = Callable[[Host, AgentSocket, ChangeDetector, Bell], None]

@@ -17,7 +17,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, Callable, Dict, FrozenSet, Optional, Tuple
 
 from osvc_ha.agents import raw, rest
-from osvc_ha.agents.sockets import AgentSocket, find_agent, local_name
+from osvc_ha.agents.sockets import AgentSocket, find_agent, is_time_out, local_name
 from osvc_ha.cluster.reading import some
 from osvc_ha.cluster.types import full_path
 from osvc_ha.host import Host
@@ -202,6 +202,9 @@ def _ask_to_evaluate(host: Host, agent_socket: AgentSocket, path: str, resources
     try:
         rest.refresh(host, agent_socket.socket, path)
     except ObserveError as error:
+        if is_time_out(error):
+            # The request is in the daemon's queue, and om would run all checks a second time.
+            raise
         done = host.run(("om", full_path(path), "instance", "status", "-r"), seconds=OM_SECONDS)
         if done.code != 0:
             raise ObserveError(f"{error}; om failed too: {done.words}") from error

@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any, Dict, Tuple
 
 from osvc_ha.agents import peer_configs
+from osvc_ha.agents.sockets import READ_SECONDS
 from osvc_ha.cluster.reading import actor_path, parse_json, some
 from osvc_ha.cluster.types import Sections, full_path
 from osvc_ha.host import Host
@@ -27,7 +28,7 @@ NO_OBJECTS = {"namespace": "-"}
 
 def status(host: Host, raw: Path) -> Mapping[str, Any]:
     """Return the cluster's status document. ObserveError when the agent does not answer."""
-    return ask(host, raw, "daemon_status", {})
+    return ask(host, raw, "daemon_status", {}, seconds=READ_SECONDS)
 
 
 def mark(host: Host, raw: Path) -> Tuple[object, ...]:
@@ -38,7 +39,7 @@ def mark(host: Host, raw: Path) -> Tuple[object, ...]:
     store both with the change. Which nodes are heard is not part of the dataset, so it is added here. A node without peers stamps nothing
     (shared.py, journal_condition): its value never changes, and ``tells_nothing`` recognises it.
     """
-    document = ask(host, raw, "daemon_status", NO_OBJECTS)
+    document = ask(host, raw, "daemon_status", NO_OBJECTS, seconds=READ_SECONDS)
     nodes = some(some(document, "agent 2.1 status: ", "monitor"), "agent 2.1 status: monitor", "nodes")
     stamps = tuple((name, entry.get("updated"), str(entry.get("gen"))) for name, entry in nodes.items() if isinstance(entry, dict))
     return stamps, tuple(_heard(document))
@@ -97,7 +98,7 @@ def peer_config(host: Host, raw: Path, path: str) -> Sections:
 
 def config(host: Host, raw: Path, path: str) -> Sections:
     """Return the config of an object, unevaluated. ObserveError when the agent does not answer."""
-    return sections(ask(host, raw, "object_config", {"path": short(path), "format": "json"}))
+    return sections(ask(host, raw, "object_config", {"path": short(path), "format": "json"}, seconds=READ_SECONDS))
 
 
 def evaluated(host: Host, raw: Path, path: str, local: str) -> Sections:

@@ -11,6 +11,7 @@ from typing import Any, Dict
 from urllib.parse import quote, urlencode
 
 from osvc_ha.agents import peer_configs
+from osvc_ha.agents.sockets import READ_SECONDS
 from osvc_ha.cluster.alphabets import shown
 from osvc_ha.cluster.reading import actor_path, parse_json, some
 from osvc_ha.cluster.types import Sections, full_path
@@ -24,7 +25,7 @@ FREE_FORM = ("env", "data")
 
 def status(host: Host, socket: Path) -> Mapping[str, Any]:
     """Return the cluster's status document. ObserveError when the agent does not answer."""
-    return get(host, socket, "/api/cluster/status")
+    return get(host, socket, "/api/cluster/status", seconds=READ_SECONDS)
 
 
 def config(host: Host, socket: Path, path: str) -> Sections:
@@ -51,7 +52,7 @@ def evaluated(host: Host, socket: Path, path: str, section: str, keywords: Itera
 
 
 def _config(host: Host, socket: Path, path: str, query: str, seconds: float = 0.0) -> Iterable[Mapping[str, Any]]:
-    found = get(host, socket, f"/api/object/path/{full_path(path)}/config{query}", seconds=seconds)
+    found = get(host, socket, f"/api/object/path/{full_path(path)}/config{query}", seconds=seconds or READ_SECONDS)
     return keywords_in(found, f"agent 3 config of {path}")
 
 

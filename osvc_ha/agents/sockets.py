@@ -10,13 +10,15 @@ from pathlib import Path
 from typing import NamedTuple
 
 from osvc_ha.machine.whole_files import decoded
-from osvc_ha.planner.errors import ConfigError, ObserveError
+from osvc_ha.planner.errors import ConfigError, HaError, ObserveError
 
 ROOTS = ("/var/lib/opensvc", "/usr/share/opensvc/var")
 # In the order of 2.1's bin/om, which uses the first readable one.
 DEFAULTS = ("/etc/defaults/opensvc", "/etc/default/opensvc", "/etc/sysconfig/opensvc", "/etc/conf.d/opensvc")
 ROOT_PATH = re.compile(r"^[ \t]*(?:export[ \t]+)?OSVC_ROOT_PATH=(\"[^\"\n]*\"|'[^'\n]*'|[^\s;#]*)", re.MULTILINE)
 CONNECT_SECONDS = 1.0
+# For the cluster's status and configs. A daemon also answers the requests that have timed out, so retries would keep it overloaded.
+READ_SECONDS = 15.0
 ONLY_ROOT = "only root can use the agent; use sudo, or --snapshot FILE to read a snapshot"
 
 
@@ -51,6 +53,11 @@ def _allowed(agent_socket: AgentSocket) -> AgentSocket:
 def moved(agent_socket: AgentSocket) -> bool:
     """Has agent 3 replaced the 2.1 at this socket? Costs one stat, so it may be called often."""
     return agent_socket.agent == "2.1" and agent_socket.socket.with_name("http.sock").is_socket()
+
+
+def is_time_out(error: HaError) -> bool:
+    """Was the daemon too slow? It may still work on the request."""
+    return isinstance(error.__cause__, socket.timeout)
 
 
 def local_name() -> str:

@@ -41,7 +41,7 @@ class Agent:
     """The daemon: its status, its objects' configs, and how it misbehaves.
 
     asked: what it was asked, in order. full: how often for all of its status. cut: answer only this many bytes, then hang up.
-    silent: answer nothing.
+    silent: answer nothing. delay: seconds before each answer.
     holds: keep the connection open after the answer. raw: answer this instead. posted: what was told to it, by action.
     """
 
@@ -51,6 +51,7 @@ class Agent:
     full: int = 0
     cut: int = 0
     silent: bool = False
+    delay: float = 0.0
     holds: bool = True
     raw: bytes = b""
     evaluated: dict[str, Any] = field(default_factory=dict)
@@ -74,6 +75,7 @@ class Agent:
             if self.silent:
                 self.ended.wait(20)
                 return
+            self.ended.wait(self.delay)
             answer = self.raw or json.dumps(self._reply(asked)).encode() + b"\0"
             connection.sendall(answer[: self.cut] if self.cut else answer)
             if self.holds and not self.cut:

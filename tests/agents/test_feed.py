@@ -24,7 +24,7 @@ FO = "root/svc/fo"
 @pytest.mark.parametrize("holds", [True, False], ids=["kept open", "closed"])
 def test_the_cluster_arrives_with_its_configs(agent: Agent, host: Host, holds: bool, monkeypatch: pytest.MonkeyPatch) -> None:
     """Status and configs become one Cluster at once, whether or not the daemon hangs up after its answer."""
-    monkeypatch.setattr(raw, "SECONDS", 3600)
+    monkeypatch.setattr(raw, "READ_SECONDS", 3600)
     agent.holds = holds
     cluster = Feed(host).read()
     assert (cluster.local, cluster.agent, sorted(cluster.nodes)) == ("n1", "2.1", ["n1", "n2", "n3"])
@@ -124,7 +124,7 @@ def test_an_answer_that_is_no_status_is_named(agent: Agent, host: Host, answer: 
 
 def test_a_silent_daemon_ends_at_the_deadline(agent: Agent, host: Host, monkeypatch: pytest.MonkeyPatch) -> None:
     """A daemon that accepts and says nothing costs the deadline, no more."""
-    monkeypatch.setattr(raw, "SECONDS", 0.3)
+    monkeypatch.setattr(raw, "READ_SECONDS", 0.3)
     agent.silent = True
     with pytest.raises(ObserveError, match=r"lsnr\.sock: timed out"):
         Feed(host).read()

@@ -15,9 +15,12 @@ import pytest
 from osvc_ha.agents import om as om_reading
 from osvc_ha.agents import raw, rest
 from osvc_ha.agents.feed import Feed
+from osvc_ha.agents.push import push
 from osvc_ha.agents.sockets import find_agent
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ConfigError, ObserveError
+from osvc_ha.planner.reconcile import Health
+from osvc_ha.planner.types import Status
 
 if TYPE_CHECKING:
     from conftest import Agent
@@ -60,20 +63,21 @@ def test_a_socket_that_fails_is_done_without(agent: Agent, host: Host, om: Path,
     assert "reading with om instead" in caplog.text
 
 
-def test_a_slow_daemon_is_asked_again_without_om(agent, host, om, monkeypatch):
-    """Each follower and each check would start om, and keep the node overloaded."""
-    monkeypatch.setattr(raw, "SECONDS", 0.3)
+def test_a_slow_daemon_is_asked_once_and_without_om(agent, host, om, monkeypatch):
+    """Retries and om, from each follower and each check, would keep the node overloaded."""
+    monkeypatch.setattr(raw, "READ_SECONDS", 0.3)
     of_2_1(om, agent)
     agent.silent = True
     with pytest.raises(ObserveError, match="timed out$"):
         Feed(host).read()
-    assert host.wait(lambda: len(agent.asked) == 3, 10.0, 0.01)
+    assert host.wait(lambda: bool(agent.asked), 10.0, 0.01)
+    assert agent.asked == [("daemon_status", "")]
 
 
 def test_a_time_out_between_the_parts_of_an_answer_starts_no_om(agent, host, om, monkeypatch):
     """On an overloaded node the reader itself may get no CPU until its deadline is over."""
     of_2_1(om, agent)
-    monkeypatch.setattr("osvc_ha.host.time", SimpleNamespace(monotonic=itertools.count(step=2 * raw.SECONDS).__next__))
+    monkeypatch.setattr("osvc_ha.host.time", SimpleNamespace(monotonic=itertools.count(step=2 * raw.READ_SECONDS).__next__))
     with pytest.raises(ObserveError, match="0 bytes of the answer had arrived$"):
         Feed(host).read()
 
@@ -165,13 +169,20 @@ def test_an_error_of_om_is_not_taken_for_a_section_without_keywords(agent: Agent
         Feed(host).evaluated("root/svc/fo", "app#1")
 
 
-def test_a_section_is_not_asked_of_om_while_agent_3_is_slow(agent, host, om, monkeypatch):
-    """Its om has the same daemon evaluate the whole config, which keeps that daemon slow."""
+@pytest.mark.parametrize(
+    "ask",
+    [lambda host: Feed(host).evaluated("root/svc/fo", "app#1"), lambda host: push(host, "root/svc/fo", {"app#1": Health(Status.DOWN)})],
+    ids=["a section", "new checks"],
+)
+def test_om_is_not_started_while_agent_3_is_slow(agent, host, om, monkeypatch, ask):
+    """Its om would repeat the work that waits in the daemon, and keep that daemon slow."""
+    monkeypatch.setattr(rest, "READ_SECONDS", 0.2)
     monkeypatch.setattr(rest, "SECONDS", 0.2)
+    monkeypatch.setattr(rest, "instance_resources", lambda *_: {"app#1": {"status": "up"}})
     install(om, f"touch {om.parent}/started")
     with socket.socket(socket.AF_UNIX) as stalled:
         stalled.bind(str(find_agent().socket.with_name("http.sock")))
         stalled.listen(16)
         with pytest.raises(ObserveError, match="timed out"):
-            Feed(host).evaluated("root/svc/fo", "app#1")
+            ask(host)
     assert not (om.parent / "started").exists()

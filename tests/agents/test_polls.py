@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+import threading
 import time
 from collections.abc import Iterator
 from pathlib import Path
@@ -11,6 +12,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from osvc_ha.agents import follow
+from osvc_ha.agents.feed import Feed
 from osvc_ha.agents.follow import follow_agent
 from osvc_ha.host import Host
 
@@ -138,6 +140,28 @@ def test_an_agent_that_cannot_tell_is_said_once_and_caught_up_with(
     assert [record.levelname for record in caplog.records] == ["WARNING", "INFO"]
     assert "stays in use until the agent answers" in caplog.text
     assert "agent 2.1 answers again" in caplog.text
+
+
+def test_an_overloaded_daemon_is_still_read(agent, woken, host, monkeypatch):
+    """Its answers come later than other requests may take. A reader that gave up then would only lengthen the daemon's queue."""
+    monkeypatch.setattr(follow.raw, "SECONDS", 0.05)
+    agent.holds, agent.delay = False, 0.2
+    with follow_agent(host, woken.wake):
+        assert woken.more_than(0)
+        assert Feed(host).read().object("fo").env["color"] == "blue"
+
+
+def test_following_ends_before_a_hung_daemon_answers(agent, woken, host, monkeypatch):
+    """A follower that does not end in time is killed."""
+    monkeypatch.setattr(follow, "END_SECONDS", 0.1)
+    agent.holds, agent.delay = False, 3600
+    with follow_agent(host, woken.wake):
+        assert host.wait(lambda: bool(agent.asked), 20)
+    (reader,) = (thread for thread in threading.enumerate() if thread.name == "follow agent")
+    assert not woken.times
+    agent.raw = b"stopping\0"
+    agent.ended.set()
+    reader.join()
 
 
 def test_an_upgrade_to_agent_3_is_followed(
