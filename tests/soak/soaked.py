@@ -31,6 +31,9 @@ class Soaked:
     def begin(self):
         lab = self.lab
         lab.machines.join_network()
+        if lab.agent.version == "2.1":
+            # The agent's defaults. Three of its daemons with five services each miss the lab's faster heartbeats on two cores.
+            lab.order("n1", "patience", timeout="15s", interval="5s", ready="5s")
         lab.deploy("prod/svc/etcd", "etcd", "")
         lab.deploy(Patroni.path, "postgres-patroni", "--env clients=samenet")
         values = f"--env allow_addresses=true --env mongod={find_mongod()} --env cache_mb=256 --env oplog_mb=990"
