@@ -3,7 +3,7 @@
 import random
 from typing import NamedTuple
 
-# Kind -> the longest that it lasts, in seconds. Heartbeats time out after 6, and Patroni's key after 20.
+# Kind -> the longest that it lasts, in seconds. Heartbeats time out after 6 (agent 2.1: 15), and Patroni's key after 20.
 KINDS = {"move": 0, "kill": 0, "haproxy": 0, "follower": 0, "daemon": 8, "slow": 8, "link": 12, "pause": 24, "partition": 24, "power": 24}
 SYSTEMS, NODES = ("redis", "mongo", "patroni"), ("n1", "n2", "n3")
 
