@@ -195,6 +195,20 @@ def test_a_mongod_that_hangs_while_nobody_leads_is_no_news_of_the_set(make_group
         group.signal("n1", signal.SIGCONT)
 
 
+def test_a_slow_mongod_is_not_taken_for_one_that_hangs(make_group):
+    """Every check takes longer than its usual time-out, as on an overloaded node. A failed START would make agent 2.1 stop the mongod."""
+    group = make_group(1)
+    script = group.directory / "mongod-with-fail-points"
+    script.write_text(f'#!/bin/sh\nexec {group.program} "$@" --setParameter enableTestCommands=1\n')
+    script.chmod(0o755)
+    group.own["n1"] = {"mongod": str(script)}
+    group.start()
+    delay = {"failCommands": ["replSetGetStatus"], "blockConnection": True, "blockTimeMS": 2500}
+    group.ask("n1", "configureFailPoint", "failCommand", mode="alwaysOn", data=delay)
+    assert group.reconcile("n1", Verb.START).steps == ()
+    assert group.status("n1").status is Status.UP
+
+
 def test_a_container_is_waited_for_as_long_as_a_member(make_group):
     """With launch=false, ready_timeout says how long START waits for the mongod that another starts."""
     group = make_group(1, launch="false", ready_timeout="3")

@@ -25,6 +25,8 @@ from .settings import in_force
 __all__ = ["apply", "observe"]
 
 POLL = 0.1
+# The time-out of a second check. On a busy machine, TLS and the login alone can use up the time of the first.
+BUSY_SECONDS = 6.0
 WAITS = frozenset({"wait-ready", "settle"})
 WAY_OUT = {
     Health.SILENT: HANGS,
@@ -40,8 +42,7 @@ def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
     wanted = desired(config, cluster, Verb.STOP)
     actual = look(config, wanted, host, parameters=not wanted.silent)
     if actual.here.health is Health.SILENT and not primary(actual, wanted):
-        # A machine that is busy with other things answers late; one that hangs does not answer the second time either.
-        actual = look(config, wanted, host)
+        actual = look(config, wanted, host, own_seconds=BUSY_SECONDS)
     here = actual.here
     if here.health is Health.SILENT and primary(actual, wanted):
         return actual

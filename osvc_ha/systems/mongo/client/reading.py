@@ -33,7 +33,7 @@ LATE_SECONDS = 0.5
 ROUND_TRIPS = 60
 # A node that the cluster does not hear is asked all the same, and not waited for: every check while it is gone would take that long.
 LOST_SECONDS = 0.25
-NO_ANSWER = f"{{}}: no answer within {LOOK_SECONDS + LATE_SECONDS:g} s"
+NO_ANSWER = "{}: no answer within {:g} s"
 UNRESOLVED = "does not resolve here"
 HEALTH = {Fault.REFUSED: Health.ABSENT, Fault.LOGIN: Health.DENIED, Fault.TLS: Health.DENIED}
 # serverStatus is asked for three words; these sections cost most.
@@ -49,17 +49,19 @@ class Found(NamedTuple):
     late: str = ""
 
 
-def look(config: Config, wanted: Desired, host: Host, parameters: bool = False) -> Actual:
+def look(config: Config, wanted: Desired, host: Host, parameters: bool = False, own_seconds: float = LOOK_SECONDS) -> Actual:
     """Return the whole scope in one round, and this node's directory.
 
-    parameters: with all server parameters, which a wait has no use for.
+    parameters: with all server parameters, which a wait has no use for. own_seconds: the time-out for this node's mongod.
     """
     found = {node: Found(MemberView(node, Health.SILENT, "its node is silent")) for node in wanted.silent}
     hosts = {node: wanted.member_at(node) for node in wanted.scope}
     peers = {node: peer_at(config, at, host) for node, at in hosts.items()}
-    views = _Views(config, host, names_of(hosts), parameters)
+    seconds = {node: own_seconds if node == wanted.local else LOOK_SECONDS for node in hosts}
+    names = names_of(hosts)
 
     def ask(node: str) -> None:
+        views = _Views(config, host, names, parameters, seconds[node])
         for reported in views.own(node, peers[node]) if node == wanted.local else [views.other(node, peers[node])]:
             found[node] = reported
 
@@ -72,13 +74,13 @@ def look(config: Config, wanted: Desired, host: Host, parameters: bool = False) 
         thread.start()
     began = time.monotonic()
     for node, thread in threads.items():
-        patience = LOST_SECONDS if node in wanted.lost else LOOK_SECONDS + LATE_SECONDS
+        patience = LOST_SECONDS if node in wanted.lost else seconds[node] + LATE_SECONDS
         thread.join(max(0.0, began + patience - time.monotonic()))
         if node not in wanted.lost:
             # Only now is it known how far that node is.
             thread.join(max(0.0, distance.allow(began + patience, ROUND_TRIPS, peers[node].host) - time.monotonic()))
     for node in hosts:
-        found.setdefault(node, Found(MemberView(node, Health.SILENT, NO_ANSWER.format(peers[node]))))
+        found.setdefault(node, Found(MemberView(node, Health.SILENT, NO_ANSWER.format(peers[node], seconds[node] + LATE_SECONDS))))
     own_name = found[wanted.local]
     here = _gone(own_name.view, config, host)
     listens = here.health is not Health.ABSENT
@@ -111,10 +113,10 @@ def _taken(here: MemberView, config: Config, host: Host) -> str:
 
 
 class _Views:
-    """Asks one mongod after the other."""
+    """Asks one mongod. seconds: the time-out of each conversation."""
 
-    def __init__(self, config: Config, host: Host, names: Mapping[str, str], parameters: bool = False) -> None:
-        self._config, self._host, self._names, self._parameters = config, host, names, parameters
+    def __init__(self, config: Config, host: Host, names: Mapping[str, str], parameters: bool, seconds: float) -> None:
+        self._config, self._host, self._names, self._parameters, self._seconds = config, host, names, parameters, seconds
 
     def other(self, node: str, peer: Peer) -> Found:
         """Return the mongod of another node."""
@@ -134,9 +136,9 @@ class _Views:
         if not process:
             yield self.other(node, peer)
             return
-        yield Found(inside, late=NO_ANSWER.format(peer))
+        yield Found(inside, late=NO_ANSWER.format(peer, self._seconds + LATE_SECONDS))
         try:
-            with session(peer, LOOK_SECONDS, login=False) as talk:
+            with session(peer, self._seconds, login=False) as talk:
                 led_to = _process(talk.hello())
         except Trouble as trouble:
             # A busy machine answers late, and that says nothing about the name.
@@ -158,14 +160,14 @@ class _Views:
     def _questions(self, peer: Peer, replies: Replies) -> Tuple[Optional[Trouble], bool]:
         """Fill in the replies. Returns why the rest cannot be asked, or None; and whether there is no user yet."""
         try:
-            with session(peer, LOOK_SECONDS) as talk:
+            with session(peer, self._seconds) as talk:
                 return _ask_all(talk, replies, self._parameters), False
         except Trouble as trouble:
             if trouble.fault is not Fault.LOGIN:
                 return trouble, False
             refused = trouble
         try:
-            with session(peer, LOOK_SECONDS, login=False) as talk:
+            with session(peer, self._seconds, login=False) as talk:
                 replies["hello"] = mapping(talk.hello())
             member = keyfile_peer(self._config, peer, self._host)
             if member is None:
@@ -173,7 +175,7 @@ class _Views:
         except Trouble:
             return refused, False
         try:
-            with session(member, LOOK_SECONDS) as talk:
+            with session(member, self._seconds) as talk:
                 if replies["hello"].get("setName") and _has_users(talk):
                     return refused, False
                 return _ask_all(talk, replies), True
