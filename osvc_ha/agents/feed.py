@@ -143,7 +143,7 @@ class Feed:
         marks = self.shared_status.marks(agent_socket, status)
         if marks is not self._marks:
             self._recall(agent_socket.agent, status, marks)
-            self._configs = {path: self._config(agent_socket, path, mark) for path, mark in marks.items()}
+            self._configs = self._read_configs(agent_socket, marks)
             self._memory.keep(self._configs)
             self._sections = {path: sections for path, (_, sections) in self._configs.items()}
             # Configs that the agent could not return are requested again.
@@ -183,6 +183,21 @@ class Feed:
         about = about if agent == "2.1" else some(about, f"agent {agent} status: cluster", "config")
         self._configs.update(self._memory.recall(agent, str(about.get("id") or about.get("name") or ""), marks))
 
+    def _read_configs(self, agent_socket: AgentSocket, marks: Mapping[str, str]) -> Dict[str, Tuple[str, Sections]]:
+        """Map each path to (mark, config). After a time-out, only configs that were never read are requested: each would take as long."""
+        configs, timed_out = {}, False
+        for path, mark in marks.items():
+            before = self._configs.get(path)
+            try:
+                configs[path] = before if timed_out and before else self._config(agent_socket, path, mark)
+            except ObserveError as error:
+                if before is None:
+                    raise
+                # The old listeners stay: the config is unknown, not empty.
+                LOG.warning("%s; its last known config stays in use", error)
+                configs[path], timed_out = ("", before[1]), is_time_out(error)
+        return configs
+
     def _config(self, agent_socket: AgentSocket, path: str, mark: str) -> Tuple[str, Sections]:
         source = raw if agent_socket.agent == "2.1" else rest
         before = self._configs.get(path)
@@ -190,14 +205,7 @@ class Feed:
             return self._peers.config(path, mark, before or ("", {}), partial(source.peer_config, self._host, agent_socket.socket, path))
         if before is not None and mark and before[0] == mark:
             return before
-        try:
-            return mark, source.config(self._host, agent_socket.socket, path)
-        except ObserveError as error:
-            if before is None:
-                raise
-            # The old listeners stay: the config is unknown, not empty.
-            LOG.warning("%s; its last known config stays in use", error)
-            return "", before[1]
+        return mark, source.config(self._host, agent_socket.socket, path)
 
 
 class StatusReader:

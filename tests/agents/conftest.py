@@ -41,7 +41,7 @@ class Agent:
     """The daemon: its status, its objects' configs, and how it misbehaves.
 
     asked: what it was asked, in order. full: how often for all of its status. cut: answer only this many bytes, then hang up.
-    silent: answer nothing. delay: seconds before each answer.
+    silent: answer nothing. ignored: an action that gets no answer. delay: seconds before each answer.
     holds: keep the connection open after the answer. raw: answer this instead. posted: what was told to it, by action.
     """
 
@@ -51,6 +51,7 @@ class Agent:
     full: int = 0
     cut: int = 0
     silent: bool = False
+    ignored: str = ""
     delay: float = 0.0
     holds: bool = True
     raw: bytes = b""
@@ -72,7 +73,7 @@ class Agent:
                 request += connection.recv(4096)
             asked = json.loads(request.rstrip(b"\0"))
             self.asked.append((asked["action"], asked["options"].get("path", "")))
-            if self.silent:
+            if self.silent or asked["action"] == self.ignored:
                 self.ended.wait(20)
                 return
             self.ended.wait(self.delay)

@@ -84,6 +84,25 @@ def test_a_config_that_cannot_be_shown_stays_as_it_was(agent: Agent, host: Host,
     assert reader.read().object(FO).env["color"] == "green"
 
 
+def test_a_daemon_that_hangs_after_its_status_costs_one_time_out(agent, host, monkeypatch):
+    """A takeover may wait for this reading. The changed configs arrive when the daemon answers again."""
+    reader = Feed(host)
+    reader.read()
+    reported = agent.status["monitor"]["nodes"]["n1"]["services"]["config"]
+    assert len(agent.configs) > 1
+    for path in agent.configs:
+        reported[path]["csum"] = "other"
+        agent.configs[path]["env"] = {"color": "green"}
+    agent.asked.clear()
+    agent.ignored = "object_config"
+    with monkeypatch.context() as patch:
+        patch.setattr(raw, "READ_SECONDS", 2)
+        assert reader.read().object(FO).env["color"] == "blue"
+    assert [action for action, _ in agent.asked] == ["daemon_status", "object_config"]
+    agent.ignored = ""
+    assert {service.env.get("color") for service in reader.read().objects.values()} == {"green"}
+
+
 def test_a_config_never_seen_is_cannot_tell(agent: Agent, host: Host) -> None:
     """Without a last known config the reading fails as a whole, naming the object: nothing is followed half."""
     del agent.configs["fo"]
