@@ -29,9 +29,18 @@ class HaLab(Lab):
             # Most of it is waiting for om.
             with ThreadPoolExecutor() as pool:
                 list(pool.map(self.install, others))
+            # A starting agent 3 reports its node as frozen, and a peer may copy that. The hook that undoes it was not installed yet.
+            self.thaw_nodes()
         except BaseException:
             self.close()
             raise
+
+    def thaw_nodes(self) -> None:
+        """Unfreeze the frozen nodes, and wait until n1 sees that."""
+        for name, node in self.cluster("n1").nodes.items():
+            if node.frozen:
+                self.order(name, "thaw_node")
+                self.wait(f"{name} is not frozen", lambda name=name: not self.cluster("n1").node(name).frozen)
 
     def ready_spare(self) -> None:
         """Power on the machines beside the cluster, with osvc_ha. They are off at first, and a scenario may have used one up."""
@@ -176,9 +185,7 @@ class HaLab(Lab):
         self.wait_complete()
         if self.cluster("n1").quorum_enabled:
             self.order("n1", "quorum", value="false")
-        for name, node in self.cluster("n1").nodes.items():
-            if node.frozen:
-                self.order(name, "thaw_node")
+        self.thaw_nodes()
         for path in SERVICES:
             for name, instance in self.cluster("n1").object(path).instances.items():
                 if not instance.up:
