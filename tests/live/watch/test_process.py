@@ -43,7 +43,10 @@ def test_bad_snapshots_change_nothing(node: Node) -> None:
         (good.replace('"version": 1', '"version": 99').encode(), "version 99"),
     ):
         before = node.looks()
-        node.snapshot.write_bytes(text)
+        # A file that is written in place is empty for a moment, and the watcher would report that too.
+        draft = node.snapshot.with_suffix(".draft")
+        draft.write_bytes(text)
+        draft.replace(node.snapshot)
         wait_until(words, lambda words=words: words in node.said())
         assert (node.state("n1"), node.state("n2")) == ("0", "1")
         node.publish(placed="n2")
