@@ -32,7 +32,7 @@ NETWORK = "10.77.0"
 OUTSIDER = f"{NETWORK}.254"
 # Where the switch sees the disks; nodes hide it behind their own.
 DISKS = "/run"
-SSH_CONFIG = "IdentityFile /root/.ssh/lab\nStrictHostKeyChecking accept-new"
+ROOT_KEY, HOST_KEY = Path("/root/.ssh/opensvc"), Path("/etc/ssh/node_host_key")
 
 
 @dataclass(frozen=True)
@@ -137,12 +137,13 @@ class Machines:
         return done.out
 
     def open_ssh(self, names: Sequence[str]) -> None:
-        """Let root log in from each of these nodes to each other."""
-        make = "mkdir -p /root/.ssh; cd /root/.ssh; test -e lab || ssh-keygen -qt ed25519 -N '' -f lab; cat lab.pub"
-        keys = "".join(self.shell(name, make) for name in names)
+        """Let root log in from each of these nodes to each other, with the files that `doctor --fix` leaves on agent 3 and no others."""
+        make = "mkdir -p {0.parent}; test -e {0} || ssh-keygen -qt ed25519 -N '' -f {0}; cat {0}.pub"
+        keys = "".join(self.shell(name, make.format(ROOT_KEY)) for name in names)
+        hosts = "".join(f"{name} {self.shell(name, make.format(HOST_KEY))}" for name in names)
         for name in names:
-            self.shell(name, f"cd /root/.ssh; echo '{keys}' >authorized_keys; echo '{SSH_CONFIG}' >config")
-            self.start_sshd(name, "-h /root/.ssh/lab")
+            self.shell(name, f"cd /root/.ssh; echo '{keys}' >authorized_keys; echo '{hosts}' >known_hosts")
+            self.start_sshd(name, f"-h {HOST_KEY}")
 
     def start_sshd(self, name: str, options: str = "") -> None:
         """Start a node's ssh server unless it runs. This machine's sshd_config is ignored."""

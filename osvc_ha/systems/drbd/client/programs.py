@@ -8,6 +8,7 @@ from typing import Tuple
 
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Completed, Host
+from osvc_ha.machine.ssh import find_key_options
 from osvc_ha.planner.errors import ApplyError, ObserveError
 
 SECONDS = 10.0
@@ -45,7 +46,8 @@ def without_noise(done: Completed) -> str:
 
 def over(remote: str, address: str, command: str) -> Tuple[str, ...]:
     """Return the command line that runs a shell command on another node. remote: words in which ``{address}`` stands for the node."""
-    return (*(word.format(address=address) for word in shlex.split(remote)), command)
+    program, *words = (word.format(address=address) for word in shlex.split(remote))
+    return (program, *(find_key_options() if remote == REMOTE else ()), *words, command)
 
 
 def whereabouts(cluster: Cluster, name: str) -> str:
