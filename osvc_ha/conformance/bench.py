@@ -8,6 +8,7 @@ import hashlib
 import shutil
 import stat
 import time
+import uuid
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -19,6 +20,8 @@ from osvc_ha.conformance.command import Command, Ended
 from osvc_ha.conformance.subject import Keywords, Place, Subject
 from osvc_ha.conformance.verdict import Failed
 from osvc_ha.host import Host
+from osvc_ha.machine.processes import read_boot_id
+from osvc_ha.registry import SYSTEMS, load_system
 
 # The driver's own deadline for a status is 20 s.
 STATUS_SECONDS = 25.0
@@ -180,6 +183,19 @@ class Bench:
         """End all that runs, as a crash does."""
         self.subject.body.end(self.home)
 
+    def cut_power(self) -> None:
+        """Leave what the next boot finds. The places that the system has below /run by default are empty, and the boot has another id."""
+        if not getattr(self.subject.body, "survives", False):
+            self.end()
+        servers.forget_service(self.place.path, Host())
+        for place in (Path(self.keywords[name]) for name in volatile_keywords(self.subject.system) if name in self.keywords):
+            if self.home in place.parents:
+                shutil.rmtree(place, ignore_errors=True)
+        boot = read_boot_id(Host()).encode()
+        for file in (file for file in self.home.rglob("*") if file.is_file() and file.stat().st_size <= LARGEST_READ):
+            if boot in (content := file.read_bytes()):
+                file.write_bytes(content.replace(boot, str(uuid.uuid4()).encode()))
+
     def describe(self, parts: Iterable[str]) -> str:
         """Name these parts for a report."""
         return ", ".join(map(self.subject.body.describe, parts)) or "nothing"
@@ -222,6 +238,12 @@ class Bench:
             if time.monotonic() >= give_up:
                 raise Failed(expected, f"not reached within {PATIENCE:g} s; {self.status()}")
             time.sleep(EVERY)
+
+
+def volatile_keywords(system: str) -> Tuple[str, ...]:
+    """Return the keywords of a system whose default is a place that a boot empties."""
+    keywords = load_system(system).keywords if system in SYSTEMS else ()
+    return tuple(keyword.name for keyword in keywords if keyword.default.startswith("/run/"))
 
 
 def changes(before: Mapping[str, str], after: Mapping[str, str]) -> str:

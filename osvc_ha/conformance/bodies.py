@@ -92,9 +92,13 @@ class Mounts:
 
 @dataclass(frozen=True)
 class Mark:
-    """A file below home that exists while the resource runs. The resource has no process; it talks to a server beside it."""
+    """A file below home that exists while the resource runs. The resource has no process; it talks to a server beside it.
+
+    survives: the file is on a disk, so a power cut leaves it.
+    """
 
     file: str
+    survives: bool = False
 
     def parts(self, home: Path) -> Tuple[str, ...]:
         """Return the file and its inode, which changes when the file is replaced."""

@@ -159,3 +159,8 @@ def text_of(pid: int, file: str, host: Host) -> str:
 def _stat(pid: int, host: Host) -> Tuple[str, ...]:
     # The name stands in front in parentheses, and may hold spaces and parentheses itself.
     return tuple(text_of(pid, "stat", host).rpartition(")")[2].split())
+
+
+def read_boot_id(host: Host) -> str:
+    """Return what the kernel calls this boot."""
+    return (host.read(Path("/proc/sys/kernel/random/boot_id")) or "").strip()

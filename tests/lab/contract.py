@@ -10,7 +10,7 @@ from osvc_ha.conformance.executed import Executed
 # tests/lab/drbd tries DRBD, on a kernel that has it.
 SUBJECTS = {name: subject for name, subject in find_subjects().items() if name != "drbd"}
 # The cases of every run. The long tests have the others.
-BASIC = ("status_before_anything", "missing_program", "wrong_keyword", "unprovision")
+BASIC = ("status_before_anything", "missing_program", "wrong_keyword", "unprovision", "power_cut")
 
 
 def lacking(name: str) -> str:

@@ -152,6 +152,16 @@ def program_dies(bench: Bench) -> None:
     bench.expect("down", when="after the stop")
 
 
+def power_cut(bench: Bench) -> None:
+    """After a power cut the status is down, whatever files are left, since an agent starts no instance that warns. A start works."""
+    usual = bench.up()
+    bench.cut_power()
+    bench.expect("down", when="after a power cut")
+    bench.converge("start", "after a power cut")
+    bench.expect("up", when="after that")
+    bench.expect_as_many(usual, "after that")
+
+
 def _ways(bench: Bench, file: Path) -> Iterator[str]:
     """Yield the ways to damage a file. A slow runner tries one: the driver's code is the same."""
     if not bench.runner.slow:
@@ -189,4 +199,5 @@ CASES = (
     hung_stop,
     hung_start,
     program_dies,
+    power_cut,
 )

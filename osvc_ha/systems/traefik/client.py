@@ -13,6 +13,7 @@ from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.machine import distance
 from osvc_ha.machine.http_api import get_json
+from osvc_ha.machine.processes import read_boot_id
 from osvc_ha.planner.errors import ApplyError, ConfigError
 from osvc_ha.planner.round_trips import noted_in
 from osvc_ha.planner.types import Step
@@ -38,7 +39,7 @@ def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
     text = host.read(config.target)
     version = _version(config, host)
     seen = Actual(text, _is_settled(config.target, host), version is not None, version, sources=dict(_sources(config, cluster)))
-    seen = replace(seen, round_trip=distance.planned(noted_in(text)))
+    seen = replace(seen, round_trip=distance.planned(noted_in(text)), left_over=_is_left_over(config, seen, host))
     if version is None:
         return seen
     view = view_of(get_json(config.api, "/api/entrypoints", host), get_json(config.api, "/api/rawdata", host))
@@ -61,12 +62,23 @@ def apply(config: Config, step: Step, host: Host) -> None:
             raise ApplyError(f"{config.target}: another program wrote it a moment ago, so it stays as it is")
         if step.do == "remove":
             host.remove(config.target)
+            host.remove(config.boot_file)
         elif text is not None or step.context.there:
             # Without a file, a STOP has removed it since the follower's check.
             host.replace(config.target, step.payload or _awaited(config, step, host), MODE, through=config.lock_file.parent)
+            if step.context.there and config.path:
+                host.replace(config.boot_file, read_boot_id(host), MODE)
     if step.do == "write" and step.context.there and _version(config, host):
         wanted = digest_of(host.read(config.target) or "")
         host.wait(lambda: _loaded(config, host) == wanted, LOAD_SECONDS, every=0.05)
+
+
+def _is_left_over(config: Config, seen: Actual, host: Host) -> bool:
+    """Is the file of a service from before this boot? An earlier version noted no boot, so its file counts while Traefik answers."""
+    if seen.text is None or not config.path:
+        return False
+    boot = host.read(config.boot_file, lossy=True)
+    return bool(config.api and not seen.answers) if boot is None else boot != read_boot_id(host)
 
 
 def _awaited(config: Config, step: Step, host: Host) -> str:

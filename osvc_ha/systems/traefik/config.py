@@ -118,6 +118,11 @@ class Config:
         return folder.with_name(f".{folder.name}.osvc_ha.lock")
 
     @property
+    def boot_file(self) -> Path:
+        """Names the boot in which the resource was started."""
+        return self.lock_file.with_suffix(f".{self.file}.boot")
+
+    @property
     def hop(self) -> str:
         """The name under which nodes reach each other."""
         return f"{HOP}.{self.domain}"

@@ -20,7 +20,7 @@ TRAEFIK = Subject(
     programs=(),
     wrong=("port", "https"),
     owned=("dynamic/osvc_ha.yml",),
-    body=Mark("dynamic/osvc_ha.yml"),
+    body=Mark("dynamic/osvc_ha.yml", survives=True),
     # Removing a lock file would break the lock.
     stays=("*.lock",),
     never={

@@ -14,6 +14,7 @@ Theory.
 6. *The follower changes a file, and only START makes one*: a STOP removes it, and a check that began before must not bring it back.
 7. *Every node gives the same answer*: guards.py.
 8. *A broken link is routed around*: state/rendering.py.
+9. *A file from before the boot is no start.* An agent starts no instance of which one resource is not down. So a STOP has no step for it.
 """
 
 from __future__ import annotations
@@ -58,7 +59,7 @@ def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
         THERE.get(verb), cluster.local, str(config.target), settings, api=config.api, idle=verb is Verb.PROVISION, service=config.path
     )
     if bare.there is False or bare.idle:
-        return bare
+        return replace(bare, purges=verb is Verb.UNPROVISION)
     found = ways(config, cluster)
     return replace(
         bare,
@@ -96,7 +97,8 @@ def plan(actual: Actual, desired: Desired) -> Plan:
     if strange:
         return (Step("resolve", "file", strange),) if desired.there else ()
     if desired.there is False:
-        return (Step("remove", "file", "OpenSVC stops the traefik resource on this node"),) if actual.text is not None else ()
+        started = actual.text is not None and (desired.purges or not actual.left_over)
+        return (Step("remove", "file", "OpenSVC stops the traefik resource on this node"),) if started else ()
     if desired.there is None and actual.text is None:
         return ()
     text = candidate(actual, desired)
@@ -106,6 +108,8 @@ def plan(actual: Actual, desired: Desired) -> Plan:
     if text != actual.text:
         why = f"{desired.target} differs from the labels and the placement ({_changes(actual.text or '', text)})"
         return (Step("write", "file", why, payload=text, context=desired, patience=PATIENCE),)
+    if actual.left_over and desired.there:
+        return (Step("write", "file", f"{desired.target} is from before this node's boot", payload=text, context=desired),)
     frozen = _frozen(actual, desired)
     return (Step("load", "traefik", frozen, theirs=True),) if frozen and desired.there else ()
 

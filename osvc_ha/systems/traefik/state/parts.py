@@ -85,6 +85,7 @@ class Route:
     with another answer. foreign: the middlewares that its own labels do not define. here: UP, STARTING or "".
     passed: the server names whose whole connections go to ``nodes``. via: its entry point, where that is not the one of the nodes.
     unheard: the nodes of its scope of which this node's agent knows nothing. They are dead, or the link to them is broken.
+    renamed: in place of host for a rule with several common names, as ``name with this node=common name``.
     """
 
     path: str
@@ -113,6 +114,7 @@ class Route:
     passed: Tuple[str, ...] = ()
     via: Optional[EntryPoint] = None
     unheard: Tuple[str, ...] = ()
+    renamed: Tuple[str, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -144,7 +146,7 @@ class Actual:
     refused: router -> why Traefik does not build it. silent: the nodes whose Traefik does not answer this one.
     in_directory: False when the keyword for the directory names a file. view: None when the API has not shown it.
     sources: other node -> the address from which this one connects to it. round_trip: as in Settings, by the file and the survey.
-    relayed: the nodes that answer through another one.
+    relayed: the nodes that answer through another one. left_over: the file is from before this node's boot.
     """
 
     text: Optional[str] = None
@@ -159,6 +161,7 @@ class Actual:
     sources: Mapping[str, str] = field(default_factory=dict)
     round_trip: int = 0
     relayed: Tuple[str, ...] = ()
+    left_over: bool = False
 
 
 @dataclass(frozen=True)
@@ -170,7 +173,7 @@ class Desired:
     wrong: service with a mistake in its labels -> the other nodes that run it. api: where Traefik is asked, "" when it is not.
     version: as the keyword says, None when Traefik is to say it. service: that of this resource, "" by hand. services: the others.
     own: this node's address. numbers: the IP addresses of all nodes. here: service -> UP or STARTING, as it is on this node.
-    middlewares: those in the labels of all services. neutral: the names of the keyword.
+    middlewares: those in the labels of all services. neutral: the names of the keyword. purges: a left-over file goes too.
     """
 
     there: Optional[bool]
@@ -192,3 +195,4 @@ class Desired:
     here: Mapping[str, str] = field(default_factory=dict)
     middlewares: Table = field(default_factory=dict)
     neutral: Tuple[str, ...] = ()
+    purges: bool = False
