@@ -8,9 +8,10 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import replace
+from functools import partial
 from typing import Any, Dict, List, NamedTuple, Optional, Tuple
 
-from osvc_ha.cluster.alphabets import LONGEST_NAME, NAME, OBJECT_PATH, is_of, shown
+from osvc_ha.cluster.alphabets import LONGEST_NAME, NAME, NODE, OBJECT_PATH, is_of, shown
 from osvc_ha.cluster.types import Object
 from osvc_ha.planner.errors import ConfigError, Unfit
 from osvc_ha.planner.keyword import whole
@@ -123,10 +124,11 @@ def _route(owner: Object, name: str, labels: Labels, there: Labels, local: str, 
         raise ConfigError(f"the router {shown(name)} has characters that are not allowed in a config; use letters, digits, - and _")
     options, router = labels.routers.get(name, {}), f"traefik.{labels.protocol}.routers.{name}"
     rule, host, priority, domain = options.get("rule", ""), "", 0, config.domain
+    renamed: Tuple[str, ...] = ()
     if rule:
         _said(router, "rule", rule, refuse_references)
         _said(router, "rule", rule, refuse_broken)
-        host = _name_elsewhere(router, rule, there.routers.get(name, {}).get("rule", ""))
+        host, renamed = _names_elsewhere(router, rule, there.routers.get(name, {}).get("rule", ""))
         priority = len(rule.encode())
     elif labels.protocol == "tcp":
         raise ConfigError(f"{router}.rule is missing; write HostSNI(`{owner.name}.{domain}`)")
@@ -146,6 +148,7 @@ def _route(owner: Object, name: str, labels: Labels, there: Labels, local: str, 
         entry_points=_said(router, "entrypoints", options.get("entrypoints", ""), _names),
         tls=tls,
         host=host,
+        renamed=renamed,
         ceiling=0 if asked or options.get("rule") else len(rule),
         allow=verdict.allow,
         guard=verdict.guard,
@@ -168,7 +171,7 @@ def _through(find_entrance: FindEntrance, route: Route, labels: Labels) -> Route
     steps = tuple(_steps(labels.middlewares, _names(options.get("middlewares", ""))))
     entrance = find_entrance(route.path, int(port))
     if labels.protocol == "http":
-        return replace(route, host="", steps=steps, url=f"{scheme}://{entrance.address}")
+        return replace(route, host="", renamed=(), steps=steps, url=f"{scheme}://{entrance.address}")
     # Without a PROXY header HAProxy sees only Traefik, so Traefik has to refuse whom HAProxy would.
     allow = (*route.allow, ",".join(entrance.allow)) if entrance.allow else route.allow
     return replace(route, name=f"{route.name}:tcp", steps=steps, url=entrance.address, allow=allow, tcp=True, proxy=entrance.proxy)
@@ -192,18 +195,27 @@ def _said(router: str, option: str, value: str, read: Any) -> Any:
         raise ConfigError(f"{router}.{option}={shown(value)} {error}") from error
 
 
-def _name_elsewhere(router: str, rule: str, elsewhere: str) -> str:
-    """Return what a request is called on the way to another node, which knows no name of this one; "" for the name that it has."""
+def _names_elsewhere(router: str, rule: str, elsewhere: str) -> Tuple[str, Tuple[str, ...]]:
+    """Return ``Route.host`` and ``Route.renamed``: another node knows no name of this one."""
     names, others = hosts_in(rule), hosts_in(elsewhere)
     if not elsewhere or set(names) <= set(others):
-        return ""
+        return "", ()
     shared = [name for name in dict.fromkeys(names) if name in others]
     if not shared:
         raise ConfigError(
             f"{router}.rule={shown(rule)} has only names of this node, so no other one can take over; add a name "
             "that is the same on all nodes"
         )
-    return shared[0] if len(shared) == 1 else ""
+    if len(shared) == 1:
+        return shared[0], ()
+    own = (name for name in dict.fromkeys(names) if name not in others and is_of(NODE, name))
+    return "", tuple(f"{name}={max(shared, key=partial(_measure_likeness, name))}" for name in own)
+
+
+def _measure_likeness(own: str, common: str) -> Tuple[int, int]:
+    """Of the common names, tv.n1.example.com stands for the one that has most of its words, and then the fewest others."""
+    ours, theirs = (set(re.split("[.-]", name)) for name in (own, common))
+    return len(ours & theirs), -len(theirs - ours)
 
 
 def _priority(text: str) -> int:

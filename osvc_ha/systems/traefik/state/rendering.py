@@ -7,7 +7,7 @@ import json
 import re
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import fields
+from dataclasses import fields, replace
 from typing import Any, Dict, List, Optional, Set, Tuple
 
 from osvc_ha.planner import round_trips
@@ -282,9 +282,18 @@ class _File:
         if route.leaving:
             # Traefik hears of a container's end only afterwards, and answers 502 until then. 0 would mean the length of the rule.
             self.routers[name] = {**self.routers[name], "priority": (route.ceiling or route.priority) + 1 or 1}
+        self._add_renamed(name, route)
         if contested:
             # Above that other service, for osvc-unknown is below it. Each router makes Traefik slower to load the file.
             self.routers[f"{name}:hop"] = {"rule": f"({route.rule}) && {self._marked}", **common, "service": self._refusal}
+
+    def _add_renamed(self, name: str, route: Route) -> None:
+        """Give each name with this node in it a router of its own, which passes its requests on under the common name."""
+        whole = self.routers[name]
+        for number, (own, common) in enumerate(pair.split("=") for pair in route.renamed):
+            steps = [*whole["middlewares"][:-1], self._mark(f"{name}:{number}", replace(route, host=common))]
+            self.routers[f"{name}:{number}"] = {**whole, "rule": f"{whole['rule']} && Host(`{own}`)", "middlewares": steps}
+            self.routers[name] = {**self.routers[name], "rule": f"{self.routers[name]['rule']} && !Host(`{own}`)"}
 
     def _add_misdirected(self, name: str, route: Route, common: Entry) -> None:
         """For a request on a connection that ends here: one for another name, or from before a move. After 421 a browser connects anew."""
