@@ -14,7 +14,7 @@ BACKUP, VERIFICATION = "backup", "verification"
 MAX_AGE = "backup_max_age"
 HOUR = 3600.0
 # A schedule that is only a time of the day, or a window of it.
-DAILY = re.compile(r"\d\d?:\d\d(-\d\d?:\d\d)?\Z")
+DAILY = re.compile(r"\d\d?:\d\d(-\d\d?:\d\d)?( \*( 1-53)?)?\Z")
 DAILY_HOURS, OTHER_HOURS = 48, 192
 # A task hangs when it takes so many times as long as the last good one, and at least an hour.
 SLOWER = 3

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Dict, List, Optional, Tuple
 
@@ -17,7 +17,7 @@ from osvc_ha.cli.service import from_snapshot
 from osvc_ha.cluster.types import Cluster, Node, Object, Sections
 from osvc_ha.doctor import examine, exit_code
 from osvc_ha.doctor.facts import Facts, Finding, Verdict
-from osvc_ha.doctor.fixing import Fix, fixes_in, make
+from osvc_ha.doctor.fixing import Findings, Fix, fixes_in, make
 from osvc_ha.doctor.gather import gather
 from osvc_ha.doctor.used import Used, used_here
 from osvc_ha.host import Host
@@ -35,45 +35,62 @@ NODE_SECONDS = 600.0
 TRIES = 2
 
 
-def fix(read: Callable[[], Facts], yes: bool, here: bool, form: str, host: Host) -> int:
+def fix(read: Callable[[], Facts], yes: bool, here: bool, form: str, host: Host, only: Collection[str] = ()) -> int:
     """Returns the exit code."""
-    facts = read()
-    if facts.agent is None:
-        raise ObserveError(f"{facts.silence}; start the agent first: om daemon start")
-    local, members = facts.agent.local, facts.agent.members
-    fixes = fixes_in(examine(facts), not here)
-    if yes:
-        fixes = _made(fixes, read, local, not here, host)
-    rows = [{"node": local, "check": fix.check, "changes": list(map(str, fix.changes)), "error": fix.error} for fix in fixes]
-    for node in (name for name in members if name != local and not here):
-        rows += _of_peer(node, yes, host) if node in facts.agent.nodes else [_unreached(node, "it is down; repeat this when it is back")]
+    rows = fix_all(read, yes, here, only, host)
     shape.show(form, {"fixes": rows, "done": yes}, list(_lines(rows, yes)))
     if not yes:
         return NotConverged.exit_code if rows else 0
     return ApplyError.exit_code if any(row["error"] for row in rows) else 0
 
 
-def _made(fixes: List[Fix], read: Callable[[], Facts], node: str, shared: bool, host: Host) -> List[Fix]:
-    """A fix counts when its check no longer advises it. What is left gets a second try: the agents copy a change in their own time."""
-    errors = dict.fromkeys((fix.check for fix in fixes), "")
+def fix_all(read: Callable[[], Facts], yes: bool, here: bool, only: Collection[str], host: Host) -> List[Row]:
+    """Return the fixes of all nodes, as in `--format json`. only: the checks to fix; none for all."""
+    facts = read()
+    if facts.agent is None:
+        raise ObserveError(f"{facts.silence}; start the agent first: om daemon start")
+    local, members = facts.agent.local, facts.agent.members
+
+    def choose(findings: Findings) -> List[Fix]:
+        return [fix for fix in fixes_in(findings, not here) if fix.check in only or not only]
+
+    fixes = choose(examine(facts))
+    if yes:
+        fixes = _made(fixes, read, choose, local, host)
+    rows = [{"node": local, "check": fix.check, "changes": list(map(str, fix.changes)), "error": fix.error} for fix in fixes]
+    for node in (name for name in members if name != local and not here):
+        alive = node in facts.agent.nodes
+        rows += _of_peer(node, yes, only, host) if alive else [_unreached(node, "it is down; repeat this when it is back")]
+    return rows
+
+
+def _made(fixes: List[Fix], read: Callable[[], Facts], choose: Callable[[Findings], List[Fix]], node: str, host: Host) -> List[Fix]:
+    """A fix counts when its check no longer advises it.
+
+    What is left gets a second try: the agents copy a change in their own time, and one change may call for another.
+    """
+    made: Dict[str, Fix] = {}
     left, findings = fixes, {}
     for _ in range(TRIES):
         if not left:
             break
-        errors.update({fix.check: make(fix, host, lambda change: click.echo(f"{node}: {change}", err=True)).error for fix in left})
+        for fix in left:
+            error = make(fix, host, lambda change: click.echo(f"{node}: {change}", err=True)).error
+            made[fix.check] = made.get(fix.check, fix)._replace(error=error)
         os.sync()
         findings = dict(examine(read()))
-        left = [fix for fix in fixes_in(findings.items(), shared) if errors.get(fix.check) == ""]
-    errors.update({fix.check: findings[fix.check].found for fix in left})
-    unchecked = [check for check, error in errors.items() if not error and findings[check].verdict is Verdict.UNKNOWN]
-    errors.update({check: f"changed, but not checked: {findings[check].found}; repeat this command" for check in unchecked})
-    return [fix._replace(error=errors[fix.check]) for fix in fixes]
+        left = [fix for fix in choose(findings.items()) if not made.get(fix.check, fix).error]
+    made.update({fix.check: made.get(fix.check, fix)._replace(error=findings[fix.check].found) for fix in left})
+    for check in [check for check, fix in made.items() if not fix.error and findings[check].verdict is Verdict.UNKNOWN]:
+        made[check] = made[check]._replace(error=f"changed, but not checked: {findings[check].found}; repeat this command")
+    return list(made.values())
 
 
-def _of_peer(node: str, yes: bool, host: Host) -> List[Row]:
+def _of_peer(node: str, yes: bool, only: Collection[str], host: Host) -> List[Row]:
     click.echo(f"asking {node}", err=True)
+    words = ("doctor", "--fix", "--here", "--format=json", *["--yes"] * yes, *(f"--only={check}" for check in only))
     try:
-        done = host.run([*ssh_to(node), PROGRAM, "doctor", "--fix", "--here", "--format=json", *["--yes"] * yes], NODE_SECONDS)
+        done = host.run([*ssh_to(node), PROGRAM, *words], NODE_SECONDS)
         document = options.document_in(done.out)
     except HaError as error:
         return [_unreached(node, str(error))]
@@ -109,10 +126,18 @@ def _lines(rows: List[Row], yes: bool) -> Iterator[str]:
 @click.option("--fix", "fixes", is_flag=True, help="Show the changes that it can make by itself, on all nodes.")
 @shape.confirmed
 @click.option("--here", is_flag=True, hidden=True)
+@click.option("--only", multiple=True, hidden=True)
 @shape.output
 @click.pass_context
 def command(
-    ctx: click.Context, settings: Optional[Path], templates: Tuple[str, ...], fixes: bool, yes: bool, here: bool, form: str
+    ctx: click.Context,
+    settings: Optional[Path],
+    templates: Tuple[str, ...],
+    fixes: bool,
+    yes: bool,
+    here: bool,
+    only: Tuple[str, ...],
+    form: str,
 ) -> None:
     """Examine this node, and the cluster as its agent sees it: one line for each check, and the fix for what is wrong.
 
@@ -132,7 +157,7 @@ def command(
     host = Host()
     given = options.settings_in(settings, host)
     if fixes:
-        ctx.exit(fix(lambda: gather(host, given), yes, here, form, host))
+        ctx.exit(fix(lambda: gather(host, given), yes, here, form, host, only))
     findings = examine(gather(host, given, _planned(templates, host) if templates else None), programs_only=bool(templates))
     code = exit_code(findings)
     if form == "json":
@@ -150,6 +175,11 @@ def template_of(name: str, host: Host, agent: str = "3") -> Sections:
         others = ", ".join(name[:-5] for name in host.names(folder)) or "none before `osvc-ha install`"
         raise ConfigError(f"--template {name}: no such template; there are {others}")
     return sections_in(text, name)
+
+
+def examine_planned(templates: Sequence[str], host: Host) -> Findings:
+    """Return the findings as they would be with services from these templates."""
+    return examine(gather(host, {}, _planned(templates, host)))
 
 
 def _planned(templates: Sequence[str], host: Host) -> Used:

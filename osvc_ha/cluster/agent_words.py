@@ -36,6 +36,9 @@ WORDS: Mapping[str, Mapping[str, Tuple[str, ...]]] = {
         "start_instance": ("start", "--local"),
         "thaw_instance": ("thaw", "--local"),
         "freeze_instance": ("freeze", "--local"),
+        "provision_leader": ("provision", "--local", "--leader", "--disable-rollback"),
+        "provision_standby": ("provision", "--local"),
+        "schedules": ("print", "schedule", "--format", "json"),
         "restart": ("daemon", "restart"),
     },
     "3": {
@@ -58,6 +61,9 @@ WORDS: Mapping[str, Mapping[str, Tuple[str, ...]]] = {
         "start_instance": ("instance", "start"),
         "thaw_instance": ("instance", "unfreeze"),
         "freeze_instance": ("instance", "freeze"),
+        "provision_leader": ("instance", "provision", "--leader"),
+        "provision_standby": ("instance", "provision"),
+        "schedules": ("schedule", "list", "-o", "json"),
         "restart": ("daemon", "restart"),
     },
 }

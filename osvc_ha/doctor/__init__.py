@@ -49,6 +49,7 @@ LAST: Tuple[Check, ...] = (
     Check("other programs", machine.others),
     Check("accounts", machine.accounts),
     Check("backups", services.backups),
+    Check("schedules", services.schedules),
     Check("podman", services.podman),
     Check("strangers", services.strangers),
     Check("secrets", machine.secrets),

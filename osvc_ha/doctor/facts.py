@@ -174,6 +174,16 @@ class Kept:
 
 
 @dataclass(frozen=True)
+class Run:
+    """The next run of a schedule of a service. keyword: the one to set. at: seconds since the epoch."""
+
+    path: str
+    keyword: str
+    schedule: str
+    at: float
+
+
+@dataclass(frozen=True)
 class Watcher:
     """A follower's last report. looked_at: 0 before its first check. trouble: problems that it cannot solve."""
 
@@ -221,7 +231,7 @@ class Facts:
     open_ports, unused, labels: sentences about servers without a login, unused values in [env], and labels.
     shared_ports: sentences about listeners on a port that their own service needs. backups: of the services that run here.
     rowless: the usual names of the programs that have no check of their own.
-    postdated: the agent's config files whose date is in the future, each with that date.
+    postdated: the agent's config files whose date is in the future, each with that date. runs: None if the agent does not tell them.
     """
 
     agent: Optional[AgentFacts] = None
@@ -256,6 +266,7 @@ class Facts:
     links: Optional[Links] = None
     rowless: Tuple[str, ...] = ()
     missing_accounts: Tuple[str, ...] = ()
+    runs: Optional[Tuple[Run, ...]] = ()
 
 
 @dataclass(frozen=True)

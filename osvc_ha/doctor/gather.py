@@ -27,6 +27,7 @@ from osvc_ha.doctor.exposed import open_to_strangers
 from osvc_ha.doctor.facts import AgentFacts, Bounds, Facts, Finding, Kept, NodeFacts, Program, Socket, Watcher
 from osvc_ha.doctor.network import read_links
 from osvc_ha.doctor.node import read_boot
+from osvc_ha.doctor.runs import read_runs
 from osvc_ha.doctor.unused import unused_values
 from osvc_ha.doctor.used import Settings, Used, used_here
 from osvc_ha.host import Host
@@ -133,6 +134,7 @@ def _agent(facts: Facts, om: Om, settings: Settings, host: Host) -> Tuple[Facts,
         open_ports=open_to_strangers(cluster, used.services, host),
         backups=tuple(verdicts(cluster, used.services, host)),
         unused=unused_values(cluster),
+        runs=read_runs(cluster, host),
         labels=tuple(dict.fromkeys(problem.message for problem in problems if not problem.shared)),
         shared_ports=tuple(problem.message for problem in problems if problem.shared),
     ), used

@@ -11,7 +11,7 @@ from osvc_ha.backups.verdict import Task
 from osvc_ha.backups.verdict import Verdict as Backups
 from osvc_ha.cluster.links import Link
 from osvc_ha.doctor import examine, exit_code, find_checks
-from osvc_ha.doctor.facts import Boot, Facts, Finding, Heartbeat, Kept, Links, NodeFacts, Program, Socket, Taken, Verdict, Watcher
+from osvc_ha.doctor.facts import Boot, Facts, Finding, Heartbeat, Kept, Links, NodeFacts, Program, Run, Socket, Taken, Verdict, Watcher
 
 OK, WARN, FAIL, UNKNOWN = Verdict.OK, Verdict.WARN, Verdict.FAIL, Verdict.UNKNOWN
 V2 = {"kind": "2.1"}
@@ -140,6 +140,16 @@ WRONG: list[tuple[str, dict[str, Any], Verdict, str, str]] = [
         "disk full",
         "osvc-ha backup",
     ),
+    (
+        "schedules",
+        {"runs": (Run("prod/svc/c", "status_schedule", "@1m", 150000.0),)},
+        WARN,
+        "runs next in 41 h",
+        "status_schedule=@1m * 1-53",
+    ),
+    ("schedules", {"runs": (Run("prod/svc/c", "env.backup_schedule", "02:00-04:00", 150000.0),)}, WARN, "week 53", "04:00 * 1-53"),
+    ("schedules", {"runs": (Run("prod/svc/c", "status_schedule", "@1m * 1-53", 9000.0),)}, WARN, "runs next in", "this node's clock"),
+    ("schedules", {"runs": None}, UNKNOWN, "does not list its schedules", ""),
     ("env values", {"unused": ("prod/svc/c: prot=6380 in its [env] is not used",)}, WARN, "prot=6380", "om prod/svc/c config show"),
     ("open files", {"files": 1024}, FAIL, "1024", "systemctl edit opensvc-server  # [Service] LimitNOFILE"),
     ("open files", {"files": 1024, "agent": V2}, FAIL, "1024", "systemctl edit opensvc-agent"),
@@ -171,6 +181,10 @@ WRONG: list[tuple[str, dict[str, Any], Verdict, str, str]] = [
 # Check, what is different and still right.
 RIGHT: list[tuple[str, dict[str, Any]]] = [
     ("packages", {"absent": {"dns": ("cloudflare",)}}),
+    (
+        "schedules",
+        {"runs": tuple(Run("prod/svc/c", "task#1.schedule", one, 80000.0) for one in ("02:00-04:00", "@0", "@60 sun", "* * * jan"))},
+    ),
     ("config dates", {"agent": {"members": ("n1",)}, "now": 1000.0, "postdated": {"/a.conf": 4570.0}}),
     ("drivers", {"agent": V2, "drivers": {"a.py": ""}}),
     # n2 has all of them, n3 tells nothing of that service.

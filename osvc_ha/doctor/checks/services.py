@@ -2,7 +2,15 @@
 
 from __future__ import annotations
 
-from osvc_ha.doctor.facts import Facts, Finding, fail, ok, unknown, warn
+import math
+
+from osvc_ha.cluster.agent_words import spelled
+from osvc_ha.cluster.schedules import add_all_weeks, find_longest_pause
+from osvc_ha.doctor.facts import Change, Facts, Finding, advise, fail, ok, unknown, warn
+from osvc_ha.planner.measures import spoken
+
+# The day on which the clocks are put back has an hour more.
+LATE_SECONDS = 3900
 
 
 def own_name(facts: Facts) -> Finding:
@@ -79,6 +87,20 @@ def backups(facts: Facts) -> Finding:
         "; ".join(f"{verdict.path}: {name} {value}" for verdict in facts.backups for name, value in verdict.facts())
         or "none is recorded here"
     )
+
+
+def schedules(facts: Facts) -> Finding:
+    """Check that the agent's next status check, backup and verification of each service is when its schedule says."""
+    if facts.agent is None or facts.runs is None:
+        return unknown(facts.silence or "the agent does not list its schedules")
+    late = [run for run in facts.runs if run.at - facts.now > (find_longest_pause(run.schedule) or math.inf) + LATE_SECONDS]
+    if not late:
+        return ok("each next run is on time")
+    kind, waits = facts.agent.kind, (f"{run.path}: {run.keyword}={run.schedule} runs next in {spoken(run.at - facts.now)}" for run in late)
+    if kind != "3" or any(run.schedule == add_all_weeks(run.schedule) for run in late):
+        return warn("; ".join(waits), f"{spelled(kind, 'restart')}  # after a check of this node's clock")
+    commands = (spelled(kind, "service_set", f"{run.keyword}={add_all_weeks(run.schedule)}", path=run.path) for run in late)
+    return advise(f"{'; '.join(waits)}; agent 3 skips week 53 unless a schedule names it", *(Change(one, shared=True) for one in commands))
 
 
 def podman(facts: Facts) -> Finding:
