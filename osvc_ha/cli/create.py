@@ -44,7 +44,7 @@ Say = Callable[[str], None]
 @shape.confirmed
 @shape.output
 def command(kind: str, service: str, pairs: Tuple[str, ...], here: bool, seconds: int, via: str, yes: bool, form: str) -> None:
-    """Create SERVICE on all nodes, with what it needs. KIND is redis, mongodb, postgres, ingress, dns or etcd.
+    """Create SERVICE on all nodes, with what it needs. KIND is redis, mongodb, postgres, ingress, traefik, dns or etcd.
 
     \b
     osvc-ha create postgres prod/svc/pg
@@ -80,17 +80,20 @@ def command(kind: str, service: str, pairs: Tuple[str, ...], here: bool, seconds
 
 def _examine_here(planned: Cluster, host: Host) -> Dict[str, Any]:
     """Raises ConfigError for a wrong value, or for nodes that cannot be members."""
-    evaluated = from_snapshot(planned)
+    evaluated, refusals = from_snapshot(planned), list[str]()
     for path, service in planned.objects.items():
         for rid, name in resources_in(service.config).items():
             system = load_system(name)
             config = system.parse(keywords_in_service(system, path, rid, evaluated, None))
             if planned.local in service.scope:
-                system.desired(config, planned, Verb.START)
+                desired = system.desired(config, planned, Verb.START)
+                # Only this system needs files that a person has put on each node.
+                steps = system.plan(system.observe(config, planned, host), desired) if name == "traefikd" else ()
+                refusals += (step.why for step in steps if step.do == "resolve")
     used = used_here(planned, evaluated, {})
     findings = examine(gather(host, {}, used), programs_only=True)
     problems = [f"{finding.found} ({finding.fix})" for _, finding in findings if finding.verdict is Verdict.FAIL]
-    return {"node": planned.local, "problems": problems, "ports": sorted({port for _, port in host.listening()})}
+    return {"node": planned.local, "problems": [*problems, *refusals], "ports": sorted({port for _, port in host.listening()})}
 
 
 def _examine_all(planned: Cluster, words: Sequence[str], via: str, seconds: int, say: Say, host: Host) -> Set[int]:

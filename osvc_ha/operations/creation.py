@@ -19,12 +19,16 @@ OPEN = ("osvc.", "redis.", "mongod.")
 
 
 class Kind(NamedTuple):
-    """Describes what a kind is made from. ports: the values of [env] that no other service may have. needs: other kinds."""
+    """Describes what a kind is made from. ports: the values of [env] that no other service may have. needs: other kinds.
+
+    fixed: like ports, for those that clients expect, so that no other one is chosen.
+    """
 
     template: str
     system: str
     ports: Tuple[str, ...] = ()
     needs: Tuple[str, ...] = ()
+    fixed: Tuple[str, ...] = ()
 
 
 KINDS = {
@@ -34,6 +38,7 @@ KINDS = {
     "ingress": Kind("l4-ingress", "haproxy", ("relay_port",)),
     "dns": Kind("dns", "dns", needs=("ingress",)),
     "etcd": Kind("etcd", "etcd", ("port", "peer_port")),
+    "traefik": Kind("http-traefik", "traefikd", fixed=("port", "http_port")),
 }
 
 
@@ -122,6 +127,11 @@ def with_ports(wanted: List[Creation], cluster: Cluster, templates: Mapping[str,
 
 def _free(creation: Creation, env: Mapping[str, str], used: Set[int]) -> Dict[str, str]:
     found = {}
+    for key, written in ((key, creation.values.get(key, env[key])) for key in creation.kind.fixed):
+        if written != "0" and written in map(str, used):
+            raise ConfigError(
+                f"{key}={written}: a node or a service uses that port; end what listens there, or set another with --env {key}=PORT"
+            )
     for key in sorted(creation.kind.ports, key=lambda key: key not in creation.values):
         written = creation.values.get(key, env[key])
         if not re.fullmatch("[0-9]{1,5}", written) or int(written) > 65535 or (key in creation.values and int(written) in used - {0}):

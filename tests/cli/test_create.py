@@ -42,6 +42,13 @@ def test_what_is_needed_is_made_once_and_ports_never_clash(create):
     assert create("postgres", "test/svc/more")["test/svc/more"]["etcd_port"] == "2381"
 
 
+def test_traefik_gets_the_ports_that_browsers_expect_or_none(create):
+    """No other port is chosen for it."""
+    with pytest.raises(ConfigError, match="port=443: a node or a service uses that port"):
+        create("traefik", "prod/svc/http", [443], domain="example.com")
+    assert create("traefik", "prod/svc/http", [80], domain="example.com", http_port="0")["prod/svc/http"].keys() == {"domain", "http_port"}
+
+
 def test_a_second_ingress_needs_its_own_addresses_or_nodes(create):
     """On a shared address it would get no port."""
     create("ingress", "prod/svc/outer", bind="10.0.0.2,10.0.0.3", nodes="n1")

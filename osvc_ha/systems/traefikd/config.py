@@ -14,7 +14,8 @@ from osvc_ha.planner.errors import ConfigError
 from osvc_ha.planner.reader import read
 from osvc_ha.planner.values import Tls, address, domain_of, endpoint, joined, network
 
-OPTION = re.compile(r"(?:--)?([A-Za-z][\w-]*(?:\.[\w-]+)*)=(\S*)\Z")
+OPTION = re.compile(r"(?:--)?([A-Za-z][\w-]*(?:\.[\w-]+(?:\[\d{1,2}\])?)*)=(\S*)\Z")
+ENTRY_POINT = re.compile(r"\w[\w-]*\Z", re.ASCII)
 WORD = re.compile(r"[A-Za-z0-9][\w.-]*\Z")
 
 
@@ -41,7 +42,8 @@ class Config:
     launch: bool = keyword.flag("true: Traefik is a process of the node. false: a container runs it, with the files written here.", True)
     traefik: str = keyword.program("The program.", "traefik")
     bind: str = keyword.value("The address to listen on. Empty: all.", address)
-    port: int = keyword.number("The port for HTTPS: the entry point `websecure`.", HTTPS_PORT, 1, 65535)
+    entry_point: str = keyword.text("The name of the entry point for HTTPS.", ENTRY_POINT, "an entry point's name", "websecure")
+    port: int = keyword.number("The port for HTTPS.", HTTPS_PORT, 1, 65535)
     http_port: int = keyword.number("The port that redirects to HTTPS: the entry point `web`. 0: none.", HTTP_PORT, 0, 65535)
     api: str = keyword.value(
         "Where Traefik's API answers, host:port. It asks for no login, so keep it on loopback.",
@@ -71,7 +73,9 @@ class Config:
     acme_server: str = keyword.text("The URL of the CA's directory. Empty: Let's Encrypt.", re.compile(r"https://\S+\Z"), "an https URL")
     environment_file: str = keyword.file("A file of mode 0600 with NAME=VALUE lines for Traefik: the DNS provider's credentials.")
     options: Tuple[Tuple[str, str], ...] = keyword.many(
-        "More of Traefik's static settings, as NAME=VALUE separated by spaces, such as `log.level=INFO`. They win over ours.", _option
+        "More of Traefik's static settings, as NAME=VALUE separated by spaces, such as `log.level=INFO`. They win over ours. "
+        "In a list of `trustedIPs`, `nodes` stands for the nodes' addresses.",
+        _option,
     )
     ready_timeout: float = keyword.seconds("Seconds that Traefik may take to answer after its start.", 30, 1, 3600)
 

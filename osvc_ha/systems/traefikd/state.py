@@ -21,6 +21,7 @@ DYNAMIC = "dynamic"
 SETTINGS, ENVIRONMENT, CERTIFICATE = "traefik.yml", "environment", f"{DYNAMIC}/osvc_ha_tls.yml"
 WRITTEN = (SETTINGS, ENVIRONMENT, CERTIFICATE)
 LOG, STORE = "traefik.log", "acme.json"
+NODES = "nodes"
 ADDRESS = re.compile(r"entrypoints\.([^.]+)\.address\Z", re.IGNORECASE)
 # The name of the OpenSVC service, else that of the Compose service, else the container's.
 NAME = '{{ or (index .Labels "com.opensvc.name") (index .Labels "com.docker.compose.service") (normalize .Name) }}'
@@ -69,13 +70,14 @@ def is_ours(text: str) -> bool:
 def settings_text(config: Config, local: str, addresses: Sequence[str]) -> str:
     """Return Traefik's static configuration on one node. addresses: those of all nodes."""
     names = (config.domain, f"{local.partition('.')[0]}.{config.domain}")
+    secure = f"entryPoints.{config.entry_point}"
     flat: Dict[str, Any] = {
         "global.checkNewVersion": False,
         "global.sendAnonymousUsage": False,
         "api.insecure": True,
         "entryPoints.traefik.address": config.api,
-        "entryPoints.websecure.address": joined(config.bind, config.port),
-        "entryPoints.websecure.http.tls": {},
+        f"{secure}.address": joined(config.bind, config.port),
+        f"{secure}.http.tls": {},
         # The address of a container that has just ended answers nothing, and the default lets a client wait for 30 s.
         "serversTransport.forwardingTimeouts.dialTimeout": "2s",
         # The default of 2 s would delay each placement change by as much.
@@ -83,12 +85,12 @@ def settings_text(config: Config, local: str, addresses: Sequence[str]) -> str:
         "providers.file.directory": str(config.file(DYNAMIC)),
     }
     for name in _entry_points(config):
-        flat[f"entryPoints.{name}.forwardedHeaders.trustedIPs"] = [*addresses, *(config.trusted if name == "websecure" else ())]
+        flat[f"entryPoints.{name}.forwardedHeaders.trustedIPs"] = [*addresses, *(config.trusted if name == config.entry_point else ())]
         flat[f"entryPoints.{name}.proxyProtocol.trustedIPs"] = list(addresses)
         flat[f"entryPoints.{name}.transport.respondingTimeouts.readTimeout"] = f"{config.read_timeout}s"
     if config.http_port:
         flat["entryPoints.web.address"] = joined(config.bind, config.http_port)
-        flat["entryPoints.web.http.redirections.entryPoint.to"] = "websecure"
+        flat["entryPoints.web.http.redirections.entryPoint.to"] = config.entry_point
     if config.engine:
         flat["providers.docker"] = {
             "endpoint": f"unix://{config.engine}",
@@ -98,20 +100,26 @@ def settings_text(config: Config, local: str, addresses: Sequence[str]) -> str:
         }
     if config.acme_provider:
         # One order for all names. The node's own makes it differ from the other nodes' orders: a CA limits equal ones.
-        flat["entryPoints.websecure.http.tls"] = {"certResolver": "acme", "domains": [{"main": f"*.{names[0]}", "sans": [f"*.{names[1]}"]}]}
+        flat[f"{secure}.http.tls"] = {"certResolver": "acme", "domains": [{"main": f"*.{names[0]}", "sans": [f"*.{names[1]}"]}]}
         flat["certificatesResolvers.acme.acme"] = {
             "email": config.acme_email,
             "storage": str(config.file(STORE)),
             "dnsChallenge": {"provider": config.acme_provider},
             **({"caServer": config.acme_server} if config.acme_server else {}),
         }
-    return _text(_nested((*flat.items(), *config.options)))
+    return _text(_listed(_nested((*flat.items(), *((name, _expand(name, value, addresses)) for name, value in config.options)))))
+
+
+def _expand(name: str, value: str, addresses: Sequence[str]) -> Any:
+    if name.lower().endswith(".trustedips") and NODES in value.split(","):
+        return [network for word in value.split(",") for network in (addresses if word == NODES else (word,))]
+    return value
 
 
 def _entry_points(config: Config) -> List[str]:
     """Those at which other nodes hand over clients: ours for HTTPS, and each for TCP that the options add."""
     added = (found[1] for name, value in config.options if (found := ADDRESS.match(name)) and not value.endswith("/udp"))
-    return ["websecure", *(name for name in added if name.lower() not in ("websecure", "web", "traefik"))]
+    return [config.entry_point, *(name for name in added if name.lower() not in (config.entry_point.lower(), "web", "traefik"))]
 
 
 def certificate_text(certificate: str, key: str) -> str:
@@ -140,6 +148,21 @@ def _nested(pairs: Sequence[Tuple[str, Any]]) -> Dict[str, Any]:
             key = next((known for known in parent if known.lower() == part.lower()), part)
         parent[key] = value
     return root
+
+
+def _listed(value: Any) -> Any:
+    """``{"a[0]": x, "a[1]": y}`` -> {a: [x, y]}, at every level."""
+    if not isinstance(value, dict):
+        return value
+    found: Dict[str, Any] = {}
+    for key, member in value.items():
+        if key.endswith("]"):
+            name = next((known for known in found if known.lower() == key.partition("[")[0].lower()), key.partition("[")[0])
+            earlier = found[name] if isinstance(found.get(name), list) else []
+            found[name] = [*earlier, _listed(member)]
+        else:
+            found[key] = _listed(member)
+    return found
 
 
 def _text(document: Mapping[str, Any]) -> str:

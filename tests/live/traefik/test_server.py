@@ -100,6 +100,16 @@ def test_new_settings_wait_for_a_restart(server: Server) -> None:
     assert (server.health().lines, redirection()) == ((), 302)
 
 
+def test_traefik_takes_the_settings_of_an_imported_container(server: Server) -> None:
+    """Its entry point has another name, a list has an index, and the nodes are trusted beside a CDN."""
+    options = "entrypoints.https.http.tls.domains[0].main=example.com entrypoints.https.forwardedheaders.trustedips=198.51.100.0/24,nodes"
+    server.keywords.update(entry_point="https", options=options)
+    server.do(Verb.START)
+    told = get_json(server.keywords["api"], "/api/entrypoints/https", Host())
+    assert told["http"]["tls"]["domains"] == [{"main": "example.com"}]
+    assert set(told["forwardedHeaders"]["trustedIPs"]) == {"198.51.100.0/24", *server.lab.addresses.values()}
+
+
 def test_a_request_may_take_as_long_as_read_timeout_says(server: Server) -> None:
     """An hour by default, where Traefik's own minute cuts uploads off. With a second, a request that stalls is ended."""
     server.do(Verb.START)
