@@ -28,6 +28,7 @@ from typing import Dict, Optional, Tuple
 
 from osvc_ha import PROGRAM
 from osvc_ha.agents import v3
+from osvc_ha.cluster.schedules import ALL_WEEKS
 from osvc_ha.planner.types import Keyword
 from osvc_ha.registry import load_system
 
@@ -47,6 +48,7 @@ AGENT = (
     "# Where the agent is: its own OSVC_ROOT_PATH.",
     "agent = /usr/share/opensvc",
 )
+EVERY_MINUTE = "status_schedule = @1m"
 VACATE = "for engine in docker podman; do $engine ps -qf label=com.opensvc.path={path} 2>/dev/null | xargs -rn1 $engine stop || exit; done"
 BACKUP = f"""\
 [task#backup]
@@ -102,7 +104,7 @@ def template(source: str, tree: str) -> str:
             paragraph = "\n".join(line for line in known.values(paragraph, tree) if not line.startswith("#:"))
         found.append("\n".join(known.lines(paragraph, tree)))
     text = "\n\n".join(found).replace("@vacate", VACATE).replace("@here/", f"{HERE}/{tree}/") + "\n"
-    return text if tree == "3" else DEPLOY.sub(r"\1 create \2\n\1 provision", text)
+    return text.replace(EVERY_MINUTE, EVERY_MINUTE + ALL_WEEKS) if tree == "3" else DEPLOY.sub(r"\1 create \2\n\1 provision", text)
 
 
 def rows(source: str) -> str:

@@ -13,12 +13,13 @@ from osvc_ha.agents import v3
 from osvc_ha.cluster.label_reader import listeners_of
 from osvc_ha.cluster.label_sources import sources_of
 from osvc_ha.cluster.types import Object
+from osvc_ha.conformance.bench import volatile_keywords
 from osvc_ha.doctor.unused import READ
 from osvc_ha.registry import load_system
 
-# Where resources are that we are told of: fs#1volume of 2.1 is app#1volume of 3. One of them is no system, and the same for both agents.
+# Where resources are that we are told of: fs#1volume of 2.1 is app#1volume of 3. The COMMANDS are no systems.
 OURS = ("app#", "fs#1volume")
-COMMAND = "app#0login"
+COMMANDS = ("app#0login", "app#0active")
 # Variables that are there by chance: agent 2.1 would take them for the value of that name.
 USUAL = {
     "PATH",
@@ -60,7 +61,7 @@ GIVEN = {"traefik": {"domain": "ha.example.com"}, "dns": {"domain": "ha.example.
 
 def is_system(name: str) -> bool:
     """Is this section a resource of one of our systems?"""
-    return name.startswith(OURS) and name != COMMAND
+    return name.startswith(OURS) and name not in COMMANDS
 
 
 def test_agent_3_is_told_how_to_call_us(template: Any) -> None:
@@ -199,8 +200,23 @@ def test_a_missing_or_broken_driver_is_said_on_agent_21(template: Any) -> None:
 def test_what_dies_is_missed_within_a_minute(template: Any) -> None:
     """The agents restart what they look at, by themselves every ten minutes; and `monitor` would have agent 3 give up the instance."""
     restarted = [rid for rid, section in template.sections.items() if section.get("restart", "0") != "0"]
-    assert template.sections["DEFAULT"].get("status_schedule") == ("@1m" if restarted else None)
+    assert template.sections["DEFAULT"].get("status_schedule") == (
+        {"2.1": "@1m", "3": "@1m * 1-53"}[template.version] if restarted else None
+    )
     assert not [rid for rid, section in template.sections.items() if "monitor" in section and not rid.startswith("ip#")]
+
+
+def test_no_start_waits_for_a_dead_node(template: Any) -> None:
+    """Before a start, agent 3 asks each node for a flag by ssh."""
+    assert template.version != "3" or "flag" not in (section.get("type") for section in template.sections.values())
+
+
+def test_what_a_boot_has_to_remove_is_in_run(template: Any) -> None:
+    """The conformance case power_cut counts on that. A resource that is `warn` for an old file keeps the agent from starting the others."""
+    for rid in filter(template.system_of, template.sections):
+        given = template.given(rid)
+        for name in given.keys() & volatile_keywords(template.system_of(rid)):
+            assert template.evaluated(given[name]).startswith("/run/"), f"{rid}.{name}"
 
 
 def test_no_type_is_a_reference(template: Any) -> None:
