@@ -24,6 +24,7 @@ PURE = sorted(
     + [file for folder in SLICES for name in ("state", "plan") for file in (folder / name).glob("*.py")]
     + [PACKAGE / "sentinel" / "authority.py", PACKAGE / "sentinel" / "protocol.py", PACKAGE / "machine" / "mounts.py"]
     + [PACKAGE / "backups" / "verdict.py", PACKAGE / "operations" / "creation.py", PACKAGE / "operations" / "folders.py"]
+    + [PACKAGE / "operations" / "questions.py"]
     + [*(PACKAGE / "compose").glob("*.py")]
     + [file for file in (PACKAGE / "audit").glob("*.py") if file.name != "gather.py"]
     + [

@@ -59,7 +59,12 @@ def _report(status: Entry, monitor: Entry, instances: Mapping[str, Tuple[Entry, 
         {key: flag for key, flag in flags.items() if flag.at},
         (sum(weight for weight, up in weights if up), sum(weight for weight, _ in weights)),
         {path: tuple(_lines(at(reported, "resources"))) for path, (reported, _) in services.items()},
+        {path: _list_down(at(reported, "resources")) for path, (reported, _) in services.items()},
     )
+
+
+def _list_down(resources: Entry) -> Tuple[str, ...]:
+    return tuple(rid for rid in resources if at(resources, rid).get("status") == "down" and not at(resources, rid).get("optional"))
 
 
 def _lines(resources: Entry) -> Iterator[Tuple[str, str]]:

@@ -189,7 +189,8 @@ def _links(document: dict[str, Any]) -> Iterator[str]:
 def _losses(document: dict[str, Any]) -> list[str]:
     """Return what the loss of nodes means for the others."""
     gone = sorted(name for name, node in document["nodes"].items() if not node["alive"])
-    who = f"{' '.join(gone)} {'is' if len(gone) == 1 else 'are'} down: " if gone else ""
+    state = "not heard here" if any(node in pair for pair in document["broken_links"] for node in gone) else "down"
+    who = f"{' '.join(gone)} {'is' if len(gone) == 1 else 'are'} {state}: " if gone else ""
     every = len(document["nodes"])
     left, needed = every - len(gone), every // 2 + 1
     if not document["majority"]:

@@ -19,6 +19,7 @@ from osvc_ha.follower.siblings import Evaluated, resources_in, resources_of
 from osvc_ha.host import Host
 from osvc_ha.machine.extras import missing
 from osvc_ha.machine.parallel import of_each
+from osvc_ha.operations.asking import Answer
 from osvc_ha.planner.errors import HaError, NotConverged, ObserveError
 from osvc_ha.planner.measures import UNITS, Group, spoken
 from osvc_ha.planner.types import System, Verb
@@ -33,7 +34,12 @@ Row = Mapping[str, Any]
 
 
 def judge(
-    cluster: Cluster, paths: Collection[str], reports: Reports, stores: Sequence[Row], closed: Mapping[str, str]
+    cluster: Cluster,
+    paths: Collection[str],
+    reports: Reports,
+    stores: Sequence[Row],
+    closed: Mapping[str, str],
+    answers: Sequence[Answer] = (),
 ) -> Tuple[Dict[str, str], List[Reason]]:
     """Map each service to its state, and the reasons. closed: as ``stores.listeners_here`` has them."""
     states, reasons = {}, list(of_nodes(cluster, reports))
@@ -44,7 +50,22 @@ def judge(
         states[path] = min((state, *(worse for worse, _ in found)), key=list(EXIT).index)
         # Missing instances explain a missing member already.
         reasons += [reason for worse, reason in found if worse != state][:1]
+        for worse, reason in _of_clients(path, answers) if states[path] in (SERVING, DEGRADED, UNKNOWN) else ():
+            states[path] = min(states[path], worse, key=list(EXIT).index)
+            reasons.append(reason)
     return states, reasons
+
+
+def _of_clients(path: str, answers: Sequence[Answer]) -> Iterator[Tuple[str, Reason]]:
+    """A firewall may close a port to other nodes and leave it open to clients, so a question that did not arrive changes no state."""
+    own = [answer for answer in answers if answer.question.path == path]
+    served = {answer.question.what for answer in own if not answer.refusal or answer.unreached}
+    for answer in (answer for answer in own if answer.refusal):
+        what, node = answer.question.what, answer.question.node
+        if answer.unreached:
+            yield SERVING, Reason(path, node, f"{what} was not checked there: {answer.refusal}; open that port between the nodes")
+        else:
+            yield DEGRADED if what in served else DOWN, Reason(path, node, f"{what} does not serve clients there: {answer.refusal}")
 
 
 def _of_servers(path: str, local: str, stores: Sequence[Row], closed: Mapping[str, str]) -> Iterator[Tuple[str, Reason]]:

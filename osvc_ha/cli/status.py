@@ -22,6 +22,7 @@ from osvc_ha.follower.probes import links_of
 from osvc_ha.follower.siblings import Evaluated
 from osvc_ha.host import Host
 from osvc_ha.machine.extras import missing
+from osvc_ha.operations.asking import ask_services
 from osvc_ha.planner.errors import ConfigError, HaError, NotConverged, ObserveError
 from osvc_ha.planner.measures import spoken
 from osvc_ha.planner.reconcile import Health, judge
@@ -130,7 +131,8 @@ def _page(
     data = serving.store_rows(cluster, paths, found.listeners, reports, evaluated, host) if live else []
     # A listener for replicas closes when none is left, and the service still serves.
     for_replicas = {listener.key for listener in found.listeners if listener.check.replicas}
-    states, reasons = serving.judge(cluster, paths, reports, data, {key: closed[key] for key in closed.keys() - for_replicas})
+    answers = ask_services(cluster, [path for path in paths if cluster.object(path).placed()], host) if live else ()
+    states, reasons = serving.judge(cluster, paths, reports, data, {key: closed[key] for key in closed.keys() - for_replicas}, answers)
     links = links_of(cluster) if live else ()
     reported = (page.ages_in(cluster.agent, reader.status, host.now()), page.warnings(cluster, evaluated, host)) if live else ()
     return {

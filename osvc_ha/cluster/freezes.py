@@ -36,6 +36,7 @@ class Report(NamedTuple):
 
     sees is None for a peer of agent 2.1 that has not been asked: its heartbeats do not tell that.
     flags: by NODE or service. votes: of the arbitrators that are up, and of all. lines: service -> the log of its resources.
+    down: service -> its resources that are down.
     """
 
     state: str = ""
@@ -44,6 +45,7 @@ class Report(NamedTuple):
     flags: Mapping[str, Flag] = {}
     votes: Tuple[int, int] = (0, 0)
     lines: Mapping[str, Tuple[Tuple[str, str], ...]] = {}
+    down: Mapping[str, Tuple[str, ...]] = {}
 
     @property
     def joining(self) -> bool:

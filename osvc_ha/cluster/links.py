@@ -28,6 +28,8 @@ class Link(NamedTuple):
 def broken(cluster: Cluster, links: Iterable[Link], reports: Reports) -> Tuple[Tuple[str, str], ...]:
     """Return the pairs of living nodes that do not reach each other. A node lives when any agent hears it."""
     sees = {name: report.sees for name, report in reports.items() if report.sees and name in cluster.alive()}
+    # Agent 3 keeps a lost node in the generations that it reports of itself.
+    sees.update({cluster.local: frozenset(cluster.alive())} if cluster.local in sees else {})
     living = sorted({*cluster.alive(), *(node for heard in sees.values() for node in heard)})
     silent = {link.node for link in links if link.round_trip is None}
 

@@ -6,7 +6,9 @@ from collections.abc import Iterator
 from typing import NamedTuple, Optional, Tuple
 
 from osvc_ha.cluster.agent_words import FAILED_START, spelled
+from osvc_ha.cluster.containers import RESOURCE_PREFIX, lasting_containers
 from osvc_ha.cluster.freezes import NODE, Report, Reports, by_the_agent, hindrance
+from osvc_ha.cluster.imported import PROJECT
 from osvc_ha.cluster.types import Cluster, Instance, Object
 
 SERVING, DEGRADED, DOWN, STOPPED = "serving", "degraded", "down", "stopped"
@@ -28,6 +30,8 @@ def state_of(service: Object, cluster: Cluster, reports: Reports) -> str:
     instances = [instance for node, instance in service.instances.items() if node in cluster.alive() and instance.avail != "n/a"]
     failed = any(instance.state.endswith("failed") for instance in instances)
     if any(instance.up for instance in instances):
+        if waits_for_import(service) or not any(_has_container(service, reports, instance.node) for instance in instances if instance.up):
+            return DOWN
         whole = sum(instance.avail == "up" for instance in instances) >= _wanted(service)
         return SERVING if whole and not failed and all(instance.avail in ("up", *RESTING) for instance in instances) else DEGRADED
 
@@ -42,6 +46,26 @@ def state_of(service: Object, cluster: Cluster, reports: Reports) -> str:
     # Without any report on a living node, nobody knows of a stop.
     unheard = not instances and not any(instance.avail == "n/a" for instance in service.instances.values()) and bool(service.scope)
     return DOWN if failed or unheard or not all(map(is_held, instances)) else STOPPED
+
+
+def waits_for_import(service: Object) -> bool:
+    """Has an import made the service, and not given it its containers yet?"""
+    return PROJECT in service.env and not any(rid.startswith(RESOURCE_PREFIX) for rid in service.config)
+
+
+def _has_container(service: Object, reports: Reports, node: str) -> bool:
+    """True also for a service that needs none."""
+    needed = lasting_containers(service).keys()
+    return not needed or bool(needed - set(reports.get(node, Report()).down.get(service.path, ())))
+
+
+def find_half_started(service: Object, cluster: Cluster, reports: Reports) -> Tuple[str, ...]:
+    """Return the nodes with an instance of which only a part is down. An agent neither starts nor stops such an instance."""
+    idle = (
+        instance for instance in service.instances.values() if instance.avail == "warn" and instance.state == "idle" and not instance.frozen
+    )
+    nodes = (node for node in map(cluster.node, (instance.node for instance in idle)) if node.alive and not node.frozen)
+    return tuple(node.name for node in nodes if reports.get(node.name, Report()).down.get(service.path))
 
 
 def _wanted(service: Object) -> int:
@@ -70,6 +94,11 @@ def of_nodes(cluster: Cluster, reports: Reports) -> Iterator[Reason]:
 def of_instances(service: Object, cluster: Cluster, reports: Reports) -> Iterator[Reason]:
     """Yield each instance that is not up, unless the service is complete without it; and each that is frozen."""
     state = state_of(service, cluster, reports)
+    if waits_for_import(service):
+        yield Reason(
+            service.path, "", "it has no container, because its import has not ended", "osvc-ha import data --yes  # in the project"
+        )
+        return
     for node in service.scope:
         instance = service.instances.get(node)
         if state != SERVING and node in cluster.nodes and (instance is None or instance.avail != "up" or not cluster.node(node).alive):
@@ -103,6 +132,9 @@ def _why(service: Object, node: str, instance: Optional[Instance], cluster: Clus
         return why, _on(node, spelled(cluster.agent, "thaw_instance", path=path))
     if not instance.up and (cluster.node(node).frozen or report.joining):
         return "its node starts nothing", ""
+    if node in find_half_started(service, cluster, reports):
+        down = f"{', '.join(report.down[path])} down"
+        return f"warn: {'; '.join(filter(None, (down, error or warnings)))}", f"osvc-ha retry {path}"
     return f"{instance.avail}: {error or warnings or 'the agent has not started it'}", look
 
 

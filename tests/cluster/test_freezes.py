@@ -73,7 +73,7 @@ def test_a_freeze_of_the_whole_cluster_reaches_a_node_that_was_off():
 
 def test_both_agents_reports_are_read():
     """With the fractions of their times, and without Go's zero time."""
-    told = {"frozen": 10.5, "resources": {"app#1": {"log": ["warn: late: 3 s"]}}}
+    told = {"frozen": 10.5, "resources": {"app#1": {"status": "down", "log": ["warn: late: 3 s"]}}}
     two = {
         "frozen": 10.25,
         "monitor": {"status": "idle", "status_updated": 10.0},
@@ -81,10 +81,11 @@ def test_both_agents_reports_are_read():
         "services": {"status": {PATH: told}},
     }
     time, never = "1970-01-01T00:00:10%sZ", "0001-01-01T00:00:00Z"
-    told = {"frozen_at": time % ".5", "resources": {"app#1": {"log": [{"level": "warn", "message": "late: 3 s"}]}}}
+    told = {"frozen_at": time % ".5", "resources": {"app#1": {"status": "down", "log": [{"level": "warn", "message": "late: 3 s"}]}}}
     monitor = {"state": "idle", "state_updated_at": time % "", "local_expect_updated_at": never}
     three = {"status": {"frozen_at": time % ".250000000", "gen": {"n1": 4}}, "monitor": monitor, "instance": {PATH: {"status": told}}}
     wanted = Report("idle", 10.0, frozenset({"n1"}), {NODE: Flag(10.25), PATH: Flag(10.5)}, (0, 0), {PATH: (("warn", "late: 3 s"),)})
+    wanted = wanted._replace(down={PATH: ("app#1",)})
     of_two, of_three = {"monitor": {"nodes": {"n1": two}}}, {"cluster": {"node": {"n1": three}}}
     assert reports_in("2.1", of_two, "n1") == reports_in("3", of_three, "n2") == {"n1": wanted}
     assert reports_in("2.1", of_two, "n2")["n1"].sees is None, "agent 2.1 keeps only a part of a peer's generations"
@@ -109,6 +110,16 @@ DOWN, STOPPED = {"avail": "down"}, {"avail": "down", "frozen": True}
 def test_a_service_serves_when_all_that_should_run_does(cluster, state):
     """What a person has stopped should not run."""
     assert state_of(cluster.object(PATH), cluster, {}) == state
+
+
+def test_an_application_whose_container_is_down_does_not_serve_and_retry_is_its_remedy():
+    """The agents call its instance `warn`, and leave it so."""
+    cluster = cluster_of(instances={"n1": {"avail": "warn"}, "n2": DOWN, "n3": DOWN}, topology="failover")
+    service = replace(cluster.object(PATH), config={"container#1": {"type": "docker", "image": "shop"}})
+    assert state_of(service, cluster, {"n1": Report(down={PATH: ("app#1",)})}) == "degraded"
+    reports = {"n1": Report(down={PATH: ("container#1",)})}
+    assert state_of(service, cluster, reports) == "down"
+    assert next(of_instances(service, cluster, reports))[1:] == ("n1", "warn: container#1 down", f"osvc-ha retry {PATH}")
 
 
 def test_each_instance_that_is_not_up_has_its_reason_and_the_next_command():

@@ -8,7 +8,10 @@ from dataclasses import replace
 
 import pytest
 
+from osvc_ha.cli.serving import judge
+from osvc_ha.cluster.types import Object
 from osvc_ha.lab.processes import wait_until
+from osvc_ha.operations.asking import ask_services
 from osvc_ha.planner.reconcile import reconcile
 from osvc_ha.planner.types import Verb
 from osvc_ha.sentinel.haproxy_push import group_id
@@ -28,6 +31,22 @@ def serving(make_front, group, port, labels=None, **keywords):
 
 def without_leader(front, state="maint"):
     assert front.say(f"set server {BACKEND}/n3 state {state}").strip() == ""
+
+
+def test_the_status_calls_a_listener_down_that_accepts_clients_and_serves_none(make_front, group, ports):
+    """The agent calls every instance up all the while."""
+    front = serving(make_front, group, next(ports), leader_wait="0")
+
+    def judge_cache():
+        cluster = front.cluster
+        ingress = Object("prod/svc/ingress", ("n1",), {}, config={"app#1": {"type": "hahaproxy"}})
+        answers = ask_services(replace(cluster, objects={**cluster.objects, ingress.path: ingress}), ["prod/svc/cache"], front.host)
+        states, reasons = judge(cluster, ["prod/svc/cache"], {}, (), {}, answers)
+        return states["prod/svc/cache"], [reason.why.partition(" does not serve clients there")[1] for reason in reasons if reason.node]
+
+    assert judge_cache() == ("serving", [])
+    without_leader(front)
+    assert judge_cache() == ("down", [" does not serve clients there"])
 
 
 def test_clients_wait_for_the_leader_and_one_that_gave_up_writes_nothing(make_front, group, ports, session_of):

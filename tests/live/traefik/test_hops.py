@@ -6,10 +6,13 @@ import json
 import sys
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
 from pathlib import Path
 
 from osvc_ha.cluster.snapshot import snapshot_of
+from osvc_ha.host import Host
 from osvc_ha.lab.processes import wait_until
+from osvc_ha.operations.asking import ask_services
 from osvc_ha.planner.types import Verb
 
 PATIENCE = 30.0
@@ -38,6 +41,41 @@ def test_a_service_is_reached_through_every_node(lab, containers, doors) -> None
     assert doors["n1"].ask(SHOP).words["hop"] == ""
     containers.run("shop", "n3")
     wait_until("n3 has its own now", answered_by(doors["n3"], "n3"), PATIENCE)
+
+
+def test_each_name_with_the_node_in_it_is_passed_on_under_its_own_common_name(lab, containers, doors) -> None:
+    """One rule has two of them, and the other node knows neither."""
+
+    def write_rule(node: str) -> dict[str, str]:
+        names = (f"{name}.{domain}" for name in ("shop", "tv") for domain in ("ha.example.com", f"{node}.ha.example.com"))
+        return {"traefik.enable": "true", "traefik.http.routers.shop.rule": " || ".join(f"Host(`{name}`)" for name in names)}
+
+    containers.run("shop", "n1", **write_rule("n1"))
+    lab.service("shop", ["n1"], **write_rule("{nodename}"))
+    follow(doors)
+    wait_until("n3 leads to n1", answered_by(doors["n3"], "n1"), PATIENCE)
+    hosts = [doors["n3"].ask(f"{name}.ha.example.com").words.get("host") for name in ("shop", "shop.n3", "tv", "tv.n3")]
+    assert hosts == [SHOP, SHOP, "tv.ha.example.com", "tv.ha.example.com"]
+
+
+def test_the_status_asks_a_route_through_every_node_as_a_client_does(lab, containers, doors) -> None:
+    """A container that has died serves nobody, although the agent still calls it up."""
+
+    def ask_nodes() -> dict[str, str]:
+        keywords = {"type": "hatraefik", **doors["n1"].keywords}
+        traefik = replace(lab.objects["prod/svc/shop"], path="prod/svc/http", config={"app#1": keywords})
+        cluster = replace(lab.cluster("n1"), objects={**lab.objects, traefik.path: traefik})
+        return {answer.question.node: answer.refusal for answer in ask_services(cluster, ["prod/svc/shop"], Host())}
+
+    containers.run("shop", "n1")
+    lab.service("shop", ["n1"])
+    follow(doors)
+    wait_until("every node serves", lambda: ask_nodes() == dict.fromkeys(doors, ""), PATIENCE)
+    doors["n2"].process.kill()
+    assert ask_nodes() == {"n1": "", "n2": "connection refused", "n3": ""}
+    doors["n2"].serve(*containers.settings("n2"))
+    containers.kill("shop", "n1")
+    assert all(ask_nodes().values())
 
 
 def test_t12_a_killed_service_is_taken_over_at_once(lab, containers, doors) -> None:
