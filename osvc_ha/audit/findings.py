@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+import re
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Dict, List, NamedTuple, Tuple
 
 from osvc_ha.cluster.agent_words import spelled
 from osvc_ha.cluster.bindings import forbidden
 from osvc_ha.cluster.needed_ports import clashes
+from osvc_ha.cluster.schedules import add_all_weeks
 from osvc_ha.doctor.checks.cluster import SLOW_TAKEOVER
 
-from .forecast import COPY_MIDDLEWARE, OUTCOMES, Effect, Forecast, relay, supply
+from .forecast import COPY_MIDDLEWARE, DOWN, OUTCOMES, Effect, Forecast, relay, supply
 from .profiles import Names
 
 LINK = "a link"
@@ -31,13 +33,19 @@ TRAITS = {
     "socket": ("{0} mounts the engine's socket, and sees only the containers of its own node", "topology=flex"),
     "unreadable": ("the run_args of {0} cannot be split into words, so they are not checked", "close the quote in {0}.run_args"),
     "guards": ("{0} reads the client's address, so other nodes serve it only by whole TLS connections", "use a plain ipallowlist"),
-    "copies": ("{0} is replicated by copies, so a power cut loses its last seconds", "accept that, or use DRBD: docs/folders.md"),
-    "no_backups": ("it has no scheduled backup", "env.backup_schedule=02:00-04:00"),
+    "copies": ("{0} is replicated by copies, so a power cut loses its last seconds", "use DRBD, if that is too much: docs/folders.md"),
 }
+NEW_DNS = "osvc-ha create dns NAMESPACE/svc/dns --env domain=DOMAIN --env zone=ZONE --env token_file=FILE --yes  # docs/start.md, DNS"
+NIGHTLY = "02:00-04:00"
+# The parts of a cause in which services differ that have the same weakness.
+PARTICULAR = (
+    (re.compile(r"\b(container|app|fs|disk)#[\w-]+"), lambda found: "a container" if found[1] == "container" else "a resource"),
+    (re.compile(r"\bthe (docker|podman) image \S+"), lambda found: "an image"),
+)
 
 
 class Finding(NamedTuple):
-    """Names one weakness. outcome: stops, loses data, risk or unchecked. services: none for the cluster. faults: nodes, or LINK."""
+    """Names one weakness. outcome: one of OUTCOMES, RISK or UNCHECKED. services: none for the cluster. faults: nodes, or LINK."""
 
     outcome: str
     services: Names
@@ -67,9 +75,17 @@ class Report(NamedTuple):
         return [path for path, row in self.effects.items() if any(effect.harms for effect in row.values())]
 
     @property
+    def down(self) -> List[str]:
+        """The services that do not serve every client now."""
+        return sorted({path for finding in self.findings if finding.outcome == DOWN for path in finding.services})
+
+    @property
     def summary(self) -> str:
         """The verdict in one sentence."""
         fault = "when one node or one link fails" if LINK in self.faults else f"without {self.faults[0]}"
+        if self.down:
+            more = f", and {len(self.harmed)} would stop or lose data {fault}" * bool(self.harmed)
+            return f"{len(self.down)} of {len(self.effects)} services do not serve every client now{more}"
         return f"{len(self.harmed) or 'none'} of {len(self.effects)} services would stop or lose data {fault}"
 
     def document(self) -> Dict[str, Any]:
@@ -78,7 +94,8 @@ class Report(NamedTuple):
             path: {fault: {"outcome": effect.outcome, "seconds": effect.seconds} for fault, effect in row.items()}
             for path, row in self.effects.items()
         }
-        return {"services": services, "harmed": self.harmed, "findings": [finding._asdict() for finding in self.findings]}
+        findings = [finding._asdict() for finding in self.findings]
+        return {"services": services, "harmed": self.harmed, "down": self.down, "findings": findings}
 
 
 def report_of(forecast: Forecast, without: str = "") -> Report:
@@ -96,11 +113,48 @@ def report_of(forecast: Forecast, without: str = "") -> Report:
         if effect.harms
     ]
     found.sort(key=lambda finding: -OUTCOMES.index(finding.outcome))
+    found[:0] = (finding for path in paths for finding in _of_present(forecast, path, without))
     if not without:
         named = {(finding.services[0], finding.cause) for finding in found}
         found += (Finding(RISK, (path,), (), *risk) for path in paths for risk in _risks(forecast, path) if (path, risk[0]) not in named)
         found += _of_cluster(forecast)
     return Report(faults, forecast.running, effects, (*_merged(found), *_unchecked(forecast, without)))
+
+
+def _of_present(forecast: Forecast, path: str, without: str) -> Iterator[Finding]:
+    """A node that refuses clients may be stopped all the same."""
+    now, status = forecast.effect(path, ""), f"osvc-ha status {path}"
+    if not now.serves:
+        yield Finding(DOWN, (path,), (), f"already now, {now.cause}" if now.cause else "it does not serve now", now.remedy or status)
+    elif nodes := [node for node in forecast.known.refusing.get(path, ()) if node != without]:
+        yield Finding(DOWN, (path,), (), f"its clients are refused at {', '.join(nodes)}", status)
+
+
+def condense(findings: Sequence[Finding]) -> Iterator[Finding]:
+    """Yield one finding for those that differ only in their services, for people."""
+    alike: Dict[Tuple[str, Names, str], List[Finding]] = {}
+    for finding in findings:
+        cause = finding.cause
+        for pattern, general in PARTICULAR:
+            cause = pattern.sub(general, cause)
+        alike.setdefault((finding.outcome, finding.faults, cause), []).append(finding)
+    for (_, _, cause), (first, *others) in alike.items():
+        services = tuple(dict.fromkeys(path for finding in (first, *others) for path in finding.services))
+        cause = first.cause if all(other.cause == first.cause for other in others) else cause
+        yield first._replace(services=services, cause=cause, remedy=_join_remedies([first, *others])) if others else first
+
+
+def _join_remedies(findings: Sequence[Finding]) -> str:
+    paths = ["".join(finding.services).removeprefix("root/") for finding in findings]
+    remedies = {re.sub(rf"(?<!\S)(root/)?{re.escape(path)}(?!\S)", "$service", one.remedy) for path, one in zip(paths, findings)}
+    if len(remedies) > 1 or not all(paths):
+        return f"{findings[0].remedy}  # `--format json` has the remedies for the others"
+    command, mark, remark = remedies.pop().partition("  # ")
+    return (
+        f"for service in {' '.join(dict.fromkeys(paths))}; do {command}; done{mark}{remark}"
+        if "$service" in command
+        else findings[0].remedy
+    )
 
 
 def _merged(findings: List[Finding]) -> Iterator[Finding]:
@@ -118,11 +172,17 @@ def _merged(findings: List[Finding]) -> Iterator[Finding]:
 def _risks(forecast: Forecast, path: str) -> Iterator[Tuple[str, str]]:
     known, cluster = forecast.known, forecast.cluster
     profile, service, (bindings, mistakes) = known.profiles[path], cluster.objects[path], forecast.bindings[path]
-    if (now := forecast.effect(path, "")).cause:
+    if (now := forecast.effect(path, "")).cause and now.serves:
         yield f"already now, {now.cause}", now.remedy
     for trait, (cause, change) in TRAITS.items():
         for entry in getattr(profile, trait) if (trait, service.topology) != ("socket", "flex") else ():
             yield cause.format(entry), (forecast.edit if " " in change else forecast.set)(path, change.format(entry))
+    nightly = f"env.backup_schedule={add_all_weeks(NIGHTLY) if cluster.agent == '3' else NIGHTLY}"
+    if profile.no_backups:
+        yield "it has no scheduled backup", forecast.set(path, nightly)
+    if profile.no_repository:
+        remedy = f"{forecast.set(path, 'env.pgbackrest_config=FILE', nightly)} && osvc-ha restart {path} --yes"
+        yield "it can take no backup, because pgBackRest has no repository", f"{remedy}  # FILE: docs/systems/patroni.md, Backups"
     for folder in filter(forecast.is_local, profile.local_backups):
         yield f"each backup exists only in {folder} of the node that took it", forecast.set(path, "env.backup_command=PROGRAM")
     for name in profile.uses:
@@ -140,7 +200,7 @@ def _risks(forecast: Forecast, path: str) -> Iterator[Tuple[str, str]]:
     for need in profile.needs if known.lacks else ():
         lacking = [node for node in service.scope if need in known.lacks.get(node, ())]
         source = next((node for node in service.scope if node in known.lacks and node not in lacking), "NODE")
-        yield from ((f"{node} lacks the {need}", supply(need, source, node)) for node in lacking)
+        yield from ((f"{node} lacks the {need}", supply(need, source, node, cluster.agent)) for node in lacking)
     for need in filter(forecast.is_built, profile.needs):
         yield f"the {need} is only built, so a new node cannot fetch it", forecast.edit(path, "name an image from a registry")
 
@@ -164,7 +224,7 @@ def _of_cluster(forecast: Forecast) -> Iterator[Finding]:
     if any(profile.names for profile in known.profiles.values()) and not any(
         "dns" in profile.systems for profile in known.profiles.values()
     ):
-        yield Finding(UNCHECKED, (), (), "no service takes a lost node out of DNS, so a name may point to it", "osvc-ha create --help")
+        yield Finding(UNCHECKED, (), (), "no service takes a lost node out of DNS, so a name may point to it", NEW_DNS)
 
 
 def _unchecked(forecast: Forecast, without: str) -> Iterator[Finding]:

@@ -19,7 +19,9 @@ GOES_ON, MOVES, STOPS, LOSES, DOWN = "goes on", "moves", "stops", "loses data", 
 OUTCOMES = (DOWN, GOES_ON, MOVES, STOPS, LOSES)
 # Seconds without a leader after a power cut, with the templates' node_silence and without (docs/guarantees.md).
 ELECTION = {"redis": (3, 7), "mongo": (3, 7), "patroni": (7, 22), "etcd": (2, 2)}
-START_SECONDS = 6
+START_SECONDS = 8
+# Before a start, agent 3 asks each other node for a flag by ssh, and waits so long for a dead one.
+FLAG_SECONDS = 10
 TO_VOLUME = "replicate the data: docs/folders.md"
 COPY_MIDDLEWARE = "copy the middleware into its own labels"
 
@@ -78,7 +80,9 @@ class Forecast:
         return spelled(self.cluster.agent, "service_set", *values, path=path)
 
     def edit(self, path: str, change: str) -> str:
-        """Return the command that opens a service's config, with the change to make there."""
+        """Return the command that opens a service's config, with the change to make there. The next import would undo such a change."""
+        if path in self.cluster.objects and PROJECT in self.cluster.objects[path].env:
+            return f"osvc-ha import compose --deploy  # after this change of the project: {change}"
         return f"{spelled(self.cluster.agent, 'edit', path=path)}  # {change}"
 
     def is_local(self, folder: str) -> bool:
@@ -107,7 +111,7 @@ class Forecast:
         return self._effects[path, lost]
 
     def _judge(self, path: str, lost: str) -> Effect:
-        if not self.running.get(path) or (lost and not self.effect(path, "").serves):
+        if not self.running.get(path) or self._serves_nobody(path) or (lost and not self.effect(path, "").serves):
             return Effect(DOWN)
         service = self.cluster.objects[path]
         own = self._quorum(lost) or self._own(service, lost)
@@ -116,6 +120,10 @@ class Forecast:
                 return other
             own = (other if other.harms else own)._replace(nodes=own.nodes, seconds=max(own.seconds, other.seconds))
         return own
+
+    def _serves_nobody(self, path: str) -> bool:
+        asked = {node for node in self._alive if not self.cluster.node(node).frozen}
+        return path in self.known.down or (path in self.known.refusing and asked <= {*self.known.refusing[path]})
 
     def _quorum(self, lost: str) -> Optional[Effect]:
         left, votes = len(self._alive) - 1 + self.known.arbitrators, len(self.cluster.nodes) + self.known.arbitrators
@@ -174,12 +182,14 @@ class Forecast:
         heir = next((node for node in standbys if not self.lacking(path, node)), "")
         if not heir:
             need = self.lacking(path, standbys[0])[0]
-            return _stops(f"{standbys[0]} lacks the {need}", supply(need, lost, standbys[0]))
+            return _stops(f"{standbys[0]} lacks the {need}", supply(need, lost, standbys[0], self.cluster.agent))
         for parent in profile.parents:
             if not self._is_up(parent, heir, lost):
                 others = " ".join(other for other in profile.parents if other != parent)
                 return _stops(f"OpenSVC waits for its parent {parent}, which is not `up` then", self.set(path, f"parents={others}"))
-        seconds = self.known.takeover + START_SECONDS
+        seconds = (
+            self.known.takeover + START_SECONDS + FLAG_SECONDS * bool(profile.flags and self.cluster.agent == "3" and not self._planned)
+        )
         if profile.stores and not profile.folders:
             return Effect(LOSES, (heir,), seconds, f"{profile.stores[0]} starts empty on another node", "osvc-ha create --help")
         if folders := [folder for folder in profile.folders if self.is_local(folder)]:
@@ -220,8 +230,9 @@ class Forecast:
             yield _stops(f"its only name, {profile.names[0]}, points to one node", self.edit(path, "add a name without a node"))
         for proxies, used in ((self.ingresses, bindings or path in self.listening), (self._traefiks, profile.names)):
             if used and proxies and path not in proxies:
-                # A binding leads through the HAProxy of the application's own node.
-                there = (node for proxy in proxies for node in self.effect(proxy, lost).nodes if not bindings or node in nodes)
+                # A binding leads through the HAProxy of the application's own node, and only that node's Traefik reaches a container.
+                local = bindings if proxies is self.ingresses else any(" image " in need for need in profile.needs)
+                there = (node for proxy in proxies for node in self.effect(proxy, lost).nodes if not local or node in nodes)
                 if not any(there):
                     yield _stops(f"{proxies[0]} does not run where it is needed", self.set(proxies[0], "nodes={clusternodes}"))
 
@@ -254,12 +265,15 @@ def relay(cluster: Cluster) -> str:
     return spelled(cluster.agent, "cluster_set", "hb#relay.type=relay", "hb#relay.relay=MACHINE") + "  # and that machine's login"
 
 
-def supply(need: str, source: str, node: str) -> str:
-    """Return the command that gives a node one of ``Profile.needs``."""
+def supply(need: str, source: str, node: str, agent: str) -> str:
+    """Return the command that gives a node one of ``Profile.needs``. ssh does not find the key of agent 3 by itself."""
     first, _, rest = need.partition(" ")
     kind, _, name = rest.partition(" ")
+    ssh = "ssh -i ~/.ssh/opensvc" if agent == "3" else "ssh"
     if first == "file":
-        return f"scp -3rp {source}:{rest} {node}:{rest}"
+        return f"{ssh} {source} tar -cP {rest} | {ssh} {node} tar -xP"
     return (
-        f"ssh {node} {first} network create {name}" if kind == "network" else f"ssh {source} {first} save {name} | ssh {node} {first} load"
+        f"{ssh} {node} {first} network create {name}"
+        if kind == "network"
+        else f"{ssh} {source} {first} save {name} | {ssh} {node} {first} load"
     )

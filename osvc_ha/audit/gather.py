@@ -14,9 +14,11 @@ from osvc_ha.agents.monitors import at, reports_in
 from osvc_ha.agents.om import node_section
 from osvc_ha.agents.service_login import CLUSTER, Sec
 from osvc_ha.cluster.freezes import Reports
+from osvc_ha.cluster.reasons import DOWN, state_of
 from osvc_ha.cluster.types import Cluster, full_path
 from osvc_ha.doctor.parsing import longest_timeout, seconds
 from osvc_ha.host import Host
+from osvc_ha.operations.asking import ask_services
 from osvc_ha.planner.errors import HaError, ObserveError
 from osvc_ha.sources.cluster import Source
 from osvc_ha.sources.containers import inspect
@@ -48,6 +50,7 @@ def gather(snapshot: Optional[Path], node: str, host: Host, at_once: bool = Fals
         objects=tuple(path for path in paths if path.split("/")[1] in ("sec", "cfg")),
         warnings={path: (text,) for path, text in _lines(reports) if "trustedIPs" in text},
         behind=_behind(reports),
+        down=tuple(path for path, service in cluster.objects.items() if service.placed() and state_of(service, cluster, reports) == DOWN),
         **_timers(cluster, host),
     )
 
@@ -82,6 +85,15 @@ def _timers(cluster: Cluster, host: Host) -> Mapping[str, Any]:
             "relay": any(name.startswith("hb#") and keys.get("type") in ("relay", "disk") for name, keys in config.items()),
         }
     return {}
+
+
+def find_refusing(cluster: Cluster, host: Host) -> Dict[str, Names]:
+    """Map each service to the nodes that refuse its clients now."""
+    found: Dict[str, Set[str]] = {}
+    for answer in ask_services(cluster, [path for path, service in cluster.objects.items() if service.placed()], host):
+        if answer.refusal and not answer.unreached:
+            found.setdefault(answer.question.path, set()).add(answer.question.node)
+    return {path: tuple(sorted(nodes)) for path, nodes in found.items()}
 
 
 def needs_of(cluster: Cluster, known: Knowledge, node: str) -> Names:

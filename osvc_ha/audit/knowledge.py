@@ -21,7 +21,8 @@ class Knowledge(NamedTuple):
     takeover: seconds from a node's last heartbeat until another node starts its services. relay: a heartbeat goes through another machine.
     leaders: service -> node. objects: the sec and cfg objects; None when they are unknown. warnings: service -> what its Traefik reports.
     lacks: examined node -> the ``Profile.needs`` that it does not have. whole: the profiles come from whole configs.
-    behind: service -> the nodes without a current copy of its folder.
+    behind: service -> the nodes without a current copy of its folder. down: the services that have an instance, and serve nobody.
+    refusing: service -> the nodes that refuse its clients now.
     """
 
     profiles: Mapping[str, Profile]
@@ -34,6 +35,8 @@ class Knowledge(NamedTuple):
     lacks: Mapping[str, Names] = {}
     whole: bool = True
     behind: Mapping[str, Names] = {}
+    down: Names = ()
+    refusing: Mapping[str, Names] = {}
 
     def document(self) -> Dict[str, Any]:
         """Return the field of a snapshot."""
@@ -95,5 +98,7 @@ def from_snapshot(document: Mapping[str, Any], cluster: Cluster) -> Knowledge:
         warnings=lists(some(known, WHERE, "warnings"), "warnings"),
         lacks=lists(some(known, WHERE, "lacks"), "lacks"),
         behind=lists(some(known, WHERE, "behind"), "behind"),
+        down=names_at(known, WHERE, "down") if known.get("down") else (),
+        refusing=lists(some(known, WHERE, "refusing"), "refusing"),
         whole=known.get("whole") is True,
     )

@@ -72,6 +72,8 @@ class Profile(NamedTuple):
     no_backups: Names = ()
     no_relay: Names = ()
     copies: Names = ()
+    flags: Names = ()
+    no_repository: Names = ()
 
 
 def profile_of(service: Object) -> Profile:
@@ -96,7 +98,7 @@ def _traits(service: Object) -> Traits:
             yield from _ours(service, rid, systems[rid])
         elif not {*GROUPS, "traefikd"} & {*systems.values()}:
             keys = {key: filled(value, service) if "{" in value else value for key, value in written.items()}
-            yield from _any_resource(service, keys)
+            yield from _any_resource(service, rid, keys)
             if rid.startswith(RESOURCE_PREFIX):
                 yield from _container(service, rid, keys, "application" in systems.values())
 
@@ -119,13 +121,17 @@ def _ours(service: Object, rid: str, system: str) -> Traits:
     if system == "haproxy" and keyword("relay_port") in ("", "0"):
         yield "no_relay", rid
     if system in ("redis", "mongo", "patroni", "postgres"):
-        if service.env.get("backup_schedule", "@0") == "@0":
+        if system == "patroni" and not keyword("pgbackrest_config"):
+            yield "no_repository", rid
+        elif service.env.get("backup_schedule", "@0") == "@0":
             yield "no_backups", rid
         elif "backup_dir" in service.env and not service.env.get("backup_command"):
             yield "local_backups", filled(service.env["backup_dir"], service)
 
 
-def _any_resource(service: Object, keys: Mapping[str, str]) -> Traits:
+def _any_resource(service: Object, rid: str, keys: Mapping[str, str]) -> Traits:
+    if keys.get("type") == "flag":
+        yield "flags", rid
     if keys.get("mnt"):
         yield "mounts", keys["mnt"]
     for kind, keyword in (("sec", "secrets_environment"), ("cfg", "configs_environment")):

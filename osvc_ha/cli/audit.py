@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from contextlib import suppress
 from pathlib import Path
 from typing import Dict, Optional
 
 import click
 
-from osvc_ha.audit.findings import UNCHECKED, Report, report_of
+from osvc_ha.audit.findings import UNCHECKED, Report, condense, report_of
 from osvc_ha.audit.forecast import Forecast
-from osvc_ha.audit.gather import gather, lacking_here, needs_of
+from osvc_ha.audit.gather import find_refusing, gather, lacking_here, needs_of
 from osvc_ha.audit.knowledge import Knowledge
 from osvc_ha.audit.page import page_of
 from osvc_ha.audit.profiles import Names
@@ -40,7 +40,8 @@ def command(without: str, html: Optional[Path], here: bool, seconds: int, via: s
     osvc-ha audit --html audit.html
     osvc-ha audit --without n2
 
-    Exit code: 0 no service would stop or lose data, else 1. With --without: 0 the node may be stopped, 3 that is unknown, 4 it may not.
+    Exit code: 0 every service serves, and none would stop or lose data; else 1. With --without: 0 the node may be stopped, 3 that is
+    unknown, 4 it may not.
     """
     host = Host()
     if html and html.exists():
@@ -49,20 +50,25 @@ def command(without: str, html: Optional[Path], here: bool, seconds: int, via: s
     if here:
         return shape.show("json", {"node": cluster.local, "lacks": list(lacking_here(needs_of(cluster, known, cluster.local), host))}, ())
     without = without and cluster.node(without).name
-    known = known if snapshot else known._replace(lacks=_examine(cluster, known, via, seconds, host))
+    known = known if snapshot else _add_present(cluster, known, via, seconds, host)
     report = report_of(Forecast(cluster, known, planned=bool(without)), without)
     shape.show(form, report.document() if form == "json" else {}, ["\n".join(lines_of(report))] if form == "text" else ())
     if html:
         host.replace(html, page_of(report, cluster.name), 0o644)
     unknown = without and any(finding.outcome == UNCHECKED for finding in report.findings)
-    code = (UnsafePlan.exit_code if without else 1) if report.harmed else ObserveError.exit_code if unknown else 0
+    code = (UnsafePlan.exit_code if without else 1) if report.harmed or report.down else ObserveError.exit_code if unknown else 0
     raise click.exceptions.Exit(code)
 
 
-def audit_now(host: Host) -> Report:
-    """Audit this node's cluster, with the default options."""
+def audit_now(host: Host, awaited: Collection[str] = ()) -> Report:
+    """Audit this node's cluster, with the default options. awaited: services that have just started, which each node has yet to learn."""
     cluster, known = gather(None, "", host)
-    return report_of(Forecast(cluster, known._replace(lacks=_examine(cluster, known, "", SECONDS, host))))
+    host.wait(lambda: find_refusing(cluster, host).keys().isdisjoint(awaited), SECONDS, 1.0)
+    return report_of(Forecast(cluster, _add_present(cluster, known, "", SECONDS, host)))
+
+
+def _add_present(cluster: Cluster, known: Knowledge, via: str, seconds: int, host: Host) -> Knowledge:
+    return known._replace(lacks=_examine(cluster, known, via, seconds, host), refusing=find_refusing(cluster, host))
 
 
 def _examine(cluster: Cluster, known: Knowledge, via: str, seconds: int, host: Host) -> Dict[str, Names]:
@@ -90,6 +96,6 @@ def lines_of(report: Report) -> Iterator[str]:
     rows.insert(1, ("─" * (sum(widths) + 3 * len(report.faults)),))
     yield from (" " + "   ".join(map(str.ljust, row, widths)).rstrip() for row in rows)
     yield ""
-    for finding in report.findings:
+    for finding in condense(report.findings):
         yield f"! {finding.outcome}: {finding.sentence}\n  > {finding.remedy}"
     yield report.summary

@@ -33,7 +33,7 @@ class World:
         leaders = {PG: "n2", "prod/svc/redis": "n3"}
         self.known = {"takeover": 8, "relay": True, "leaders": leaders, "objects": (), "lacks": dict.fromkeys(NODES, ())}
         for name, template in {"ingress": "l4-ingress", "etcd": "etcd", "pg": "postgres-patroni", "redis": "redis"}.items():
-            self.add(name, template, **BACKUPS)
+            self.add(name, template, **BACKUPS, pgbackrest_config="/etc/pgbackrest.conf")
         self.add("shop", "app", image="example/shop:1", **{"osvc.bind.db": "pg", "osvc.bind.redis": "redis"})
 
     def add(self, name, template, scope=NODES, **env):
@@ -85,7 +85,7 @@ def audit(world, tmp_path, capsys):
 def test_the_templates_have_no_weakness(world):
     """The application waits for each of its stores."""
     assert world.said() == ""
-    assert list(map(str, world.report().effects[SHOP].values())) == ["moves, 14 s", "goes on, waits 7 s", "goes on, waits 3 s", "goes on"]
+    assert list(map(str, world.report().effects[SHOP].values())) == ["moves, 16 s", "goes on, waits 7 s", "goes on, waits 3 s", "goes on"]
 
 
 @pytest.mark.parametrize(
@@ -126,9 +126,9 @@ def test_a_single_point_of_failure_is_named_with_its_fault(world, changes, fault
         (f"shop env.container_args={RULE}Host(`shop.example.com`)", "out of DNS"),
         ("shop env.container_args=-e 'A", "close the quote"),
         ("shop env.osvc.bind.db.databse=a", "no such option"),
-        ("shop env.osvc.bind.db=gone", "already now, it needs prod/svc/gone"),
         ("redis env.backup_command=", "exists only in /var/backups/osvc_ha"),
         ("pg env.backup_schedule=@0", "no scheduled backup"),
+        ("pg env.pgbackrest_config=", "pgBackRest has no repository"),
     ],
 )
 def test_a_risk_is_named(world, change, said):
@@ -212,7 +212,7 @@ def test_what_a_node_lacks_is_named(world, tmp_path, host):
     world.known["warnings"] = {"prod/svc/http": ("add that to trustedIPs",)}
     world.add("http", "http-traefik", tls_cert=f"{tmp_path}/cert.pem")
     assert world.set(f"shop env.container_mounts={tmp_path}:/a:ro {tmp_path}/shop.ini:/b:ro").row()[0] == "stops"
-    assert f"n3 lacks the file {tmp_path}/cert.pem > scp -3rp n1:" in world.said() and "trustedIPs" in world.said()
+    assert f"n3 lacks the file {tmp_path}/cert.pem > ssh " in world.said() and "trustedIPs" in world.said()
 
 
 def test_a_node_may_be_stopped_only_while_the_others_are_ready(world, audit):
@@ -225,6 +225,45 @@ def test_a_node_may_be_stopped_only_while_the_others_are_ready(world, audit):
     assert audit("--without", "n2")[0] == 3
     world.nodes["n3"] = replace(world.nodes["n3"], alive=False)
     assert "only 1 of the cluster's 3 votes" in audit("--without", "n2")[1]
+
+
+@pytest.mark.parametrize(
+    ("known", "change", "said"),
+    [
+        ({"down": (SHOP,)}, "shop env.port=1", "it does not serve now"),
+        ({"refusing": {SHOP: NODES}}, "shop env.port=1", "it does not serve now"),
+        ({"refusing": {SHOP: ("n3",)}}, "shop env.port=1", "its clients are refused at n3"),
+        ({}, "shop env.osvc.bind.db=gone", "already now, it needs prod/svc/gone"),
+    ],
+)
+def test_the_audit_begins_from_what_does_not_serve_now(world, audit, known, change, said):
+    """It does not say that nothing would stop, and no further node may be stopped."""
+    world.set(change).known.update(known)
+    code, printed = audit()
+    assert code == 1 and said in printed and "1 of 5 services do not serve every client now" in printed and "none of" not in printed
+    assert audit("--without", "n2")[0] == 4
+
+
+def test_the_node_that_refuses_clients_may_be_stopped(world, audit):
+    """A reboot may be its repair."""
+    world.known["refusing"] = {SHOP: ("n3",)}
+    assert audit("--without", "n3")[0] == 0
+
+
+def test_a_finding_that_many_services_share_is_printed_once(world, audit):
+    """Its remedy is one command for all of them. JSON keeps one finding a service."""
+    for number in range(20):
+        world.add(f"app{number}", "app", port=str(8100 + number), image="example/app:1")
+        world.set(f"app{number} container#1main.rm=false")
+    (remedy,) = (line[4:] for line in audit()[1].splitlines() if line.startswith("  > "))
+    called = subprocess.run(["sh", "-c", f"om() {{ echo $1; }}; {remedy}"], capture_output=True, text=True, check=True).stdout
+    assert len(set(called.split())) == len(json.loads(audit("--format=json")[1])["findings"]) == 20
+
+
+def test_a_flag_costs_agent_3_its_wait_for_the_dead_node(world):
+    """Services from earlier templates have one."""
+    world.objects[SHOP].config["fs#1"] = {"type": "flag"}
+    assert world.report().effects[SHOP]["n1"].seconds == {"2.1": 16, "3": 26}[world.agent]
 
 
 def test_a_snapshot_gives_the_same_audit_and_has_no_secret(world, audit, tmp_path):

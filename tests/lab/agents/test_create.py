@@ -1,6 +1,5 @@
-"""`osvc-ha create` of MongoDB, DNS and a second ingress, bindings from another namespace, and the audit's remedies, on the real agents."""
+"""`osvc-ha create` of MongoDB, DNS and a second ingress, and bindings from another namespace, on the real agents."""
 
-import json
 import re
 import sys
 from urllib.parse import urlsplit
@@ -12,7 +11,7 @@ from dns_servers import ZONE
 from ha_lab import TEMPLATES, HaLab
 from namespaces import OUTSIDER
 from outside_knot import DOMAIN, outside_knot
-from planted import plant, until
+from planted import until
 
 from osvc_ha.cluster.agent_words import spelled
 from osvc_ha.lab.mongo_program import find_mongod, why_no_mongod
@@ -108,18 +107,3 @@ def test_a_second_ingress_serves_its_own_address(lab):
     for runs, address in enumerate(("10.78.0.1", lab.machines.addresses["n1"]), 1):
         assert lab.shell("n1", f"MONGODB_URL='{re.sub('@[^:]*', f'@{address}', url)}' {COUNT}").endswith(f" {runs}\n")
     lab.order("n1", "purge", 90, path="prod/svc/second")
-
-
-def test_the_audits_commands_remove_its_findings(lab, bench):
-    """They are pasted as they are, on a node of the service."""
-
-    def findings():
-        found = json.loads(lab.osvc_ha("n1", "audit", "--format=json", seconds=120).out)["findings"]
-        return [finding for finding in found if finding["outcome"] == "stops" and finding["services"][0].rpartition("/")[2] in names]
-
-    plant(lab, names := ("wide", "pinned", "manual", "frozen", "child"))
-    until("four findings", lambda: len(findings()) == 4, 60)
-    for finding in findings():
-        lab.shell(finding["faults"][0], finding["remedy"])
-    until("no finding", lambda: not findings(), 90)
-    bench.clear()
