@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any, Dict, NamedTuple, Optional, Tuple
 from urllib.parse import quote
 
-from osvc_ha.agents import servers
+from osvc_ha.agents import servers, steps
 from osvc_ha.agents.last_keywords import Memory, without_mistakes
 from osvc_ha.agents.sockets import local_name
 from osvc_ha.backups import history
@@ -28,7 +28,6 @@ from osvc_ha.planner.types import Plan, Status, Step, System, Verb
 
 # How the last START of a resource has ended since this node's boot. The agents keep only that it has failed, not why.
 
-DIRECTORY = Path("/run/osvc_ha/starts")
 LONGEST = 600
 
 
@@ -60,7 +59,7 @@ class LastStart(NamedTuple):
 
     @property
     def _folder(self) -> Path:
-        return DIRECTORY / quote(self.service, safe="")
+        return steps.find_folder(self.service)
 
     def _text(self) -> str:
         with contextlib.suppress(HaError):
@@ -115,7 +114,7 @@ class Resource:
     def do(self, verb: Verb, report: Report = silent) -> None:
         """Run START, STOP, PROVISION or UNPROVISION. HaError when it fails."""
         try:
-            self._do(verb, report)
+            self._do(verb, noting(self.path, report, self.host) if verb in (Verb.START, Verb.PROVISION) else report)
         except HaError as error:
             if verb is Verb.START:
                 self.last_start.note(" ".join(without_secrets(clean(str(error))).split()))
@@ -268,6 +267,16 @@ class Resource:
             return Health(Status.UNDEF, (str(error),))
         servers.keep(self.system, self.path, self.rid, actual, self.host)
         return history.with_backups(judge(self.system, config, cluster, actual), self.system, config, cluster, actual, self.host)
+
+
+def noting(service: str, report: Report, host: Host) -> Report:
+    """Return ``report``, which also keeps each step of an agent's action for the timeline."""
+
+    def report_and_note(step: Step) -> None:
+        report(step)
+        steps.note_step(service, step.line, host)
+
+    return report_and_note if steps.is_for_agent() else report
 
 
 def _alone() -> Cluster:

@@ -8,15 +8,17 @@ from typing import Optional, Tuple
 
 import click
 
+from osvc_ha.agents.resource import noting
 from osvc_ha.cli import options
-from osvc_ha.cluster.our_resources import values_of
 from osvc_ha.host import Host
+from osvc_ha.machine.parallel import run_together
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.planner.reconcile import reconcile
 from osvc_ha.planner.types import Verb
 from osvc_ha.sources.containers import inspect
 from osvc_ha.systems.application import SYSTEM
 from osvc_ha.systems.application.client import logins
+from osvc_ha.systems.application.plan import config_in
 
 EVERY = 0.3
 # The container's own retries usually end the wait sooner.
@@ -35,17 +37,20 @@ def command(service: str, healthy: Tuple[str, ...], stores: Tuple[str, ...], pro
         return
     host = Host()
     cluster = options.Source(snapshot, node, host).read()
-    given = {keyword.name: next(values_of(cluster.object(service), SYSTEM.name, keyword.name), "") for keyword in SYSTEM.keywords}
-    config = SYSTEM.parse({**{name: value for name, value in given.items() if value}, "path": service})
-    reconcile(SYSTEM, config, cluster, Verb.PROVISION, host, lambda step: click.echo(step.line))
+    config = config_in(cluster.object(service))
     desired = SYSTEM.desired(config, cluster, Verb.START)
 
     def stores_answer() -> bool:
         return not any(bound.silent for name, bound in logins.observe(desired, True, host).items() if name in stores)
 
-    # A failed start would wait for a person, while the store may come back by itself.
-    if stores and not host.wait(stores_answer, config.ready_timeout, EVERY):
-        click.echo(f"one of the stores {', '.join(stores)} does not answer; the container starts without it", err=True)
+    def await_stores() -> None:
+        # A failed start would wait for a person, while the store may come back by itself.
+        if stores and not host.wait(stores_answer, config.ready_timeout, EVERY):
+            click.echo(f"one of the stores {', '.join(stores)} does not answer; the container starts without it", err=True)
+
+    report = noting(config.path, lambda step: click.echo(step.line), host)
+    # A login that has yet to be made is not waited for, because making it tries it.
+    run_together(lambda: reconcile(SYSTEM, config, cluster, Verb.PROVISION, host, report), await_stores)
     for name in healthy:
         _await_health(config.engine, name, host)
 

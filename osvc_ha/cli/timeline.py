@@ -18,7 +18,7 @@ from osvc_ha.operations.target import Target
 @click.option("--followers", default=FOLLOWERS, envvar="OSVC_HA_FOLLOWER_LOGS", hidden=True)
 @of_service(stays=lambda own: own["own"])
 def command(target: Target, own: bool, followers: str, form: str) -> None:
-    """Tell the last failover of SERVICE, one event a line: who died, who noticed, who asked, who was promoted.
+    """Tell the last failover of SERVICE, one event a line: who died, who noticed, who asked, who was promoted or started.
 
     \b
     osvc-ha timeline prod/svc/redis

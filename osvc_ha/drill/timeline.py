@@ -17,6 +17,7 @@ from osvc_ha.machine.parallel import of_each
 from osvc_ha.operations.target import Target
 from osvc_ha.planner.errors import HaError
 
+from .application import STARTED, list_entries
 from .parts import Drill, drill_of
 
 FOLLOWERS = "/run/osvc_ha/*/watch.log"
@@ -25,11 +26,15 @@ AROUND, AFTERMATH = 60.0, 2.0
 # A smaller difference between two clocks cannot be told from the time that an answer takes.
 SKEW = 2.0
 MOST, NODE_SECONDS = 2000, 30.0
+PLACED = re.compile("haproxy: set |traefik: write ")
 TOOK = re.compile(r"(.*?); (.*) \((\d+\.\d+) s\)\Z")
 
 
 class Event(NamedTuple):
-    """Holds one line of a timeline. at: seconds since the epoch. stage: noticed, asked, promoted, proxy moved, DNS moved, or ""."""
+    """Holds one line of a timeline. at: seconds since the epoch. stage: noticed, asked, promoted, proxy moved, DNS moved, or "".
+
+    An application has the stages started and healthy in place of promoted.
+    """
 
     at: float
     node: str
@@ -40,13 +45,17 @@ class Event(NamedTuple):
 def own_events(target: Target, node: str, followers: str) -> List[Event]:
     """Read the events from this node's logs. followers: a pattern for theirs."""
     found = list(_of_server(drill_of(target.system.name), target.config, node)) if target.system else []
-    # HAProxy's names have colons for slashes.
-    named = re.compile(re.escape(target.path).replace("/", "[/:]") + r"(?![\w.-])")
-    for log in map(Path, glob.glob(followers)):
+    service, logs = target.read().object(target.path), list(map(Path, glob.glob(followers)))
+    if not target.system and service.topology != "flex":
+        found += (Event(at, node, stage, text) for at, stage, text in list_entries(service, logs, target.host))
+    # HAProxy's names have colons for slashes. Those of Traefik have an underscore before the router.
+    routers = re.escape(target.path.replace("/svc/", "_"))
+    named = re.compile(re.escape(target.path).replace("/", "[/:]") + rf"(?![\w.-])|[( ]{routers}_")
+    for log in logs:
         lines, own = last_lines(log), log.parent.name == short_name(target.path)
         for line in lines if own else filter(named.search, lines):
             with suppress(ValueError):
-                found.extend(event for event in _of_follower(node, *parse_line(line)) if own or event.stage)
+                found.extend(event for event in _of_follower(node, *parse_line(line), not target.system) if own or event.stage)
     return sorted(found)[-MOST:]
 
 
@@ -57,7 +66,8 @@ def _of_server(drill: Drill, config: object, node: str) -> Iterator[Event]:
             yield Event(at, node, next(stage for pattern, stage in drill.stages.items() if re.search(pattern, line)), text)
 
 
-def _of_follower(node: str, at: float, logger: str, text: str) -> Iterator[Event]:
+def _of_follower(node: str, at: float, logger: str, text: str, placed: bool = False) -> Iterator[Event]:
+    """placed: the proxies follow the service's placement, and not a leader."""
     took = TOOK.match(text) if logger.endswith(".takeover") else None
     if took:
         # The line is written when all is done.
@@ -65,6 +75,8 @@ def _of_follower(node: str, at: float, logger: str, text: str) -> Iterator[Event
         yield Event(at - float(took[3]) + 0.001, node, "" if took[2].startswith("nothing is asked") else "asked", took[2])
     elif logger.endswith(".fast_path") and "failed" not in text and "refuses" not in text:
         yield Event(at, node, "proxy moved", text.partition(": ")[2])
+    elif placed and PLACED.match(text):
+        yield Event(at, node, "proxy moved", text)
     else:
         yield Event(at, node, "DNS moved" if re.match("dns: (create|update|delete) ", text) else "", text)
 
@@ -88,8 +100,8 @@ def all_events(target: Target) -> Tuple[List[Event], List[str]]:
 
 
 def last_failover(events: Sequence[Event]) -> List[Event]:
-    """Return the events around the last promotion."""
-    times = [event.at for event in events if event.stage == "promoted"]
+    """Return the events around the last promotion, or the last start of an application."""
+    times = [event.at for event in events if event.stage in ("promoted", STARTED)]
     if not times:
         return []
     since = max([times[-1] - AROUND, *(at + AFTERMATH for at in times if at + AFTERMATH < times[-1])])

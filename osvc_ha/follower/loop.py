@@ -61,6 +61,7 @@ class StoppableHost(Host):
             time.sleep(min(left, 0.1))
 
 
+LOST = "the agent has lost {}"
 After = Callable[[Cluster, Sequence[Followed]], None]
 Seen = Callable[[Followed, Cluster, Any, float], None]
 
@@ -160,6 +161,8 @@ class Watch:
         except HaError as error:
             self._say("cluster", str(error))
             return False
+        for node in sorted({*self._before.alive()} - {*cluster.alive()}) if self._before else ():
+            LOG.info("%s", LOST.format(node))
         self._before = cluster
         self._say("cluster")
         known = self._look_around(cluster)

@@ -10,8 +10,7 @@ from typing import Any
 
 import pytest
 
-from osvc_ha.agents import last_keywords
-from osvc_ha.agents import resource as last_start
+from osvc_ha.agents import last_keywords, steps
 from osvc_ha.agents.resource import Resource
 from osvc_ha.cluster.types import Cluster, Instance, Node, Object
 from osvc_ha.host import Host
@@ -270,7 +269,7 @@ def test_only_an_agent_can_say_that_another_service_is_gone(sectioned: Callable[
 
 def test_the_status_says_why_the_last_start_failed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Until a start ends well. The agents keep only that it has failed."""
-    monkeypatch.setattr(last_start, "DIRECTORY", tmp_path / "starts")
+    monkeypatch.setattr(steps, "DIRECTORY", tmp_path / "starts")
     monkeypatch.setattr(last_keywords, "DIRECTORY", tmp_path / "keywords")
     lamp = Lamp(hidden=3)
     resource = replace(lamp.resource(), rid="app#1")

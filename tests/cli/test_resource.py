@@ -13,8 +13,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from osvc_ha.agents import last_keywords, v3
-from osvc_ha.agents import resource as last_start
+from osvc_ha.agents import last_keywords, steps, v3
 from osvc_ha.cli import driver, resource
 from osvc_ha.planner.reconcile import Health
 from osvc_ha.planner.types import Status
@@ -140,7 +139,7 @@ def test_agent_3_hears_up_at_the_end_of_a_start_that_ended_well(
     osvc_ha: Command, follower: list[str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """With the warnings, for it would call the start failed. Before that start, and in any later action, it hears warn."""
-    monkeypatch.setattr(last_start, "DIRECTORY", tmp_path / "starts")
+    monkeypatch.setattr(steps, "DIRECTORY", tmp_path / "starts")
     monkeypatch.setenv("OPENSVC_RID", "app#1")
     monkeypatch.setattr(v3, "health", lambda _: Health(Status.WARN, ("no majority yet",)))
     assert osvc_ha("resource", "follow", "status", *follower).code == 2
@@ -155,7 +154,7 @@ def test_the_status_of_a_follower_needs_neither_the_agent_nor_click(follower: li
     """Agent 3 runs it more often than any other command."""
     keywords = dict(word.split("=", 1) for word in follower if "=" in word)
     env = {f"OSVC_HA_{name.upper()}": value for name, value in keywords.items()} | {"OPENSVC_RID": "app#1", "OPENSVC_NAME": WEB[1]}
-    own = f"from osvc_ha.agents import last_keywords as k, last_start as s; k.DIRECTORY = s.DIRECTORY = k.Path({str(tmp_path)!r})"
+    own = f"from osvc_ha.agents import last_keywords as k, steps as s; k.DIRECTORY = s.DIRECTORY = k.Path({str(tmp_path)!r})"
     argv = [sys.executable, "-Ximporttime", "-c", f"{own}; from osvc_ha.cli import main; main()", "resource", "follow"]
     subprocess.run([*argv, "start", *follower], env=env, check=True, capture_output=True, timeout=60)
     done = subprocess.run([*argv, "status"], env=env, capture_output=True, text=True, timeout=60)

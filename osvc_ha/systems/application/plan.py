@@ -16,14 +16,21 @@ from osvc_ha.cluster.bindings import Access, access_of, bindings_of, others_of
 from osvc_ha.cluster.containers import lasting_containers
 from osvc_ha.cluster.given_files import GivenFile, given_files_of
 from osvc_ha.cluster.labels import discover
+from osvc_ha.cluster.our_resources import values_of
 from osvc_ha.cluster.stores import identity_of, store_listeners
-from osvc_ha.cluster.types import GOING, Cluster
+from osvc_ha.cluster.types import GOING, Cluster, Object
 from osvc_ha.planner.errors import ConfigError
 from osvc_ha.planner.guard import refuse_unresolved
 from osvc_ha.planner.types import Facts, Plan, Step, Verb
 
-from .config import BINDINGS, ENV, HEALTH, HOSTS, LOADED, NONE, PROXY, WATCHED, Config
+from .config import BINDINGS, ENV, HEALTH, HOSTS, KEYWORDS, LOADED, NONE, PROXY, WATCHED, Config, parse
 from .state import HEALTHY, STARTING, Actual, Desired, rendering
+
+
+def config_in(service: Object) -> Config:
+    """Return the keywords of a service's resource, without an agent that evaluates them."""
+    given = {keyword.name: next(values_of(service, "application", keyword.name), "") for keyword in KEYWORDS}
+    return parse({**{name: value for name, value in given.items() if value}, "path": service.path})
 
 
 def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:

@@ -1,0 +1,58 @@
+"""The events of an application's failover on this node: the lost node, the steps of the start, the containers and their health."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import Tuple
+
+from osvc_ha.agents.moments import moment
+from osvc_ha.agents.steps import read_steps
+from osvc_ha.cluster.containers import lasting_containers
+from osvc_ha.cluster.types import Object
+from osvc_ha.follower.log_lines import local_time, parse_line
+from osvc_ha.follower.loop import LOST
+from osvc_ha.host import Host
+from osvc_ha.machine.logs import last_lines
+from osvc_ha.sources.containers import inspect
+from osvc_ha.systems.application.config import LOG, NONE
+from osvc_ha.systems.application.plan import config_in
+from osvc_ha.systems.application.state import HEALTHY, STARTING
+
+# The time, the stage and the text of an event.
+Entry = Tuple[float, str, str]
+# A step after a longer pause begins another start.
+PAUSE = 60.0
+STARTED = "started"
+
+
+def list_entries(service: Object, logs: Sequence[Path], host: Host) -> Iterator[Entry]:
+    """Yield the events. logs: those of this node's followers."""
+    yield from _list_losses(logs)
+    last = 0.0
+    for at, text in read_steps(service.path, host):
+        yield at, "asked" if at - last > PAUSE else "", text
+        last = at
+    config = config_in(service)
+    for number, name in enumerate(lasting_containers(service).values()):
+        state = inspect("docker" if config.engine == NONE else config.engine, "container", name, host).get("State", {})
+        if began := moment(state.get("StartedAt", ""), exact=True):
+            yield began, "" if number else STARTED, f"the container {name} runs"
+    for line in last_lines(config.file(LOG)):
+        with suppress(ValueError):
+            if (text := line[24:]) != STARTING:
+                yield local_time(line), HEALTHY if text == HEALTHY else "noticed", "its containers are healthy" if text == HEALTHY else text
+
+
+def _list_losses(logs: Sequence[Path]) -> Iterator[Entry]:
+    """Each follower logs the same loss, so the first of them counts."""
+    found = []
+    for line in (line for log in logs for line in filter(re.compile(LOST.format(r"\S+")).search, last_lines(log))):
+        with suppress(ValueError):
+            at, _, text = parse_line(line)
+            found.append((at, text))
+    for at, text in sorted(set(found)):
+        if not any(text == other and 0 < at - before < PAUSE for before, other in found):
+            yield at, "noticed", text
