@@ -12,7 +12,7 @@ import subprocess
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
-from typing import NamedTuple, Optional, Tuple
+from typing import ContextManager, NamedTuple, Optional, Tuple
 
 from osvc_ha.machine import durable
 from osvc_ha.machine.child import command, launched
@@ -54,7 +54,7 @@ class Host:
         ApplyError when it is missing or outlives its deadline; it is killed then, together with what it
         started. It has no terminal: a program that would ask for a password fails at once.
         """
-        with command(argv, env) as child:
+        with self._command(argv, env) as child:
             try:
                 out, err = child.communicate(text, timeout=seconds)
             except subprocess.TimeoutExpired as error:
@@ -65,6 +65,9 @@ class Host:
                     f"for {seconds:g} s; redirect the output of what is to stay"
                 ) from error
         return Completed(child.returncode, out, err)
+
+    def _command(self, argv: Sequence[str], env: Optional[Mapping[str, str]]) -> ContextManager[subprocess.Popen[str]]:
+        return command(argv, env)
 
     def launch(self, argv: Sequence[str], log: Path, env: Optional[Mapping[str, str]] = None, user: str = "") -> int:
         """Start a program that outlives us, in its own session, holding none of our pipes. Returns its pid.

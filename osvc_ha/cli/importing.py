@@ -6,31 +6,46 @@ import json
 import os
 import sys
 from collections import Counter
-from contextlib import redirect_stdout, suppress
+from collections.abc import Iterator
+from contextlib import contextmanager, redirect_stdout, suppress
+from functools import partial
 from pathlib import Path
 from typing import Any, Dict, List, Optional, Tuple
 
 import click
 
 from osvc_ha.agents.sockets import local_name
-from osvc_ha.cli import audit, create, options, shape
+from osvc_ha.cli import audit, create, doctor, options, shape
 from osvc_ha.cli.doctor import template_of
-from osvc_ha.cluster.imported import PROJECT
+from osvc_ha.cluster.imported import DIGEST, PROJECT
 from osvc_ha.cluster.types import Cluster, Node, Sections, full_path
-from osvc_ha.compose.client import moving, output, reading
+from osvc_ha.compose import proxy
+from osvc_ha.compose.client import output, reading, trial
+from osvc_ha.compose.client.cutover import Cutover
 from osvc_ha.compose.client.deploying import Deployment
 from osvc_ha.compose.containers import Mount
 from osvc_ha.compose.project import CHANGED, KEPT, REFUSED, Choices, allowed
 from osvc_ha.compose.services import Import, imported, refuse_deploy
+from osvc_ha.doctor.gather import gather
 from osvc_ha.host import Host
+from osvc_ha.machine.interruption import InterruptibleHost
+from osvc_ha.machine.parallel import of_each
+from osvc_ha.machine.port_holders import who_listens
 from osvc_ha.operations import filling, folders
 from osvc_ha.operations.creation import PATH, ingress_of
+from osvc_ha.operations.filling import Filling
+from osvc_ha.operations.obstacles import find_obstacles, find_unreached
 from osvc_ha.operations.orders import Orders, refuse_unready
-from osvc_ha.planner.errors import ConfigError, HaError, UnsafePlan
+from osvc_ha.operations.undoing import Undoing
+from osvc_ha.planner.errors import ConfigError, HaError, NotConverged, UnsafePlan
+from osvc_ha.systems.folder.client.trial import try_sending
 
 AGENTS = ("2.1", "3")
 PATIENCE = shape.within(600, "The time limit for each step, except for copies.", click.IntRange(20, 86400))
 FOLDER = click.option("--to", "folder", type=click.Path(path_type=Path), default="opensvc", show_default=True, help="The import's folder.")
+KEEP_TIMERS = click.option("--keep-timers", is_flag=True, help="Do not shorten the time for which the agents wait for a lost node.")
+# The checks of the doctor. The wait for a node at a boot follows from the heartbeat's time-out.
+TIMERS = ("takeover", "blackout")
 
 
 @click.group()
@@ -42,7 +57,8 @@ def command() -> None:
 @click.argument("files", metavar="[FILE]...", nargs=-1)
 @FOLDER
 @click.option("--replicate", multiple=True, metavar="[NAME=]WAY", help="Let writable folders move: copies, drbd:SIZE, or no.")
-@click.option("--keep", multiple=True, metavar="NAME", help="Keep this store as a container.")
+@click.option("--keep", multiple=True, metavar="NAME", help="Keep this store or Traefik as a container.")
+@click.option("--proxy", metavar="NAME", help="Run this Traefik on every node. Default for a first import: the project's own.")
 @click.option("--without", multiple=True, metavar="NAME", help="Leave this Compose service out.")
 @click.option("--together", multiple=True, metavar="NAME,NAME", help="The first one calls the others by name.")
 @click.option("--profile", multiple=True, help="Enable this profile of Compose.")
@@ -50,10 +66,13 @@ def command() -> None:
 @click.option("--agent", type=click.Choice(AGENTS), help="The agent's version. Default: that of this node.")
 @click.option("--home", metavar="NODE", help="The node with the project's data. Default: this one.")
 @click.option("--deploy", is_flag=True, help="Also create the services, or update and restart those that have changed.")
+@KEEP_TIMERS
 @shape.dry_run
 @PATIENCE
 @shape.output
-def compose(files: Tuple[str, ...], folder: Path, deploy: bool, dry_run: bool, seconds: int, form: str, **given: Any) -> None:
+def compose(
+    files: Tuple[str, ...], folder: Path, deploy: bool, keep_timers: bool, dry_run: bool, seconds: int, form: str, **given: Any
+) -> None:
     """Write the services of a Compose project into a folder for git, and show the difference from the last import.
 
     \b
@@ -84,16 +103,17 @@ def compose(files: Tuple[str, ...], folder: Path, deploy: bool, dry_run: bool, s
     if deployment.waits:
         lines = [f"the services wait for the data and containers of Compose; go on with `osvc-ha import data --to {folder}`"]
         return shape.show(form, {**document, "messages": lines, "done": False}, lines)
-    deployment.fill_folders()
-    return _finish(deployment, document, form)
+    _refuse(trial.rehearse(deployment)[1])
+    return _cut_over(result, seconds, keep_timers, document, form)
 
 
 @command.command()
 @FOLDER
+@KEEP_TIMERS
 @PATIENCE
 @shape.confirmed
 @shape.output
-def data(folder: Path, seconds: int, yes: bool, form: str) -> None:
+def data(folder: Path, keep_timers: bool, seconds: int, yes: bool, form: str) -> None:
     """Stop the containers of Compose, copy their stores and folders, and start the imported services. The originals stay.
 
     \b
@@ -101,6 +121,7 @@ def data(folder: Path, seconds: int, yes: bool, form: str) -> None:
     osvc-ha import data --yes
 
     Without --yes the containers go on: each store is copied as a trial, and every obstacle is named.
+    After an error or an interruption, the containers of Compose run again.
     """
     host = Host()
     choices = output.read_choices(folder, host)
@@ -112,14 +133,14 @@ def data(folder: Path, seconds: int, yes: bool, form: str) -> None:
     if output.write(result, choices, folder, True, host) or result.stores.keys() - orders.read().objects.keys():
         raise ConfigError("the project has changed, or its stores are missing; run `osvc-ha import compose --deploy` first")
     deployment = _prepared(result, seconds, host) if yes else Deployment(result, orders)
-    lines, obstacles = moving.rehearse(deployment)
+    lines, obstacles = trial.rehearse(deployment)
     _refuse(obstacles)
     if not yes:
+        lines += () if keep_timers else _foresee_timers(host)
         return shape.show(form, {"messages": lines, "done": False}, [*lines, shape.UNCONFIRMED])
     for line in lines:
         deployment.orders.say(line)
-    moving.move(deployment)
-    return _finish(deployment, {}, form)
+    return _cut_over(result, seconds, keep_timers, {}, form)
 
 
 @command.command("folder")
@@ -153,18 +174,46 @@ def one_folder(source: str, service: str, way: str, seconds: int, yes: bool, for
         raise UnsafePlan(f"{path} does not run on {cluster.local}, so {source} may be old here; run this on its node")
     config = folders.Folders(cluster, _templates(cluster.agent, host)).config(path, way, cluster.local)
     after = folders.with_copy(before, config, source, target)
-    _refuse(list(filling.obstacles(path, config, {name: source}, orders)))
-    lines = [f"{path} gets a copy of {source} as {target}, by {way}", *filling.links_leaving(source)]
+    _refuse(find_obstacles([Filling(path, config, {name: source}, orders)], orders))
+    lines = [f"{path} {'gets' if yes else 'would get'} a copy of {source} as {target}, by {way}", *filling.links_leaving(source)]
     if yes:
         saved.write(json.dumps(before))
-        orders.install(path, config)
+        with _interruptible(seconds) as (orders, undoing):
+            _replicate(Filling(path, config, {name: source}, orders), before, after, orders, undoing)
+    shape.show(form, {"messages": lines, "done": yes}, [*lines, f"{path} is up" if yes else shape.UNCONFIRMED])
+
+
+def _replicate(copy: Filling, before: Sections, after: Sections, orders: Orders, undoing: Undoing) -> None:
+    path, found = copy.path, orders.read().objects.get(copy.path)
+    copy.copy_ahead()
+    with undoing:
+        if before and found:
+            undoing.note(lambda orders: orders.restore(path, before, bool(found.placed())))
+        orders.install(path, copy.folder)
         orders.start(path)
-        filling.fill(path, {name: source}, orders)
+        copy.copy_rest()
+        copy.await_standbys()
         if before:
             orders.install(path, after)
-        filling.Mark.remove_all(path, host)
+        undoing.note(partial(filling.mark_begun, copy.marks.values()))
+        filling.Mark.remove_all(path, orders.host)
         orders.start(path)
-    shape.show(form, {"messages": lines, "done": yes}, [*lines, f"{path} is up" if yes else shape.UNCONFIRMED])
+
+
+@command.command("try-senders", hidden=True)
+@click.option("--to", "nodes", multiple=True)
+@shape.output
+def try_senders(nodes: Tuple[str, ...], form: str) -> None:
+    """Send a scratch folder to each node. Only a trial calls this."""
+    shape.show(form, {"errors": of_each(lambda node: try_sending(node, Host()), nodes)}, ())
+
+
+@command.command("find-holders", hidden=True)
+@click.argument("ports", nargs=-1, type=int)
+@shape.output
+def find_holders(ports: Tuple[int, ...], form: str) -> None:
+    """Say who listens on each port of this node. Only a trial calls this."""
+    shape.show(form, {"holders": {port: who_listens(port, Host()) for port in ports}}, ())
 
 
 def _refuse(obstacles: List[str]) -> None:
@@ -183,11 +232,20 @@ def _cluster(host: Host, needed: bool) -> Optional[Cluster]:
 def _orders(seconds: int, host: Host) -> Orders:
     orders = Orders(seconds, shape.progress(), host)
     refuse_unready(orders.read())
+    _refuse(find_unreached(orders))
     return orders
 
 
+@contextmanager
+def _interruptible(seconds: int) -> Iterator[Tuple[Orders, Undoing]]:
+    host = InterruptibleHost()
+    say = host.guard_output(shape.progress())
+    with host.catching_signals():
+        yield Orders(seconds, say, host), Undoing(Orders(seconds, say, Host()))
+
+
 def _templates(agent: str, host: Host) -> Dict[str, Sections]:
-    return {name: template_of(name, host, agent) for name in ("app", *folders.TEMPLATES)}
+    return {name: template_of(name, host, agent) for name in ("app", proxy.TEMPLATE, *folders.TEMPLATES)}
 
 
 def _converted(choices: Choices, folder: Path, cluster: Optional[Cluster], host: Host) -> Import:
@@ -221,7 +279,23 @@ def _prepared(result: Import, seconds: int, host: Host) -> Deployment:
     return deployment
 
 
-def _finish(deployment: Deployment, document: Dict[str, Any], form: str) -> None:
-    lines = deployment.finish()
-    report = audit.audit_now(deployment.orders.host)
+def _foresee_timers(host: Host) -> List[str]:
+    finding = dict(doctor.examine_planned(("app",), host))[TIMERS[0]]
+    changes = f"it would be shortened on all nodes, by `{finding.fix}`. A node that is cut off then stops itself sooner"
+    return [f"{finding.found}; {changes}. --keep-timers leaves it"] * bool(finding.changes)
+
+
+def _cut_over(result: Import, seconds: int, keep_timers: bool, document: Dict[str, Any], form: str) -> None:
+    host = Host()
+    with _interruptible(seconds) as (orders, undoing):
+        deployment = Deployment(result, orders)
+        lines = Cutover(deployment, undoing).run()
+    # Somebody may have chosen other timers since the first import.
+    applications = (service for path, service in deployment.earlier.items() if not result.proxy or path != result.proxy.path)
+    if not keep_timers and not any(DIGEST in service.env for service in applications):
+        rows = doctor.fix_all(lambda: gather(host, {}), True, False, TIMERS, host)
+        lines += (f"! the timers of {row['node']}: {row['error']}; run `osvc-ha doctor --fix --yes`" for row in rows if row["error"])
+    report = audit.audit_now(host, result.configs)
     shape.show(form, {**document, "messages": lines, "audit": report.document(), "done": True}, [*lines, *audit.lines_of(report)])
+    if result.configs.keys() & report.down:
+        raise click.exceptions.Exit(NotConverged.exit_code)

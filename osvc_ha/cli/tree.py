@@ -26,7 +26,7 @@ TASKS = {
         "snapshot": "Write the cluster's state to a file that the other commands can read.",
     },
     "Maintain a service": {
-        "create": "Create Redis, MongoDB, PostgreSQL, the ingress or DNS, with what it needs.",
+        "create": "Create Redis, MongoDB, PostgreSQL, the ingress, Traefik or DNS, with what it needs.",
         "import": "Turn a Compose project into services, move its data in, or replicate a folder.",
         "switchover": "Move the leader of a service to another node.",
         "restart": "Restart the instances of a service one at a time, the leader last.",

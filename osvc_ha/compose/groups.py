@@ -40,9 +40,8 @@ class Group:
     pinned: str = ""
 
 
-def groups_of(project: Project, choices: Choices, report: List[Entry]) -> List[Group]:
+def groups_of(containers: Mapping[str, Container], project: Project, choices: Choices, report: List[Entry]) -> List[Group]:
     """Return the groups, those of earlier imports first. ConfigError for a wrong option."""
-    containers = containers_of(project, _imported(project, choices, report))
     for first, *others in (names.split(",") for names in choices.together):
         if first in containers:
             containers[first].calls.update(name for name in others if name in containers)
@@ -72,9 +71,10 @@ def groups_of(project: Project, choices: Choices, report: List[Entry]) -> List[G
     return sorted(groups, key=lambda group: (ages.get(group.name, len(ages)), group.name))
 
 
-def _imported(project: Project, choices: Choices, report: List[Entry]) -> Dict[str, Mapping[str, object]]:
+def choose_containers(project: Project, choices: Choices, report: List[Entry]) -> Dict[str, Container]:
+    """Return the services of Compose that are imported. ConfigError for a wrong option."""
     services, ways = dict(project.document["services"]), [way.rpartition("=") for way in choices.replicate]
-    for name in (*choices.keep, *choices.without, *",".join(choices.together).split(","), *(name for name, _, _ in ways)):
+    for name in (choices.proxy, *choices.keep, *choices.without, *",".join(choices.together).split(","), *(name for name, _, _ in ways)):
         if name and name not in services:
             raise ConfigError(f"{name}: the project has no such service; correct the option, or its line in import.yaml")
     for way in (way for _, _, way in ways if way != "no" and not WAY.fullmatch(way)):
@@ -84,7 +84,7 @@ def _imported(project: Project, choices: Choices, report: List[Entry]) -> Dict[s
         if name in choices.without or 0 in (fields.get("scale"), fields.get("deploy", {}).get("replicas")):
             report.append(Entry(f"services.{name}", REFUSED, "it has no replica, or --without names it"))
             del services[name]
-    return services
+    return containers_of(project, services)
 
 
 def _replaced(containers: Mapping[str, Container], names: Mapping[str, str], choices: Choices, report: List[Entry]) -> Dict[str, Store]:
@@ -177,7 +177,7 @@ def _is_server(container: Container) -> bool:
 def _ties_to_node(container: Container) -> Iterator[str]:
     fields = container.fields
     if container.product == "traefik":
-        yield f"sees only one node; `--without {container.name}` and the template http-traefik serve its labels on all"
+        yield "sees only one node"
     yield from (f"mounts {mount.source}" for mount in container.mounts if mount.is_of_machine)
     if fields.get("devices") or fields.get("gpus") or fields.get("deploy", {}).get("resources", {}).get("reservations", {}).get("devices"):
         yield "uses a device"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import re
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
 from copy import deepcopy
 from typing import Any, Dict, List, NamedTuple, Tuple
 
@@ -26,7 +26,9 @@ class Project(NamedTuple):
     """Holds what Compose has resolved, with `$` for each `$$`.
 
     files: the small text files that it names. variables: of its .env and of the environment. written: each value that stands in its files
-    as it is, and so is in git already. inactive: the services of other profiles.
+    as it is, and so is in git already. inactive: the services of other profiles. settings: the YAML and TOML files in the folders that a
+    Traefik mounts. parse: reads such a file by its name and text, or raises ValueError. absent: the files with the time zone
+    that this node lacks.
     """
 
     document: Mapping[str, Any]
@@ -35,6 +37,9 @@ class Project(NamedTuple):
     variables: Mapping[str, str] = {}
     written: Collection[str] = ()
     inactive: Tuple[str, ...] = ()
+    settings: Mapping[str, str] = {}
+    parse: Callable[[str, str], Any] = lambda name, text: {}
+    absent: Tuple[str, ...] = ()
 
     @property
     def name(self) -> str:
@@ -43,7 +48,10 @@ class Project(NamedTuple):
 
 
 class Choices(NamedTuple):
-    """Holds the options of an import, which the next one repeats. services: the names given so far, the oldest first."""
+    """Holds the options of an import, which the next one repeats. services: the names given so far, the oldest first.
+
+    proxy: the Traefik that runs on every node.
+    """
 
     files: Tuple[str, ...] = ()
     profile: Tuple[str, ...] = ()
@@ -55,6 +63,7 @@ class Choices(NamedTuple):
     without: Tuple[str, ...] = ()
     together: Tuple[str, ...] = ()
     services: Tuple[str, ...] = ()
+    proxy: str = ""
 
 
 class Entry(NamedTuple):

@@ -221,6 +221,8 @@ class Resource:
             keys.note("", CHANGED, f"the anonymous volume is called {mount.source}, and begins empty")
         for key in ("type", "target", "read_only", "bind.create_host_path"):
             keys.take(key)
+        if mount.source in self._draft.project.absent:
+            return keys.note("source", CHANGED, "it is left out: this node has no such file, and Compose has mounted an empty folder")
         root = next((outer for outer in enclosing(mount.source) if outer in group.folders), "")
         if mount.target in self._container.files and not root:
             keys.note("source", CHANGED, "the agents carry the file to each node; import again after a change")
@@ -247,7 +249,7 @@ class Resource:
                 self._keys.note(f"labels.{name}", REFUSED, "the container has only one network")
                 continue
             if name not in before:
-                self._keys.note(f"labels.{name}", CHANGED, "it is copied from a container that may run on another node")
+                self._keys.note(f"labels.{name}", CHANGED, "it is copied from another container, or from Traefik's settings")
             self._add("label", f"{name}={value}", f"labels.{name}", bool(re.search(r"(?i)(auth\.users|authorization)\Z", name)))
 
     def _plain(self) -> None:

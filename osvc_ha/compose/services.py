@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from functools import cache
-from typing import Dict, List, NamedTuple
+from typing import Dict, List, NamedTuple, Optional
 
 from osvc_ha.cluster import bindings
 from osvc_ha.cluster.config_text import text_of
@@ -13,13 +13,15 @@ from osvc_ha.cluster.imported import DIGEST, FOLDERS, PROJECT
 from osvc_ha.cluster.types import Cluster, Object, Sections
 from osvc_ha.operations.creation import claimed_ports
 from osvc_ha.operations.folders import Folders, merged, way_of
-from osvc_ha.planner.errors import UnsafePlan
+from osvc_ha.planner.errors import ConfigError, UnsafePlan
 
-from .groups import Group, groups_of
-from .project import CHANGED, Choices, Entry, Keys, Project, allowed, digest
+from .containers import Container
+from .groups import Group, choose_containers, groups_of
+from .project import CHANGED, KEPT, Choices, Entry, Keys, Project, allowed, digest
+from .proxy import TEMPLATE, Proxy, take_over
 from .resource import Draft, Resource
 from .secrets import Secrets, secrets_among
-from .stores import Store
+from .stores import Kept, Store
 
 # Between the stores' usual ports.
 NODE_PORTS = range(20000, 26000)
@@ -45,10 +47,19 @@ class Import(NamedTuple):
     services: Sequence[Service]
     stores: Mapping[str, Store]
     report: Sequence[Entry]
+    proxy: Optional[Proxy] = None
+
+    @property
+    def configs(self) -> Dict[str, Sections]:
+        """The config of each service but the stores."""
+        proxy = {self.proxy.path: self.proxy.config} if self.proxy else {}
+        return {**proxy, **{service.group.path: service.config for service in self.services}}
 
     def places(self) -> Iterator[str]:
         """Yield one sentence for each service."""
         yield from (f"{path} ({store.container.name}): replicated {store.kind}" for path, store in self.stores.items())
+        if self.proxy:
+            yield f"{self.proxy.path} ({self.proxy.container.name}): runs on every node"
         for group in (service.group for service in self.services):
             fate = f"stays on {self.choices.home}, because {group.pinned}" if group.pinned else "fails over"
             files = f", with its files by {group.way}" if group.way else ""
@@ -58,6 +69,8 @@ class Import(NamedTuple):
         """Return the files for git. A sec object has only the names of its keys there."""
         keys = (f"{entry.verdict:8}{entry.key}{entry.how and ': '}{entry.how}" for entry in self.report)
         found = {"report.txt": "\n".join((*self.places(), "", *keys, ""))}
+        if self.proxy:
+            found[f"{self.proxy.path.partition('/')[2]}.conf"] = HEAD + text_of(self.proxy.public, self.choices.agent)
         for service in self.services:
             found[f"svc/{service.group.name}.conf"] = HEAD + text_of(service.public, self.choices.agent)
             for path, values in service.objects.items():
@@ -69,9 +82,11 @@ class Import(NamedTuple):
 def imported(project: Project, choices: Choices, cluster: Cluster, templates: Mapping[str, Sections]) -> Import:
     """Convert a project. templates: the agent's, by name. ConfigError for what cannot be converted."""
     report: List[Entry] = []
-    groups = groups_of(project, choices, report)
+    containers = choose_containers(project, choices, report)
+    proxy = _take_proxy(containers, project, choices, templates, report)
+    groups = groups_of(containers, project, choices, report)
     _account_for_top(project, report)
-    _share_middlewares(groups)
+    _share_middlewares(groups, [proxy.container] if proxy else [])
     published = (str(port.get("published")) for fields in project.document["services"].values() for port in fields.get("ports", ()))
     used = {*claimed_ports(cluster), *map(int, filter(str.isdecimal, published))}
     earlier = {key: value for service in deployed(project, choices, cluster).values() for key, value in service.env.items()}
@@ -93,7 +108,32 @@ def imported(project: Project, choices: Choices, cluster: Cluster, templates: Ma
         services.append(_service(draft, folder, templates["app"], known, report))
     stores = {f"{choices.namespace}/svc/{store.name}": store for group in groups for store in group.stores}
     names = tuple(dict.fromkeys((*choices.services, *(group.name for group in groups))))
-    return Import(project, choices._replace(services=names), services, stores, sorted({entry.key: entry for entry in report}.values()))
+    choices = choices._replace(services=names, proxy=proxy.container.name if proxy else "")
+    return Import(project, choices, services, stores, sorted({entry.key: entry for entry in report}.values()), proxy)
+
+
+def _take_proxy(
+    containers: Dict[str, Container], project: Project, choices: Choices, templates: Mapping[str, Sections], report: List[Entry]
+) -> Optional[Proxy]:
+    """Take the project's Traefik out of the containers. One that an earlier import has kept stays, until --proxy names it."""
+    found = [name for name, container in containers.items() if container.product == "traefik" and name not in choices.keep]
+    if not (name := choices.proxy or next(iter(found), "")) or name not in containers or name in choices.keep:
+        return None
+    try:
+        if choices.services and not choices.proxy:
+            raise Kept(f"an earlier import has kept it; `--proxy {name}` runs it on every node")
+        others = [container for container in containers.values() if container.name != name]
+        path = f"{choices.namespace}/svc/{allowed(name, {allowed(container.name) for container in others})}"
+        proxy = take_over(containers[name], others, path, project, templates[TEMPLATE], report)
+    except Kept as why:
+        if choices.proxy:
+            raise ConfigError(f"{name} cannot run on every node, because {why}; change that, or add --keep {name}") from why
+        report.append(Entry(f"services.{name}", KEPT, f"it stays a container, because {why}"))
+        return None
+    del containers[name]
+    for container in others:
+        container.calls.discard(name)
+    return proxy
 
 
 def _account_for_top(project: Project, report: List[Entry]) -> None:
@@ -110,10 +150,10 @@ def _account_for_top(project: Project, report: List[Entry]) -> None:
     keys.refuse_rest()
 
 
-def _share_middlewares(groups: Sequence[Group]) -> None:
+def _share_middlewares(groups: Sequence[Group], proxies: Sequence[Container]) -> None:
     """Traefik knows a middleware only on the node of the container that defines it."""
     containers, defined = [container for group in groups for container in group.containers], dict[str, Dict[str, str]]()
-    for label, value in (pair for container in containers for pair in container.labels.items()):
+    for label, value in (pair for container in (*proxies, *containers) for pair in container.labels.items()):
         if match := MIDDLEWARE.match(label):
             defined.setdefault(match[1], {})[label] = value
     for container in containers:
@@ -178,7 +218,7 @@ def refuse_deploy(result: Import, cluster: Cluster) -> None:
     if cluster.node(result.choices.home) and result.choices.agent != cluster.agent:
         raise UnsafePlan(f"the import is for agent {result.choices.agent}; add --agent {cluster.agent}")
     earlier, groups = deployed(result.project, result.choices, cluster), [service.group for service in result.services]
-    for path in (group.path for group in groups if group.path in cluster.objects and group.path not in earlier):
+    for path in (path for path in result.configs if path in cluster.objects and path not in earlier):
         raise UnsafePlan(f"{path} exists, and no import of {result.project.name} has made it; choose another --namespace")
     holders = {name: group for group in groups for name in group.folders.values()}
     containers = {allowed(container.name) for group in groups for container in group.containers}

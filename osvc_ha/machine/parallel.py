@@ -17,3 +17,8 @@ def of_each(ask: Callable[[KeyT], ResultT], nodes: Iterable[KeyT]) -> Dict[KeyT,
     asked = tuple(nodes)
     with ThreadPoolExecutor(len(asked) or 1) as pool:
         return dict(zip(asked, pool.map(ask, asked)))
+
+
+def run_together(*steps: Callable[[], object]) -> None:
+    """Do these steps at once. An error is raised when all of them have ended."""
+    of_each(lambda step: step(), steps)

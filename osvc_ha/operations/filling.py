@@ -1,28 +1,36 @@
-"""Copies existing files into a service's replicated folder. The originals are only read."""
+"""Copies existing files into a replicated folder: most while the application runs, the rest after its stop. Originals are only read."""
 
 from __future__ import annotations
 
+import json
 import os
 import shlex
-from collections.abc import Iterator, Mapping
+import tempfile
+import time
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import closing
 from pathlib import Path
+from typing import Dict
 
 from osvc_ha.cluster.types import Sections, short_name
 from osvc_ha.host import Host
+from osvc_ha.machine.parallel import of_each
 from osvc_ha.machine.ssh import ssh_to
-from osvc_ha.planner.errors import NotConverged, UnsafePlan
-from osvc_ha.systems.drbd.config import bytes_of
+from osvc_ha.planner.errors import ApplyError, NotConverged, UnsafePlan
 from osvc_ha.systems.folder.client.disk import Disk
-from osvc_ha.systems.folder.client.link import LONGEST, Link
+from osvc_ha.systems.folder.client.link import LONGEST, VANISHED, Link
 from osvc_ha.systems.folder.config import parse
 
 from .folders import COPIES, data_of, way_of
 from .orders import Orders
 
 MARKS = Path("/var/lib/osvc_ha/imports")
-# For the file system's own needs, and for the first changes.
-ROOM = 1.2
+PROGRESS_SECONDS = 10.0
+# A sender repeats a failed copy after a second. One that fails again has no passing trouble.
+FAILURES = 2
+# The kernel dates a change by a coarse clock.
+DATE_SLACK = 2.0
 
 
 class Mark:
@@ -50,6 +58,12 @@ class Mark:
             Mark(path, part, host).remove()
 
 
+def mark_begun(marks: Iterable[Mark], orders: Orders) -> None:
+    """Let the next run replace these targets. This undoes ``Mark.remove_all``."""
+    for mark in marks:
+        mark.write()
+
+
 def links_leaving(source: str) -> Iterator[str]:
     """Yield the symbolic links whose targets will not be replicated."""
     for folder, folders, files in os.walk(source):
@@ -58,59 +72,132 @@ def links_leaving(source: str) -> Iterator[str]:
             yield f"{link!r} is a link that leaves the folder; it is copied, and its target is not"
 
 
-def obstacles(path: str, folder: Sections, sources: Mapping[str, str], orders: Orders) -> Iterator[str]:
-    """Yield what would fail ``fill``. folder: its config. sources: name in the folder -> original, or "" for none."""
-    cluster, size = orders.read(), way_of(folder).partition(":")[2]
-    used = (orders.run(["du", "-sB1", source], seconds=LONGEST).split()[0] for source in sources.values() if source)
-    needed = ROOM * sum(map(int, used))
-    if size:
-        if needed > (whole := bytes_of(size)):
-            yield f"{path}: its files need {needed / 2**20:.0f}M, and the size is {size}; choose a larger one"
-        needed = 0 if path in cluster.objects and way_of(cluster.objects[path].config) else whole
-    for node in folder["env"]["nodes"].split() if size else cluster.alive():
-        for program in ("rsync", "drbdadm") if size else ("rsync",):
-            if orders.attempt(["sh", "-c", f"command -v {program}"], node).code == 1:
-                yield f"{node} lacks {program}; install it"
-        if needed > int(orders.run(["df", "-B1", "--output=avail", "/var/lib"], node).split()[-1]):
-            yield f"{node} lacks {needed / 2**20:.0f} MB in /var/lib for {path}; make room"
-        for name in (name for name, source in sources.items() if source and not Mark(path, f"folder.{name}", orders.host).read()):
-            if _has_files(f"{data_of(path)}/{name}", node, orders):
-                yield f"{node} has files in {data_of(path)}/{name}, which may be newer; move them away, or the original"
+def run_rsync(source: str, target: str, node: str, orders: Orders, *options: str) -> None:
+    """Copy a file or a folder of this node to any node. A file that disappears meanwhile is no error."""
+    ends = (source + "/" * os.path.isdir(source), target if node == orders.local else f"{node}:{target}")
+    done = orders.attempt(["rsync", "-aAXs", "--numeric-ids", *options, f"--rsh={shlex.join(ssh_to(node)[:-1])}", *ends], seconds=LONGEST)
+    if done.code not in (0, VANISHED):
+        raise ApplyError(f"rsync of {source} to {node}: {' '.join(done.words.splitlines()[:2])}")
 
 
-def _has_files(target: str, node: str, orders: Orders) -> bool:
-    return bool(orders.run(["sh", "-c", 'test ! -e "$0" || find "$0" -not -type d -print -quit', target], node))
+class Filling:
+    """Fills one service's folder. folder: its config. sources: name in the folder -> original, or "" for none."""
 
+    def __init__(self, path: str, folder: Sections, sources: Mapping[str, str], orders: Orders) -> None:
+        self.path, self.folder, self.sources, self._orders = path, folder, sources, orders
+        self.marks = {name: Mark(path, f"folder.{name}", orders.host) for name in sources}
+        self._begun: Dict[str, float] = {}
+        self._filled = 0.0
 
-def fill(path: str, sources: Mapping[str, str], orders: Orders) -> None:
-    """Copy the originals to the node where the folder is up, and wait until the other nodes have them."""
-    service = orders.read().object(path)
-    node = service.placed()[0]
-    for name, source in sources.items():
-        target, mark = f"{data_of(path)}/{name}", Mark(path, f"folder.{name}", orders.host)
-        if not source:
-            orders.run(["sh", "-c", 'test -e "$0" || mkdir "$0"', target], node)
-            continue
-        if not mark.read() and _has_files(target, node, orders):
-            raise UnsafePlan(f"{node} has files in {target}, which may be newer; move them away, or the original")
-        mark.write()
-        orders.say(f"copying {source} to {target} on {node}")
-        ends = (source + "/" * os.path.isdir(source), target if node == orders.local else f"{node}:{target}")
-        orders.run(["rsync", "-aAXSI", "--numeric-ids", "--delete", f"--rsh={shlex.join(ssh_to(node)[:-1])}", *ends], seconds=LONGEST)
-    orders.run(["sync", "--file-system", data_of(path)], node, LONGEST)
-    filled = orders.host.monotonic()
+    def measure_originals(self) -> int:
+        """Return their bytes."""
+        return sum(self._measure(source, "") for source in self.sources.values() if source)
 
-    def has_it(other: str) -> bool:
-        if way_of(service.config) != COPIES:
-            return orders.attempt(["drbdadm", "dstate", short_name(path)], other).out.startswith("UpToDate")
-        since, config = orders.host.monotonic() - filled, parse({"path": path})
-        if other == orders.local:
-            record = Disk(config, orders.host).read()
+    def _measure(self, folder: str, node: str) -> int:
+        """du also fails when a file disappears, and still prints the sum."""
+        return int(next(iter(self._orders.attempt(["du", "-sB1", folder], node, LONGEST).out.split()), 0))
+
+    def find_newer_files(self, node: str) -> Iterator[str]:
+        """Yield a sentence for each target on a node that has files which no import has put there."""
+        for name in (name for name, source in self.sources.items() if source and not self.marks[name].read()):
+            target = f"{data_of(self.path)}/{name}"
+            if self._orders.run(["sh", "-c", 'test ! -e "$0" || find "$0" -not -type d -print -quit', target], node):
+                yield f"{node} has files in {target}, which may be newer; move them away, or the original"
+
+    def copy_ahead(self) -> None:
+        """Copy while the application runs. An active folder passes the files on by itself; for any other one, each node gets them."""
+        cluster = self._orders.read()
+        service = cluster.objects.get(self.path)
+        if service and way_of(service.config) and service.placed():
+            self._copy(service.placed()[:1])
+            self.await_standbys()
+        elif way_of(self.folder) == COPIES and not (service and way_of(service.config)):
+            self._copy(cluster.alive())
+
+    def copy_rest(self) -> None:
+        """Copy what has changed since, to the node where the folder is active."""
+        self._copy(self._orders.read().object(self.path).placed()[:1])
+
+    def _copy(self, nodes: Sequence[str]) -> None:
+        orders = self._orders
+        for newer in (newer for node in nodes for newer in self.find_newer_files(node)):
+            raise UnsafePlan(newer)
+        for mark in self.marks.values():
+            mark.write()
+        orders.say(f"{self.path}: copying {', '.join(filter(None, self.sources.values())) or 'no files'} to {', '.join(nodes)}")
+        self._show_progress(lambda: of_each(self._copy_to, nodes), nodes)
+        self._filled = orders.host.monotonic()
+
+    def _copy_to(self, node: str) -> None:
+        orders, since, begun = self._orders, self._begun.get(node), time.time() - DATE_SLACK
+        orders.run(["mkdir", "-p", data_of(self.path)], node)
+        for name, source in self.sources.items():
+            target = f"{data_of(self.path)}/{name}"
+            if not source:
+                orders.run(["sh", "-c", 'test -e "$0" || mkdir "$0"', target], node)
+            elif since is None or not os.path.isdir(source):
+                # A write through mmap changes a file's date only once between two flushes.
+                orders.run(["sync", "--file-system", source], seconds=LONGEST)
+                run_rsync(source, target, node, orders, "--sparse", "--delete", "--ignore-times")
+            else:
+                self._copy_changes(source, target, node, since)
+        orders.run(["sync", "--file-system", data_of(self.path)], node, LONGEST)
+        self._begun.setdefault(node, begun)
+
+    def _copy_changes(self, source: str, target: str, node: str, since: float) -> None:
+        """A changed file may have its old size and date, so the kernel's own date of the change decides too."""
+        run_rsync(source, target, node, self._orders, "--sparse", "--delete", "--modify-window=-1")
+        with tempfile.NamedTemporaryFile() as names:
+            self._orders.run(
+                ["find", source, "-type", "f", "-newerct", f"@{since:.0f}", "-fprintf", names.name, "./%P\\0"], seconds=LONGEST
+            )
+            run_rsync(source, target, node, self._orders, "--sparse", "--ignore-times", "--from0", f"--files-from={names.name}")
+
+    def _show_progress(self, work: Callable[[], object], nodes: Sequence[str]) -> None:
+        with ThreadPoolExecutor(1) as pool:
+            result, whole = pool.submit(work), 0
+            while wait([result], PROGRESS_SECONDS).not_done:
+                whole = whole or self.measure_originals()
+                sizes = (f"{node} has {min(whole, self._measure(str(Path(data_of(self.path)).parent), node)) >> 20}" for node in nodes)
+                self._orders.say(f"{self.path}: {', '.join(sizes)} of {whole >> 20} MB")
+        result.result()
+
+    def await_standbys(self) -> None:
+        """Wait until the other nodes have the files. ApplyError as soon as a sender fails for good."""
+        orders, service = self._orders, self._orders.read().object(self.path)
+        active = next(iter(service.placed()), "")
+        lacking = [node for node in service.scope if node != active]
+
+        def have_files() -> bool:
+            if way_of(service.config) == COPIES:
+                self._refuse_failed_senders(active, lacking)
+            lacking[:] = (node for node, has in of_each(lambda node: self._has_files(node, service.config), lacking).items() if not has)
+            return not lacking
+
+        def await_files() -> None:
+            if not orders.host.wait(have_files, orders.seconds, 1.0):
+                remedy = f"see `osvc-ha status {self.path}`, or raise --within"
+                raise NotConverged(f"{self.path}: {', '.join(lacking)} lacks the files after {orders.seconds:g} s; {remedy}")
+
+        orders.say(f"{self.path}: waiting until {', '.join(lacking) or 'no other node'} has the files")
+        self._show_progress(await_files, tuple(lacking))
+
+    def _refuse_failed_senders(self, active: str, standbys: Sequence[str]) -> None:
+        for node in standbys:
+            report = json.loads(self._orders.attempt(["cat", str(parse({"path": self.path}).report(node))], active).out or "{}")
+            if report.get("failures", 0) >= FAILURES:
+                raise ApplyError(
+                    f"{self.path}: {active} cannot send its files to {node}: {report['error']}; fix that, and repeat this command"
+                )
+
+    def _has_files(self, node: str, config: Sections) -> bool:
+        orders = self._orders
+        if way_of(config) != COPIES:
+            return orders.attempt(["drbdadm", "dstate", short_name(self.path)], node).out.startswith("UpToDate")
+        since, folder = orders.host.monotonic() - self._filled, parse({"path": self.path})
+        if node == orders.local:
+            record = Disk(folder, orders.host).read()
         else:
-            with closing(Link(other, config, orders.host)) as link:
+            with closing(Link(node, folder, orders.host)) as link:
                 record = link.ask("show", LONGEST)
         return bool(record.copy) and record.age < since
-
-    orders.say(f"{path}: waiting until the other nodes have the files")
-    if not orders.host.wait(lambda: all(has_it(other) for other in service.scope if other != node), orders.seconds, 2.0):
-        raise NotConverged(f"{path}: a node lacks the files after {orders.seconds:g} s; see `osvc-ha status {path}`, or raise --within")

@@ -4,15 +4,16 @@ from __future__ import annotations
 
 import shlex
 import tempfile
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from copy import copy
 from typing import Dict
 
 from osvc_ha.agents.config_files import config_file, superseding
 from osvc_ha.agents.monitors import reports_in
 from osvc_ha.agents.om import is_taken, reason_of
 from osvc_ha.agents.service_login import SETTLE_SECONDS, Sec
-from osvc_ha.cluster.agent_words import WORDS
+from osvc_ha.cluster.agent_words import WORDS, spelled
 from osvc_ha.cluster.config_text import text_of
 from osvc_ha.cluster.reasons import of_instances
 from osvc_ha.cluster.stores import identity_of
@@ -42,7 +43,8 @@ class Orders:
     def __init__(self, seconds: float, say: Callable[[str], None], host: Host) -> None:
         reader = Source(None, "", host)
         self.read, self.seconds, self.say, self.host = reader.read, seconds, say, host
-        self._reader, self._shown, self.local = reader, "", reader.read_joined().local
+        cluster = reader.read_joined()
+        self._reader, self._shown, self.local, self.agent = reader, "", cluster.local, cluster.agent
 
     def for_each(self, order: Callable[[Orders, str], None], paths: Iterable[str]) -> None:
         """Give one order for several services, a few at a time. One failure does not hold up the others."""
@@ -62,6 +64,20 @@ class Orders:
             raise ApplyError(f"{node}{node and ': '}{shlex.join(argv)}: {reason_of(done)}")
         return done.out
 
+    def finish(self, argv: Sequence[str], node: str = "") -> None:
+        """Run a program that has to succeed, and that no interruption of this command may cut short."""
+        self.host.sleep(0)
+        patient = copy(self)
+        patient.host = Host()
+        patient.run(argv, node)
+
+    def act(self, path: str, what: str, node: str = "", *options: str) -> None:
+        """Have one node's agent act on its instance, without waiting for the cluster to agree. what: a key of WORDS."""
+        argv = ["om", path, *WORDS[self.agent][what], *options]
+        self._await_copied(path, {self.local, node or self.local})
+        self.say(f"{node or self.local}: {shlex.join(argv)}")
+        self.finish(argv, node)
+
     def give(self, argv: Sequence[str]) -> None:
         """Run one command of `om PATH`. Agent 3 refuses the next one until each node has reported the service."""
 
@@ -70,7 +86,9 @@ class Orders:
             return service is not None and bool(service.scope) and service.instances.keys() >= set(service.scope)
 
         self.say(shlex.join(argv))
-        if argv[2] == "create" or not self.host.wait(lambda: is_taken(argv[2], self.attempt(argv)), BUSY_SECONDS, 4 * EVERY):
+        if argv[2] == "create":
+            self.finish(argv)
+        elif not self.host.wait(lambda: is_taken(argv[2], self.attempt(argv)), BUSY_SECONDS, 4 * EVERY):
             self.run(argv)
         self.host.wait(is_known, self.seconds, EVERY)
 
@@ -126,23 +144,72 @@ class Orders:
             self.give(["om", path, "stop"])
             self._await(path, "stopped", RESTING.issuperset)
 
+    def freeze(self, path: str) -> None:
+        """Keep the agents from starting anything of a service."""
+        self._set_frozen(path, "freeze", True)
+
+    def thaw(self, path: str) -> None:
+        """Leave a service to the agents again."""
+        self._set_frozen(path, WORDS[self.agent]["thaw"][0], False)
+
+    def _set_frozen(self, path: str, word: str, frozen: bool) -> None:
+        def is_set() -> bool:
+            return all(instance.frozen == frozen for instance in self.read().object(path).instances.values())
+
+        if not is_set():
+            self.give(["om", path, word])
+            self._await(path, "frozen" if frozen else "thawed", lambda _: is_set())
+
+    def refuse_failure(self, path: str, node: str) -> None:
+        """Raise ApplyError if the agents have given up running a service on a node."""
+        self._await(path, "read", lambda states: True)
+        if moved := sorted(set(self.read().object(path).placed()) - {node}):
+            raise ApplyError(f"{path} keeps failing on {node}, and has moved to {moved[0]}; `om {path} logs` says why")
+
+    def halt(self, path: str) -> None:
+        """Stop a service, whatever the agents are doing with it."""
+        self.attempt(["om", path, "abort"])
+        self.stop(path)
+
+    def restore(self, path: str, config: Sections, start: bool) -> None:
+        """Give a service an earlier config back."""
+        if self.read().object(path).config != config:
+            self.install(path, config)
+        if start:
+            self.start(path)
+
+    def set_values(self, path: str, values: Mapping[str, str]) -> None:
+        """Change values of a service's [env]. Nothing restarts."""
+        with superseding(path):
+            self.finish(
+                shlex.split(spelled(self.agent, "service_set", *(f"env.{key}={value}" for key, value in values.items()), path=path))
+            )
+
     def install(self, path: str, config: Sections) -> None:
-        """Create a service, or stop it and replace its config. The config may have secrets, so it travels in a file."""
-        cluster, more = self.read(), []
-        if path in cluster.objects:
-            self.stop(path)
-            config = {**config, "DEFAULT": {**config["DEFAULT"], "id": identity_of(cluster.objects[path])}}
-            more = ["--restore", *["--force"] * (cluster.agent == "3")]
+        """Create a service, or stop it and replace its config."""
+        cluster = self.read()
+        if path not in cluster.objects:
+            return self._create(path, config)
+        self.stop(path)
+        self.extend(path, config)
+        nodes = config.get("env", {}).get("nodes", "").split()
+        scope = nodes if nodes and cluster.nodes.keys() >= set(nodes) else cluster.alive()
+        self._await_copied(path, scope)
+        of_each(lambda node: self.attempt(["om", path, *WORDS[cluster.agent]["instance_status"]], node), scope)
+        self.host.wait(lambda: self.read().object(path).instances.keys() == set(scope), SETTLE_SECONDS, EVERY)
+        return None
+
+    def extend(self, path: str, config: Sections) -> None:
+        """Replace the config of a service that may run. The new one has to keep the resources that are up."""
+        config = {**config, "DEFAULT": {**config["DEFAULT"], "id": identity_of(self.read().object(path))}}
+        self._create(path, config, "--restore", *["--force"] * (self.agent == "3"))
+
+    def _create(self, path: str, config: Sections, *more: str) -> None:
+        """The config may have secrets, so it travels in a file."""
         with tempfile.NamedTemporaryFile("w", encoding="utf-8", suffix=".conf") as file, superseding(path):
-            file.write(text_of(config, cluster.agent))
+            file.write(text_of(config, self.agent))
             file.flush()
             self.give(["om", path, "create", "--config", file.name, *more])
-        if more:
-            nodes = config.get("env", {}).get("nodes", "").split()
-            scope = nodes if nodes and cluster.nodes.keys() >= set(nodes) else cluster.alive()
-            self._await_copied(path, scope)
-            of_each(lambda node: self.attempt(["om", path, *WORDS[cluster.agent]["instance_status"]], node), scope)
-            self.host.wait(lambda: self.read().object(path).instances.keys() == set(scope), SETTLE_SECONDS, EVERY)
 
     def store(self, path: str, values: Mapping[str, str]) -> None:
         """Put keys into a cfg or sec object, and read them back."""
@@ -158,7 +225,7 @@ class Orders:
             raise ApplyError(f"{path}: the agent returns other values for {', '.join(wrong())}; repeat this command")
         self._await_copied(path, self.read().alive())
 
-    def _await_copied(self, path: str, nodes: Sequence[str]) -> None:
+    def _await_copied(self, path: str, nodes: Collection[str]) -> None:
         """An agent starts a container without a word about a key or a change that it has not got yet."""
         file = config_file(path)
 

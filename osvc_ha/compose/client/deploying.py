@@ -1,24 +1,22 @@
-"""Makes the cluster run an import. Each step may be repeated."""
+"""What the cluster has of an import, and the steps that disturb nothing that runs. Each step may be repeated."""
 
 from __future__ import annotations
 
 import json
 import os
 import shlex
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from typing import Any, Dict, List
 
-from osvc_ha.cluster.bindings import PREFIX, bindings_of
+from osvc_ha.cluster.bindings import bindings_of
 from osvc_ha.cluster.imported import DIGEST, FOLDERS
 from osvc_ha.cluster.types import Sections
 from osvc_ha.compose.containers import SYSTEM, Container
 from osvc_ha.compose.project import digest
-from osvc_ha.compose.resource import mounts_any
 from osvc_ha.compose.services import Import, Service, deployed
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.machine.ssh import ssh_to
-from osvc_ha.operations.filling import Mark, fill
-from osvc_ha.operations.folders import way_of
+from osvc_ha.operations.filling import Filling, Mark
 from osvc_ha.operations.orders import Orders
 from osvc_ha.planner.errors import ConfigError, UnsafePlan
 from osvc_ha.sources.containers import inspect
@@ -40,6 +38,8 @@ class Deployment:
         self.earlier = deployed(result.project, result.choices, orders.read())
         self.old = self._old_containers()
         self.folders = {service.group.path: found for service in result.services if (found := dict(self._new_folders(service)))}
+        configs = {service.group.path: service.folder for service in result.services}
+        self.fillings = [Filling(path, configs[path], sources, orders) for path, sources in self.folders.items()]
         bound = {binding.store for service in self.earlier.values() for binding in bindings_of(service)[0]}
         unbound = {path: store for path, store in result.stores.items() if path not in bound and not self._has_moved(path, "store")}
         self.stores = {path: store for path, store in unbound.items() if self.server_of(store.container) or self._has_data(store.container)}
@@ -47,12 +47,14 @@ class Deployment:
             raise UnsafePlan(f"{result.choices.home} may have data that has not moved yet; run this there, or add --home {orders.local}")
 
     def _old_containers(self) -> Dict[str, List[Any]]:
-        labels = (f"project={self.result.project.name}", "oneoff=False")
-        ids = self.orders.run([DOCKER, "ps", "-aq", *(f"--filter=label=com.docker.compose.{label}" for label in labels)]).split()
         found: Dict[str, List[Any]] = {}
-        for container in json.loads(self.orders.run([DOCKER, "container", "inspect", *ids])) if ids else ():
+        for container in self._find_containers(f"com.docker.compose.project={self.result.project.name}", "com.docker.compose.oneoff=False"):
             found.setdefault(container["Config"]["Labels"]["com.docker.compose.service"], []).append(container)
         return found
+
+    def _find_containers(self, *labels: str) -> List[Any]:
+        ids = self.orders.run([DOCKER, "ps", "-aq", *(f"--filter=label={label}" for label in labels)]).split()
+        return list(json.loads(self.orders.run([DOCKER, "container", "inspect", *ids]))) if ids else []
 
     def server_of(self, container: Container) -> Any:
         """Return what the engine knows of a store's old container. An earlier import may have kept it."""
@@ -63,22 +65,25 @@ class Deployment:
         """The mark of an interrupted move is void once Compose runs again."""
         return Mark(path, part, self._host).read() == MOVED and not self.running(False)
 
-    def _original(self, source: str) -> str:
+    def find_original(self, source: str) -> str:
+        """Return where this node has a folder or a volume; "" if it has none."""
         if not source.startswith("/"):
             listed = self.orders.run([DOCKER, "volume", "ls", "--format={{.Name}} {{.Mountpoint}}"])
-            source = dict(line.partition(" ")[::2] for line in listed.splitlines()).get(source, "")
+            volume, slash, inside = source.partition("/")
+            root = dict(line.partition(" ")[::2] for line in listed.splitlines()).get(volume, "")
+            source = root and root + slash + inside
         return source if os.path.exists(source) else ""
 
     def _has_data(self, container: Container) -> bool:
         mounts = (mount for mount in container.mounts if mount.is_data and mount.writable and "initdb" not in mount.target)
-        return any(os.path.isdir(path := self._original(mount.source)) and os.listdir(path) for mount in mounts)
+        return any(os.path.isdir(path := self.find_original(mount.source)) and os.listdir(path) for mount in mounts)
 
     def _new_folders(self, service: Service) -> Iterator[tuple[str, str]]:
         group = service.group
         known = self.earlier[group.path].env.get(FOLDERS, "").split() if group.path in self.earlier else ()
         for source, name in group.folders.items() if group.way else ():
             if name not in known and not self._has_moved(group.path, f"folder.{name}"):
-                yield name, self._original(source)
+                yield name, self.find_original(source)
 
     def running(self, stores: bool) -> List[Any]:
         """Return the running containers of Compose that the import replaces: those of the stores, or the others."""
@@ -86,10 +91,25 @@ class Deployment:
         containers = (store.container for store in self.result.stores.values()) if stores else groups
         return [old for container in containers for old in self.old.get(container.name, ()) if old["State"]["Running"]]
 
+    def running_proxy(self) -> List[Any]:
+        """Return the running container of Compose that the service of Traefik replaces."""
+        return [old for old in self.old.get(self.result.choices.proxy, ()) if old["State"]["Running"]]
+
+    def running_earlier(self) -> List[Any]:
+        """Return this node's containers of earlier imports."""
+        return [old for path in self.earlier for old in self._find_containers(f"com.opensvc.path={path}") if old["State"]["Running"]]
+
+    def list_replaced(self) -> List[Any]:
+        """Return all containers of Compose that the import replaces, also the stopped ones."""
+        names = [container.name for service in self.result.services for container in service.group.containers]
+        names += (self.result.choices.proxy, *(store.container.name for store in self.result.stores.values()))
+        return [old for name in names for old in self.old.get(name, ())]
+
     @property
     def waits(self) -> bool:
         """Data has to move, or containers of Compose have to stop, before the services may start."""
-        return bool(self.stores or self.running(False) or any(source for sources in self.folders.values() for source in sources.values()))
+        originals = (source for sources in self.folders.values() for source in sources.values())
+        return bool(self.stores or self.running(False) or self.running_proxy() or any(originals))
 
     def supply_images(self) -> None:
         """Give each node the images of this one."""
@@ -97,6 +117,8 @@ class Deployment:
         for group in (service.group for service in self.result.services):
             for container in group.containers:
                 self._supply(container, [] if group.pinned else others)
+        if self.result.proxy:
+            self._supply(self.result.proxy.container, others)
 
     def _image_id(self, image: str, node: str = "") -> str:
         return self.orders.attempt([DOCKER, "image", "inspect", "--format={{.Id}}", image], node).out.strip()
@@ -129,47 +151,26 @@ class Deployment:
             for path, values in service.objects.items():
                 self.orders.store(path, values)
 
-    def open_folders(self, paths: List[str]) -> None:
-        """Bring up the folders of these services. One that had no folder is left with nothing else, until ``finish``."""
-        services = [service for service in self.result.services if service.group.path in paths]
-        for service in services:
-            found = self.orders.read().objects.get(service.group.path)
-            if not found or way_of(found.config) != service.group.way:
-                # The bindings tell the next run which stores are in use.
-                bound = {key: value for key, value in (found.env.items() if found else ()) if key.startswith(PREFIX)}
-                self.orders.install(service.group.path, {**service.folder, "env": {**service.folder["env"], **bound}})
-        self.orders.for_each(Orders.start, paths)
+    def find_changed_configs(self) -> Dict[str, Sections]:
+        """Return the configs of the services that are new or have changed."""
+        objects, proxy = self.orders.read().objects, self.result.proxy
+        containers = {service.group.path: service.group.containers for service in self.result.services}
+        containers.update({proxy.path: [proxy.container]} if proxy else {})
+        configs = {path: self._with_images(config, containers[path]) for path, config in self.result.configs.items()}
+        return {path: new for path, new in configs.items() if path not in objects or objects[path].env.get(DIGEST) != new["env"][DIGEST]}
 
-    def fill_folders(self) -> None:
-        """Copy the originals, after the stop of each service that an earlier import has left on them."""
-        groups = (service.group for service in self.result.services if service.group.path in self.folders)
-        originals = [source for group in groups for source, name in group.folders.items() if name in self.folders[group.path]]
-        self.orders.for_each(Orders.stop, [path for path, service in self.earlier.items() if mounts_any(service.config, originals)])
-        self.open_folders(list(self.folders))
-        for path, sources in self.folders.items():
-            fill(path, sources, self.orders)
+    def make_pinned_folders(self, path: str) -> None:
+        """Make the missing folders of a service that stays on its node, as Compose would."""
+        for group in (service.group for service in self.result.services if service.group.path == path and service.group.pinned):
+            for mount in (mount for container in group.containers for mount in container.mounts if mount.kind == "bind" and mount.is_data):
+                self.orders.run(["sh", "-c", 'test -e "$0" || mkdir -p "$0"', mount.source], self.result.choices.home)
 
-    def finish(self) -> List[str]:
-        """Create or update each service, and start it. Return what is left for a person."""
-        orders, services = self.orders, {service.group.path: service for service in self.result.services}
-        cluster, gone = orders.read(), sorted(self.earlier.keys() - services.keys())
-        have = {path: service.env.get(DIGEST) for path, service in cluster.objects.items()}
-        configs = {path: self._with_images(service) for path, service in services.items()}
-        changed = [path for path, config in configs.items() if have.get(path) != config["env"][DIGEST]]
-        # A container may pass from one service to another, and each has to know the bindings of the others.
-        orders.for_each(Orders.stop, [path for path in (*gone, *changed) if path in have])
-        for path in changed:
-            group = services[path].group
-            for mount in (mount for container in group.containers for mount in container.mounts if group.pinned):
-                if mount.kind == "bind" and mount.is_data:
-                    orders.run(["sh", "-c", 'test -e "$0" || mkdir -p "$0"', mount.source], self.result.choices.home)
-            orders.install(path, configs[path])
-        for path in (*services, *self.result.stores):
-            Mark.remove_all(path, self._host)
-        orders.for_each(Orders.start, services)
-        return [f"{path} is no longer in the project, and is stopped; `om {path} purge` removes it" for path in gone]
-
-    def _with_images(self, service: Service) -> Sections:
+    def _with_images(self, config: Sections, containers: Sequence[Container]) -> Sections:
         """An image that was built or pulled anew is a change too."""
-        env, ids = service.config["env"], (self._image_id(container.image) for container in service.group.containers)
-        return {**service.config, "env": {**env, DIGEST: digest(" ".join((env[DIGEST], *ids)), 16)}}
+        env, ids = config["env"], (self._image_id(container.image) for container in containers)
+        return {**config, "env": {**env, DIGEST: digest(" ".join((env[DIGEST], *ids)), 16)}}
+
+
+def name_of(old: Any) -> str:
+    """Return the name of a container that the engine has described."""
+    return str(old["Name"]).lstrip("/")

@@ -44,15 +44,16 @@ def copy(copying: Copying, user: str, password: str) -> List[str]:
         ):
             try:
                 new.command({"create": about["name"], **about["options"]})
-                total += 0 if about["type"] == "view" else _copy_collection(old[about["name"]], new[about["name"]])
+                total += 0 if about["type"] == "view" else _copy_collection(old[about["name"]], new[about["name"]], copying)
             except OperationFailure as error:
                 obstacles.append(f"the collection {about['name']}: {(error.details or {}).get('errmsg', 'a document is refused')}")
     refuse(obstacles)
     return [f"gets {total} documents"]
 
 
-def _copy_collection(old: Any, new: Any) -> int:
+def _copy_collection(old: Any, new: Any, copying: Copying) -> int:
     for batch in filter(None, old.find_raw_batches()):
+        copying.host.sleep(0)
         new.insert_many(decode_all(batch, CodecOptions(RawBSONDocument)), bypass_document_validation=True)
     indexes = [{key: value for key, value in index.items() if key not in ("v", "ns")} for index in old.list_indexes()]
     if indexes := [index for index in indexes if index["name"] != "_id_" and not index.get("clustered")]:

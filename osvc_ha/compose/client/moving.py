@@ -1,87 +1,65 @@
-"""Moves a project's data in. The dry run makes the same copy of each store while the old server runs, and deletes it again."""
+"""Copies the data of a store. A trial makes the same copy while the application runs, and deletes it again."""
 
 from __future__ import annotations
 
 import importlib
-import re
+import json
 import secrets
 from collections.abc import Iterator
-from contextlib import ExitStack
-from dataclasses import replace
-from pathlib import Path
-from typing import Any, List, Tuple
+from dataclasses import asdict, replace
+from typing import List, cast
 
 from osvc_ha.cluster.bindings import Access, access_of, bindings_of
 from osvc_ha.cluster.labels import discover
 from osvc_ha.cluster.stores import store_listeners
-from osvc_ha.cluster.types import Object
+from osvc_ha.cluster.types import Cluster, Object
 from osvc_ha.machine.output import note
-from osvc_ha.operations import filling
 from osvc_ha.operations.filling import Mark
-from osvc_ha.planner.errors import ApplyError, HaError, UnsafePlan
+from osvc_ha.planner.errors import ApplyError, UnsafePlan
+from osvc_ha.planner.reconcile import reconcile
+from osvc_ha.planner.types import Verb
+from osvc_ha.systems.application import SYSTEM as APPLICATION
 from osvc_ha.systems.application.client import logins
+from osvc_ha.systems.application.plan import config_in
 
 from .copying import Copying, Mover
-from .deploying import DOCKER, MOVED, Deployment
+from .deploying import DOCKER, Deployment
 
 
-def rehearse(deployment: Deployment) -> Tuple[List[str], List[str]]:
-    """Return what a move would do, and its obstacles."""
-    lines, obstacles = [], list(_anonymous_data(deployment))
-    for path in deployment.stores:
-        try:
-            lines += _copy_store(deployment, path, trial=True)
-        except HaError as error:
-            obstacles.append(f"{path}: {error}")
-    for service in deployment.result.services:
-        if sources := deployment.folders.get(path := service.group.path):
-            obstacles += filling.obstacles(path, service.folder, sources, deployment.orders)
-            for source in filter(None, sources.values()):
-                lines += (f"{path} gets a copy of {source}", *filling.links_leaving(source))
-    lines += (f"the container {old['Name'][1:]} is stopped" for stores in (False, True) for old in deployment.running(stores))
-    return lines, obstacles
+def clear_store(deployment: Deployment, path: str) -> None:
+    """Make a store ready for the real copy. The logins of a run that was taken back have to be made again in the new database."""
+    host = deployment.orders.host
+    _open_target(_describe_copy(deployment, path, False), Mark(path, "store", host))
+    for binding in (access.binding for access in _accesses(deployment, path)):
+        if (login := logins.read(binding, host)) and login.granted:
+            deployment.orders.store(binding.sec, {logins.RECORD: json.dumps(asdict(replace(login, granted="")))})
 
 
-def _anonymous_data(deployment: Deployment) -> Iterator[str]:
-    """An image may ask for a volume that the Compose file does not name. Compose keeps such a volume, and the agents do not."""
-    for container in (container for service in deployment.result.services for container in service.group.containers):
-        named = {entry["target"] for entry in container.fields.get("volumes", ()) if entry.get("source") or entry["type"] == "tmpfs"}
-        for old in (old for old in deployment.old.get(container.name, ()) if old["State"]["Running"]):
-            for mount in (mount for mount in old["Mounts"] if re.fullmatch("[0-9a-f]{64}", mount.get("Name", ""))):
-                if mount["Destination"] not in named and deployment.orders.host.names(Path(mount["Source"])):
-                    remedy = f"mount the external volume {mount['Name']} there, or a new one if that data is not needed"
-                    yield f"{container.name} has data in {mount['Destination']}, which would not move; {remedy}"
+def make_logins(deployment: Deployment, path: str) -> None:
+    """Do now what a service's first start would do while its clients wait: make its logins, its network and its files."""
+    cluster = _plan_cluster(deployment)
+    deployment.orders.say(f"{path}: making its logins and its network")
+    reconcile(APPLICATION, config_in(cluster.object(path)), cluster, Verb.PROVISION, deployment.orders.host)
 
 
-def move(deployment: Deployment) -> None:
-    """Stop the old containers, and copy everything. After a failure they run again."""
-    orders = deployment.orders
-    deployment.open_folders([path for path in deployment.folders if path not in deployment.earlier])
-    with ExitStack() as undo:
-        _stop(deployment, deployment.running(False), undo)
-        for path in deployment.stores:
-            _copy_store(deployment, path, trial=False)
-        deployment.fill_folders()
-        _stop(deployment, deployment.running(True), undo)
-        undo.pop_all()
-    folders = ((path, f"folder.{name}") for path, sources in deployment.folders.items() for name in sources)
-    for path, part in (*folders, *((path, "store") for path in deployment.stores)):
-        Mark(path, part, orders.host).write(MOVED)
+def try_store(deployment: Deployment, path: str) -> List[str]:
+    """Copy a store as a trial, and return what a person should know."""
+    deployment.orders.say(f"{path}: trying to copy the data of {deployment.stores[path].container.name}")
+    return copy(_describe_copy(deployment, path, True), Mark(path, "store", deployment.orders.host))
 
 
-def _stop(deployment: Deployment, containers: List[Any], undo: ExitStack) -> None:
-    """With `restart: always` the engine would start them again at the next boot."""
-    orders, ids = deployment.orders, [old["Id"] for old in containers]
-    for old in containers:
-        undo.callback(orders.attempt, [DOCKER, "start", old["Id"]])
-        undo.callback(orders.attempt, [DOCKER, "update", f"--restart={old['HostConfig']['RestartPolicy']['Name'] or 'no'}", old["Id"]])
-    if ids:
-        orders.say(f"stopping {', '.join(old['Name'][1:] for old in containers)}")
-        orders.run([DOCKER, "update", "--restart=no", *ids])
-        orders.run([DOCKER, "stop", *ids])
+def copy_store(deployment: Deployment, path: str) -> None:
+    """Copy a store after ``clear_store``."""
+    deployment.orders.say(f"{path}: copying the data of {deployment.stores[path].container.name}")
+    copying = _describe_copy(deployment, path, False)
+    login = logins.read(copying.access.binding, copying.host)
+    if login and login.granted == copying.access.digest:
+        _find_mover(copying).copy(copying, copying.access.binding.user(login.generation), login.password)
+    else:
+        _copy_with_new_login(copying)
 
 
-def _copy_store(deployment: Deployment, path: str, trial: bool) -> List[str]:
+def _describe_copy(deployment: Deployment, path: str, trial: bool) -> Copying:
     store, host = deployment.stores[path], deployment.orders.host
     name, server = store.container.name, deployment.server_of(store.container)
     if "com.opensvc.path" in server.get("Config", {}).get("Labels", {}):
@@ -89,42 +67,60 @@ def _copy_store(deployment: Deployment, path: str, trial: bool) -> List[str]:
         raise UnsafePlan(f"{owner} still writes to the old server; stop that service, and run `docker compose up -d {name}`")
     if not server or not server["State"]["Running"]:
         raise ApplyError(f"the old server does not run; start it with `docker compose up -d {name}`")
-    deployment.orders.say(f"{path}: {'trying to copy' if trial else 'copying'} the data of {name}")
     address = next(iter(server["NetworkSettings"]["Networks"].values()))["IPAddress"]
     access = next(_accesses(deployment, path))
-    copying = Copying(store, (DOCKER, "exec", "-i", server["Id"]), address, access, logins.admin_password(access.store, host), trial, host)
-    return [f"{path}: {line}" for line in copy(copying, Mark(path, "store", host))]
+    note(store.password)
+    return Copying(store, (DOCKER, "exec", "-i", server["Id"]), address, access, logins.admin_password(access.store, host), trial, host)
 
 
 def copy(copying: Copying, mark: Mark) -> List[str]:
     """Copy one store into an empty target, and return what a person should know."""
-    access, admin, host, dialect = copying.access, copying.admin, copying.host, logins.dialect(copying.access.store)
-    mover: Mover = importlib.import_module(f"{__package__}.{access.store.kind.scheme}_data")
-    user, password = access.binding.user(0), secrets.token_hex(20)
-    note(password, copying.old.password)
-
-    def discard() -> None:
-        dialect.revoke(access, user, admin, host)
-        dialect.drop(access, admin, host)
-        mark.remove()
-
-    if mark.read():
-        discard()
-    if mover.has_data(copying):
-        raise UnsafePlan("it has data already, which may be newer; delete that data, or remove the old container and its volume")
-    mark.write()
+    _open_target(copying, mark)
     try:
-        dialect.grant(access, user, password, admin, host)
-        return mover.copy(copying, user, password)
+        return _copy_with_new_login(copying)
     finally:
         if copying.trial:
-            discard()
+            _discard(copying, mark)
+
+
+def _find_mover(copying: Copying) -> Mover:
+    return cast(Mover, importlib.import_module(f"{__package__}.{copying.access.store.kind.scheme}_data"))
+
+
+def _open_target(copying: Copying, mark: Mark) -> None:
+    if mark.read():
+        _discard(copying, mark)
+    if _find_mover(copying).has_data(copying):
+        raise UnsafePlan("it has data already, which may be newer; delete that data, or remove the old container and its volume")
+    mark.write()
+
+
+def _copy_with_new_login(copying: Copying) -> List[str]:
+    access, password = copying.access, secrets.token_hex(20)
+    note(password)
+    logins.dialect(access.store).grant(access, access.binding.user(0), password, copying.admin, copying.host)
+    return _find_mover(copying).copy(copying, access.binding.user(0), password)
+
+
+def _discard(copying: Copying, mark: Mark) -> None:
+    access, dialect = copying.access, logins.dialect(copying.access.store)
+    dialect.revoke(access, access.binding.user(0), copying.admin, copying.host)
+    dialect.drop(access, copying.admin, copying.host)
+    mark.remove()
+
+
+def _plan_cluster(deployment: Deployment) -> Cluster:
+    """Return the cluster with the import's services. One that exists keeps its id, from which its first password is computed."""
+    cluster, planned = deployment.orders.read(), {}
+    for path, config in ((service.group.path, service.config) for service in deployment.result.services):
+        found = cluster.objects.get(path, Object(path, (), {}))
+        planned[path] = replace(found, config={**config, "DEFAULT": {**found.config.get("DEFAULT", {}), **config["DEFAULT"]}})
+    return replace(cluster, objects={**cluster.objects, **planned})
 
 
 def _accesses(deployment: Deployment, path: str) -> Iterator[Access]:
     """The owner of the database comes first."""
-    cluster = deployment.orders.read()
-    planned = {service.group.path: Object(service.group.path, (), {}, config=service.config) for service in deployment.result.services}
-    listeners, whole = store_listeners(discover(cluster).listeners), replace(cluster, objects={**cluster.objects, **planned})
-    for service in planned.values():
-        yield from (access_of(binding, whole, listeners) for binding in bindings_of(service)[0] if binding.store == path)
+    cluster = _plan_cluster(deployment)
+    listeners = store_listeners(discover(cluster).listeners)
+    for service in (cluster.objects[service.group.path] for service in deployment.result.services):
+        yield from (access_of(binding, cluster, listeners) for binding in bindings_of(service)[0] if binding.store == path)

@@ -69,7 +69,7 @@ def copy(copying: Copying, user: str, password: str) -> List[str]:
         f"the table {row.partition('|')[2]} has other rows now" for row in (() if copying.trial else set(_old(copying, ROWS)) - set(rows))
     )
     [before], [after] = _old(copying, ORDER), _new(copying, ORDER)
-    order = [f"text was sorted by {before}, and will be sorted by {after}"] * (before != after)
+    order = [f"text was sorted by {before}, and is then sorted by {after}"] * (before != after)
     return [f"gets {len(rows)} tables with {sum(int(row.partition('|')[0]) for row in rows)} rows", *order]
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import importlib
 import json
 import os
 import re
@@ -10,8 +11,9 @@ import sys
 import tempfile
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
+from itertools import islice
 from pathlib import Path
-from typing import Any, Dict, List, Optional
+from typing import Any, Dict, List, Optional, Tuple
 
 import yaml
 
@@ -22,6 +24,7 @@ from osvc_ha.planner.errors import ApplyError, ConfigError
 
 USUAL = ("compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml")
 LARGEST = 256_000
+MOST_SETTINGS = 10_000
 SECONDS = 120.0
 NOT_RESOLVED = "is not what `docker compose config --format json` prints; use that command of Compose 2"
 UNSET = re.compile(r'The \\?"(\w+)\\?" variable is not set')
@@ -132,7 +135,28 @@ def _project(text: str, origin: str, directory: Path) -> Project:
             raise ConfigError(f"{origin}: has no active service; add --profile")
     except (ValueError, LookupError, TypeError, AttributeError) as error:
         raise ConfigError(f"{origin}: {NOT_RESOLVED}") from error
-    return Project(document, str(directory), {path: file for path in paths if (file := _small(Path(path)))})
+    absent = tuple(path for path in TIME if not os.path.isfile(path))
+    files = {path: file for path in paths if (file := _small(Path(path)))}
+    return Project(document, str(directory), files, settings=dict(_read_settings(document)), parse=_parse_settings, absent=absent)
+
+
+def _read_settings(document: Mapping[str, Any]) -> Iterator[Tuple[str, str]]:
+    """Yield the files that a Traefik may take its settings from."""
+    for service in (service for service in document["services"].values() if "traefik" in service.get("image", "")):
+        sources = (mount["source"] for mount in service.get("volumes", ()) if mount["type"] == "bind")
+        for source in (Path(source) for source in sources if not MACHINE.match(source)):
+            for path in (source, *islice(source.rglob("*"), MOST_SETTINGS)):
+                if path.suffix in (".yml", ".yaml", ".toml") and (file := _small(path)):
+                    yield str(path), file.text
+
+
+def _parse_settings(name: str, text: str) -> Any:
+    """The errors of both parsers quote the text, which may have a secret."""
+    if name.endswith(".toml") and sys.version_info < (3, 11):
+        raise ValueError("TOML needs Python 3.11")
+    with suppress(yaml.YAMLError, RecursionError, ValueError):
+        return importlib.import_module("tomllib").loads(text) if name.endswith(".toml") else yaml.safe_load(text)
+    raise ValueError("its syntax is wrong")
 
 
 def _small(path: Path) -> Optional[File]:

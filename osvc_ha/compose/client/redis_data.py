@@ -50,6 +50,7 @@ def copy(copying: Copying, user: str, password: str) -> List[str]:
         with _clients(copying, int(name[2:])) as (old, new):
             cursor = None
             while cursor != 0:
+                copying.host.sleep(0)
                 cursor, keys = old.scan(cursor or 0, count=BATCH)
                 obstacles += list(_copy_keys(keys, old, new))
             before, after = (server.info("keyspace").get(name, {"keys": 0, "expires": 0}) for server in (old, new))

@@ -12,6 +12,7 @@ from compose_stack import COMPOSE, HOME, PASSWORD, seen_by
 from ha_lab import TEMPLATES, HaLab
 from pasted import lines
 
+from osvc_ha.audit.forecast import supply
 from osvc_ha.host import Host
 from osvc_ha.lab.processes import wait_until
 from osvc_ha.machine.parallel import of_each
@@ -183,9 +184,9 @@ def test_a_project_with_a_job_stays_on_its_node_and_is_replicated_later(empty):
 
 def test_one_command_replicates_the_folder_of_a_service(empty):
     """The service was on one node, and can move afterwards."""
-    empty.shell(
-        "n1", "mkdir -p /var/uploads; echo kept >/var/uploads/file; for n in n2 n3; do docker save shop:1 | ssh $n docker load; done"
-    )
+    empty.shell("n1", "mkdir -p /var/uploads; echo kept >/var/uploads/file")
+    for node in ("n2", "n3"):
+        empty.shell("n1", supply("docker image shop:1", "n1", node, "3"))
     values = "--env image=shop:1 --env nodes=n1 --env port=8090 --env container_args=--init"
     empty.make(
         "prod/svc/shop",

@@ -89,7 +89,7 @@ def test_postgresql_17_with_another_superuser_and_locale(serve):
     old.ask(OLD, 5432, r"DROP DATABASE other; \c shop \\ DROP VIEW modern", Host(), 60)
     assert assert_moves_once(stores.POSTGRES, **source) == [
         "gets 1 tables with 1 rows",
-        "text was sorted by C, and will be sorted by C.UTF-8",
+        "text was sorted by C, and is then sorted by C.UTF-8",
     ]
     asked = "ALTER TABLE orders ADD more citext; INSERT INTO orders VALUES ('b'); TABLE orders"
     assert Login("psql", "osvc_bind.shop.web.db.a", "", "shop").ask(NEW, 5432, asked, Host(), 60) == "COMMENT ON EXTENSION é|1|\nb|2|"

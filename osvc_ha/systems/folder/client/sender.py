@@ -53,10 +53,10 @@ class Sender:
                     return self._keep_current(link)
             except (HaError, OSError) as error:
                 self._changes.forget()
+                self._failures += 1
                 self._report(str(error).removeprefix(f"{self._node}: "))
             if last_try:
                 return None
-            self._failures += 1
             self._pause(min(LONGEST_PAUSE, self._failures))
 
     def _keep_current(self, link: Link) -> None:
@@ -95,7 +95,7 @@ class Sender:
         if error != self._error:
             LOG.warning("%s: %s", self._node, error or "its copy is current again")
         self._error, worst = error, max((lag for _, lag in self._lags), default=0.0)
-        report = {"current": self._current, "worst": worst, "error": error, "aside": self._theirs.aside}
+        report = {"current": self._current, "worst": worst, "error": error, "failures": self._failures, "aside": self._theirs.aside}
         with suppress(HaError):
             self._host.replace(self._config.report(self._node), json.dumps(report))
 

@@ -1,0 +1,261 @@
+"""Replaces what runs by what an import has written, or leaves everything running as it was.
+
+All that takes time is done first, while the application serves. Each step that stops something notes how it is undone. After any failure
+these notes are worked off, the last one first. Until the new containers serve, the listeners stay closed, so an old container gets its
+published port back.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator, Sequence
+from functools import partial
+from typing import Any, Dict, List, Set
+
+from osvc_ha.cluster.addresses import address_of
+from osvc_ha.cluster.bindings import PREFIX
+from osvc_ha.cluster.containers import RESOURCE_PREFIX
+from osvc_ha.cluster.imported import DIGEST, FOLDERS, PROJECT
+from osvc_ha.cluster.types import Sections
+from osvc_ha.compose.proxy import CONTAINER
+from osvc_ha.compose.resource import mounts_any
+from osvc_ha.machine.parallel import of_each, run_together
+from osvc_ha.operations.asking import Answer, ask_all
+from osvc_ha.operations.filling import Mark, mark_begun
+from osvc_ha.operations.folders import way_of
+from osvc_ha.operations.orders import Orders
+from osvc_ha.operations.undoing import Undoing
+from osvc_ha.planner.errors import NotConverged
+
+from . import handover, moving
+from .deploying import DOCKER, MOVED, Deployment, name_of
+
+LISTENS = "osvc.l4.enable"
+EVERY = 0.5
+ENDED = "not running"
+
+
+class Cutover:
+    """Does one run. Its deployment has an InterruptibleHost."""
+
+    def __init__(self, deployment: Deployment, undoing: Undoing) -> None:
+        self._deployment, self._orders, self._undoing = deployment, deployment.orders, undoing
+        self._proxy, self._services = deployment.result.proxy, {service.group.path: service for service in deployment.result.services}
+        self._changed = deployment.find_changed_configs()
+        self._gone = sorted(deployment.earlier.keys() - deployment.result.configs.keys())
+        self._ran = {path for path, service in deployment.earlier.items() if service.placed() and _has_containers(service.config)}
+        self._new_proxy = self._proxy.path if self._proxy and (deployment.running_proxy() or self._proxy.path not in self._ran) else ""
+        # The services that are frozen, and have no container yet.
+        self._held: Set[str] = set()
+        self._launched: Dict[str, str] = {}
+        self._released = False
+        self._served: List[Answer] = []
+
+    def run(self) -> List[str]:
+        """Return what is left for a person."""
+        deployment, orders = self._deployment, self._orders
+        with self._undoing:
+            self._prepare()
+            self._stop_earlier_services()
+            run_together(self._move_data, partial(self._stop_containers, deployment.running_proxy()))
+            self._retire_old_containers()
+            run_together(self._start_services, self._start_proxy)
+            self._await_serving()
+        orders.for_each(self._open_listeners, sorted(self._held))
+        self._release()
+        self._stop_containers(deployment.running(True))
+        for filling in deployment.fillings:
+            filling.await_standbys()
+        return [f"{path} is no longer in the project, and is stopped; `om {path} purge` removes it" for path in self._gone]
+
+    def _prepare(self) -> None:
+        deployment, orders = self._deployment, self._orders
+        for filling in deployment.fillings:
+            self._changed.setdefault(filling.path, deployment.result.configs[filling.path])
+        new = [path for path in self._changed if path in self._services and not self._has_containers(path)]
+        run_together(partial(orders.for_each, self._hold, new), self._prepare_proxy)
+        for filling in deployment.fillings:
+            filling.copy_ahead()
+        for path in deployment.stores:
+            moving.clear_store(deployment, path)
+        for path in new:
+            moving.make_logins(deployment, path)
+
+    def _has_containers(self, path: str) -> bool:
+        return path in self._deployment.earlier and _has_containers(self._deployment.earlier[path].config)
+
+    def _write_waiting_config(self, path: str) -> Sections:
+        """Return a service with its folder and nothing else. Its values tell the next run which stores and folders are in use."""
+        service, earlier = self._services[path], self._deployment.earlier.get(path)
+        own = {key: service.config["env"][key] for key in ("nodes", PROJECT)}
+        config = service.folder or {"DEFAULT": service.config["DEFAULT"], "env": own}
+        in_use = {key: value for key, value in (earlier.env if earlier else {}).items() if key.startswith(PREFIX) or key == FOLDERS}
+        return {**config, "env": {**config["env"], **in_use}}
+
+    def _hold(self, orders: Orders, path: str) -> None:
+        """Bring a service's folder up. The agents start nothing of a frozen service, whatever its config gains."""
+        service, found = self._services[path], orders.read().objects.get(path)
+        if not found or _has_containers(found.config) or way_of(found.config) != service.group.way or not service.folder:
+            orders.install(path, self._write_waiting_config(path))
+        if service.folder:
+            orders.start(path)
+        orders.freeze(path)
+        self._held.add(path)
+
+    def _prepare_proxy(self) -> None:
+        if not (proxy := self._proxy):
+            return
+        deployment, orders = self._deployment, self._orders
+        handover.supply_files(proxy, deployment)
+        self._served = handover.ask_old_proxy(proxy, deployment)
+        if self._new_proxy:
+            config = self._changed.pop(proxy.path, None)
+            orders.install(proxy.path, config) if config else orders.freeze(proxy.path)
+            self._undoing.note(lambda orders: orders.stop(proxy.path))
+            cluster = orders.read()
+            others = [node for node in cluster.alive() if node != orders.local]
+            of_each(lambda node: orders.act(proxy.path, "provision_leader", node), others)
+            for node in others:
+                handover.refuse_other_certificates(proxy, self._served, node, address_of(cluster.node(node), cluster.resolved), deployment)
+
+    def _stop_earlier_services(self) -> None:
+        """A container may pass from one service to another, and each has to know the bindings of the others."""
+        deployment = self._deployment
+        groups = (self._services[filling.path].group for filling in deployment.fillings)
+        originals = [source for group in groups for source, name in group.folders.items() if name in deployment.folders[group.path]]
+        mounting = (path for path, service in deployment.earlier.items() if mounts_any(service.config, originals))
+        paths = sorted(filter(self._has_containers, {*self._gone, *self._changed, *mounting}))
+        for path in paths:
+            self._undoing.note(partial(Orders.restore, path=path, config=deployment.earlier[path].config, start=path in self._ran))
+        self._orders.for_each(Orders.stop, paths)
+
+    def _move_data(self) -> None:
+        deployment, orders = self._deployment, self._orders
+        self._stop_containers(deployment.running(False))
+        waiting = [filling.path for filling in deployment.fillings if filling.path not in self._held]
+        orders.for_each(self._hold, waiting)
+        copies = (partial(moving.copy_store, deployment, path) for path in deployment.stores)
+        run_together(*copies, *(filling.copy_rest for filling in deployment.fillings))
+        for mark in self._list_marks():
+            mark.write(MOVED)
+
+    def _list_marks(self) -> Iterator[Mark]:
+        yield from (Mark(path, "store", self._orders.host) for path in self._deployment.stores)
+        yield from (mark for filling in self._deployment.fillings for mark in filling.marks.values())
+
+    def _start_proxy(self) -> None:
+        """Traefik finds this node's containers by itself. Unless one starts elsewhere, the other resources would only slow their start."""
+        if path := self._new_proxy:
+            orders, cluster = self._orders, self._orders.read()
+            elsewhere = any(set(cluster.object(service).placed()) - {orders.local} for service in self._held)
+            self._undoing.note(lambda orders: orders.act(path, "stop_instance"))
+            alone = not elsewhere and self._held == self._services.keys()
+            orders.act(path, "provision_leader", "", *(["--rid", CONTAINER] if alone else []))
+
+    def _stop_containers(self, containers: Sequence[Any]) -> None:
+        """Their restart policy stays for now, so they come back at a boot that interrupts the copy."""
+        for old in reversed(containers):
+            self._undoing.note(partial(_start_container, old))
+        if containers:
+            self._orders.say(f"stopping {', '.join(map(name_of, containers))}")
+            self._orders.finish([DOCKER, "stop", *(old["Id"] for old in containers)])
+
+    def _retire_old_containers(self) -> None:
+        """With `restart: always` the engine starts even a stopped container at the next boot."""
+        policies: Dict[str, List[str]] = {}
+        for old in self._deployment.list_replaced():
+            name, count = (old["HostConfig"]["RestartPolicy"][key] for key in ("Name", "MaximumRetryCount"))
+            if name not in ("", "no"):
+                policies.setdefault(name + f":{count}" * bool(count), []).append(old["Id"])
+        for policy, ids in policies.items():
+            self._undoing.note(partial(Orders.run, argv=[DOCKER, "update", f"--restart={policy}", *ids]))
+            self._orders.finish([DOCKER, "update", "--restart=no", *ids])
+
+    def _start_services(self) -> None:
+        deployment, orders = self._deployment, self._orders
+        self._undoing.note(partial(mark_begun, list(self._list_marks())))
+        for path in (*self._services, *deployment.result.stores):
+            Mark.remove_all(path, orders.host)
+        for path in self._changed:
+            deployment.make_pinned_folders(path)
+            if not self._has_containers(path):
+                self._undoing.note(partial(Orders.restore, path=path, config=self._write_waiting_config(path), start=False))
+            self._undoing.note(partial(Orders.halt, path=path))
+        orders.for_each(self._install, self._changed)
+        orders.for_each(self._start, deployment.result.configs.keys() - {self._new_proxy})
+
+    def _start(self, orders: Orders, path: str) -> None:
+        """The agents need seconds to agree on a node. So a new service starts at once, where its folder is or else here."""
+        if path not in self._held:
+            return orders.start(path)
+        self._launched[path] = next(iter(orders.read().object(path).placed()), orders.local)
+        return orders.act(path, "provision_leader", self._launched[path])
+
+    def _release(self) -> None:
+        """Give the new services their standbys, and leave them to the agents."""
+
+        def release(orders: Orders, path: str) -> None:
+            standbys = set(orders.read().object(path).scope) - {self._launched[path]} if path in self._launched else ()
+            if path == self._new_proxy:
+                orders.act(path, "provision_leader")
+            of_each(lambda node: orders.act(path, "provision_standby", node), standbys)
+            orders.await_up(path)
+            orders.thaw(path)
+
+        if not self._released:
+            self._released = True
+            self._orders.for_each(release, (*self._launched, *([self._proxy.path] if self._proxy else ())))
+
+    def _install(self, orders: Orders, path: str) -> None:
+        config = self._changed[path]
+        if path in self._held:
+            env = {key: "false" if key == LISTENS else value for key, value in config["env"].items() if key != DIGEST}
+            orders.extend(path, {**config, "env": env})
+        else:
+            orders.install(path, config)
+
+    def _await_serving(self) -> None:
+        """Wait until the new containers are as well as the old ones were, and until this node serves the same routes."""
+        orders, shown = self._orders, [""]
+
+        def serves() -> bool:
+            lacks = [lack for path, node in self._launched.items() for lack in self._find_unwell(path, node)]
+            if any(lack.endswith((ENDED, "unhealthy")) for lack in lacks):
+                # Compose restarts a container that fails at first, and only the agents do that now.
+                self._release()
+                for path, node in self._launched.items():
+                    orders.refuse_failure(path, node)
+            lacks += (f"{one.question.what}: {one.refusal}" for one in ask_all(old.question for old in self._served) if one.refusal)
+            if lacks and (line := "; ".join(lacks)) != shown[0]:
+                orders.say(f"waiting: {line}")
+                shown[0] = line
+            return not lacks
+
+        if not orders.host.wait(serves, orders.seconds, EVERY):
+            raise NotConverged(f"not serving after {orders.seconds:g} s: {shown[0]}; raise --within if the start takes longer")
+
+    def _find_unwell(self, path: str, node: str) -> Iterator[str]:
+        for container in self._services[path].group.containers:
+            name = f"{self._deployment.result.choices.namespace}.{container.name}"
+            if wanted := next((_describe(old["State"]) for old in self._deployment.old.get(container.name, ())), ""):
+                state = self._orders.attempt([DOCKER, "container", "inspect", "--format={{json .State}}", name], node).out
+                found = _describe(json.loads(state.strip() or "{}"))
+                if wanted in ("healthy", "running") and found not in ("healthy", wanted):
+                    yield f"{name} is {found}"
+
+    def _open_listeners(self, orders: Orders, path: str) -> None:
+        env = self._changed[path]["env"]
+        orders.set_values(path, {key: env[key] for key in (LISTENS, DIGEST) if key in env})
+
+
+def _has_containers(config: Sections) -> bool:
+    return any(rid.startswith(RESOURCE_PREFIX) for rid in config)
+
+
+def _describe(state: Any) -> str:
+    return str((state.get("Health") or state).get("Status", "running") if state.get("Running") else ENDED)
+
+
+def _start_container(old: Any, orders: Orders) -> None:
+    orders.say(f"starting {name_of(old)} again")
+    orders.run([DOCKER, "start", old["Id"]])

@@ -1,0 +1,290 @@
+"""Turns a project's Traefik into a service of the template http-traefik, which runs its image on every node. Pure.
+
+Its mounts keep their paths, so its files work unchanged. It runs in the node's network, where no container has a name. So a Traefik that
+calls a container by name stays a container of one node.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping
+from pathlib import PurePath
+from typing import Dict, List, NamedTuple, Tuple
+
+from osvc_ha.cluster.config_text import UNWRITABLE, joined
+from osvc_ha.cluster.imported import DIGEST, PROJECT
+from osvc_ha.cluster.types import Sections, short_name
+from osvc_ha.planner.secrecy import HIDDEN
+from osvc_ha.systems.traefik.config import OLDEST
+from osvc_ha.systems.traefikd.config import OPTION
+from osvc_ha.systems.traefikd.state import DYNAMIC, NODES
+
+from .containers import Container
+from .groups import EVERYWHERE, LOOPBACK
+from .project import CHANGED, REFUSED, Entry, File, Keys, Project, digest
+from .proxy_settings import VARIABLE, find_mount, find_texts, read_static
+from .secrets import Secrets, secrets_among
+from .stores import Kept
+
+TEMPLATE, CONTAINER = "http-traefik", "container#1server"
+# The nodes call each other by this domain, with a certificate of their own. No resolver has to know it.
+DOMAIN = "osvc-ha.internal"
+# In the service's directory.
+CERTIFICATE, KEY, VARIABLES, FILES = "hop.pem", "hop.key", "compose.env", "compose"
+API_PORT = 8079
+# Both agents pass these on unchanged, in a keyword and in a trigger.
+PLAIN = re.compile(r"[\w.,:/@*+=\[\]-]*\Z", re.ASCII)
+ADDRESS = re.compile(r"(?i)entrypoints\.([^.]+)\.address\Z")
+# The beginning of a setting that is not carried over -> what holds instead.
+REPLACED = {
+    "entrypoints.traefik.": f"Traefik's own entry point is at 127.0.0.1:{API_PORT}",
+    "api.insecure": f"the API and the dashboard answer without a login only at 127.0.0.1:{API_PORT}",
+    "providers.docker.endpoint": "each Traefik reads the engine of its own node",
+    "providers.docker.exposedbydefault": "only containers with labels of Traefik are served",
+    "providers.docker.network": "each container has one network",
+    "providers.docker.defaultrule": "every router has a rule of its own",
+    "providers.file.": f"the files are copied into the folder {DYNAMIC} of each node; import again after a change",
+    "providers.providersthrottleduration": "a change takes effect within 100 ms",
+}
+
+
+class Copy(NamedTuple):
+    """Describes what each node gets. source: a path, or a volume. own: Traefik writes there, so a node's newer files stay."""
+
+    source: str
+    own: bool = False
+
+
+class Proxy(NamedTuple):
+    """Holds the service. public: its config without secrets. copies, texts: by their path in ``directory``.
+
+    ports: entry point -> the TCP port that it has on every node.
+    """
+
+    container: Container
+    path: str
+    config: Sections
+    public: Sections
+    copies: Mapping[str, Copy]
+    texts: Mapping[str, File]
+    ports: Mapping[str, int]
+
+    @property
+    def directory(self) -> str:
+        """Where each node has its files."""
+        return directory_of(self.path)
+
+
+def directory_of(path: str) -> str:
+    """Return the template's directory for a service."""
+    return f"/var/lib/osvc_ha/traefik/{short_name(path)}"
+
+
+def take_over(container: Container, others: List[Container], path: str, project: Project, template: Sections, report: List[Entry]) -> Proxy:
+    """Convert the container, and account for its keys. Raises Kept, and changes nothing then."""
+    entries: List[Entry] = []
+    draft = _Draft(container, project, Keys(container.fields, f"services.{container.name}.", entries))
+    draft.refuse_unfit(others)
+    proxy = draft.convert(path, template)
+    report += entries
+    if draft.get("providers.docker.exposedbydefault").lower() != "false":
+        for labels in (one.labels for one in others if any(label.startswith("traefik.") for label in one.labels)):
+            labels.setdefault("traefik.enable", "true")
+    return proxy
+
+
+class _Draft:
+    def __init__(self, container: Container, project: Project, keys: Keys) -> None:
+        self._container, self._project, self._keys = container, project, keys
+        self._static = read_static(container, project)
+        self._secrets = Secrets({*secrets_among(project.variables), *secrets_among(container.variables)})
+        self._dynamic = self.get("providers.file.directory") or self.get("providers.file.filename")
+        self._copies: Dict[str, Copy] = {}
+        self._texts: Dict[str, File] = {}
+
+    def get(self, setting: str) -> str:
+        """Return a static setting, whatever the case of its name."""
+        return next((value for name, value in self._static.items() if name.lower() == setting.lower()), "")
+
+    def _has(self, section: str) -> bool:
+        return any(f"{name.lower()}.".startswith(f"{section}.") for name in self._static) and self.get(section).lower() != "false"
+
+    def refuse_unfit(self, others: List[Container]) -> None:
+        """Raise Kept for what would no longer work."""
+        container = self._container
+        version = re.search(r":v?(\d+)\.(\d+)", container.image.rpartition("/")[2])
+        if version and tuple(map(int, version.groups())) < OLDEST:
+            raise Kept(f"the nodes need Traefik {OLDEST[0]}.{OLDEST[1]} or later")
+        if not self._has("providers.docker") or self._has("providers.swarm"):
+            raise Kept("it does not read the labels of Docker's containers")
+        labels = [label for one in (container, *others) for label in one.labels.items() if label[0].startswith("traefik.")]
+        texts = (*self._static.values(), *(find_texts(container, self._dynamic, self._project).values() if self._dynamic else ()))
+        text = "\n".join((*texts, *(value for _, value in labels if "://" in value))).lower()
+        written = {mount.source for mount in container.mounts if mount.is_data and mount.writable}
+        for other in others:
+            if any(re.search(rf"(?:://{name}(?![\w.-])|(?<![\w./-]){name}:\d)", text) for name in map(re.escape, other.aliases)):
+                raise Kept(f"it calls {other.name} by name")
+            if container.name in other.joins or container.name in other.calls - set(other.fields.get("depends_on", ())):
+                raise Kept(f"{other.name} calls it by name")
+            if written & {mount.source for mount in other.mounts}:
+                raise Kept(f"{other.name} mounts a folder that it writes to")
+            routed = any(label.startswith("traefik.") for label in other.labels) and other.labels.get("traefik.enable") != "false"
+            if routed and not any(label.lower().endswith(".rule") for label in other.labels):
+                raise Kept(f"{other.name} has no rule in its labels, and only its own node would know the default one")
+
+    def convert(self, path: str, template: Sections) -> Proxy:
+        """Return the service."""
+        container, directory = self._container, directory_of(path)
+        addresses = dict(self._place_entry_points())
+        ports = {name: int(at.rpartition(":")[2].removesuffix("/tcp")) for name, at in addresses.items() if not at.endswith("/udp")}
+        secure = self._choose_secure(addresses)
+        ports.setdefault(secure, 443)
+        options = dict(self._carry_settings(addresses, secure))
+        env = {
+            **template["env"],
+            "domain": DOMAIN,
+            "processes": "false",
+            "container_image": container.image,
+            "container_mounts": " ".join((template["env"]["container_mounts"], *self._carry_mounts())),
+            "entry_point": secure,
+            "port": str(ports[secure]),
+            "http_port": "0",
+            **{keyword: f"{directory}/{file}" for keyword, file in (("tls_cert", CERTIFICATE), ("tls_key", KEY), ("ca", CERTIFICATE))},
+            "environment_file": f"{directory}/{VARIABLES}",
+            PROJECT: self._project.name,
+        }
+        self._carry_dynamic()
+        self._carry_variables()
+        arguments = self._carry_arguments()
+        self._account_for_rest(path)
+
+        def write_config(hides: bool) -> Sections:
+            settings = (self._spell(name, value, hides) for name, value in options.items())
+            words = (f"{option}={self._spell(name, value, hides)}" for option, name, value in arguments)
+            server = {**template[CONTAINER], "run_args": f"{template[CONTAINER]['run_args']} {joined(words)}".strip()}
+            return {**template, CONTAINER: server, "env": {**env, "options": " ".join(settings)}}
+
+        config = write_config(False)
+        config = {**config, "env": {**config["env"], DIGEST: digest(repr((config, self._texts)), 16)}}
+        return Proxy(container, path, config, write_config(True), self._copies, self._texts, ports)
+
+    def _spell(self, name: str, value: str, hides: bool) -> str:
+        secret = re.search(r"(?i)password|token|secret|hmac|apikey|auth\.users|authorization", name) or self._secrets.within(value)
+        return f"{name}={HIDDEN if hides and secret else value}"
+
+    def _place_entry_points(self) -> Iterator[Tuple[str, str]]:
+        """Yield each entry point with its address on the node. One that was not published stays closed to clients."""
+        given = {match[1]: value for name, value in self._static.items() if (match := ADDRESS.match(name)) and match[1] != "traefik"}
+        published = {(str(port["target"]), port["protocol"]): port for port in self._keys.take("ports", "every node has them") or ()}
+        for name, address in (given or {"http": ":80"}).items():
+            if not (match := re.fullmatch(r"(.*):(\d+)(?:/(tcp|udp))?", address.lower())):
+                raise Kept(f"its entry point {name} has no port")
+            port, suffix = published.get((match[2], match[3] or "tcp"), {}), "/udp" * (match[3] == "udp")
+            at, number = port.get("host_ip", ""), str(port.get("published", ""))
+            if self._container.fields.get("network_mode") == "host":
+                at, number = match[1].strip("[]"), match[2]
+            if at not in (*EVERYWHERE, *LOOPBACK):
+                raise Kept(f"its entry point {name} is published on {at}, which only one node has")
+            closed = at in LOOPBACK or not number.isdecimal()
+            yield name, f"{'127.0.0.1' * closed}:{number if number.isdecimal() else match[2]}{suffix}"
+
+    def _choose_secure(self, addresses: Mapping[str, str]) -> str:
+        """Return the entry point at which the nodes reach each other by TLS."""
+        opened = [name for name, address in addresses.items() if re.fullmatch(r":\d+", address)]
+        for name in opened:
+            if ":443" in (addresses[name], self.get(f"entrypoints.{name}.address")):
+                return name
+        if secure := [name for name in opened if self._has(f"entrypoints.{name.lower()}.http.tls")]:
+            return secure[0]
+        self._keys.note("settings.entrypoints.osvc-hop", CHANGED, "it is added on port 443, because the nodes reach each other by TLS")
+        return "osvc-hop"
+
+    def _carry_settings(self, addresses: Mapping[str, str], secure: str) -> Iterator[Tuple[str, str]]:
+        for name, value in self._static.items():
+            key, lower = f"settings.{name}", name.lower()
+            if instead := next((words for start, words in REPLACED.items() if lower.startswith(start)), ""):
+                self._keys.note(key, CHANGED, instead)
+            elif not OPTION.match(f"{name}=") or not PLAIN.match(value):
+                raise Kept(f"the agents would change the characters of its setting {name}")
+            elif not ADDRESS.match(name) and lower != "configfile" and not self._is_bare_section(lower, value):
+                yield name, f"{value},{NODES}" if re.fullmatch(r"entrypoints\..*\.trustedips", lower) else value
+            if challenge := re.match(r"certificatesresolvers\.([^.]+)\.acme\.(http|tls)challenge", lower):
+                how = "only the node that a name points to can renew its certificate; use a DNS challenge, which works on every node"
+                self._keys.note(f"settings.certificatesresolvers.{challenge[1]}", REFUSED, how)
+        for name, address in addresses.items():
+            yield from [(f"entryPoints.{name}.address", address)] * (name != secure)
+            if not address.endswith("/udp") and not self.get(setting := f"entryPoints.{name}.forwardedHeaders.trustedIPs"):
+                yield setting, NODES
+
+    def _is_bare_section(self, lower: str, value: str) -> bool:
+        """Such a setting only switches its section on. It would replace what the section has."""
+        ours = lower in ("api", "providers.docker", "providers.file")
+        return value in ("true", "") and (ours or any(name.lower().startswith(f"{lower}.") for name in self._static))
+
+    def _carry_mounts(self) -> Iterator[str]:
+        container, keys = self._container, self._keys
+        keys.take(
+            "volumes", "each node gets a copy at the same path, with the certificates and ACME's account; import again after a change"
+        )
+        for mount in container.mounts:
+            if not PLAIN.match(mount.target) or mount.options or not (mount.is_data or PLAIN.match(mount.source)):
+                raise Kept(f"the agents cannot repeat its mount at {mount.target}")
+            if mount.is_data:
+                self._copies[name := _name_copy(mount.target)] = Copy(mount.source, mount.writable)
+                yield f"{{env.directory}}/{name}:{mount.target}:{'rw' if mount.writable else 'ro'}"
+            elif mount.kind == "bind" and not mount.source.endswith(".sock") and mount.source not in self._project.absent:
+                keys.note(f"volumes.{mount.source}", CHANGED, "it belongs to the system, so each node uses its own")
+                yield f"{mount.source}:{mount.target}:{'rw' if mount.writable else 'ro'}"
+        for target in sorted(container.files.keys() - {mount.target for mount in container.mounts}):
+            self._texts[name := _name_copy(target)] = container.files[target]
+            yield f"{{env.directory}}/{name}:{target}:ro"
+        for name, store in self._static.items():
+            if re.fullmatch(r"(?i)certificatesresolvers\.[^.]+\.acme\.storage", name) and not find_mount(
+                container, f"/{store.lstrip('/')}"
+            ):
+                raise Kept(f"ACME's {store} is in no volume, so each start would order all certificates again")
+
+    def _carry_dynamic(self) -> None:
+        """Traefik has one directory for dynamic files. It takes the first default certificate by name, so these come before ours."""
+        if not (path := self._dynamic.rstrip("/")):
+            return
+        name = f"{DYNAMIC}/{FILES}{'' if self.get('providers.file.directory') else PurePath(path).suffix}"
+        if mount := find_mount(self._container, path):
+            self._copies[name] = Copy(mount.source + path[len(mount.target.rstrip("/")) :])
+        for target, file in self._container.files.items():
+            if f"{target}/".startswith(f"{path}/") and not (mount and mount.target == target):
+                self._texts[name + target[len(path) :]] = file
+        if not any(key.startswith(name) for key in (*self._copies, *self._texts)):
+            raise Kept(f"its {path} is a part of its image")
+
+    def _carry_variables(self) -> None:
+        self._keys.take("environment", f"each node has them in {VARIABLES}, which only root reads")
+        variables = {name: value for name, value in self._container.variables.items() if not name.startswith(VARIABLE)}
+        for name in (name for name, value in variables.items() if not value.isprintable() or not re.fullmatch(r"[A-Za-z_]\w*", name)):
+            raise Kept(f"its variable {name} does not fit into one line of a file")
+        self._texts[VARIABLES] = File("# From Compose.\n" + "".join(f'{name}="{value}"\n' for name, value in variables.items()), 0o600)
+
+    def _carry_arguments(self) -> List[Tuple[str, str, str]]:
+        """Return (option, name, value) for `docker run`."""
+        labels = dict(self._keys.take("labels") or {})
+        labels.pop("traefik.docker.network", None)
+        if any(label.startswith("traefik.") for label in labels):
+            labels.setdefault("traefik.enable", str(self.get("providers.docker.exposedbydefault").lower() != "false").lower())
+            if not any(label.startswith("traefik.http.services.") for label in labels):
+                # In the node's network a container shows no port, and Traefik would then drop all of its labels.
+                labels["traefik.http.services.osvc-none.loadbalancer.server.port"] = "9"
+        if any(UNWRITABLE.search(name + value) for name, value in labels.items()):
+            raise Kept("one of its labels has a control character")
+        return [("--label", name, value) for name, value in labels.items()]
+
+    def _account_for_rest(self, path: str) -> None:
+        self._keys.take("image", f"{path} runs it on every node")
+        for key in ("command", "entrypoint", "configs", "secrets"):
+            self._keys.take(key)
+        for key in ("container_name", "depends_on", "healthcheck", "network_mode", "networks", "restart"):
+            self._keys.take(key, f"{path} runs in the node's network, and OpenSVC checks and restarts it")
+        self._keys.refuse_rest()
+
+
+def _name_copy(target: str) -> str:
+    return f"{FILES}/{re.sub(r'[^A-Za-z0-9.]+', '-', target).strip('-')}-{digest(target)}"

@@ -1,0 +1,42 @@
+"""Takes the steps of a command back after an error, a signal or a lost terminal."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from types import TracebackType
+from typing import List, Optional, Type
+
+from osvc_ha.planner.errors import ApplyError, HaError
+
+from .orders import Orders
+
+Undo = Callable[[Orders], object]
+
+
+class Undoing:
+    """Collects how steps are undone, and does that when its body fails. orders: with a Host that no signal interrupts."""
+
+    def __init__(self, orders: Orders) -> None:
+        self._orders = orders
+        self._notes: List[Undo] = []
+
+    def note(self, undo: Undo) -> None:
+        """Call this before the step, which may fail half way."""
+        self._notes.append(undo)
+
+    def __enter__(self) -> None:
+        return None
+
+    def __exit__(self, kind: Optional[Type[BaseException]], error: Optional[BaseException], trace: Optional[TracebackType]) -> None:
+        if error is None or not self._notes:
+            return
+        self._orders.say(f"{str(error) or 'interrupted'}; taking everything back")
+        failures = []
+        for undo in reversed(self._notes):
+            try:
+                undo(self._orders)
+            except (HaError, OSError) as failure:
+                failures.append(str(failure))
+        if failures:
+            raise ApplyError(f"{str(error) or 'interrupted'}. Not everything runs as before: {'; '.join(failures)}") from error
+        self._orders.say("everything runs as before")
