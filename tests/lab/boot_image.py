@@ -1,7 +1,7 @@
 """The root file system of a node that boots: Debian with the packages of docs/start.md, as apt leaves them.
 
 A node reaches no package index, so the image also has a virtualenv with the Python packages that osvc_ha needs.
-Images are kept in build/images. A change of this file or of setup.cfg makes new ones.
+Images are kept in build/images. A change of this file, of setup.cfg or of those packages makes new ones.
 """
 
 from __future__ import annotations
@@ -13,11 +13,18 @@ import subprocess
 import sys
 from pathlib import Path
 
+from pasted import PAGE, packages_in
+
 TREE = Path(__file__).resolve().parents[2]
 SUITES = {"12": "bookworm", "13": "trixie"}
-SYSTEM = "systemd systemd-sysv dbus iproute2 procps ca-certificates openssh-server git python3-venv python3-setuptools"
-SERVERS = "redis-server redis-sentinel haproxy postgresql etcd-server etcd-client"
-DOCKER = {"12": "docker.io", "13": "docker.io docker-cli"}
+# What a rented server has.
+SYSTEM = "systemd systemd-sysv dbus iproute2 procps ca-certificates openssh-server curl"
+# The page names setuptools in its text. Debian 13's docker.io recommends its client, and a Compose project comes with Compose.
+BESIDE = {"12": "python3-setuptools", "13": "python3-setuptools docker-cli docker-compose"}
+# The tests make their images of it.
+FOR_IMAGES = "busybox-static"
+# Package -> the units that stay disabled until a test pastes the command that installs it.
+HELD = {"docker.io": "containerd docker.socket docker", "postgresql": "postgresql", "etcd-server": "etcd"}
 PROGRAMS = ("mmdebstrap", "systemd-nspawn", "mkfs.ext4")
 # With this machine's resolver and certificates, which stay out of the image.
 PIP = """
@@ -29,7 +36,7 @@ chroot "$1" sh -ec '
     /opt/osvc-ha/bin/pip uninstall --quiet --yes osvc-ha
     /opt/osvc-ha/bin/pip download --quiet --no-cache-dir --dest /srv/wheels setuptools wheel
     useradd --system mongodb
-    systemctl --quiet disable docker docker.socket containerd
+    systemctl --quiet disable $HELD
     rm -r /root/osvc_ha /etc/ssh/ssh_host_*
     : >/etc/machine-id'
 printf '[global]\\nno-index = true\\nfind-links = /srv/wheels\\n' >"$1/etc/pip.conf"
@@ -55,7 +62,8 @@ def copy_tree(to: Path) -> None:
 
 def image(debian: str) -> Path:
     """That of Debian 12 or 13. The first call takes minutes."""
-    digest = hashlib.sha256(Path(__file__).read_bytes() + (TREE / "setup.cfg").read_bytes()).hexdigest()[:8]
+    packages = " ".join((SYSTEM, *packages_in(PAGE), BESIDE[debian], FOR_IMAGES))
+    digest = hashlib.sha256(Path(__file__).read_bytes() + (TREE / "setup.cfg").read_bytes() + packages.encode()).hexdigest()[:8]
     done = TREE / "build" / "images" / f"{SUITES[debian]}-{digest}"
     if not done.exists():
         for older in done.parent.glob(f"{SUITES[debian]}-*"):
@@ -63,11 +71,12 @@ def image(debian: str) -> Path:
         part = done.with_suffix(".part")
         part.mkdir(parents=True)
         # In a mount namespace, so that an interrupted build leaves nothing mounted below a folder that is removed.
-        packages = f"--include={SYSTEM} {SERVERS} {DOCKER[debian]} busybox-static"
-        subprocess.run(["unshare", "--mount", "mmdebstrap", "--quiet", "--variant=minbase", packages, SUITES[debian], part], check=True)
+        bootstrap = ["mmdebstrap", "--quiet", "--variant=minbase", f"--include={packages}", SUITES[debian], part]
+        subprocess.run(["unshare", "--mount", *bootstrap], check=True)
         copy_tree(part / "root" / "osvc_ha")
         variables = {name: value for name, value in os.environ.items() if name not in ("PIP_FIND_LINKS", "PYTHONDONTWRITEBYTECODE")}
-        subprocess.run(["unshare", "--mount", "sh", "-ec", PIP, "sh", part], check=True, env={**variables, "PATH": "/usr/sbin:/usr/bin"})
+        variables.update(PATH="/usr/sbin:/usr/bin", HELD=" ".join(HELD.values()))
+        subprocess.run(["unshare", "--mount", "sh", "-ec", PIP, "sh", part], check=True, env=variables)
         part.rename(done)
     return done
 

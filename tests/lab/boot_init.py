@@ -14,8 +14,8 @@ from pathlib import Path
 
 from node_init import furnish, mount
 
-# Room for Redis, MongoDB, etcd and PostgreSQL.
-SIZE = "3G"
+# Room for Redis, MongoDB, etcd, PostgreSQL and the images of an application.
+SIZE = "4G"
 RESERVED_BYTES = 1 << 20
 # mongod locks memory.
 CAPABILITIES = "--capability=CAP_NET_ADMIN,CAP_IPC_LOCK"
@@ -52,6 +52,9 @@ def main() -> None:
         folder.mkdir(exist_ok=True)
     mount("-o", "loop", str(disk), str(mounted))
     overlay(wanted["image"], mounted, root)
+    # Docker stacks no overlay on another one. It would copy the whole image for each container, as on no real node.
+    (mounted / "docker").mkdir(exist_ok=True)
+    mount("--mkdir", "--bind", str(mounted / "docker"), str(root / "var/lib/docker"))
     if new:
         if not os.fork():
             os.chroot(root)

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import json
 import resource
+import shutil
+import subprocess
 import sys
 import time
 from collections.abc import Callable
@@ -19,7 +21,7 @@ from booting import UNITS, BootingMachines
 from far_machines import FarMachines
 from ha_lab import TEMPLATES, HaLab
 from namespaces import Contents
-from pasted import NODES, Block, blocks, page
+from pasted import NODES, Block, blocks, packages_in, page
 
 from osvc_ha.cluster.agent_words import spelled
 from osvc_ha.host import Completed
@@ -51,11 +53,11 @@ FIX = "osvc-ha doctor --fix --yes"
 BEYOND = ("open files",) if resource.getrlimit(resource.RLIMIT_NOFILE)[1] < 65536 else ()
 # Nodes have it at the same path, which is compiled into its programs.
 POSTGRES_17 = Path(sys.prefix, "versions", "postgresql-17")
-# The image has these packages.
-INSTALLED = ("curl ", "echo 'deb ", "apt-get ")
+# These add the vendor's packages, which the node has.
+INSTALLED = ("curl ", "echo 'deb ")
 
 
-def packaged(agent: Agent) -> Contents:
+def packaged(agent: Agent, image: Path) -> Contents:
     """A node as the agent's package leaves it, and MongoDB's."""
     own = agent.contents("n1", Blueprint(nodes=()))
     mongod = Path(find_mongod()).resolve()
@@ -74,6 +76,14 @@ def packaged(agent: Agent) -> Contents:
     for unit in ("opensvc-agent.service", "opensvc-services.service"):
         files[f"{UNITS}/{unit}"] = Path(checkout, "bin/init", f"systemd.{unit}").read_text()
     mounts |= {f"/usr/share/opensvc/{name}": f"{checkout}/{name}" for name in ("bin", "opensvc")}
+    # As opensvc2.agent does, for the node's Python.
+    compiling = 'mount --bind "$1" "$0/mnt" && chroot "$0" python3 -B -m compileall -qq /mnt'
+    subprocess.run(["unshare", "--mount", "sh", "-c", compiling, image, f"{checkout}/opensvc"], capture_output=True, check=False)
+    # The package adds a file with its version. Without that file the agent imports a module that Python 3.12 has dropped.
+    versioned = boot_image.TREE / "build" / "agent-version"
+    shutil.copytree(f"{checkout}/opensvc/utilities/version", versioned, dirs_exist_ok=True)
+    (versioned / "version.py").write_text('version = "2.1-1804"\n')
+    mounts["/usr/share/opensvc/opensvc/utilities/version"] = str(versioned)
     return Contents(mounts, files, {**links, **own.links})
 
 
@@ -89,7 +99,7 @@ class BootLab(HaLab):
         count, image = len(NODES) + 1, boot_image.image(debian)
         self.machines: BootingMachines = FarBootingMachines(count, round_trip, image) if round_trip else BootingMachines(count, image)
         self.power_cuts: list[float] = []
-        self._contents = packaged(agent)
+        self._contents = packaged(agent, image)
         self._printed = ""
 
     def start(self) -> None:
@@ -112,8 +122,6 @@ class BootLab(HaLab):
         """A new machine, with a clone in /root/osvc_ha."""
         self.boot(name)
         self.machines.run(name, ["systemctl", "is-system-running", "--wait"], PATIENCE)
-        # The image has the packages of a later section already.
-        self.shell(name, "systemctl disable --now postgresql etcd")
         boot_image.copy_tree(self.file(name, "/root/osvc_ha"))
 
     def boot(self, name: str, plugged: bool = True) -> None:
@@ -193,6 +201,11 @@ class BootLab(HaLab):
                 print(f"{time.monotonic() - began:5.1f} s: {' '.join(block.nodes)}: {command}", flush=True)
         return self._printed
 
+    def install_packages(self, name: str, *packages: str) -> str:
+        """What apt-get would do. The image has the files, and Debian starts each server that it installs."""
+        units = " ".join(boot_image.HELD.get(package, "") for package in packages).strip()
+        return self.shell(name, f"dpkg-query --show {' '.join(packages)}" + f" && systemctl enable --now {units}" * bool(units))
+
     def _fix(self, name: str) -> str:
         """The doctor fixes one node after the other. No node can have more open files than this machine allows."""
         done = self.machines.run(name, [*FIX.split(), "--format=json"], PATIENCE * len(self.names))
@@ -210,6 +223,8 @@ class BootLab(HaLab):
             return ""
 
         def run(name: str) -> str:
+            if command.startswith("apt-get "):
+                return self.install_packages(name, *packages_in(command))
             if command.endswith("set hello world"):
                 # The page says to repeat it.
                 self.wait("the first write", lambda: "OK" in self.machines.run(name, ["sh", "-c", command]).out)

@@ -68,6 +68,12 @@ def lines(name: str, section: str = "") -> list[str]:
     ]
 
 
+def packages_in(text: str) -> list[str]:
+    """Those of Debian that its commands install. The agent's is the vendor's."""
+    named = " ".join(re.findall(r"apt-get install -y ([\w. -]+)", text)).split()
+    return [name for name in dict.fromkeys(named) if name != "opensvc-server"]
+
+
 def _all(page: str) -> Iterator[Block]:
     section = ""
     for part in PART.finditer(page):

@@ -1,0 +1,222 @@
+"""Gitea runs under Compose, goes through docs/start.md and docs/compose.md, and outlives each node.
+
+Each test begins where the last has ended. The seconds are printed beside their limits, and are not asserted.
+"""
+
+import json
+import os
+import re
+import signal
+import subprocess
+import time
+from contextlib import contextmanager
+
+import boot_image
+import gitea_site
+import pytest
+from boot_lab import BEYOND, BootLab
+from gitea_site import HOME
+from pasted import NODES, blocks, lines
+
+from osvc_ha.lab.mongo_program import why_no_mongod
+
+pytestmark = pytest.mark.timeout(1500)
+GITEA, TRAEFIK = "gitea/svc/server", "gitea/svc/traefik"
+*PREPARE, TRIAL, MOVE = lines("compose")
+OLD = "docker ps -qf label=com.docker.compose.project"
+POLICIES = f"docker inspect -f {{{{.HostConfig.RestartPolicy.Name}}}} $({OLD})"
+FOLDERS = "/var/lib/osvc_ha/folders"
+
+
+def tell(text):
+    print(f"\n{time.strftime('%X')}, load {os.getloadavg()[0]:.0f}: {text}", flush=True)
+
+
+def measure_own_times(lab):
+    """What Gitea's stop and start cost a client under Compose."""
+    with lab.user.watching("n1") as gaps:
+        lab.shell("n1", "docker stop gitea")
+        stopped = time.time()
+        lab.shell("n1", "docker start gitea")
+        lab.wait("Gitea", lambda: lab.user.is_served("n1"))
+    lab.own_restart, lab.own_start = gaps[-1][1] - gaps[0][0], gaps[-1][1] - stopped
+    tell(f"under Compose a restart takes {lab.own_restart:.1f} s, and {lab.own_start:.1f} s of them are the start")
+
+
+def begin(lab):
+    lab.start()
+    lab.paste(blocks(lab.agent.version), "4. For a Compose project")
+    lab.user = gitea_site.set_up(lab, "n1")
+    measure_own_times(lab)
+    for line in PREPARE:
+        done = attempt(lab, line)
+        assert done.code == 0, done.out
+        lab.user.assert_reads_all("n1")
+
+
+@pytest.fixture
+def lab(agent, bench):
+    if why := boot_image.why_not() or why_no_mongod() or gitea_site.why_not():
+        pytest.skip(why)
+    return bench.take(f"journey {agent.version}", lambda: BootLab(agent, "13"), begin)
+
+
+def attempt(lab, line):
+    done = lab.machines.run("n1", ["sh", "-c", f"cd {HOME}; {line} 2>&1"], 900)
+    tell(f"{line}: exit code {done.code}\n{done.out}")
+    return done
+
+
+@contextmanager
+def damaged(lab, node, damage, repair):
+    lab.shell(node, damage)
+    try:
+        yield
+    finally:
+        lab.shell(node, repair)
+
+
+def without_rsync(lab, node):
+    return damaged(lab, node, "mv /usr/bin/rsync /root", "mv /root/rsync /usr/bin")
+
+
+@contextmanager
+def moving_until(lab, words):
+    """Yields the process of the last command on n1, when it has printed these words."""
+    argv = [
+        *lab.machines._on("n1", {}),
+        "sh",
+        "-c",
+        f"cd {HOME}; echo $$ >/run/import.pid; exec env --default-signal {MOVE} >/root/import.log 2>&1",
+    ]
+    with subprocess.Popen(argv, stdin=subprocess.DEVNULL) as command:
+        log = lab.file("n1", "/root/import.log")
+        try:
+            assert lab.machines._host.wait(lambda: command.poll() is not None or (log.exists() and words in log.read_text()), 400, 0.1)
+            assert command.poll() is None
+            yield command
+        finally:
+            command.wait(600)
+            lab.seen = log.read_text()
+            log.unlink()
+            tell(f"{MOVE}: exit code {command.returncode}\n{lab.seen}")
+
+
+def assert_under_compose(lab, name):
+    """It also takes a write, which the import has to bring along later."""
+    assert lab.shell("n1", POLICIES).split() == ["always"] * 4
+    lab.wait("Gitea", lambda: lab.user.is_served("n1"))
+    lab.user.commit("n1", name)
+    lab.user.assert_reads_all("n1")
+    assert not [node for node in NODES if "gitea.server" in lab.shell(node, "docker ps")]
+
+
+def test_bad_input_no_ssh_key(lab):
+    """The message has the remedy."""
+    with damaged(lab, "n1", "mv /root/.ssh /root/ssh", "rm -rf /root/.ssh; mv /root/ssh /root/.ssh"):
+        done = attempt(lab, MOVE)
+    assert done.code == 4 and "root does not reach n2 by ssh" in done.out and "doctor --fix" in done.out
+
+
+def test_bad_input_no_rsync_a_full_disk_and_a_taken_port(lab):
+    """One trial names all of them, and Gitea is not away for a moment."""
+    fill = f"mkdir -p {FOLDERS}; mount -t tmpfs -o size=64k full {FOLDERS}; cat /dev/zero >{FOLDERS}/zeros; true"
+    squat = damaged(lab, "n2", "systemd-run --unit=squatter busybox httpd -fp 443", "systemctl stop squatter")
+    with lab.user.watching("n1") as gaps, without_rsync(lab, "n2"), damaged(lab, "n3", fill, f"umount {FOLDERS}"), squat:
+        done = attempt(lab, MOVE)
+    assert done.code == 4 and f"n3 has 0 MB free in {FOLDERS}" in done.out
+    assert re.search("n1 could not send files to n2: [^.]*rsync", done.out)
+    assert re.search("n2: gitea/svc/traefik needs a port, and port 443 is taken by busybox.*squatter", done.out)
+    assert "stopping" not in done.out and not [gap for gap in gaps if gap[1] - gap[0] > 5]
+
+
+def test_bad_input_drbd_is_not_installed(lab):
+    """The trial of a single folder names both nodes of its volume."""
+    done = attempt(lab, f"osvc-ha import folder {HOME}/certs gitea/svc/files --replicate drbd:100M")
+    assert done.code == 4 and all(re.search(f"{node}: [^(]*drbd", done.out) for node in ("n1", "n2"))
+
+
+def test_bad_input_a_sender_fails_after_the_trial(lab):
+    """The wait ends at once, before Gitea is stopped. The status does not call the waiting service well."""
+    with moving_until(lab, f"om {GITEA} freeze") as command, without_rsync(lab, "n3"):
+        command.wait(200)
+    assert command.returncode == 5 and "cannot send its files to n3" in lab.seen and "stopping gitea" not in lab.seen
+    code, status = lab.status("n2")
+    assert (code, status["states"][GITEA]) == (1, "down") and "import has not ended" in str(status["reasons"])
+
+
+@pytest.mark.parametrize(("number", "words"), [(signal.SIGTERM, ": copying the data of db"), (signal.SIGHUP, f"n1: om {GITEA} ")])
+def test_bad_input_a_signal_while_gitea_is_stopped(lab, number, words):
+    """During the copy, and while the new container starts."""
+    with moving_until(lab, words) as command:
+        lab.shell("n1", f"kill -{number} $(cat /run/import.pid)")
+    assert command.returncode == 130 and "stopping gitea" in lab.seen and "everything runs as before" in lab.seen
+    assert_under_compose(lab, f"after-{number.name}")
+
+
+def test_the_import_ends_with_gitea_at_every_node(lab):
+    """The trial speaks of what would happen. Afterwards neither the audit nor the doctor has work left."""
+    trial = attempt(lab, TRIAL)
+    assert trial.code == 0 and "would be stopped: gitea" in trial.out and "it would be shortened" in trial.out
+    assert_under_compose(lab, "after-the-trial")
+    with lab.user.watching("n1") as gaps:
+        done = attempt(lab, MOVE)
+    tell(f"Gitea was away for {sum(end - start for start, end in gaps):.1f} s; the limit is {lab.own_restart + 20:.1f} s")
+    assert done.code == 0 and "none of 7 services would stop or lose data" in done.out
+    lab.user.assert_reads_all(*NODES)
+    lab.user.commit("n3", "imported")
+    assert not lab.shell("n1", OLD)
+    fixes = json.loads(lab.osvc_ha("n1", "doctor", "--fix", "--format=json").out)["fixes"]
+    assert [fix for fix in fixes if fix["check"] not in BEYOND] == []
+
+
+def await_copies(lab, node):
+    now, reports = time.monotonic(), list(lab.file(node, "/run/osvc_ha/folders/gitea.server").glob("*.report"))
+    lab.wait("current copies", lambda: all((json.loads(report.read_text())["current"] or 0) > now for report in reports))
+
+
+@pytest.mark.parametrize("lost", NODES)
+def test_gitea_outlives_a_power_cut_and_the_node_serves_again(lab, lost):
+    """No command is typed. The timeline tells the failover, and no container of Compose comes back."""
+    witness, living = lab.others(lost)[-1], lab.others(lost)
+    (home,) = lab.cluster(witness).object(GITEA).placed()
+    predicted = json.loads(lab.osvc_ha(witness, "audit", "--format=json").out)["services"][GITEA][lost]["seconds"]
+    await_copies(lab, home)
+    began = time.time()
+    lab.cut_power(lost)
+    assert lab.machines._host.wait(lambda: lab.user.is_served(witness, 2.0), 300, 0.25)
+    away = time.time() - began
+    lab.missed(lost)
+    lab.wait("both nodes", lambda: all(map(lab.user.is_served, living)))
+    lab.user.assert_reads_all(*living)
+    if lost == home:
+        tell(f"{lost} ran Gitea: away for {away:.1f} s; the limit is {15 + lab.own_start:.1f} s")
+        tell(f"the audit has predicted {predicted} s, and it took {away - lab.own_start:.1f} s without Gitea's own start")
+        events = json.loads(lab.osvc_ha(witness, "timeline", GITEA, "--format=json").out)["events"]
+        print(*(f"{one['at'] - began:5.1f} s  {one['node']}  {one['stage']:11}  {one['text'][:90]}" for one in events), sep="\n")
+        stages = [one["stage"] for one in events if one["at"] > began and one["stage"] != "proxy moved"]
+        assert list(dict.fromkeys(filter(None, stages)))[:3] == ["noticed", "asked", "started"]
+    assert "although both nodes are up" not in lab.osvc_ha(witness, "status").out
+    lab.user.commit(witness, f"without-{lost}")
+    began = time.time()
+    lab.boot(lost)
+    assert lab.machines._host.wait(lambda: lab.user.is_served(lost), 400, 2.0), lab.osvc_ha(witness, "status").out
+    lab.await_serving(witness)
+    tell(f"{lost} has booted, and everything serves after {time.time() - began:.0f} s")
+    lab.user.assert_reads_all(*NODES)
+    assert not lab.shell(lost, OLD)
+
+
+def test_a_node_that_refuses_clients_is_not_called_well_and_retry_starts_it(lab):
+    """Its Traefik is down and its routes are not, as earlier versions left them after a power cut."""
+    (home,) = lab.cluster("n1").object(GITEA).placed()
+    stuck, other = lab.others(home)
+    stop = "instance stop" if lab.agent.version == "3" else "stop --local"
+    lab.shell(stuck, f"om {TRAEFIK} {stop} --rid container#1server,app#1member,app#3follow")
+    lab.wait("the advice", lambda: f"osvc-ha retry {TRAEFIK}" in str(lab.status(home)[1]["reasons"]))
+    assert lab.status(home)[1]["states"][GITEA] == "degraded" and not lab.user.is_served(stuck)
+    refusal = lab.osvc_ha(home, "audit", "--without", other)
+    assert refusal.code == 4 and f"its clients are refused at {stuck}" in refusal.out and "none of" not in refusal.out
+    lab.shell(home, f"osvc-ha retry {TRAEFIK}")
+    lab.await_serving()
+    lab.user.assert_reads_all(*NODES)
