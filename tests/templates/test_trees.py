@@ -207,8 +207,9 @@ def test_what_dies_is_missed_within_a_minute(template: Any) -> None:
 
 
 def test_no_start_waits_for_a_dead_node(template: Any) -> None:
-    """Before a start, agent 3 asks each node for a flag by ssh."""
-    assert template.version != "3" or "flag" not in (section.get("type") for section in template.sections.values())
+    """Before a start, agent 3 asks each node for a flag by ssh. A folder on DRBD is only provisioned with one."""
+    has_flag = "flag" in (section.get("type") for section in template.sections.values())
+    assert template.version != "3" or has_flag == (template.name == "folder-drbd")
 
 
 def test_what_a_boot_has_to_remove_is_in_run(template: Any) -> None:
