@@ -57,7 +57,7 @@ def test_after_the_remedies_the_agent_s_task_leaves_backups_outside_of_the_node(
     for path in (PG, REDIS):
         lab.shell("n2", f"{OSVC_HA} backup {path} --verify", 200)
     checks = json.loads(lab.osvc_ha("n1", "doctor", "--format=json", seconds=120).out)["checks"]
-    assert [check["verdict"] for check in checks if check["check"] == "schedules"] == ["ok"]
+    assert [check["verdict"] for check in checks if check["name"] == "schedules"] == ["ok"]
 
 
 def test_after_the_remedies_each_service_outlives_its_node(lab):
