@@ -20,14 +20,15 @@ from osvc_ha.cli.doctor import template_of
 from osvc_ha.cluster.imported import DIGEST, PROJECT
 from osvc_ha.cluster.types import Cluster, Node, Sections, full_path
 from osvc_ha.compose import proxy
-from osvc_ha.compose.client import output, reading, trial
+from osvc_ha.compose.client import edits, output, reading, trial
 from osvc_ha.compose.client.cutover import Cutover
 from osvc_ha.compose.client.deploying import Deployment
 from osvc_ha.compose.containers import Mount
 from osvc_ha.compose.project import CHANGED, KEPT, REFUSED, Choices, allowed
-from osvc_ha.compose.services import Import, imported, refuse_deploy
+from osvc_ha.compose.services import Import, deployed, imported, refuse_deploy
 from osvc_ha.doctor.gather import gather
 from osvc_ha.host import Host
+from osvc_ha.machine.database_files import find_database
 from osvc_ha.machine.interruption import InterruptibleHost
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.machine.port_holders import who_listens
@@ -41,6 +42,8 @@ from osvc_ha.planner.errors import ConfigError, HaError, NotConverged, UnsafePla
 from osvc_ha.systems.folder.client.trial import try_sending
 
 AGENTS = ("2.1", "3")
+# Without a cluster, this name stands for the second node of DRBD.
+SECOND_NODE = "second-node"
 PATIENCE = shape.within(600, "The time limit for each step, except for copies.", click.IntRange(20, 86400))
 FOLDER = click.option("--to", "folder", type=click.Path(path_type=Path), default="opensvc", show_default=True, help="The import's folder.")
 KEEP_TIMERS = click.option("--keep-timers", is_flag=True, help="Do not shorten the time for which the agents wait for a lost node.")
@@ -89,14 +92,18 @@ def compose(
     result = _converted(choices, folder, cluster, host)
     if cluster and deploy:
         refuse_deploy(result, cluster)
+    edited = edits.describe_edits(result, output.read_time(folder))
     difference = output.write(result, result.choices if cluster else result.choices._replace(home=choices.home), folder, dry_run, host)
     counts = Counter(entry.verdict for entry in result.report)
     lines = [f"{entry.verdict} {entry.key}: {entry.how}" for entry in result.report if entry.how and entry.verdict != CHANGED]
     where = "nothing was written" if dry_run else f"{folder / 'report.txt'} has each"
+    if not cluster and any(service.group.way not in ("", folders.COPIES) for service in result.services):
+        lines.append(f"{SECOND_NODE} stands for DRBD's second node; an import on the cluster chooses it")
     lines += [*result.places(), f"keys: {', '.join(f'{counts[verdict]} {verdict}' for verdict in (KEPT, CHANGED, REFUSED))}; {where}"]
     document = {"services": list(result.places()), "keys": [entry._asdict() for entry in result.report], "difference": difference}
+    document["edited"] = edited
     if form == "text":
-        shape.show(form, {}, [*difference, *lines])
+        shape.show(form, {}, [*difference, *edited, *lines])
     if not deploy or dry_run:
         return shape.show(form, {**document, "messages": [], "done": False}, ())
     deployment = _prepared(result, seconds, host)
@@ -135,6 +142,9 @@ def data(folder: Path, keep_timers: bool, seconds: int, yes: bool, form: str) ->
     deployment = _prepared(result, seconds, host) if yes else Deployment(result, orders)
     lines, obstacles = trial.rehearse(deployment)
     _refuse(obstacles)
+    copied = (one for one in deployment.fillings if folders.way_of(one.folder) == folders.COPIES)
+    databases = (find_database(os.path.realpath(source)) for one in copied for source in one.sources.values() if os.path.isdir(source))
+    lines += (f"! {database.warning}; it needs DRBD" for database in databases if database and database.is_server)
     if not yes:
         lines += () if keep_timers else _foresee_timers(host)
         return shape.show(form, {"messages": lines, "done": False}, [*lines, shape.UNCONFIRMED])
@@ -164,6 +174,7 @@ def one_folder(source: str, service: str, way: str, seconds: int, yes: bool, for
         raise ConfigError(f"{path}, --replicate {way}: write NAMESPACE/svc/NAME, and copies or a size such as drbd:10G")
     if not Mount("bind", source, "", True).is_data:
         raise ConfigError(f"{source}: belongs to the system; name the folder of an application")
+    warnings = _warn_of_database(source) if way == folders.COPIES else []
     orders, saved = _orders(seconds, host), filling.Mark(path, "config.json", host)
     cluster, target = orders.read(), f"{folders.data_of(path)}/{name}"
     found = cluster.objects.get(path)
@@ -176,11 +187,21 @@ def one_folder(source: str, service: str, way: str, seconds: int, yes: bool, for
     after = folders.with_copy(before, config, source, target)
     _refuse(find_obstacles([Filling(path, config, {name: source}, orders)], orders))
     lines = [f"{path} {'gets' if yes else 'would get'} a copy of {source} as {target}, by {way}", *filling.links_leaving(source)]
+    lines += warnings
     if yes:
         saved.write(json.dumps(before))
         with _interruptible(seconds) as (orders, undoing):
             _replicate(Filling(path, config, {name: source}, orders), before, after, orders, undoing)
     shape.show(form, {"messages": lines, "done": yes}, [*lines, f"{path} is up" if yes else shape.UNCONFIRMED])
+
+
+def _warn_of_database(source: str) -> List[str]:
+    """Return a warning if copies may damage a folder. ConfigError for a server's files, unless the user has asked for copies."""
+    if not (database := find_database(source)):
+        return []
+    if database.is_server and click.get_current_context().get_parameter_source("way") is click.core.ParameterSource.DEFAULT:
+        raise ConfigError(f"{database.warning}; add --replicate drbd:SIZE, or --replicate copies if no server runs on them")
+    return [f"! {database.warning}; DRBD does not"]
 
 
 def _replicate(copy: Filling, before: Sections, after: Sections, orders: Orders, undoing: Undoing) -> None:
@@ -257,9 +278,10 @@ def _converted(choices: Choices, folder: Path, cluster: Optional[Cluster], host:
     files = [Path(os.path.normpath(folder / file)) for file in choices.files]
     project = reading.read_project(files, choices.profile, host)
     choices = choices._replace(agent=agent, home=home, namespace=choices.namespace or allowed(project.name))
+    cluster = cluster or Cluster("", "", home, {name: Node(name, True) for name in (home, SECOND_NODE)}, {})
     # Compose has checked what it prints, and nobody has checked a file.
     with suppress(*([LookupError, TypeError, AttributeError, ValueError] if files[0].suffix == ".json" else [])):
-        return imported(project, choices, cluster or Cluster("", "", home, {home: Node(home, True)}, {}), _templates(agent, host))
+        return imported(project, choices, cluster, _templates(agent, host))
     raise ConfigError(f"{files[0]}: {reading.NOT_RESOLVED}")
 
 
@@ -288,6 +310,7 @@ def _foresee_timers(host: Host) -> List[str]:
 def _cut_over(result: Import, seconds: int, keep_timers: bool, document: Dict[str, Any], form: str) -> None:
     host = Host()
     with _interruptible(seconds) as (orders, undoing):
+        edits.carry_edits(result, deployed(result.project, result.choices, orders.read()), orders)
         deployment = Deployment(result, orders)
         lines = Cutover(deployment, undoing).run()
     # Somebody may have chosen other timers since the first import.

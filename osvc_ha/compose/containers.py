@@ -69,6 +69,26 @@ class Container:
         modes = (str(self.fields.get(key)).partition("service:")[2] for key in ("network_mode", "pid", "ipc"))
         return {*modes, *(entry.partition(":")[0] for entry in self.fields.get("volumes_from", ()))} - {"", "container"}
 
+    @property
+    def restart(self) -> str:
+        """Its policy in the words of `restart`; "" without one. Compose prefers `deploy.restart_policy`."""
+        if not (policy := self.fields.get("deploy", {}).get("restart_policy")):
+            return str(self.fields.get("restart") or "")
+        return {"none": "no", "no": "no", "on-failure": f"on-failure:{policy.get('max_attempts', 0)}"}.get(
+            policy.get("condition"), "always"
+        )
+
+    @property
+    def may_end(self) -> bool:
+        """Compose would leave it alone after the exit code 0."""
+        return self.restart not in ("always", "unless-stopped", "any")
+
+    @property
+    def serves(self) -> bool:
+        """It looks like a server, and not like a job."""
+        checked = self.fields.get("healthcheck", {}).get("test", ["NONE"])[:1] != ["NONE"]
+        return bool(checked or self.fields.get("ports") or self.fields.get("expose") or any(".routers." in label for label in self.labels))
+
     def reaches(self, other: Container) -> bool:
         """Could it call the other one by name under Compose?"""
         return other is not self and bool(self.joins or set(self.fields.get("networks", ())) & set(other.fields.get("networks", ())))
@@ -80,12 +100,15 @@ def containers_of(project: Project, services: Mapping[str, Any]) -> Dict[str, Co
     for name, _, alias in (link.partition(":") for fields in services.values() for link in fields.get("links", ())):
         if name in found and alias not in ("", *found[name].aliases):
             found[name].aliases.append(alias)
-    named: Dict[str, List[Container]] = {}
+    words = {name: set(WORD.findall("\n".join(_texts(container)).lower())) for name, container in found.items()}
+    named, used = dict[str, List[Container]](), set[str]().union(*words.values())
     for container in found.values():
+        # Compose's own name for a container is a name on the network too.
+        container.aliases += used & {f"{project.name}-{container.name}-1".lower()} - set(container.aliases)
         for alias in container.aliases:
             named.setdefault(alias.lower(), []).append(container)
     for container in found.values():
-        mentioned = (other for word in set(WORD.findall("\n".join(_texts(container)).lower())) for other in named.get(word, ()))
+        mentioned = (other for word in words[container.name] for other in named.get(word, ()))
         routed = found.values() if container.product == "traefik" else ()
         container.calls = {other.name for other in mentioned if container.reaches(other)}
         container.calls |= {other.name for other in routed if any(label.startswith("traefik.") for label in other.labels)}
@@ -106,7 +129,8 @@ def _container(name: str, fields: Mapping[str, Any], project: Project) -> Contai
     for kind in ("configs", "secrets"):
         files.update({target_of(kind, entry): _file(kind, entry, project) for entry in fields.get(kind, ())})
     more = (alias for network in fields.get("networks", {}).values() for alias in (network or {}).get("aliases", ()))
-    aliases = dict.fromkeys(filter(None, (name, fields.get("container_name"), fields.get("hostname"), *more)))
+    qualified = f"{fields['hostname']}.{fields['domainname']}" if fields.get("hostname") and fields.get("domainname") else ""
+    aliases = dict.fromkeys(filter(None, (name, fields.get("container_name"), fields.get("hostname"), qualified, *more)))
     variables = {key: value for key, value in (fields.get("environment") or {}).items() if value is not None}
     image = fields.get("image") or f"{project.name}-{name}".lower()
     return Container(name, fields, image, variables, dict(fields.get("labels", {})), mounts, files, list(aliases))

@@ -1,16 +1,16 @@
-"""Decides which containers form one OpenSVC service, and whether that service can move. Pure."""
+"""Decides which containers form one OpenSVC service. Pure."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from graphlib import TopologicalSorter
 from pathlib import PurePath
 from typing import Dict, List, Set, Tuple
 
 from osvc_ha.audit.profiles import STORE_IMAGE
-from osvc_ha.operations.folders import COPIES, WAY
+from osvc_ha.operations.folders import WAY, data_of
 from osvc_ha.planner.errors import ConfigError
 
 from . import stores
@@ -19,8 +19,6 @@ from .project import CHANGED, KEPT, REFUSED, Choices, Entry, Project, allowed, d
 from .stores import Store
 
 EVERYWHERE, LOOPBACK = ("", "0.0.0.0", "::"), ("127.0.0.1", "::1")  # noqa: S104
-# Where servers keep files that only a block device replicates consistently.
-SERVER_DATA = re.compile(r"/(var/lib|bitnami)/(mysql|mariadb|postgresql|mongodb|rabbitmq|clickhouse|influxdb)|/data/db\Z|search/data")
 
 
 @dataclass
@@ -38,6 +36,15 @@ class Group:
     folders: Dict[str, str] = field(default_factory=dict)
     way: str = ""
     pinned: str = ""
+
+    def find_folder(self, source: str) -> str:
+        """Return the one of its folders that has a mount's source; "" if none has."""
+        return next((outer for outer in enclosing(source) if outer in self.folders), "")
+
+    def locate_copy(self, source: str) -> str:
+        """Return where the replicated folder has a mount's source."""
+        root = self.find_folder(source)
+        return f"{data_of(self.path)}/{self.folders[root]}{source[len(root) :]}"
 
 
 def groups_of(containers: Mapping[str, Container], project: Project, choices: Choices, report: List[Entry]) -> List[Group]:
@@ -66,8 +73,6 @@ def groups_of(containers: Mapping[str, Container], project: Project, choices: Ch
         short = source.removeprefix(f"{project.directory}/")
         plain = re.fullmatch(r"\w[\w.-]*", short, re.ASCII) and (short == source or short not in users)
         group_of[user].folders[source] = short if plain else f"{allowed(PurePath(source).name)}-{digest(short)}"
-    for group in groups:
-        _place(group, dict(way.rpartition("=")[::2] for way in choices.replicate))
     return sorted(groups, key=lambda group: (ages.get(group.name, len(ages)), group.name))
 
 
@@ -79,7 +84,8 @@ def choose_containers(project: Project, choices: Choices, report: List[Entry]) -
             raise ConfigError(f"{name}: the project has no such service; correct the option, or its line in import.yaml")
     for way in (way for _, _, way in ways if way != "no" and not WAY.fullmatch(way)):
         raise ConfigError(f"--replicate {way}: write copies, drbd:SIZE such as drbd:10G, or no")
-    report += (Entry(f"services.{name}", REFUSED, "its profile is not active; add --profile") for name in project.inactive)
+    for name, profile in project.inactive.items():
+        report.append(Entry(f"services.{name}", REFUSED, f"its profile is not active; add {choices.advise('profile', profile)}"))
     for name, fields in list(services.items()):
         if name in choices.without or 0 in (fields.get("scale"), fields.get("deploy", {}).get("replicas")):
             report.append(Entry(f"services.{name}", REFUSED, "it has no replica, or --without names it"))
@@ -93,13 +99,18 @@ def _replaced(containers: Mapping[str, Container], names: Mapping[str, str], cho
         for name in container.calls - {container.name}:
             callers[name].append(container)
     shared = {source for source, users in _users_of_folders(containers).items() if len(set(users)) > 1}
-    found = {}
+    kinds = {name: stores.KINDS[container.product] for name, container in containers.items() if container.product in stores.KINDS}
+    servers, found = {name for name in kinds if callers[name]}, dict[str, Store]()
     for name, container in containers.items():
         try:
-            if container.product in stores.KINDS and "build" not in container.fields and name not in choices.keep:
+            if name in kinds and "build" not in container.fields and name not in choices.keep:
                 if any(mount.source in shared and re.match("/data|/var/|/run/|/tmp", mount.target) for mount in container.mounts):
                     raise stores.Kept("another container mounts its data or its socket")
-                found[name] = stores.replace(container, names[name], [other for other in callers[name] if other.name not in found])
+                # Only the binding of an application makes a store, so one that only other stores name would vanish.
+                if all(other.name in servers for other in callers[name]):
+                    raise stores.Kept(f"no container names it; name one with {choices.advise('together', f'SERVICE,{name}')}")
+                rivals = {other for other in servers - {name} if kinds[other] == kinds[name]}
+                found[name] = stores.replace(container, names[name], [other for other in callers[name] if other.name not in found], rivals)
                 _account(found[name], choices, report)
         except stores.Kept as why:
             report.append(Entry(f"services.{name}", KEPT, f"it stays a container, because {why}"))
@@ -111,8 +122,12 @@ def _replaced(containers: Mapping[str, Container], names: Mapping[str, str], cho
 
 def _account(store: Store, choices: Choices, report: List[Entry]) -> None:
     path, taken = f"{choices.namespace}/svc/{store.name}", ", ".join(store.values) or "none"
+    keep = choices.advise("keep", store.container.name)
+    for caller, name in store.doubtful:
+        how = f"it has the old password of {store.container.name}, but no host; if it is a login there, add {keep}"
+        report.append(Entry(f"services.{caller}.environment.{name}", KEPT, how))
     special = {
-        "image": (CHANGED, f"the nodes' own server replaces it, as {path}; `--keep {store.container.name}` keeps the container"),
+        "image": (CHANGED, f"the nodes' own server replaces it, as {path}; {keep} keeps the container"),
         "volumes": (CHANGED, "`osvc-ha import data` copies the data; scripts and settings in them are not used"),
         "environment": (CHANGED, "each caller gets a login of its own; other variables are not used"),
         "command": (REFUSED, f"set the server's options in {path}; taken over: {taken}"),
@@ -148,48 +163,6 @@ def _connected(ties: Iterable[Sequence[str]]) -> Iterable[Set[str]]:
                 largest.add(member)
                 sets[member] = largest
     return {id(members): members for members in sets.values()}.values()
-
-
-def _place(group: Group, ways: Mapping[str, str]) -> None:
-    servers = (container for container in group.containers if _is_server(container))
-    server, first = next(servers, None), group.containers[0].name
-    asked = next((ways[container.name] for container in group.containers if container.name in ways), "")
-    way = asked or ways.get("", "no")
-    group.pinned = next((f"{container.name} {why}" for container in group.containers for why in _ties_to_node(container)), "")
-    if server and asked == COPIES:
-        raise ConfigError(f"--replicate: copies would damage the files of the server {server.name}; write {server.name}=drbd:SIZE")
-    if group.pinned or not (group.folders or server):
-        return
-    if server and not any(mount.writable and mount.is_data for mount in server.mounts):
-        group.pinned = f"{server.name} is a store without a volume, and is empty after each start"
-    elif server and way in ("no", COPIES):
-        group.pinned = f"{server.name} is a store in one container; `--replicate {server.name}=drbd:SIZE` lets it move"
-    elif way == "no":
-        group.pinned = f"it writes to {', '.join(group.folders)}; `--replicate {first}=copies` lets it move"
-    else:
-        group.way = way
-
-
-def _is_server(container: Container) -> bool:
-    return bool(STORE_IMAGE.match(container.image) or any(SERVER_DATA.search(mount.target) for mount in container.mounts))
-
-
-def _ties_to_node(container: Container) -> Iterator[str]:
-    fields = container.fields
-    if container.product == "traefik":
-        yield "sees only one node"
-    yield from (f"mounts {mount.source}" for mount in container.mounts if mount.is_of_machine)
-    if fields.get("devices") or fields.get("gpus") or fields.get("deploy", {}).get("resources", {}).get("reservations", {}).get("devices"):
-        yield "uses a device"
-    if fields.get("network_mode") == "host":
-        yield "uses the node's network"
-    if any(
-        str(mode).startswith("container:") for mode in (*map(fields.get, ("network_mode", "pid", "ipc")), *fields.get("volumes_from", ()))
-    ):
-        yield "needs a container outside of the project"
-    for port in fields.get("ports", ()):
-        if port.get("host_ip") not in LOOPBACK and port.get("published") and not is_balanced(port):
-            yield f"publishes {port['published']}/{port['protocol']}, and a listener takes only one TCP port on all addresses"
 
 
 def is_balanced(port: Mapping[str, object]) -> bool:

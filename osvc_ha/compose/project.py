@@ -6,7 +6,9 @@ import hashlib
 import re
 from collections.abc import Callable, Collection, Iterator, Mapping
 from copy import deepcopy
-from typing import Any, Dict, List, NamedTuple, Tuple
+from typing import Any, Dict, List, NamedTuple, Optional, Tuple
+
+from osvc_ha.cluster.databases import Database
 
 KEPT, CHANGED, REFUSED = "kept", "changed", "refused"
 # `om` takes these for commands or kinds, and `osvc-ha create` needs the last two.
@@ -26,9 +28,10 @@ class Project(NamedTuple):
     """Holds what Compose has resolved, with `$` for each `$$`.
 
     files: the small text files that it names. variables: of its .env and of the environment. written: each value that stands in its files
-    as it is, and so is in git already. inactive: the services of other profiles. settings: the YAML and TOML files in the folders that a
+    as it is, and so is in git already. inactive: each service that is left out -> its profile. settings: the YAML and TOML files that a
     Traefik mounts. parse: reads such a file by its name and text, or raises ValueError. absent: the files with the time zone
-    that this node lacks.
+    that this node lacks. literals: each text that needs no variable, also in included files; None for JSON, which does not tell.
+    private: the values in .env. find_database: searches a mount's source.
     """
 
     document: Mapping[str, Any]
@@ -36,10 +39,13 @@ class Project(NamedTuple):
     files: Mapping[str, File] = {}
     variables: Mapping[str, str] = {}
     written: Collection[str] = ()
-    inactive: Tuple[str, ...] = ()
+    inactive: Mapping[str, str] = {}
     settings: Mapping[str, str] = {}
     parse: Callable[[str, str], Any] = lambda name, text: {}
     absent: Tuple[str, ...] = ()
+    literals: Optional[Collection[str]] = None
+    private: Collection[str] = ()
+    find_database: Callable[[str], Optional[Database]] = lambda source: None
 
     @property
     def name(self) -> str:
@@ -64,6 +70,10 @@ class Choices(NamedTuple):
     together: Tuple[str, ...] = ()
     services: Tuple[str, ...] = ()
     proxy: str = ""
+
+    def advise(self, option: str, value: str) -> str:
+        """Return the options that add a value. An option replaces its remembered values, so these are repeated."""
+        return f"`{' '.join(f'--{option} {each}' for each in (*getattr(self, option), value))}`"
 
 
 class Entry(NamedTuple):

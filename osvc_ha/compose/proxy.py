@@ -23,7 +23,7 @@ from .containers import Container
 from .groups import EVERYWHERE, LOOPBACK
 from .project import CHANGED, REFUSED, Entry, File, Keys, Project, digest
 from .proxy_settings import VARIABLE, find_mount, find_texts, read_static
-from .secrets import Secrets, secrets_among
+from .secrets import Secrets, hide_secrets, list_secrets, secrets_among
 from .stores import Kept
 
 TEMPLATE, CONTAINER = "http-traefik", "container#1server"
@@ -97,7 +97,11 @@ class _Draft:
     def __init__(self, container: Container, project: Project, keys: Keys) -> None:
         self._container, self._project, self._keys = container, project, keys
         self._static = read_static(container, project)
-        self._secrets = Secrets({*secrets_among(project.variables), *secrets_among(container.variables)})
+        self._known = {*list_secrets(project), *secrets_among(container.variables)}
+        self._secrets = Secrets(self._known, project)
+        inline = (file.text for file in container.files.values() if file not in project.files.values())
+        variables = (value for name, value in container.variables.items() if name.startswith(VARIABLE))
+        self._filled_in = list(filter(self._secrets.is_filled_in, (*container.words, *variables, *container.labels.values(), *inline)))
         self._dynamic = self.get("providers.file.directory") or self.get("providers.file.filename")
         self._copies: Dict[str, Copy] = {}
         self._texts: Dict[str, File] = {}
@@ -166,11 +170,18 @@ class _Draft:
 
         config = write_config(False)
         config = {**config, "env": {**config["env"], DIGEST: digest(repr((config, self._texts)), 16)}}
-        return Proxy(container, path, config, write_config(True), self._copies, self._texts, ports)
+        return Proxy(
+            container, path, config, hide_secrets(write_config(True), self._known, self._project), self._copies, self._texts, ports
+        )
 
     def _spell(self, name: str, value: str, hides: bool) -> str:
-        secret = re.search(r"(?i)password|token|secret|hmac|apikey|auth\.users|authorization", name) or self._secrets.within(value)
-        return f"{name}={HIDDEN if hides and secret else value}"
+        secret = re.search(r"(?i)password|token|secret|hmac|api-?key|eab\.kid|auth\.users|authorization", name) or self._secrets.within(
+            value
+        )
+        # A list of a file has become one value with commas.
+        pieces = filter(self._secrets.is_filled_in, self._static.get(name, value).split(","))
+        filled_in = value in self._filled_in or any(piece in text for piece in pieces for text in self._filled_in)
+        return f"{name}={HIDDEN if hides and (secret or filled_in) else value}"
 
     def _place_entry_points(self) -> Iterator[Tuple[str, str]]:
         """Yield each entry point with its address on the node. One that was not published stays closed to clients."""

@@ -7,20 +7,21 @@ import re
 import shlex
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
+from itertools import takewhile
 from typing import Any, Dict, List, Tuple
 
 from osvc_ha import PROGRAM
 from osvc_ha.cluster import given_files
 from osvc_ha.cluster.config_text import UNWRITABLE, joined
-from osvc_ha.cluster.containers import mounts_in, options_in
+from osvc_ha.cluster.containers import ON_FAILURE, UNLIMITED, mounts_in, options_in
+from osvc_ha.cluster.node_ports import NODES_ONLY
 from osvc_ha.cluster.types import Sections, short_name
-from osvc_ha.operations.folders import data_of
 from osvc_ha.planner.errors import ConfigError
 from osvc_ha.planner.secrecy import HIDDEN
 from osvc_ha.systems.application.config import FILES, parse
 
 from .containers import TIME, Container, Mount, target_of
-from .groups import LOOPBACK, Group, enclosing, is_balanced
+from .groups import LOOPBACK, Group, is_balanced
 from .project import CHANGED, KEPT, REFUSED, Choices, File, Keys, Project, digest
 from .secrets import NAME, Secrets
 
@@ -156,13 +157,16 @@ class Resource:
     def _hosts(self) -> None:
         """A store's address differs between the nodes, so it needs a file."""
         extra, stores = [re.split("[=:]", entry, maxsplit=1) for entry in self._keys.take("extra_hosts") or ()], self._draft.group.stores
+        private = any(self._secrets.is_filled_in(address) or self._secrets.within(name) for name, address in extra)
         if not stores or self._section.get("netns") in ("host", "none"):
             for name, address in extra:
-                self._add("add-host", f"{name}:{address}")
+                self._add("add-host", f"{name}:{address}", "extra_hosts" * private, private)
             return
         lines = [f"{given_files.placeholder(store.name, 'address')} {' '.join(store.container.aliases)}" for store in stores]
         lines += [f"{address.replace('host-gateway', given_files.GATEWAY)} {name}" for name, address in extra]
-        self._mount_file("cfg", "/etc/hosts", File("\n".join(("127.0.0.1 localhost", "::1 localhost", *lines, ""))))
+        # The container's own names are left to the engine's DNS, which knows its address.
+        text = "\n".join(("127.0.0.1 localhost", "::1 localhost ip6-localhost ip6-loopback", *lines, ""))
+        self._mount_file("sec" if private else "cfg", "/etc/hosts", File(text))
 
     def _ports(self) -> None:
         env, moves = self._draft.env, not self._draft.group.pinned
@@ -172,9 +176,9 @@ class Resource:
             if moves and is_balanced(port):
                 label, outer = f"osvc.l4.port{outer}", self._draft.node_port(int(outer))
                 env.update({"osvc.l4.enable": "true", f"{label}.port": str(port["published"]), f"{label}.target_port": str(outer)})
-                keys.note(
-                    "published", CHANGED, f"every node listens there, and forwards to {outer}; the container sees no client's address"
-                )
+                env[NODES_ONLY] = f"{env.get(NODES_ONLY, '')} {outer}".strip()
+                how = f"every node listens there, and forwards to {outer}, which only the nodes reach"
+                keys.note("published", CHANGED, f"{how}; the container sees no client's address")
             elif moves and address in LOOPBACK:
                 keys.note("host_ip", CHANGED, "it gets no listener, so it answers only on the node where the service runs")
             self._add("publish", f"{f'[{address}]' if ':' in address else address}:{outer}:{port['target']}/{port['protocol']}".lstrip(":"))
@@ -202,14 +206,18 @@ class Resource:
         for kind in ("configs", "secrets"):
             for entry in self._keys.take(kind) or ():
                 file = container.files[target := target_of(kind, entry)]
-                # Agent 2.1 would evaluate a value of one line in a cfg object.
-                public = kind == "configs" and "\n" in file.text and not NAME.search(file.text) and not self._secrets.within(file.text)
-                self._mount_file("cfg" if public else "sec", target, file)
+                self._mount_file("cfg" if kind == "configs" and self._is_public(entry["source"]) else "sec", target, file)
         for keys, mount in zip(self._keys.each("volumes"), container.mounts):
             self._mount(keys, mount)
         for entry in self._keys.take("volumes_from") or ():
             name, colon, mode = entry.partition(":")
             self._add("volumes-from", mode if name == "container" else f"{self._draft.engine_name(name)}{colon}{mode}")
+
+    def _is_public(self, config: str) -> bool:
+        """May a config stand in git? Only the Compose file is known to be there, and no pattern finds every secret in another file."""
+        text = self._draft.project.document["configs"][config].get("content", "")
+        # Agent 2.1 would evaluate a value of one line in a cfg object.
+        return "\n" in text and not (NAME.search(text) or self._secrets.within(text) or self._secrets.is_filled_in(text))
 
     def _mount_file(self, kind: str, target: str, file: File) -> None:
         source = self._draft.file(kind, f"{self._container.name}.{target[1:]}", file)
@@ -223,7 +231,7 @@ class Resource:
             keys.take(key)
         if mount.source in self._draft.project.absent:
             return keys.note("source", CHANGED, "it is left out: this node has no such file, and Compose has mounted an empty folder")
-        root = next((outer for outer in enclosing(mount.source) if outer in group.folders), "")
+        root = group.find_folder(mount.source)
         if mount.target in self._container.files and not root:
             keys.note("source", CHANGED, "the agents carry the file to each node; import again after a change")
             return self._mount_file("sec", mount.target, self._container.files[mount.target])
@@ -232,15 +240,18 @@ class Resource:
             fields[key.replace(".", "-")] = keys.take(key)
         fields["tmpfs-mode"] = (mode := keys.take("tmpfs.mode")) and f"{mode:o}"
         if root and group.way:
-            fields["source"] = path = f"{data_of(group.path)}/{group.folders[root]}{mount.source[len(root) :]}"
-            keys.note("source", CHANGED, f"it is replicated, as {path}; the original stays")
+            fields["source"] = path = group.locate_copy(mount.source)
+            edits = "import again after a change" if root in self._draft.project.files else "a later edit of it is not copied"
+            keys.note("source", CHANGED, f"it is replicated, as {path}; the original stays; {edits}")
             if mount.kind == "volume":
                 # Unlike a bind mount, an empty volume gets the image's files and owner.
                 device = {"volume-opt=type": "none", "volume-opt=o": "bind", "volume-opt=device": path}
                 fields.update({"source": f"osvc-ha.{short_name(group.path)}.{group.folders[root]}", **device})
         elif mount.kind == "bind" and mount.is_data and not group.pinned and mount.source not in TIME:
-            keys.note("source", KEPT, "each node needs it; the audit names those that lack it")
-        return self._add("mount", _fields(fields), "volumes" if mount.options else "")
+            keys.note("source", KEPT, "each node needs it, and each edit of it; the audit names those that lack it")
+        return self._add(
+            "mount", _fields(fields), "volumes" if mount.options else "", any(map(self._secrets.is_filled_in, mount.options.values()))
+        )
 
     def _labels(self) -> None:
         before = self._keys.take("labels")
@@ -250,15 +261,19 @@ class Resource:
                 continue
             if name not in before:
                 self._keys.note(f"labels.{name}", CHANGED, "it is copied from another container, or from Traefik's settings")
-            self._add("label", f"{name}={value}", f"labels.{name}", bool(re.search(r"(?i)(auth\.users|authorization)\Z", name)))
+            secret = bool(re.search(r"(?i)(auth\.users|authorization)\Z", name)) or self._secrets.is_filled_in(value)
+            self._add("label", f"{name}={value}", f"labels.{name}", secret)
 
     def _plain(self) -> None:
         keys = self._keys
         for key, _, option in (word.partition(":") for word in OPTIONS.split()):
-            value = keys.take(key)
-            for each in map("=".join, value.items()) if isinstance(value, dict) else value if isinstance(value, list) else [value]:
-                if each is not None:
-                    self._add(option or key.replace("_", "-"), each, key if isinstance(value, dict) else "")
+            value, flag = keys.take(key), option or key.replace("_", "-")
+            if isinstance(value, dict):
+                for name, each in value.items():
+                    self._add(flag, f"{name}={each}", key, self._secrets.is_filled_in(each))
+            elif value is not None:
+                for each in value if isinstance(value, list) else [value]:
+                    self._add(flag, each)
         for key, _, keyword in (word.partition(":") for word in KEYWORDS.split()):
             self._section.update({keyword or key: _text(value)} if (value := keys.take(key)) else {})
         for name, limit in (keys.take("ulimits") or {}).items():
@@ -274,7 +289,6 @@ class Resource:
 
     def _lifecycle(self) -> None:
         keys, section = self._keys, self._section
-        policies = [keys.take(key, "OpenSVC restarts it, so it never runs twice") for key in ("restart", "deploy.restart_policy")]
         for key in ("scale", "deploy.replicas", "deploy.mode"):
             keys.take(key, "one container runs, and fails over")
         grace = math.ceil(
@@ -283,22 +297,42 @@ class Resource:
         self._add("stop-timeout", grace)
         # Agent 3 passes this on, and agent 2.1 kills after it.
         section["stop_timeout"] = f"{grace + 20}s"
-        if self._container.name in self._draft.jobs:
-            section.update(detach="false", start_timeout="10m")
-        else:
-            section.update({"start_timeout": "60s", **({"optional": "true"} if "no" in policies else {"restart": "2"})})
-        if "no" in policies:
-            keys.note("restart", KEPT)
-        kind, *words = keys.take("healthcheck.test", "the image's /bin/sh runs it, and an unhealthy container is restarted") or [""]
+        self._set_restarts()
+        effect = "" if self._container.may_end else ", and an unhealthy container is restarted"
+        kind, *words = keys.take("healthcheck.test", f"the image's /bin/sh runs it{effect}") or [""]
         if kind == "NONE":
             self._add("no-healthcheck", True)
         elif kind:
-            self._add("health-cmd", shlex.join(words) if kind == "CMD" else " ".join(words), "healthcheck.test")
+            line = shlex.join(words) if kind == "CMD" else " ".join(words)
+            self._add("health-cmd", line, "healthcheck.test", any(map(self._secrets.is_filled_in, words)))
+
+    def _set_restarts(self) -> None:
+        container, draft, section = self._container, self._draft, self._section
+        policy, _, attempts = container.restart.partition(":")
+        if container.name in draft.jobs:
+            section.update(detach="false", start_timeout="10m")
+            how = "it runs once at each start of the service, and that start fails with it"
+        elif not container.may_end:
+            section.update(start_timeout="60s", restart="2")
+            how = "OpenSVC restarts it, so it never runs twice"
+        else:
+            # Agent 2.1 waits all of this time for a container that has ended before its first check.
+            section.update(start_timeout="20s" if draft.choices.agent == "2.1" and not container.serves else "60s", optional="true")
+            retries = policy == "on-failure" or (not policy and container.serves)
+            # With 0 the status still names a failure.
+            draft.env[ON_FAILURE + draft.rids[container.name].partition("#")[2]] = (attempts.lstrip("0") or UNLIMITED) if retries else "0"
+            how = f"it may end, and {'is restarted only after a failure' if retries else 'nothing restarts it'}"
+            how += "; it runs again at each start of the service; write `restart: always` if it has to keep running"
+        if not [key for key in ("restart", "deploy.restart_policy") if self._keys.take(key, how)]:
+            self._keys.note("restart", CHANGED, how)
+        elif container.fields.get("restart") == policy == "no":
+            self._keys.note("restart", KEPT)
 
     def _command(self) -> List[str]:
         entrypoint, command = self._keys.take("entrypoint"), self._keys.take("command") or []
         if entrypoint is not None:
-            self._add("entrypoint", "".join(entrypoint[:1]))
+            program = "".join(entrypoint[:1])
+            self._add("entrypoint", program, "entrypoint", self._secrets.is_filled_in(program))
         words = [*(entrypoint or ())[1:], *command]
         self._refuse_unwritable("command", words)
         if self._secrets.hidden(words) != words:
@@ -314,7 +348,13 @@ class Resource:
             elif name not in self._container.calls:
                 keys.note("condition", REFUSED, "that service is not imported")
         waits += [f"--store={store.name}" for store in draft.group.stores if store.container.name in self._container.calls]
-        if waits or self._container is draft.group.containers[0]:
+        # The agents go on after the trigger of an optional container has failed, so the next container cannot rely on it.
+        before = takewhile(lambda other: other is not self._container, draft.group.containers)
+        # The trigger also refuses a source inside of a replicated folder that has become a link out of it.
+        nested = draft.group.way and any(
+            draft.group.find_folder(mount.source) not in ("", mount.source) for mount in self._container.mounts
+        )
+        if waits or nested or all(other.may_end and other.name not in draft.jobs for other in before):
             self._section["blocking_pre_start"] = " ".join((PROGRAM, "prepare", draft.group.path, *waits))
             # A provision starts the leader's containers without that trigger.
             # A reference will not do: agent 2.1 gives every section the value that it found in the first one.

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Mapping, Sequence
+from copy import deepcopy
 from functools import cache
 from typing import Dict, List, NamedTuple, Optional
 
 from osvc_ha.cluster import bindings
 from osvc_ha.cluster.config_text import text_of
-from osvc_ha.cluster.imported import DIGEST, FOLDERS, PROJECT
+from osvc_ha.cluster.databases import SQLITE_WAL
+from osvc_ha.cluster.imported import DIGEST, FOLDERS, ORIGINALS, PROJECT
 from osvc_ha.cluster.types import Cluster, Object, Sections
 from osvc_ha.operations.creation import claimed_ports
 from osvc_ha.operations.folders import Folders, merged, way_of
@@ -17,10 +19,11 @@ from osvc_ha.planner.errors import ConfigError, UnsafePlan
 
 from .containers import Container
 from .groups import Group, choose_containers, groups_of
+from .placement import find_databases, place
 from .project import CHANGED, KEPT, Choices, Entry, Keys, Project, allowed, digest
 from .proxy import TEMPLATE, Proxy, take_over
 from .resource import Draft, Resource
-from .secrets import Secrets, secrets_among
+from .secrets import Secrets, hide_secrets, list_secrets, secrets_among
 from .stores import Kept, Store
 
 # Between the stores' usual ports.
@@ -85,6 +88,9 @@ def imported(project: Project, choices: Choices, cluster: Cluster, templates: Ma
     containers = choose_containers(project, choices, report)
     proxy = _take_proxy(containers, project, choices, templates, report)
     groups = groups_of(containers, project, choices, report)
+    ways = {path: way_of(service.config) for path, service in deployed(project, choices, cluster).items() if FOLDERS in service.env}
+    for group in groups:
+        place(group, project, choices, ways.get(group.path, ""), report)
     _account_for_top(project, report)
     _share_middlewares(groups, [proxy.container] if proxy else [])
     published = (str(port.get("published")) for fields in project.document["services"].values() for port in fields.get("ports", ()))
@@ -101,7 +107,7 @@ def imported(project: Project, choices: Choices, cluster: Cluster, templates: Ma
     for group in groups:
         for store in group.stores:
             users.setdefault(store.name, []).append(group.name)
-    services, folders, known = [], Folders(cluster, templates), set(secrets_among(project.variables))
+    services, folders, known = [], Folders(cluster, templates), list_secrets(project)
     for group in groups:
         draft = Draft(project, choices, group, node_port, _bindings(group, users))
         folder = folders.config(group.path, group.way, choices.home) if group.way else {}
@@ -120,10 +126,12 @@ def _take_proxy(
     if not (name := choices.proxy or next(iter(found), "")) or name not in containers or name in choices.keep:
         return None
     try:
-        if choices.services and not choices.proxy:
-            raise Kept(f"an earlier import has kept it; `--proxy {name}` runs it on every node")
         others = [container for container in containers.values() if container.name != name]
         path = f"{choices.namespace}/svc/{allowed(name, {allowed(container.name) for container in others})}"
+        if choices.services and not choices.proxy:
+            # The option is advised only where it would work.
+            take_over(containers[name], deepcopy(others), path, project, templates[TEMPLATE], [])
+            raise Kept(f"an earlier import has kept it; `--proxy {name}` runs it on every node")
         proxy = take_over(containers[name], others, path, project, templates[TEMPLATE], report)
     except Kept as why:
         if choices.proxy:
@@ -179,20 +187,25 @@ def _bindings(group: Group, users: Mapping[str, List[str]]) -> Dict[str, str]:
 
 
 def _service(draft: Draft, folder: Sections, app: Sections, known: set[str], report: List[Entry]) -> Service:
-    group, whole, public = draft.group, {}, {}
+    group, whole, public = draft.group, {}, dict[str, Mapping[str, str]]()
     neighbours = (*group.containers, *(store.container for store in group.stores))
     known = {*known, *(secret for container in neighbours for secret in secrets_among(container.variables))}
     known.update(store.password for store in group.stores if store.password)
     for container in group.containers:
         rid, keys = draft.rids[container.name], Keys(container.fields, f"services.{container.name}.", report)
         text = "\n".join((*_strings(container.fields), *container.labels.values(), *(file.text for file in container.files.values())))
-        whole[rid], public[rid] = Resource(container, keys, Secrets(secret for secret in known if secret in text), draft).sections()
+        own = [secret for secret in known if secret in text]
+        whole[rid], section = Resource(container, keys, Secrets(own, draft.project), draft).sections()
+        public.update(hide_secrets({rid: section}, own, draft.project))
     ours = {name: keys for name, keys in app.items() if not name.startswith(("container#", "env"))}
     needed = set(re.findall(r"\{env\.(\w+)\}", " ".join(_strings(ours))))
     env = {**{key: value for key, value in app["env"].items() if key in needed}, "health": "none", **draft.env, PROJECT: draft.project.name}
     env.update({"nodes": draft.choices.home} if group.pinned else {FOLDERS: " ".join(group.folders.values())} if group.way else {})
     objects = {f"{draft.choices.namespace}/{kind}/{draft.object_name}": values for kind, values in draft.objects.items()}
     config, shown = (merged({"DEFAULT": {}, **containers, **ours, "env": env}, folder) for containers in (whole, public))
+    files = draft.project.files
+    if originals := [f"{name}:{digest(files[source].text, 16)}" for source, name in group.folders.items() if source in files]:
+        config = {**config, "env": {**config["env"], ORIGINALS: " ".join(originals)}}
     marked = {**folder, "env": {**folder["env"], PROJECT: draft.project.name}} if folder else {}
     return Service(group, {**config, "env": {**config["env"], DIGEST: digest(repr((config, objects)), 16)}}, shown, marked, objects)
 
@@ -214,12 +227,15 @@ def deployed(project: Project, choices: Choices, cluster: Cluster) -> Dict[str, 
 
 
 def refuse_deploy(result: Import, cluster: Cluster) -> None:
-    """Raise UnsafePlan where a deploy would replace somebody's service, or lead a container back to older data."""
+    """Raise UnsafePlan where a deploy would replace somebody's service, lose commits, or lead a container back to older data."""
     if cluster.node(result.choices.home) and result.choices.agent != cluster.agent:
         raise UnsafePlan(f"the import is for agent {result.choices.agent}; add --agent {cluster.agent}")
     earlier, groups = deployed(result.project, result.choices, cluster), [service.group for service in result.services]
     for path in (path for path in result.configs if path in cluster.objects and path not in earlier):
         raise UnsafePlan(f"{path} exists, and no import of {result.project.name} has made it; choose another --namespace")
+    for group in (group for group in groups if group.path not in earlier or DIGEST not in earlier[group.path].env):
+        for found in (found for found in find_databases(group, result.project) if found.database.product == SQLITE_WAL):
+            raise UnsafePlan(found.loss)
     holders = {name: group for group in groups for name in group.folders.values()}
     containers = {allowed(container.name) for group in groups for container in group.containers}
     remedy = "undo that change, or copy the data by hand and purge that service"

@@ -6,21 +6,19 @@ A binding has a login of its own, so each caller's old login becomes placeholder
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping, Sequence
-from typing import Dict, NamedTuple, Tuple
+from collections.abc import Collection, Mapping, Sequence
+from typing import Dict, List, NamedTuple, Tuple
 from urllib.parse import unquote
 
 from osvc_ha.cluster.bindings import RESERVED
 from osvc_ha.cluster.given_files import placeholder
 
 from .containers import Container
+from .logins import Logins
 
 KINDS = {"redis": "redis", "valkey": "redis", "mongo": "mongodb", "postgres": "postgres", "pgvector": "postgres", "postgis": "postgres"}
 EXTENSIONS = {"pgvector": "vector", "postgis": "postgis"}
 SCHEMES = {"redis": "redis|valkey", "mongodb": "mongodb", "postgres": "postgres|postgis|pgsql|psql"}
-# In the names of the variables with a login.
-TOPICS = {"redis": "REDIS|VALKEY|CACHE|BROKER|QUEUE", "mongodb": "DB|DATABASE|MONGO", "postgres": "DB|DATA|POSTGRES|PG|SQL"}
-PARTS = {"user": "USER", "password": "PASS(WORD|WD)?\\Z|PWD?\\Z", "database": r"(?<!USER)(?<!HOST)(NAME|DB|DATABASE)\Z"}
 LOGINS = {
     "redis": ("", "", ""),
     "mongodb": ("MONGO_INITDB_ROOT_USERNAME", "MONGO_INITDB_ROOT_PASSWORD", "MONGO_INITDB_DATABASE"),
@@ -37,7 +35,10 @@ class Kept(Exception):
 
 
 class Store(NamedTuple):
-    """Describes a replaced container. name: of the new service and its bindings. user, password, old_database: in the old server."""
+    """Describes a replaced container. name: of the new service and its bindings. user, password, old_database: in the old server.
+
+    doubtful: (caller, variable or file) that has the old password, and was not changed.
+    """
 
     container: Container
     kind: str
@@ -45,6 +46,7 @@ class Store(NamedTuple):
     user: str
     password: str
     old_database: str
+    doubtful: Tuple[Tuple[str, str], ...] = ()
 
     @property
     def database(self) -> str:
@@ -73,16 +75,15 @@ class Store(NamedTuple):
         )
 
 
-def replace(container: Container, name: str, callers: Sequence[Container]) -> Store:
-    """Give the callers the new login. Raises Kept, and changes nothing then."""
+def replace(container: Container, name: str, callers: Sequence[Container], rivals: Collection[str] = ()) -> Store:
+    """Give the callers the new login. rivals: the other stores of its kind. Raises Kept, and changes nothing then."""
     settings = re.sub("(?m)^#.*", "", "\n".join((" ".join(container.words), *(file.text for file in container.files.values()))))
     if UNUSUAL.search(settings) or "network_mode" in container.fields or container.variables.get("PGPORT", "5432") != "5432":
         raise Kept("it has its own port, network, users, modules or replication")
-    if not callers:
-        raise Kept(f"no container names it; name one with --together SERVICE,{container.name}")
     store = _described(container, name, settings, callers)
-    for caller, (variables, texts) in [(caller, _rewritten(caller, store)) for caller in callers]:
+    for caller, (variables, texts, doubtful) in [(caller, _rewritten(caller, store, rivals)) for caller in callers]:
         caller.variables, caller.files = variables, {target: file._replace(text=texts[target]) for target, file in caller.files.items()}
+        store = store._replace(doubtful=(*store.doubtful, *((caller.name, variable) for variable in doubtful)))
     return store
 
 
@@ -108,32 +109,35 @@ def _described(container: Container, name: str, settings: str, callers: Sequence
     return store._replace(old_database=named.pop())
 
 
-def _rewritten(caller: Container, store: Store) -> Tuple[Dict[str, str], Dict[str, str]]:
+def _rewritten(caller: Container, store: Store, rivals: Collection[str]) -> Tuple[Dict[str, str], Dict[str, str], List[str]]:
+    """Return the new variables, the new texts of the files, and the doubtful names."""
     old = {"user": store.user, "password": store.password, "database": store.old_database}
     new = {part: "" if store.kind == "redis" else placeholder(store.name, part) for part in old}
     if store.database == store.old_database:
         del old["database"]
+    # A file goes by the name of the variable that points to it.
+    pointers = {target: name for name, target in caller.variables.items()}
+    names = {target: pointers.get(target, target.removeprefix("/run/secrets/")) for target in caller.files}
+    values = {**caller.variables, **{names[target]: file.text for target, file in caller.files.items()}}
+    has_url = any(match["login"] for text in values.values() for match in store.url.finditer(text))
+    parts, doubtful = Logins(values, store.kind, old, store.container.aliases).find(not caller.calls.isdisjoint(rivals), has_url)
 
-    def changed(name: str, text: str) -> str:
-        for part, value in old.items() if re.search(TOPICS[store.kind], name.upper()) else ():
-            if text.rstrip("\n") == value and re.search(PARTS[part], name.upper()):
-                return new[part]
-        return store.url.sub(lambda match: _url(match, store, new), text)
+    def change_text(name: str, text: str) -> str:
+        return new[parts[name]] if name in parts and text == values[name] else store.url.sub(lambda match: _url(match, store, new), text)
 
-    pointers = {target: name.removesuffix("_FILE") for name, target in caller.variables.items()}
-    variables = {name: changed(name, value) for name, value in caller.variables.items()}
-    texts = {target: changed(pointers.get(target, target), file.text) for target, file in caller.files.items()}
+    variables = {name: change_text(name, value) for name, value in caller.variables.items()}
+    texts = {target: change_text(names[target], file.text) for target, file in caller.files.items()}
     if store.container.name in caller.joins:
         raise Kept(f"{caller.name} shares its namespaces or volumes")
     if store.kind == "redis" and not store.password:
-        return caller.variables, {target: file.text for target, file in caller.files.items()}
+        return caller.variables, {target: file.text for target, file in caller.files.items()}, []
     whole, different = "\n".join((*variables.values(), *texts.values())), dict(variables.items() - caller.variables.items())
     found = all(new[part] in whole for part in old) and (different or any(texts[target] != caller.files[target].text for target in texts))
-    if not found or any(map(store.url.search, caller.words)) or any("\n" in value for value in different.values()):
-        raise Kept(
-            f"the login of {caller.name} was not found; give it a variable with the URL, or variables with user, password and database"
-        )
-    return variables, texts
+    if any(map(store.url.search, caller.words)):
+        raise Kept(f"{caller.name} has its URL in a command; move that URL into a variable")
+    if not found or any("\n" in value for value in different.values()):
+        raise Kept(f"the login of {caller.name} was not found; give it a variable with the URL, or with host, user, password and database")
+    return variables, texts, doubtful
 
 
 def _url(match: re.Match[str], store: Store, new: Mapping[str, str]) -> str:

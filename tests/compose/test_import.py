@@ -7,65 +7,23 @@ import subprocess
 from pathlib import Path
 
 import pytest
-import yaml
 from command_line import bare_node, osvc_ha  # noqa: F401
-from compose_stack import COMPOSE, PASSWORD, STACK, odd_texts
+from compose_project import NODES, WEB, cluster_with, convert, importer, project, written  # noqa: F401
+from compose_stack import COMPOSE, STACK, odd_texts
 
 from osvc_ha.audit.findings import report_of
 from osvc_ha.audit.forecast import Forecast
 from osvc_ha.audit.knowledge import from_configs
 from osvc_ha.cli.doctor import template_of
 from osvc_ha.cluster.config_text import joined, text_of
-from osvc_ha.cluster.types import Cluster, Instance, Node, Object
-from osvc_ha.compose.client.reading import read_project
-from osvc_ha.compose.project import Choices
 from osvc_ha.compose.resource import mounts_any
-from osvc_ha.compose.services import imported, refuse_deploy
+from osvc_ha.compose.services import refuse_deploy
 from osvc_ha.doctor.unused import unused_values
 from osvc_ha.host import Host
-from osvc_ha.operations.folders import TEMPLATES, with_copy
+from osvc_ha.operations.folders import with_copy
 from osvc_ha.planner.errors import ConfigError, UnsafePlan
 
 pytestmark = pytest.mark.skipif(not Path(COMPOSE).exists(), reason="no docker-compose")
-NODES = ("n1", "n2", "n3")
-WEB = "services:\n  web:\n    image: shop:1\n    environment: {COLOR: blue}\n"
-
-
-@pytest.fixture(autouse=True)
-def project(tmp_path, monkeypatch):
-    (tmp_path / "shop").mkdir()
-    monkeypatch.chdir(tmp_path / "shop")
-    Path(".env").write_text(f"DB_PASSWORD={PASSWORD}\n")
-
-
-def save(text):
-    services = isinstance(text, dict) and {name: {"image": "shop:1", **fields} for name, fields in text.items()}
-    Path("compose.yml").write_bytes((yaml.safe_dump({"services": services}) if services else text).encode())
-
-
-@pytest.fixture
-def run(osvc_ha):  # noqa: F811
-    return lambda text, *more: save(text) or osvc_ha("import", "compose", "--agent=3", "--home=n1", *more)
-
-
-def written():
-    return {str(file): file.read_text() for file in Path("opensvc").rglob("*") if file.is_file()}
-
-
-def cluster_with(result=None):
-    objects = {}
-    for service in result.services if result else ():
-        scope = tuple(service.config["env"]["nodes"].replace("{clusternodes}", " ".join(NODES)).split())
-        instances = {node: Instance(node, "up" if node == "n1" else "down") for node in scope}
-        objects[service.group.path] = Object(service.group.path, scope, instances, "failover", "ha", service.config)
-    return Cluster("id", "lab", "n1", {name: Node(name, True) for name in NODES}, objects, "3")
-
-
-def convert(text, cluster=None, **choices):
-    save(text)
-    templates = {name: template_of(name, Host()) for name in ("app", *TEMPLATES)}
-    chosen = Choices(namespace="shop", agent="3", home="n1", **choices)
-    return imported(read_project([Path("compose.yml")], (), Host()), chosen, cluster or cluster_with(), templates)
 
 
 @pytest.mark.parametrize(

@@ -62,6 +62,12 @@ def read_report():
     return Path("opensvc/report.txt").read_text()
 
 
+def test_the_option_for_a_kept_traefik_is_advised_only_where_it_works(run):
+    """The second import gives the reason of the first one."""
+    for _ in range(2):
+        assert "because the nodes need Traefik 2.11" in run(image="traefik:v2.4").out
+
+
 @pytest.mark.parametrize(
     "fields",
     [{}, {"command": [], "environment": VARIABLES}, {"command": [], "volumes": [SOCKET, "./traefik.yml:/etc/traefik/traefik.yml:ro"]}],

@@ -97,7 +97,8 @@ class Deployment:
 
     def running_earlier(self) -> List[Any]:
         """Return this node's containers of earlier imports."""
-        return [old for path in self.earlier for old in self._find_containers(f"com.opensvc.path={path}") if old["State"]["Running"]]
+        found = self._find_containers("com.opensvc.path") if self.earlier else []
+        return [old for old in found if old["State"]["Running"] and old["Config"]["Labels"].get("com.opensvc.path") in self.earlier]
 
     def list_replaced(self) -> List[Any]:
         """Return all containers of Compose that the import replaces, also the stopped ones."""

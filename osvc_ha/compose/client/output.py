@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import difflib
+import math
 from pathlib import Path
 from typing import List
 
@@ -33,6 +34,11 @@ def read_choices(folder: Path, host: Host) -> Choices:
             raise ConfigError(f"{file}: {key} is no option, or has a wrong value; there are {', '.join(defaults)}")
         found[key] = tuple(filter(None, values)) if several else value
     return Choices(**found)
+
+
+def read_time(folder: Path) -> float:
+    """Return when the last import was written; infinity before the first one."""
+    return (folder / WRITTEN).stat().st_mtime if (folder / WRITTEN).exists() else math.inf
 
 
 def write(result: Import, choices: Choices, folder: Path, dry_run: bool, host: Host) -> List[str]:

@@ -11,19 +11,26 @@ import sys
 import tempfile
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
+from functools import cache
 from itertools import islice
 from pathlib import Path
 from typing import Any, Dict, List, Optional, Tuple
 
 import yaml
 
-from osvc_ha.compose.containers import MACHINE, SYSTEM, TIME
-from osvc_ha.compose.project import File, Project
+from osvc_ha.cluster.databases import Database
+from osvc_ha.compose.containers import MACHINE, SYSTEM, TIME, Mount
+from osvc_ha.compose.project import Project
 from osvc_ha.host import Host
+from osvc_ha.machine.database_files import find_database
+from osvc_ha.machine.untrusted import walk_entries
 from osvc_ha.planner.errors import ApplyError, ConfigError
 
+from . import literals
+from .mounted import read_small_file, resolve_source
+
 USUAL = ("compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml")
-LARGEST = 256_000
+VOLUMES = "/var/lib/docker/volumes"
 MOST_SETTINGS = 10_000
 SECONDS = 120.0
 NOT_RESOLVED = "is not what `docker compose config --format json` prints; use that command of Compose 2"
@@ -32,6 +39,9 @@ UNSET = re.compile(r'The \\?"(\w+)\\?" variable is not set')
 
 def usual_files() -> List[str]:
     """Return the files that Compose would take in this directory."""
+    variables = {**literals.read_env_file(Path()), **os.environ}
+    if named := variables.get("COMPOSE_FILE"):
+        return named.split(variables.get("COMPOSE_PATH_SEPARATOR") or ":")
     for name in filter(os.path.exists, USUAL):
         overrides = [file for end in ("yml", "yaml") if os.path.exists(file := f"{Path(name).stem}.override.{end}")]
         return [name, *overrides[:1]]
@@ -42,7 +52,7 @@ def read_project(files: Sequence[Path], profiles: Sequence[str], host: Host) -> 
     """Read Compose files, or one that ends in .json, from `docker compose config --format json`."""
     texts, directory = {file: _text(file, host) for file in files}, files[0].absolute().parent.resolve()
     if [file.suffix for file in files] == [".json"]:
-        return _project(texts[files[0]], str(files[0]), directory)._replace(variables=dict(os.environ))
+        return _project(texts[files[0]], str(files[0]), directory)
     written = {file: _parsed(file, text) for file, text in texts.items()}
     with tempfile.TemporaryDirectory() as folder:
         named = [_current(file, texts[file], written[file], Path(folder, f"{number}.{file.name}")) for number, file in enumerate(files)]
@@ -56,9 +66,25 @@ def read_project(files: Sequence[Path], profiles: Sequence[str], host: Host) -> 
         project = _project(done.out, "the answer of Compose", directory)
         variables = dict(line.partition("=")[::2] for line in host.run([*argv, "--environment"], SECONDS).out.splitlines())
         variables.update(_exact(project.document, argv, Path(folder, "variables.json"), host))
-    services = {name for document in written.values() for name in document.get("services") or ()}
-    inactive = tuple(sorted(services - {"<<", *project.document["services"]}))
-    return project._replace(variables=variables, written=set(_values(list(written.values()), set())), inactive=inactive)
+        documents = literals.read_with_includes(files)
+        every = _read_all_profiles(documents, argv, host)
+    return project._replace(
+        variables={**project.variables, **variables},
+        written=literals.list_values(literals.list_strings(list(written.values()), set())),
+        literals=literals.list_literals(documents),
+        inactive={name: profile for name, profile in every.items() if name not in ("<<", *project.document["services"])},
+    )
+
+
+def _read_all_profiles(documents: Sequence[Any], argv: Sequence[str], host: Host) -> Dict[str, str]:
+    """Map each service, active or not, to its first profile."""
+    services = [pair for document in documents for pair in (document.get("services") or {}).items() if isinstance(pair[1], dict)]
+    if any("include" in document for document in documents) or any(fields.keys() & {"profiles", "extends", "<<"} for _, fields in services):
+        # Compose refuses this if an inactive service lacks its env_file. What the files themselves say has to do then.
+        with suppress(ValueError, LookupError):
+            services = list(json.loads(host.run([*argv[:-1], "--profile=*", "config", "--format=json"], SECONDS).out)["services"].items())
+    named = {name: fields["profiles"][0] for name, fields in services if fields.get("profiles")}
+    return {name: named.get(name, "PROFILE") for name, _ in services}
 
 
 def _exact(document: Mapping[str, Any], argv: Sequence[str], file: Path, host: Host) -> Dict[str, str]:
@@ -88,9 +114,8 @@ def _text(file: Path, host: Host) -> str:
 
 
 def _parsed(file: Path, text: str) -> Dict[str, Any]:
-    """This loader makes only strings, lists and mappings, whatever tags they have."""
     try:
-        found = [document for document in yaml.load_all(text, getattr(yaml, "CBaseLoader", yaml.BaseLoader)) if document]
+        found = literals.parse_documents(text)
     except (yaml.YAMLError, RecursionError) as error:
         mark = getattr(error, "problem_mark", None)
         raise ConfigError(f"{file}, line {mark.line + 1 if mark else 1}: {getattr(error, 'problem', 'is no YAML')}; correct it") from None
@@ -112,23 +137,19 @@ def _current(file: Path, text: str, document: Mapping[str, Any], to: Path) -> Pa
     return to
 
 
-def _values(node: Any, seen: set[int]) -> Iterator[str]:
-    if isinstance(node, str):
-        yield from (node.replace("$$", "$"), node.replace("$$", "$").partition("=")[2])
-    elif id(node) not in seen:
-        seen.add(id(node))
-        for member in node.values() if isinstance(node, dict) else node:
-            yield from _values(member, seen)
-
-
 def _project(text: str, origin: str, directory: Path) -> Project:
     try:
         document = json.loads(text.replace("$$", "$"))
         mounts = [mount for service in document["services"].values() for mount in service.get("volumes", ()) if mount["type"] == "bind"]
+        folders = {os.path.realpath(mount["source"]) for mount in mounts if not mount.get("read_only")}
+        # A container that writes to the project's own directory can change the Compose file too.
+        writable = [folder for folder in folders if Mount("bind", folder, "", True).is_data and not directory.is_relative_to(folder)]
         for mount in mounts:
             source = os.path.normpath(mount["source"])
             # Two spellings of one folder have to stay together. The system's own links differ between the nodes.
-            mount["source"] = source if source in TIME or MACHINE.match(source) or SYSTEM.match(source) else os.path.realpath(source)
+            mount["source"] = (
+                source if source in TIME or MACHINE.match(source) or SYSTEM.match(source) else resolve_source(source, writable)
+            )
         paths = {mount["source"] for mount in mounts if mount["source"].startswith(f"{directory}/")}
         paths |= {source["file"] for kind in ("configs", "secrets") for source in document.get(kind, {}).values() if "file" in source}
         if not document["services"] or not document["name"]:
@@ -136,8 +157,24 @@ def _project(text: str, origin: str, directory: Path) -> Project:
     except (ValueError, LookupError, TypeError, AttributeError) as error:
         raise ConfigError(f"{origin}: {NOT_RESOLVED}") from error
     absent = tuple(path for path in TIME if not os.path.isfile(path))
-    files = {path: file for path in paths if (file := _small(Path(path)))}
-    return Project(document, str(directory), files, settings=dict(_read_settings(document)), parse=_parse_settings, absent=absent)
+    files = {path: file for path in paths if (file := read_small_file(resolve_source(path, writable)))}
+    private = literals.read_env_file(directory)
+    return Project(
+        document,
+        str(directory),
+        files,
+        {**private, **os.environ},
+        settings=dict(_read_settings(document)),
+        parse=_parse_settings,
+        absent=absent,
+        private=set(private.values()),
+        find_database=cache(_find_database),
+    )
+
+
+def _find_database(source: str) -> Optional[Database]:
+    """Search a folder, or a volume in its usual place. This step needs no engine; the trial asks it for the real place."""
+    return find_database(source if source.startswith("/") else f"{os.path.realpath(VOLUMES)}/{source}/_data")
 
 
 def _read_settings(document: Mapping[str, Any]) -> Iterator[Tuple[str, str]]:
@@ -145,8 +182,9 @@ def _read_settings(document: Mapping[str, Any]) -> Iterator[Tuple[str, str]]:
     for service in (service for service in document["services"].values() if "traefik" in service.get("image", "")):
         sources = (mount["source"] for mount in service.get("volumes", ()) if mount["type"] == "bind")
         for source in (Path(source) for source in sources if not MACHINE.match(source)):
-            for path in (source, *islice(source.rglob("*"), MOST_SETTINGS)):
-                if path.suffix in (".yml", ".yaml", ".toml") and (file := _small(path)):
+            inside = (source / name for name, _ in islice(walk_entries(source), MOST_SETTINGS)) if source.is_dir() else ()
+            for path in (path for path in (source, *inside) if path.suffix in (".yml", ".yaml", ".toml")):
+                if Path(real := os.path.realpath(path)).is_relative_to(source) and (file := read_small_file(real)):
                     yield str(path), file.text
 
 
@@ -157,10 +195,3 @@ def _parse_settings(name: str, text: str) -> Any:
     with suppress(yaml.YAMLError, RecursionError, ValueError):
         return importlib.import_module("tomllib").loads(text) if name.endswith(".toml") else yaml.safe_load(text)
     raise ValueError("its syntax is wrong")
-
-
-def _small(path: Path) -> Optional[File]:
-    with suppress(UnicodeDecodeError):
-        if path.is_file() and (facts := path.stat()).st_size <= LARGEST and "\0" not in (text := path.read_bytes().decode()):
-            return File(text, facts.st_mode & 0o777, f"{facts.st_uid}:{facts.st_gid}")
-    return None
