@@ -70,19 +70,21 @@ def asks_for_help(text: str | None) -> bool:
     return True
 
 
-def drain() -> None:
-    """Take what agent 2.1 writes: its daemon's thread would hang on a pipe that is full and never read."""
+def drain(seconds: float = WAIT) -> bytes:
+    """Read and return what agent 2.1 writes: its daemon's thread would hang on a pipe that is full and never read."""
+    event = b""
     try:
         mode = os.fstat(0).st_mode
         if not (stat.S_ISFIFO(mode) or stat.S_ISSOCK(mode)):
-            return
-        end = time.monotonic() + WAIT
+            return event
+        end = time.monotonic() + seconds
         while True:
             ready, _, _ = select.select([0], [], [], max(0.0, end - time.monotonic()))
-            if not ready or not os.read(0, 65536):
-                return
+            if not ready or not (more := os.read(0, 65536)):
+                return event
+            event += more
     except (OSError, ValueError):
-        return
+        return event
 
 
 def poke_watchers(directory: str) -> bool:

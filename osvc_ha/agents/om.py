@@ -138,6 +138,14 @@ class Om:
         """Freeze this node alone."""
         self._do("freeze_node", [])
 
+    def freeze_instances(self, paths: Sequence[str]) -> None:
+        """Freeze this node's instances of these services."""
+        self._do("freeze_instance", [], ",".join(path.removeprefix("root/") for path in paths))
+
+    def stop_instance(self, path: str) -> None:
+        """Stop this node's instance of a service."""
+        self._do("stop_instance", [], path.removeprefix("root/"))
+
     def _write(self, what: str, values: Mapping[str, str]) -> None:
         option = "--set" if self.version == "3" else "--kw"
         self._do(what, [word for key, value in values.items() for word in (option, f"{key}={value}")])

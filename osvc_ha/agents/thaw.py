@@ -13,7 +13,19 @@ from osvc_ha.agents.feed import Feed
 from osvc_ha.agents.monitors import reports_in
 from osvc_ha.agents.om import Om
 from osvc_ha.agents.sockets import find_agent
-from osvc_ha.cluster.freezes import AFTER, LABEL, NODE, Flag, Report, by_the_agent, hindrance, is_ordered, label_of
+from osvc_ha.cluster.freezes import (
+    AFTER,
+    LABEL,
+    NODE,
+    Flag,
+    Report,
+    by_the_agent,
+    find_safe_wait,
+    hindrance,
+    is_ordered,
+    label_of,
+    list_movable,
+)
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import HaError
@@ -38,10 +50,15 @@ class Look(NamedTuple):
 
 
 class Agent(NamedTuple):
-    """What a thaw needs of the agent. timeout: after this silence a node without quorum begins to crash itself."""
+    """What a thaw needs of the agent. timeout: after this silence a node without quorum begins to crash itself.
+
+    grace: how much longer it waits for a peer in maintenance. ends_alone: it also ends its services when its peers have shut down.
+    """
 
     om: Om
     timeout: float
+    grace: float
+    ends_alone: bool
 
 
 class Thaw:
@@ -106,7 +123,7 @@ class Thaw:
         for key in reversed(due):
             self._thaw(key, look)
         if not due:
-            self._mark(look, label_of(look.here, look.own))
+            self.write_label(look, label_of(look.here, look.own))
         return (why or "a person has frozen the same on all other living nodes") if look.own and not due else ""
 
     def _why_wait(self, look: Look) -> str:
@@ -120,8 +137,12 @@ class Thaw:
         if together != self._steady[0]:
             self._steady = together, now
         missing = " and ".join(sorted(set(cluster.nodes) - set(together)))
-        if look.own and not why and missing and now - self._steady[1] < self._agent().timeout:
-            return f"{missing} may be cut off, and needs {self._agent().timeout:g} s to notice that"
+        if look.own and not why and missing:
+            agent = self._agent()
+            if not agent.ends_alone and (movable := list_movable(cluster)):
+                return f"{missing} may still run {movable[0]}, because the hook is missing or old; if that node is off, unfreeze this one"
+            if now - self._steady[1] < (seconds := find_safe_wait(cluster, agent.timeout, agent.grace)):
+                return f"{missing} may be cut off, and needs up to {seconds:g} s to notice that"
         return why or ("the agent has not joined yet" if look.here.state in JOINING else "")
 
     def _ask(self, node: str) -> Report:
@@ -142,10 +163,11 @@ class Thaw:
             # A frozen node does not crash when it loses its majority, and the agent asks that question only once.
             if not self._feed.read().has_majority():
                 om.freeze_node()
-                self._mark(look, Flag(_frozen_at(NODE)).mark)
+                self.write_label(look, Flag(_frozen_at(NODE)).mark)
                 self._say("froze this node again, because the majority was lost at that moment")
 
-    def _mark(self, look: Look, label: str) -> None:
+    def write_label(self, look: Look, label: str) -> None:
+        """Record which freezes a thaw may undo."""
         if label == look.cluster.node(look.cluster.local).labels.get(LABEL, ""):
             return
         om, self._label = self._agent().om, {LABEL: label}

@@ -10,18 +10,24 @@ from pathlib import Path
 
 import click
 
-from osvc_ha.agents.om import Om, find_om, holds_agent_2
+from osvc_ha.agents.lone_node import LoneNode
+from osvc_ha.agents.om import Om, find_om, holds_agent_2, node_section
 from osvc_ha.agents.sockets import local_name
 from osvc_ha.agents.thaw import Agent, Thaw
-from osvc_ha.doctor.parsing import longest_timeout
+from osvc_ha.cluster.freezes import PEER_LOST
+from osvc_ha.doctor.parsing import longest_timeout, seconds
 from osvc_ha.host import Host
 from osvc_ha.install.places import agent_python
+from osvc_ha.install.state import REJOIN
 from osvc_ha.planner.errors import ApplyError, ConfigError, NotConverged, ObserveError
+
+GRACE, DEFAULT_GRACE = "maintenance_grace_period", 60.0
 
 
 @click.command()
 @click.option("--within", type=click.FloatRange(0), default=60.0, show_default=True, help="Seconds to wait for a majority.")
-def command(within: float) -> None:
+@click.option("--peer-lost", is_flag=True, hidden=True, help="For the hook: without a majority, stop the failover services first.")
+def command(within: float, peer_lost: bool) -> None:
     """Undo the freeze that this node's agent has made at its start, as soon as a majority of the nodes sees each other.
 
     \b
@@ -40,7 +46,10 @@ def command(within: float) -> None:
             with contextlib.suppress(ObserveError):
                 om()
     syslog.openlog("osvc_ha")
-    why = Thaw(lambda: _agent(om()), host, _say).run(within)
+    thaw = Thaw(lambda: _read_agent(om(), host), host, _say)
+    if peer_lost and not LoneNode(thaw, om, host, _say).give_up_services():
+        return
+    why = thaw.run(within)
     if why:
         raise NotConverged(f"this node is still frozen after {within:g} s: {why}")
 
@@ -52,8 +61,14 @@ def _om(host: Host, root: Path) -> Om:
     return om
 
 
-def _agent(om: Om) -> Agent:
-    return Agent(om, longest_timeout(om.cluster_config(), local_name()))
+def _read_agent(om: Om, host: Host) -> Agent:
+    config = om.cluster_config()
+    shared = config.get("node", {})
+    # The missing node's own period counts, and that node cannot be asked. So this takes the longest that is known here.
+    written = (*shared.items(), *node_section("node", host).items(), (GRACE, shared.get(GRACE, "")))
+    grace = max(seconds(value) or DEFAULT_GRACE for key, value in written if key.partition("@")[0] == GRACE)
+    ends_alone = om.version == "3" or PEER_LOST in config.get(REJOIN, {}).get("events", "").split()
+    return Agent(om, longest_timeout(config, local_name()), grace, ends_alone)
 
 
 def _say(sentence: str) -> None:

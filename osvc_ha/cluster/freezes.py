@@ -17,6 +17,8 @@ LABEL = "osvc_ha_rejoin_freeze"
 NODE = ""
 # Seconds by which a flag may be older and younger than the end of the rejoin.
 BEFORE, AFTER = 0.5, 1.0
+# The event of agent 2.1 at which a node without a majority stops its failover services, and the seconds that this may take.
+PEER_LOST, STOP_SECONDS = "forget_peer", 60.0
 
 
 class Flag(NamedTuple):
@@ -76,13 +78,44 @@ def hindrance(cluster: Cluster, reports: Reports) -> str:
     """Return why this node may undo no freeze now; "" when a majority sees each other, and nobody else."""
     if not cluster.quorum_enabled:
         return "cluster.quorum is off, so a missing node may still run services"
-    alive, (up, arbitrators) = cluster.alive(), reports.get(cluster.local, Report()).votes
+    alive = cluster.alive()
     if not cluster.has_majority():
         return f"only {len(alive)} of {len(cluster.nodes)} nodes are up"
-    if 2 * (len(alive) + up) <= len(cluster.nodes) + arbitrators:
+    if not _has_quorum(cluster, reports):
         return "too few arbitrators are up for a quorum"
     others = [node for node in alive if reports.get(node, Report()).sees not in (None, set(alive))]
     return f"{' and '.join(others)} may hear other nodes than {' and '.join(alive)}" if others else ""
+
+
+def _has_quorum(cluster: Cluster, reports: Reports) -> bool:
+    up, arbitrators = reports.get(cluster.local, Report()).votes
+    return 2 * (len(cluster.alive()) + up) > len(cluster.nodes) + arbitrators
+
+
+def is_outvoted(cluster: Cluster, reports: Reports) -> bool:
+    """Does this node lack a quorum, while the missing nodes are enough for a thaw?"""
+    return cluster.quorum_enabled and not _has_quorum(cluster, reports) and 2 * len(cluster.alive()) < len(cluster.nodes)
+
+
+def list_movable(cluster: Cluster) -> Tuple[str, ...]:
+    """Return the services that the agents could start both here and on a missing node, although only one of the two should run them."""
+    alive = set(cluster.alive())
+    return tuple(
+        path
+        for path, service in sorted(cluster.objects_here().items())
+        if service.orchestrate not in ("", "no") and set(service.scope) - alive and service.count_wanted() < len(service.scope)
+    )
+
+
+def find_safe_wait(cluster: Cluster, timeout: float, grace: float) -> float:
+    """Return the seconds of silence after which the missing nodes have begun to crash, or run nothing that this node would start.
+
+    timeout: the heartbeat's. grace: node.maintenance_grace_period. A power cut can erase the record of how this node's last agent ended.
+    So the wait always allows for a stop of the daemon, and on 2.1 for a shutdown.
+    """
+    if not list_movable(cluster):
+        return timeout
+    return timeout + max(grace, STOP_SECONDS if cluster.agent == "2.1" else 0.0)
 
 
 def is_ordered(cluster: Cluster, reports: Reports, key: str) -> bool:

@@ -9,7 +9,7 @@ from osvc_ha.cluster.agent_words import FAILED_START, spelled
 from osvc_ha.cluster.containers import RESOURCE_PREFIX, lasting_containers
 from osvc_ha.cluster.freezes import NODE, Report, Reports, by_the_agent, hindrance
 from osvc_ha.cluster.imported import PROJECT
-from osvc_ha.cluster.types import Cluster, Instance, Object
+from osvc_ha.cluster.types import Cluster, Instance, Object, Sections
 
 SERVING, DEGRADED, DOWN, STOPPED = "serving", "degraded", "down", "stopped"
 RESTING = ("down", "stdby up", "stdby down")
@@ -30,9 +30,9 @@ def state_of(service: Object, cluster: Cluster, reports: Reports) -> str:
     instances = [instance for node, instance in service.instances.items() if node in cluster.alive() and instance.avail != "n/a"]
     failed = any(instance.state.endswith("failed") for instance in instances)
     if any(instance.up for instance in instances):
-        if waits_for_import(service) or not any(_has_container(service, reports, instance.node) for instance in instances if instance.up):
+        if waits_for_import(service) or not any(_runs_container(service, reports, instance.node) for instance in instances if instance.up):
             return DOWN
-        whole = sum(instance.avail == "up" for instance in instances) >= _wanted(service)
+        whole = sum(instance.avail == "up" for instance in instances) >= service.count_wanted()
         return SERVING if whole and not failed and all(instance.avail in ("up", *RESTING) for instance in instances) else DEGRADED
 
     def is_held(instance: Instance) -> bool:
@@ -50,10 +50,15 @@ def state_of(service: Object, cluster: Cluster, reports: Reports) -> str:
 
 def waits_for_import(service: Object) -> bool:
     """Has an import made the service, and not given it its containers yet?"""
-    return PROJECT in service.env and not any(rid.startswith(RESOURCE_PREFIX) for rid in service.config)
+    return PROJECT in service.env and not has_containers(service.config)
 
 
-def _has_container(service: Object, reports: Reports, node: str) -> bool:
+def has_containers(config: Sections) -> bool:
+    """Does a service's config have a container resource?"""
+    return any(rid.startswith(RESOURCE_PREFIX) for rid in config)
+
+
+def _runs_container(service: Object, reports: Reports, node: str) -> bool:
     """True also for a service that needs none."""
     needed = lasting_containers(service).keys()
     return not needed or bool(needed - set(reports.get(node, Report()).down.get(service.path, ())))
@@ -66,14 +71,6 @@ def find_half_started(service: Object, cluster: Cluster, reports: Reports) -> Tu
     )
     nodes = (node for node in map(cluster.node, (instance.node for instance in idle)) if node.alive and not node.frozen)
     return tuple(node.name for node in nodes if reports.get(node.name, Report()).down.get(service.path))
-
-
-def _wanted(service: Object) -> int:
-    keys = service.config.get("DEFAULT", {})
-    said = keys.get("flex_target") or keys.get("flex_min") or "1"
-    if service.topology != "flex":
-        return 1
-    return min(int(said), len(service.scope)) if said.isascii() and said.isdecimal() else len(service.scope) if "#nodes" in said else 1
 
 
 def of_nodes(cluster: Cluster, reports: Reports) -> Iterator[Reason]:

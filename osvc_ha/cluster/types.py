@@ -126,6 +126,14 @@ class Object:
         """(section, key) of each label in a section where labels have no effect."""
         return tuple((name, key) for name, keys in self.config.items() if name != "env" for key in keys if key[:5].lower() == "osvc.")
 
+    def count_wanted(self) -> int:
+        """Return how many instances should run."""
+        keys = self.config.get("DEFAULT", {})
+        said = keys.get("flex_target") or keys.get("flex_min") or "1"
+        if self.topology != "flex":
+            return 1
+        return min(int(said), len(self.scope)) if said.isascii() and said.isdecimal() else len(self.scope) if "#nodes" in said else 1
+
     def placed(self) -> Tuple[str, ...]:
         """Return the nodes that run it now, in scope order."""
         return tuple(node for node in self.scope if node in self.instances and self.instances[node].up)

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from osvc_ha.agents.monitors import reports_in
-from osvc_ha.cluster.freezes import LABEL, NODE, Flag, Report, by_the_agent, hindrance, is_ordered, label_of
+from osvc_ha.cluster.freezes import LABEL, NODE, Flag, Report, by_the_agent, find_safe_wait, hindrance, is_ordered, is_outvoted, label_of
 from osvc_ha.cluster.reasons import of_instances, of_nodes, state_of
 from osvc_ha.cluster.types import Cluster, Instance, Node, Object
 
@@ -61,6 +61,31 @@ def test_a_thaw_needs_quorum_and_a_majority_that_hears_nobody_else():
     assert hindrance(cluster_of(("n1",)), reports_of(("n1",))) == "only 1 of 3 nodes are up"
     assert "n2 may hear other nodes than n1 and n2" in hindrance(cluster_of(two), {**reports_of(two), "n2": reports_of()["n2"]})
     assert "arbitrators" in hindrance(cluster_of(two), {name: one._replace(votes=(0, 2)) for name, one in reports_of(two).items()})
+
+
+@pytest.mark.parametrize(
+    ("agent", "topology", "grace", "seconds"),
+    [
+        ("3", "failover", 60, 75),
+        ("3", "failover", 10, 25),
+        ("2.1", "failover", 10, 75),
+        ("2.1", "failover", 90, 105),
+        ("3", "flex", 60, 15),
+    ],
+)
+def test_a_thaw_waits_until_a_missing_node_has_ended_what_would_run_twice(agent, topology, grace, seconds):
+    """A database runs on all nodes anyway."""
+    assert find_safe_wait(cluster_of(("n1", "n2"), topology=topology, agent=agent), 15, grace) == seconds
+
+
+def test_a_node_gives_up_its_services_only_where_the_others_could_thaw():
+    """One of two nodes goes on while the other reboots."""
+    alone, reports = cluster_of(("n1",)), reports_of(("n1",))
+    assert is_outvoted(alone, reports)
+    assert not is_outvoted(cluster_of(("n1", "n2")), reports)
+    assert not is_outvoted(replace(alone, quorum_enabled=False), reports)
+    assert not is_outvoted(replace(alone, nodes={name: alone.nodes[name] for name in ("n1", "n2")}), reports)
+    assert not is_outvoted(alone, {"n1": Report(votes=(2, 2))})
 
 
 def test_a_freeze_of_the_whole_cluster_reaches_a_node_that_was_off():

@@ -153,3 +153,9 @@ def test_the_rejoin_hook_runs_the_thaw_although_a_watcher_hears(node, ear) -> No
     """No follower does this."""
     assert node.run("rejoin", stdin=None, input='{"kind": "event"}').returncode == 0
     node.await_record(["thaw --within 86400"])
+
+
+def test_the_rejoin_hook_tells_the_thaw_of_a_lost_peer(node) -> None:
+    """Only then may a node without a majority stop its services."""
+    assert node.run("rejoin", stdin=None, input='{"kind": "event", "data": {"peer": "n2", "id": "forget_peer"}}').returncode == 0
+    node.await_record(["thaw --within 86400 --peer-lost"])
