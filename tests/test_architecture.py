@@ -42,6 +42,7 @@ FIVE_PARTS = {"__init__", "config", "state", "plan", "client"}
 FOR_COMMANDS = {
     **dict.fromkeys(("backup", "recover", "operations"), "operations"),
     **dict.fromkeys(("doctor", "strangers"), "doctor"),
+    "certificates": "systems",
     "drill": "drill",
     "commands": "cli",
     "conformance": "conformance",

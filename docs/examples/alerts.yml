@@ -47,6 +47,16 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "The {{ $labels.task }} of {{ $labels.path }} hangs or has not run on {{ $labels.instance }}."}
+      - alert: OsvcHaCertificateExpiring
+        expr: time() > osvc_ha_certificate_warning_timestamp_seconds
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "The certificate {{ $labels.name }} of {{ $labels.source }} expires soon on {{ $labels.instance }}."}
+      - alert: OsvcHaCertificateExpired
+        expr: time() > osvc_ha_certificate_expiry_timestamp_seconds
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "The certificate {{ $labels.name }} of {{ $labels.source }} has expired on {{ $labels.instance }}."}
       - alert: OsvcHaWarning
         expr: osvc_ha_warnings > 0 or osvc_ha_up == 0
         for: 15m

@@ -14,6 +14,7 @@ from typing import Any, Dict, NamedTuple, Optional, Tuple
 from urllib.parse import quote
 
 from osvc_ha.agents import servers, steps
+from osvc_ha.agents.health import add_certificates, report_health
 from osvc_ha.agents.last_keywords import Memory, without_mistakes
 from osvc_ha.agents.sockets import local_name
 from osvc_ha.backups import history
@@ -264,9 +265,9 @@ class Resource:
         try:
             actual = self._observe_if_stopped(config, cluster) or self.system.observe(config, cluster, self.host)
         except ObserveError as error:
-            return Health(Status.UNDEF, (str(error),))
+            return add_certificates(Health(Status.UNDEF, (str(error),)), self.system, config, cluster, self.host)
         servers.keep(self.system, self.path, self.rid, actual, self.host)
-        return history.with_backups(judge(self.system, config, cluster, actual), self.system, config, cluster, actual, self.host)
+        return report_health(self.system, config, cluster, actual, self.host)
 
 
 def noting(service: str, report: Report, host: Host) -> Report:

@@ -103,15 +103,18 @@ def _group_row(name: str, view: View) -> dict[str, Any]:
 
 
 def warnings(cluster: Cluster, evaluated: Evaluated, host: Host) -> list[str]:
-    """Return this node's data services that accept unauthenticated clients or whose backups fail, and unused values in [env]."""
+    """Return this node's open data services, failed backups and expiring certificates, and unused values in [env]."""
     from osvc_ha.doctor.backups import verdicts
+    from osvc_ha.doctor.certificates import gather_certificates
     from osvc_ha.doctor.exposed import SYSTEMS, open_to_strangers
     from osvc_ha.doctor.unused import unused_values
     from osvc_ha.doctor.used import used_here
+    from osvc_ha.planner.expiry import warn_of_expiry
 
-    services = used_here(cluster, evaluated, {}, {*SYSTEMS, *find_systems("backup")}).services
+    services = used_here(cluster, evaluated, {}, {*SYSTEMS, *find_systems("backup"), *find_systems("certificates")}).services
     backups = (f"{verdict.path}: {line}" for verdict in verdicts(cluster, services, host) for line in verdict.warnings())
-    return [*open_to_strangers(cluster, services, host), *backups, *unused_values(cluster)]
+    expiring = warn_of_expiry(gather_certificates(cluster, services, host), host.now())
+    return [*open_to_strangers(cluster, services, host), *backups, *expiring, *unused_values(cluster)]
 
 
 def set_rows(cluster: Cluster, host: Host, directory: Path = SEEDLISTS) -> list[dict[str, Any]]:

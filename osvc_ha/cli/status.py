@@ -9,8 +9,8 @@ from typing import Any, List, Optional, Tuple
 import click
 
 from osvc_ha.agents import moments
+from osvc_ha.agents.health import add_certificates, report_health
 from osvc_ha.agents.monitors import reports_in
-from osvc_ha.backups.history import with_backups
 from osvc_ha.cli import listing, options, page, serving, shape
 from osvc_ha.cli.service import from_snapshot
 from osvc_ha.cluster.labels import discover
@@ -25,7 +25,7 @@ from osvc_ha.machine.extras import missing
 from osvc_ha.operations.asking import ask_services
 from osvc_ha.planner.errors import ConfigError, HaError, NotConverged, ObserveError
 from osvc_ha.planner.measures import spoken
-from osvc_ha.planner.reconcile import Health, judge
+from osvc_ha.planner.reconcile import Health
 from osvc_ha.planner.types import Status, System
 
 EXIT = {Status.UP: 0, Status.NA: 0, Status.DOWN: 1, Status.WARN: NotConverged.exit_code, Status.UNDEF: ObserveError.exit_code}
@@ -166,9 +166,9 @@ def _health(system: System[Any, Any, Any], config: Any, cluster: Cluster, host: 
     """Return the system's health. An error in it does not prevent the rest of the page."""
     try:
         actual = system.observe(config, cluster, host)
-        return with_backups(judge(system, config, cluster, actual), system, config, cluster, actual, host)
+        return report_health(system, config, cluster, actual, host)
     except ObserveError as error:
-        return Health(Status.UNDEF, (str(error),))
+        return add_certificates(Health(Status.UNDEF, (str(error),)), system, config, cluster, host)
     except ModuleNotFoundError as error:
         return Health(Status.UNDEF, (missing(error),))
 

@@ -16,12 +16,12 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, Optional, Tuple
 
-from osvc_ha.backups.history import with_backups
+from osvc_ha.agents.health import add_certificates, report_health
 from osvc_ha.cluster.addresses import remembering
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError, HaError
-from osvc_ha.planner.reconcile import Health, Report, judge, reconcile
+from osvc_ha.planner.reconcile import Health, Report, reconcile
 from osvc_ha.planner.types import Status, Step, System, Verb
 
 LOG = logging.getLogger("osvc_ha.follower.loop")
@@ -214,9 +214,10 @@ class Watch:
                 began, actual = time.monotonic(), system.observe(config, cluster, self._host)
             for reported in self._seen:
                 reported(resource, cluster, actual, began)
-            health = with_backups(judge(system, config, cluster, actual), system, config, cluster, actual, self._host)
+            health = report_health(system, config, cluster, actual, self._host)
         except HaError as error:
-            return Health(Status.UNDEF, tuple(dict.fromkeys(filter(None, (trouble, str(error))))))
+            unknown = Health(Status.UNDEF, tuple(dict.fromkeys(filter(None, (trouble, str(error))))))
+            return add_certificates(unknown, system, config, cluster, self._host)
         return replace(health, lines=(trouble, *health.lines)) if trouble and trouble not in health.lines else health
 
     def _wait(self, seconds: float) -> None:

@@ -18,6 +18,7 @@ from osvc_ha.cluster.types import Cluster, short_name
 from osvc_ha.follower.loop import Followed
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import HaError
+from osvc_ha.planner.expiry import Certificate, measure_expiry
 from osvc_ha.planner.measures import Measure, Measures, render
 from osvc_ha.planner.reconcile import Health
 from osvc_ha.planner.types import Status, Verb
@@ -37,6 +38,7 @@ class Meter:
         self._service, self._port, self._directory, self._host = service, port, directory, host
         self._looks: Dict[str, Tuple[Followed, Cluster, Any]] = {}
         self._counts: Dict[str, Mapping[str, float]] = {}
+        self._certificates: Dict[str, Tuple[Certificate, ...]] = {}
         # By system: since when it has no leader and when that became known; how long it last had none.
         self._leaderless: Dict[str, Tuple[float, float]] = {}
         self._outages: Dict[str, float] = {}
@@ -63,6 +65,7 @@ class Meter:
         more = {"reconciles_total": 1, "reconcile_failures_total": failed, "reconcile_seconds_total": seconds}
         counts = {key: self._counts.get(name, {}).get(key, 0) + value for key, value in more.items()}
         status = {"up": health.status is Status.UP, "warnings": len(health.lines)} if health else {}
+        self._certificates[name] = health.certificates if health else ()
         self._counts[name] = {**counts, **status, "last_look_timestamp_seconds": time.time()}
         if health and health.status is Status.UNDEF:
             self._looks.pop(name, None)
@@ -78,6 +81,8 @@ class Meter:
             resource, cluster, actual = seen
             backups = history.verdict(resource.system, resource.config, cluster, actual, self._host)
             found[name].extend(backups.measures() if backups else ())
+        for name, certificates in self._certificates.copy().items():
+            found.setdefault(name, []).extend(measure_expiry(certificates))
         for name, seconds in self._outages.copy().items():
             found.setdefault(name, []).append(Measure("last_outage_seconds", seconds))
         return render(

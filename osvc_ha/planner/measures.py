@@ -23,6 +23,8 @@ MEANINGS = {
     "backup_good_timestamp_seconds": "When the last good backup or verification on this node ended.",
     "backup_failed": "1 while the last one has failed.",
     "backup_due_timestamp_seconds": "When the one that runs has taken too long, or the next backup is missed.",
+    "certificate_expiry_timestamp_seconds": "When a certificate that the resource serves or uses expires.",
+    "certificate_warning_timestamp_seconds": "From when the status warns of that.",
     "reconciles_total": "The reconciles since the follower started.",
     "reconcile_failures_total": "Those that failed or were refused.",
     "reconcile_seconds_total": "The time that all have taken.",

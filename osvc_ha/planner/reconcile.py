@@ -14,6 +14,8 @@ if TYPE_CHECKING:
     from osvc_ha.cluster.types import Cluster
     from osvc_ha.host import Host
 
+    from .expiry import Certificate
+
 Report = Callable[[Step], None]
 AGAIN_SECONDS, LONGEST_REST = 0.25, 1.0
 
@@ -33,11 +35,12 @@ class Outcome:
 
 @dataclass(frozen=True)
 class Health:
-    """A status, the warnings that explain it, and the facts."""
+    """A status, the warnings that explain it, and the facts. certificates: for the metrics."""
 
     status: Status
     lines: Tuple[str, ...] = ()
     facts: Facts = ()
+    certificates: Tuple[Certificate, ...] = field(default=(), compare=False, repr=False)
 
     def public(self) -> dict[str, object]:
         """Return the fields that ``--format json`` prints."""

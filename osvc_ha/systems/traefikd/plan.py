@@ -7,7 +7,9 @@ Theory.
 2. *A certificate is checked, then copied.* Traefik takes the copy over while it runs. A wrong renewal leaves the last copy in force.
 3. *A failed order is repeated.* Traefik orders only when its dynamic configuration changes. The nodes share the name of the challenge for
    ``*.<domain>``, and some DNS providers keep one value for it. So each node repeats after a pause of its own.
+   The pauses grow to a day: Let's Encrypt allows five failures an hour, and in the long run one a day.
 4. *What ACME has issued stays*, also after unprovisioning: a CA limits how often it issues the same names.
+5. *A start serves only certificates of the configured CA.* Those of another CA are set aside, and come back with that CA.
 """
 
 from __future__ import annotations
@@ -21,9 +23,12 @@ from osvc_ha.planner.guard import refuse_unresolved
 from osvc_ha.planner.types import Facts, Plan, Step, Verb
 
 from .config import Config
-from .state import CERTIFICATE, ENVIRONMENT, LOG, MARK, SETTINGS, Actual, Desired, is_ours, order_text, settings_text
+from .state import CERTIFICATE, ENVIRONMENT, MARK, SETTINGS, Actual, Desired, count_retries, is_ours, name_log, order_text, settings_text
 
+RESTART = "restart this service on one node after the other"
 ORDER_PAUSE, ORDER_STAGGER = 240.0, 150.0
+# The pause before each retry, as a multiple of the first. The last one is repeated.
+ORDER_BACK_OFF = (1, 4, 16, 64, 360)
 
 
 def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
@@ -49,6 +54,11 @@ def _start(actual: Actual, desired: Desired) -> Iterator[Step]:
     if not actual.pid:
         for refusal in _refusals(actual, desired.config):
             yield Step("resolve", "traefik", refusal)
+        # Before the settings are replaced, because they tell the CA of a store without a record.
+        for store in actual.stores:
+            if not store.settled or store.has_staging:
+                why = f"{store.resolver.storage} may hold only certificates from {store.resolver.server}"
+                yield Step("switch", store.resolver.name, why, context=store)
         for name, text in _wanted(actual, desired).items():
             if actual.files.get(name) != text:
                 yield Step("write", name, f"{desired.config.file(name)} differs from the keywords", payload=text)
@@ -81,9 +91,13 @@ def _follow(actual: Actual, desired: Desired) -> Iterator[Step]:
     if desired.config.tls_cert:
         if not given.trouble and given.text != there:
             yield Step("write", CERTIFICATE, f"{desired.config.tls_cert} has a new certificate", payload=given.text)
-    elif actual.unissued is not None and actual.unissued > ORDER_PAUSE + desired.rank * ORDER_STAGGER:
+    elif actual.unissued is not None and actual.unissued > _choose_pause(count_retries(there), desired.rank):
         why = f"ACME has issued no certificate within {actual.unissued:.0f} s, so Traefik orders it again"
-        yield Step("write", CERTIFICATE, why, payload=order_text(actual.now))
+        yield Step("write", CERTIFICATE, why, payload=order_text(actual.now, count_retries(there) + 1))
+
+
+def _choose_pause(retries: int, rank: int) -> float:
+    return ORDER_PAUSE * ORDER_BACK_OFF[min(retries, len(ORDER_BACK_OFF) - 1)] + rank * ORDER_STAGGER
 
 
 def _stop(actual: Actual, desired: Desired) -> Iterator[Step]:
@@ -106,12 +120,15 @@ def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
         return ()
     found = [f"{given.trouble}; the last good copy stays in force" for given in actual.given.values() if given.trouble]
     if any(actual.files.get(name) != text for name, text in _wanted(actual, desired).items() if name in (SETTINGS, ENVIRONMENT)):
-        found.append("keywords or nodes have changed since Traefik started; restart this service on one node after the other")
+        found.append(f"keywords or nodes have changed since Traefik started; {RESTART}")
     if not actual.engine:
         found.append(f"engine={config.engine}: no such socket, so Traefik finds no containers; start Docker, or set engine=none")
     if actual.unissued is not None:
-        log = config.file(LOG) if config.launch else "the container's log"
-        found.append(f"ACME has not issued a certificate for *.{config.domain} yet; errors are in {log}")
+        remedy = f"errors are in {name_log(config)}, and a restart orders again at once"
+        found.append(f"ACME has not issued a certificate for *.{config.domain} yet; {remedy}")
+    for store in actual.stores:
+        if store.has_staging or (store.names and store.origin != store.resolver.server):
+            found.append(f"{store.resolver.storage} has certificates that are not from {store.resolver.server}; {RESTART}")
     return tuple(found)
 
 

@@ -7,7 +7,8 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any, Dict, List, NamedTuple, Optional, Tuple
 
@@ -21,6 +22,8 @@ DYNAMIC = "dynamic"
 SETTINGS, ENVIRONMENT, CERTIFICATE = "traefik.yml", "environment", f"{DYNAMIC}/osvc_ha_tls.yml"
 WRITTEN = (SETTINGS, ENVIRONMENT, CERTIFICATE)
 LOG, STORE = "traefik.log", "acme.json"
+RESOLVER, LETS_ENCRYPT = "acme", "https://acme-v02.api.letsencrypt.org/directory"
+RETRY = re.compile(r"osvc-ordered-\d+-(\d{1,6})")
 NODES = "nodes"
 ADDRESS = re.compile(r"entrypoints\.([^.]+)\.address\Z", re.IGNORECASE)
 # The name of the OpenSVC service, else that of the Compose service, else the container's.
@@ -34,6 +37,27 @@ class Given(NamedTuple):
     trouble: str = ""
 
 
+class Resolver(NamedTuple):
+    """Describes one of Traefik's ACME resolvers. server: the URL of its CA. storage: its file."""
+
+    name: str
+    server: str
+    storage: str
+
+
+class Store(NamedTuple):
+    """Describes what a resolver has stored. origin: the CA that it is from. settled: a start has prepared it for the resolver's CA.
+
+    has_staging: it has certificates of Let's Encrypt's staging CA, and the resolver has the real one. names: of its certificates.
+    """
+
+    resolver: Resolver
+    origin: str
+    settled: bool
+    has_staging: bool
+    names: Tuple[str, ...]
+
+
 @dataclass(frozen=True)
 class Actual:
     """One look at Traefik and its files.
@@ -41,6 +65,7 @@ class Actual:
     pid: 0 when it does not run. answers: does that process answer at its API? files: name -> text, of those in WRITTEN that are there.
     given: name -> what it should be by the operator's files. engine: is the container engine's socket there?
     unissued: seconds since a certificate was last ordered; None when ACME has issued one, or is not used. now: seconds since the epoch.
+    stores: those of the running Traefik, or of its next start.
     """
 
     pid: int = 0
@@ -50,6 +75,7 @@ class Actual:
     engine: bool = True
     unissued: Optional[float] = None
     now: float = 0.0
+    stores: Tuple[Store, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -100,8 +126,8 @@ def settings_text(config: Config, local: str, addresses: Sequence[str]) -> str:
         }
     if config.acme_provider:
         # One order for all names. The node's own makes it differ from the other nodes' orders: a CA limits equal ones.
-        flat[f"{secure}.http.tls"] = {"certResolver": "acme", "domains": [{"main": f"*.{names[0]}", "sans": [f"*.{names[1]}"]}]}
-        flat["certificatesResolvers.acme.acme"] = {
+        flat[f"{secure}.http.tls"] = {"certResolver": RESOLVER, "domains": [{"main": f"*.{names[0]}", "sans": [f"*.{names[1]}"]}]}
+        flat[f"certificatesResolvers.{RESOLVER}.acme"] = {
             "email": config.acme_email,
             "storage": str(config.file(STORE)),
             "dnsChallenge": {"provider": config.acme_provider},
@@ -131,9 +157,39 @@ def certificate_text(certificate: str, key: str) -> str:
     return _text({"tls": {"certificates": [pair], "stores": {"default": {"defaultCertificate": pair}}}})
 
 
-def order_text(now: float) -> str:
+def order_text(now: float, retries: int = 1) -> str:
     """Return a dynamic configuration that differs from the last one, and changes nothing."""
-    return _text({"http": {"middlewares": {f"osvc-ordered-{now:.0f}": {"compress": {}}}}})
+    return _text({"http": {"middlewares": {f"osvc-ordered-{now:.0f}-{retries}": {"compress": {}}}}})
+
+
+def count_retries(text: str) -> int:
+    """Return the number of retries in an ``order_text``; 0 for any other text."""
+    return int(found[1]) if (found := RETRY.search(text)) else 0
+
+
+def name_log(config: Config) -> str:
+    """Return where a person finds Traefik's errors."""
+    return str(config.file(LOG)) if config.launch else "the container's log"
+
+
+def parse_document(text: str) -> Dict[str, Any]:
+    """Parse one of our files, or ACME's store. A damaged one counts as empty."""
+    with suppress(ValueError, RecursionError):
+        if isinstance(document := json.loads(text.removeprefix(MARK)), dict):
+            return document
+    return {}
+
+
+def parse_resolvers(settings: str) -> Iterator[Resolver]:
+    """Yield the ACME resolvers of a static configuration, with Traefik's defaults."""
+    resolvers = _lower_keys(parse_document(settings)).get("certificatesresolvers")
+    for name, resolver in resolvers.items() if isinstance(resolvers, dict) else ():
+        if acme := _lower_keys(_lower_keys(resolver).get("acme")):
+            yield Resolver(name, str(acme.get("caserver") or LETS_ENCRYPT), str(acme.get("storage") or STORE))
+
+
+def _lower_keys(section: Any) -> Dict[str, Any]:
+    return {key.lower(): value for key, value in section.items()} if isinstance(section, dict) else {}
 
 
 def _nested(pairs: Sequence[Tuple[str, Any]]) -> Dict[str, Any]:

@@ -6,6 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pymongo
 import pytest
 import redis as redis_py
+from dated_certificates import issue, write_pem
 
 from osvc_ha.lab.processes import listening
 from osvc_ha.lab.programs import why_missing
@@ -62,3 +63,5 @@ def test_mongod_takes_a_renewal_and_refuses_a_wrong_name(mongo):
     with pymongo.MongoClient(mongo.uri, tlsCAFile=str(ca)) as client:
         client.shop.orders.insert_one({})
     assert why_missing("mongodump") or "is complete" in mongo.must("n1", f"mongo backup --to {mongo.run.directory}/saved")
+    write_pem(ca, issue("ca", 3))
+    assert f"the certificate ca of {ca} expires on" in mongo.cli("n1", "status mongo --format json").out

@@ -10,10 +10,12 @@ from pathlib import Path
 import pytest
 import requests
 import yaml
+from dated_certificates import issue, write_pem
 
 from osvc_ha.backups.verdict import Task, Verdict
 from osvc_ha.host import Host
 from osvc_ha.lab.processes import listening, wait_until
+from osvc_ha.planner.expiry import Certificate, measure_expiry
 from osvc_ha.planner.measures import MEANINGS, Measure, render
 
 pytestmark = [
@@ -93,6 +95,26 @@ def test_a_backup_that_fails_or_is_late_raises_an_alert(tmp_path):
     """One that is good, and not due yet, raises none."""
     for task, hours, *alerts in ((Task(ended=1), 1), (Task(failed=1), 0, "BackupFailed"), (Task(ended=1), 0.1, "BackupLate")):
         firing(render(Verdict("prod/svc/db", task, Task(), hours * 3600, 0, 0).measures()), tmp_path, *alerts)
+
+
+def test_a_certificate_that_expires_soon_is_in_the_status_and_the_metrics(redis):
+    """Also when its file has a later one, which the servers cannot take. The resource stays up."""
+    redis.nodes, folder = ("n1",), redis.run.directory
+    ca, own = write_pem(folder / "ca.pem", issue("ca", 80)), write_pem(folder / "own.pem", issue(redis.addresses["n1"], 3, "ca"))
+    redis.give("redis", tls=True, tls_ca=ca, tls_cert=own, tls_key=own)
+    redis.start("n1")
+    assert f"of {own} expires on" in redis.must("n1", "status redis --format json")
+    write_pem(folder / "own.pem", issue("other.example.com", 80, "ca"))
+    assert "of the running redis-server expires on" in redis.must("n1", "status redis --format json")
+    redis._watch("n1", "redis", f"--metrics-dir={folder}")
+    wait_until("the metric", lambda: any('source="the running redis-server"' in file.read_text() for file in folder.glob("*.prom")), 60)
+    promtool("check", "metrics", text=next(folder.glob("*.prom")).read_text())
+
+
+def test_a_certificate_that_expires_soon_raises_an_alert(tmp_path):
+    """One that ACME would renew about now raises none."""
+    for days, *alerts in ((29,), (20, "CertificateExpiring"), (-1, "CertificateExpiring", "CertificateExpired")):
+        firing(render(measure_expiry([Certificate("shop", (days - 90) * 86400, days * 86400, "", b"", b"")])), tmp_path, *alerts)
 
 
 def test_rules_dashboard_and_manual_agree(tmp_path):

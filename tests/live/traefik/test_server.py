@@ -14,14 +14,16 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from dated_certificates import issue, write_pem
 from dns_servers import KEY, ZONE, make_server, why_not
 
+from osvc_ha.agents.health import report_health
 from osvc_ha.host import Host
 from osvc_ha.lab.http_programs import DOMAIN, find_traefik, make_certificate, why_no_traefik
 from osvc_ha.lab.processes import listening, wait_until
 from osvc_ha.machine.http_api import get_json
 from osvc_ha.planner.errors import ApplyError, UnsafePlan
-from osvc_ha.planner.reconcile import Health, Outcome, reconcile, status
+from osvc_ha.planner.reconcile import Health, Outcome, reconcile
 from osvc_ha.planner.types import Status, Verb
 from osvc_ha.systems.traefik import SYSTEM as ROUTES
 from osvc_ha.systems.traefikd import SYSTEM
@@ -47,7 +49,8 @@ class Server:
 
     def health(self) -> Health:
         """What OpenSVC would be told."""
-        return status(SYSTEM, SYSTEM.parse(self.keywords), self.lab.cluster("n1"), Host())
+        config, cluster = SYSTEM.parse(self.keywords), self.lab.cluster("n1")
+        return report_health(SYSTEM, config, cluster, SYSTEM.observe(config, cluster, Host()), Host())
 
     def is_trusted(self, ca: str, name: str = f"shop.{DOMAIN}") -> bool:
         """Does a client who has this CA take its certificate?"""
@@ -80,6 +83,20 @@ def test_a_renewed_certificate_is_taken_over_and_a_wrong_one_is_not(server: Serv
     server.do(Verb.STOP)
     server.do(Verb.START)
     wait_until("the last good certificate", lambda: server.is_trusted(renewed), PATIENCE)
+
+
+def test_the_served_certificates_count_when_their_files_have_later_ones(server: Server) -> None:
+    """The last good copy after a wrong renewal, and a file of the operator that Traefik has not read again."""
+    own, bought = write_pem(server.certificate, issue(f"*.{DOMAIN}", 3)), issue("shop.example.org", 3)
+    server.keywords["tls_key"], file = own, write_pem(server.home / "shop.pem", bought)
+    Host().replace(server.directory / "dynamic/shop.yml", f"tls:\n certificates:\n - certFile: {file}\n   keyFile: {file}\n")
+    server.do(Verb.START)
+    wait_until("the operator's certificate", lambda: server.is_trusted(bought, "shop.example.org"), PATIENCE)
+    assert server.health().status is Status.UP and [" expires on " in line for line in server.health().lines] == [True, True]
+    for renewed in (own, file):
+        write_pem(Path(renewed), issue("shop.example.org", 80))
+    assert "osvc_ha_tls.yml expires on" in str(server.health().lines)
+    wait_until("the warning", lambda: "shop.example.org of the running Traefik expires on" in str(server.health().lines), PATIENCE)
 
 
 def test_new_settings_wait_for_a_restart(server: Server) -> None:
@@ -150,21 +167,26 @@ def test_a_bare_token_is_refused_and_not_shown(server: Server) -> None:
     assert "hunter2" not in str(refusal.value)
 
 
-def start_pebble(lab, home: Path, resolver: str) -> None:
-    """Let's Encrypt's ACME server for tests, on n2's address."""
-    ports = {"listenAddress": f"{lab.addresses['n2']}:{lab.ports[0]}", "managementListenAddress": f"{lab.addresses['n2']}:{lab.ports[1]}"}
+def start_pebble(lab, home: Path, resolver: str, address: str) -> str:
+    """Start Let's Encrypt's ACME server for tests, and return its root certificate."""
+    ports = {"listenAddress": f"{address}:{lab.ports[0]}", "managementListenAddress": f"{address}:{lab.ports[1]}"}
     (home / "pebble.json").write_text(json.dumps({"pebble": {**ports, "certificate": f"{home}/ca.pem", "privateKey": f"{home}/ca.key"}}))
     env = {**os.environ, "PEBBLE_VA_NOSLEEP": "1", "PEBBLE_WFE_NONCEREJECT": "0"}
-    pebble = lab.run.start("pebble", ["pebble", "-config", f"{home}/pebble.json", "-dnsserver", resolver], env=env)
-    pebble.await_ready(lambda: all(listening(lab.addresses["n2"], port) for port in lab.ports[:2]), PATIENCE)
+    pebble = lab.run.start(f"pebble-{address}", ["pebble", "-config", f"{home}/pebble.json", "-dnsserver", resolver], env=env)
+    pebble.await_ready(lambda: all(listening(address, port) for port in lab.ports[:2]), PATIENCE)
+    asked = http.client.HTTPSConnection(address, lab.ports[1], context=ssl.create_default_context(cafile=home / "ca.pem"))
+    asked.request("GET", "/roots/0")
+    return asked.getresponse().read().decode()
 
 
 @pytest.mark.skipif(not shutil.which("pebble") or bool(why_not("knot")), reason="needs pebble and knot")
+@pytest.mark.timeout(300)
 def test_t9_a_node_orders_its_wildcards_by_dns_also_after_a_failure(lab, server: Server) -> None:
-    """One order for all names, into its own store, which outlives a purge."""
+    """One order for all names, into its own store, which outlives a purge. A change of the CA takes effect, and can be taken back."""
     home, domain, ca, knot = server.home, f"ha.{ZONE}", lab.addresses["n2"], make_server("knot", lab.run)
     knot.start()
-    made = f"openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=ca -addext subjectAltName=IP:{ca} -keyout ca.key -out ca.pem"
+    real = lab.addresses["n3"]
+    made = f"openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=ca -addext subjectAltName=IP:{ca},IP:{real} -keyout ca.key -out ca.pem"
     subprocess.run(made.split(), cwd=home, check=True, capture_output=True)
     algorithm, secret = knot.keys[KEY]
     told = {"NAMESERVER": knot.server, "TSIG_KEY": KEY, "TSIG_ALGORITHM": algorithm, "TSIG_SECRET": secret, "SEQUENCE_INTERVAL": "1"}
@@ -174,6 +196,7 @@ def test_t9_a_node_orders_its_wildcards_by_dns_also_after_a_failure(lab, server:
     server.keywords.update(domain=domain, tls_cert="", tls_key="", environment_file=f"{home}/dns", acme_provider="rfc2136")
     server.keywords.update(acme_email="ops@example.com", acme_server=f"https://{ca}:{lab.ports[0]}/dir")
     server.keywords["options"] = f"{challenge}.resolvers={knot.server} {challenge}.propagation.disableChecks=true"
+    server.keywords["options"] += " certificatesResolvers.acme.acme.keyType=EC256"
     server.do(Verb.START)
     routes = ROUTES.parse({"domain": domain, "dynamic_dir": f"{server.directory}/dynamic", "api": server.keywords["api"]})
     reconcile(ROUTES, routes, lab.cluster("n1"), Verb.START, Host())
@@ -181,13 +204,22 @@ def test_t9_a_node_orders_its_wildcards_by_dns_also_after_a_failure(lab, server:
     assert server.do(Verb.FOLLOW).steps == ()
     assert server.health().lines[0].startswith(f"ACME has not issued a certificate for *.{domain} yet")
 
-    start_pebble(lab, home, knot.server)
+    root = start_pebble(lab, home, knot.server, ca)
     os.utime(server.directory / "dynamic/osvc_ha_tls.yml", (0, 0))
     server.do(Verb.FOLLOW)
-    asked = http.client.HTTPSConnection(ca, lab.ports[1], context=ssl.create_default_context(cafile=home / "ca.pem"))
-    asked.request("GET", "/roots/0")
-    root = asked.getresponse().read().decode()
     wait_until("both names", lambda: all(server.is_trusted(root, f"{name}.{domain}") for name in ("hop", "shop.n1")), PATIENCE, every=0.3)
     wait_until("no warning", lambda: server.health().lines == (), PATIENCE)
+    first = server.health().certificates
+    assert f"*.{domain}" in [certificate.name for certificate in first]
+
+    def restart_with(address: str, trusted: str) -> None:
+        server.keywords["acme_server"] = f"https://{address}:{lab.ports[0]}/dir"
+        server.do(Verb.STOP)
+        server.do(Verb.START)
+        wait_until("that CA's certificate", lambda: server.is_trusted(trusted, f"hop.{domain}"), 3 * PATIENCE, every=0.3)
+
+    restart_with(real, start_pebble(lab, home, knot.server, real))
+    restart_with(ca, root)
+    assert server.health().certificates == first, "nothing is ordered twice"
     server.do(Verb.UNPROVISION)
     assert len(json.loads((server.directory / "acme.json").read_text())["acme"]["Certificates"]) == 1

@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-import json
 import os
 import re
 import signal
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Dict, Optional
@@ -21,22 +20,26 @@ from osvc_ha.machine.logs import Logs
 from osvc_ha.machine.port_holders import has_port
 from osvc_ha.machine.secret_files import read_secret
 from osvc_ha.planner.errors import ApplyError, HaError, Unfit
-from osvc_ha.planner.types import Step
+from osvc_ha.planner.types import Step, Verb
 from osvc_ha.planner.values import endpoint
 from osvc_ha.systems.traefikd.config import Config
+from osvc_ha.systems.traefikd.plan import desired
 from osvc_ha.systems.traefikd.state import (
     CERTIFICATE,
     DYNAMIC,
     ENVIRONMENT,
     LOG,
     MARK,
+    RESOLVER,
     SETTINGS,
-    STORE,
     WRITTEN,
     Actual,
     Given,
+    Store,
     certificate_text,
 )
+
+from . import acme
 
 # Reads and checks the certificate and the DNS provider's credentials. No message holds a word of them.
 
@@ -86,14 +89,10 @@ def variables_in(text: str) -> Dict[str, str]:
     return found
 
 
-def unissued(config: Config, host: Host) -> Optional[float]:
+def unissued(stores: Sequence[Store], config: Config, host: Host) -> Optional[float]:
     """Return the seconds since the last order; None when ACME's store has the domain's certificate, or the running Traefik orders none."""
-    if not config.acme_provider or '"certificatesResolvers"' not in (host.read(config.file(SETTINGS), lossy=True) or ""):
+    if not config.acme_provider or all(f"*.{config.domain}" in store.names for store in stores if store.resolver.name == RESOLVER):
         return None
-    with suppress(ValueError, LookupError, TypeError):
-        issued = json.loads(host.read(config.file(STORE), lossy=True) or "")["acme"]["Certificates"]
-        if any(entry["domain"]["main"] == f"*.{config.domain}" for entry in issued):
-            return None
     with suppress(OSError):
         return abs(host.now() - config.file(CERTIFICATE).stat().st_mtime)
     return 0.0
@@ -109,7 +108,9 @@ def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
     files = {name: text for name in WRITTEN if (text := host.read(config.file(name), lossy=True)) is not None}
     given = {ENVIRONMENT: environment(config, host), CERTIFICATE: certificate(config, host)}
     engine = not config.engine or os.path.exists(config.engine)
-    return Actual(pid, _answers(config, pid, host), files, given, engine, unissued(config, host), host.now())
+    settings = files.get(SETTINGS, "") if pid else desired(config, cluster, Verb.START).settings
+    stores = tuple(acme.read_store(resolver, config, host) for resolver in acme.find_resolvers(settings, config, cluster))
+    return Actual(pid, _answers(config, pid, host), files, given, engine, unissued(stores, config, host), host.now(), stores)
 
 
 def _find(config: Config, host: Host) -> int:
@@ -158,6 +159,7 @@ def apply(config: Config, step: Step, host: Host) -> None:
 
 DO: Mapping[str, Callable[[Config, Step, Host], None]] = {
     "write": _write,
+    "switch": acme.switch_ca,
     "remove": _remove,
     "launch": _start,
     "await": _start,

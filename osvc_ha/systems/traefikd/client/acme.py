@@ -1,0 +1,116 @@
+"""Reads the stores of Traefik's ACME resolvers, and exchanges their content when the CA changes.
+
+Traefik makes a new account at a new CA, but serves the old CA's certificates until they are due. Its store does not say which CA has
+issued them, so each start records the CA in SERVERS.
+"""
+
+from __future__ import annotations
+
+import binascii
+import hashlib
+import json
+from collections.abc import Iterator
+from contextlib import suppress
+from pathlib import Path
+from typing import Any, Dict, List
+
+from osvc_ha.cluster.types import Cluster
+from osvc_ha.host import Host
+from osvc_ha.machine.certificate_dates import parse_pem, read_regular
+from osvc_ha.planner.expiry import Certificate
+from osvc_ha.planner.types import Step
+from osvc_ha.planner.values import at
+from osvc_ha.systems.traefikd.config import Config
+from osvc_ha.systems.traefikd.state import LETS_ENCRYPT, RESOLVER, SETTINGS, Resolver, Store, parse_document, parse_resolvers
+
+from .paths import locate_file
+
+SERVERS, EARLIER = "acme-servers.json", "acme-earlier"
+# In the name of each CA of Let's Encrypt's staging environment.
+STAGING = b"(STAGING)"
+
+
+def find_resolvers(settings: str, config: Config, cluster: Cluster) -> Iterator[Resolver]:
+    """Yield the resolvers of a static configuration, each with the node's path of its store."""
+    for resolver in parse_resolvers(settings):
+        if file := locate_file(resolver.storage, config, cluster):
+            yield resolver._replace(storage=file)
+
+
+def read_store(resolver: Resolver, config: Config, host: Host) -> Store:
+    """Describe what a resolver has stored."""
+    section = _read_document(resolver.storage, host).get(resolver.name)
+    recorded, entries = _read_document(config.file(SERVERS), host).get(resolver.name), _list_entries(section)
+    return Store(
+        resolver,
+        origin=str(recorded or _infer_origin(resolver, section, config, host)),
+        settled=recorded == resolver.server and not _name_earlier(resolver, resolver.server, config).exists(),
+        has_staging=any(_is_left_from_staging(entry, resolver) for entry in entries),
+        names=tuple(str(at(entry, "domain.main")) for entry in entries),
+    )
+
+
+def read_issued(resolver: Resolver, remedy: str, host: Host) -> Iterator[Certificate]:
+    """Yield the certificates of a resolver, with their chains."""
+    for entry in _list_entries(_read_document(resolver.storage, host).get(resolver.name)):
+        yield from _parse_entry(entry, resolver.storage, remedy)
+
+
+def switch_ca(config: Config, step: Step, host: Host) -> None:
+    """Set the old CA's account and certificates aside, and bring back those of the new CA. A repetition completes an interrupted run."""
+    store: Store = step.context
+    resolver, file = store.resolver, Path(store.resolver.storage)
+    document = _read_document(file, host)
+    if store.origin != resolver.server and (section := document.pop(resolver.name, None)):
+        _write_document(_name_earlier(resolver, store.origin, config), {resolver.name: section}, host)
+        _write_document(file, document, host)
+    _write_document(config.file(SERVERS), {**_read_document(config.file(SERVERS), host), resolver.name: resolver.server}, host)
+    earlier = _name_earlier(resolver, resolver.server, config)
+    wanted = {**_read_document(earlier, host), **document}
+    if entries := _list_entries(wanted.get(resolver.name)):
+        trusted = [entry for entry in entries if not _is_left_from_staging(entry, resolver)]
+        wanted[resolver.name] = {**wanted[resolver.name], "Certificates": trusted}
+    if wanted != document:
+        _write_document(file, wanted, host)
+    host.remove(earlier)
+
+
+def _infer_origin(resolver: Resolver, section: Any, config: Config, host: Host) -> str:
+    """Return the CA of a store without a record. An imported resolver keeps the certificates that it came with."""
+    last_start = parse_resolvers(read_regular(str(config.file(SETTINGS)), host))
+    last = next((other.server for other in last_start if other.name == resolver.name), resolver.server)
+    account = _extract_host(str(at(section, "Account.Registration.uri") or ""))
+    if not (account and config.acme_provider and resolver.name == RESOLVER):
+        return last
+    return next((server for server in (last, resolver.server) if _extract_host(server) == account), f"https://{account}/directory")
+
+
+def _extract_host(url: str) -> str:
+    return url.partition("://")[2].partition("/")[0].lower().removesuffix(":443")
+
+
+def _is_left_from_staging(entry: Any, resolver: Resolver) -> bool:
+    return resolver.server == LETS_ENCRYPT and any(STAGING in certificate.issuer for certificate in _parse_entry(entry, "", ""))
+
+
+def _name_earlier(resolver: Resolver, server: str, config: Config) -> Path:
+    return config.file(EARLIER) / f"{hashlib.sha256(f'{resolver.name} {server}'.encode()).hexdigest()[:16]}.json"
+
+
+def _list_entries(section: Any) -> List[Any]:
+    entries = at(section, "Certificates")
+    return entries if isinstance(entries, list) else []
+
+
+def _parse_entry(entry: Any, source: str, remedy: str) -> List[Certificate]:
+    with suppress(ValueError):
+        return parse_pem(binascii.a2b_base64(str(at(entry, "certificate"))).decode(), source, remedy)
+    return []
+
+
+def _read_document(file: Path | str, host: Host) -> Dict[str, Any]:
+    return parse_document(read_regular(str(file), host))
+
+
+def _write_document(file: Path, document: Dict[str, Any], host: Host) -> None:
+    host.replace(file, json.dumps(document, indent=2), 0o600)
