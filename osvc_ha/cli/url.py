@@ -64,6 +64,6 @@ def urls_of(path: str, cluster: Cluster, revealed: bool, host: Host) -> Iterator
             yield listener.name, f"{'http' + 's' * listener.check_tls if listener.check.takes_path else 'tcp'}://{joined(*at)}"
     for binding in bindings_of(service)[0]:
         if login := logins.read(binding, host):
-            _, store, database, _ = access_of(binding, cluster, stores)
+            _, store, database, *_ = access_of(binding, cluster, stores)
             password = login.password if revealed else "PASSWORD"
             yield binding.name, store.uri(store.at, binding.user(login.generation), password, database or store.database)

@@ -9,6 +9,7 @@ from typing import Any, Dict, NamedTuple, Tuple
 
 from osvc_ha.cluster.alphabets import shown
 from osvc_ha.cluster.listeners import Listener
+from osvc_ha.cluster.rights import FORMS
 from osvc_ha.cluster.stores import POSTGRES, REDIS, Store, store_of
 from osvc_ha.cluster.types import Cluster, Object, settings_of, short_name
 from osvc_ha.planner.errors import ConfigError, Unfit
@@ -18,6 +19,8 @@ from osvc_ha.planner.values import truth
 PREFIX = "osvc.bind."
 # In a store's [env]: the other namespaces that may bind it.
 ALLOW = "osvc.allow_bind"
+# In a store's [env]: the rights that those namespaces may ask for. Its own namespace can read its password anyway.
+ALLOW_RIGHTS = "osvc.allow_rights"
 # Every role and user that a binding makes begins with this.
 OURS = "osvc_bind."
 # It becomes a host name, and a part of the name of a sec object.
@@ -31,6 +34,8 @@ LONGEST = 63
 MOST = 32
 OPTIONS: Mapping[str, Callable[[str], Any]] = {
     "database": WORD,
+    "databases": lambda text: tuple(map(WORD, _words(text))),
+    "rights": lambda text: tuple(_words(text)),
     "extensions": lambda text: tuple(map(WORD, _words(text))),
     "read_only": truth,
     "password": truth,
@@ -41,7 +46,10 @@ OPTIONS: Mapping[str, Callable[[str], Any]] = {
 
 
 class Binding(NamedTuple):
-    """Holds the labels of one binding. path: the application. database: "" for the default. share: who else may use the database."""
+    """Holds the labels of one binding. path: the application. database: "" for the default. share: who else may use its databases.
+
+    databases, rights: what the login gets beside ``database`` and the default rights.
+    """
 
     path: str
     name: str
@@ -53,6 +61,8 @@ class Binding(NamedTuple):
     variable: str = ""
     share: Tuple[str, ...] = ()
     drop_on_purge: bool = False
+    databases: Tuple[str, ...] = ()
+    rights: Tuple[str, ...] = ()
 
     @property
     def label(self) -> str:
@@ -76,26 +86,42 @@ class Binding(NamedTuple):
 
 
 class Access(NamedTuple):
-    """Holds a binding with its store. database: "" for all of a Redis. owner: the application that the database belongs to."""
+    """Holds a binding with its store. database: "" for all of a Redis. owner: the application that the database belongs to.
+
+    more: each further database, with its owner.
+    """
 
     binding: Binding
     store: Store
     database: str
     owner: str
+    more: Tuple[Tuple[str, str], ...] = ()
+
+    @property
+    def parts(self) -> Tuple[Access, ...]:
+        """One Access for each database, the main one first."""
+        return tuple(Access(self.binding, self.store, *owned) for owned in ((self.database, self.owner), *self.more))
 
     @property
     def digest(self) -> str:
         """Changes with everything that the store has to be told."""
         told = (self.store.path, self.store.identity, self.database, self.owner, self.binding.extensions, self.binding.read_only)
-        return hashlib.sha256(repr(told).encode()).hexdigest()[:16]
+        # A binding without these keeps the digest that nodes of an older version compute.
+        extras = (self.more, self.binding.rights) if self.more or self.binding.rights else ()
+        return hashlib.sha256(repr((*told, *extras)).encode()).hexdigest()[:16]
 
     def taken(self, owner: str) -> ConfigError:
         """Return the refusal of a database that is somebody else's. owner: "" where no binding has made it."""
         what, label = f"the database {self.database} of {self.store.path}" if self.database else self.store.path, self.binding.label
         other = "give each application its own number with" if self.store.kind is REDIS else "choose another name with"
+        option = "databases" if self.database in self.binding.databases else "database"
         if not owner:
-            return ConfigError(f"{label}: {what} was not made by a binding, and stays as it is; {other} {label}.database")
-        return ConfigError(f"{label}: {what} is used by {owner}; {other} {label}.database, or name {self.binding.path} in `share` there")
+            return ConfigError(f"{label}: {what} was not made by a binding, and stays as it is; {other} {label}.{option}")
+        return ConfigError(f"{label}: {what} is used by {owner}; {other} {label}.{option}, or name {self.binding.path} in `share` there")
+
+    def refuse_rights(self, why: object) -> ConfigError:
+        """Return the refusal of a right that the store does not have."""
+        return ConfigError(f"{self.binding.label}.rights: {self.store.path} refuses them ({why}); correct or remove that right")
 
     def foreign(self, user: str) -> ConfigError:
         """Return the refusal of a role or user that a person has made."""
@@ -132,7 +158,8 @@ def _binding(path: str, name: str, options: Mapping[str, str]) -> Binding:
         try:
             values[option] = OPTIONS.get(option, PATH)(text)
         except Unfit as error:
-            raise ConfigError(f"{label}{option and '.'}{option}={shown(text)} {error}") from None
+            hint = f"; name more databases in {label}.databases" if option == "database" and len(_words(text)) > 1 else ""
+            raise ConfigError(f"{label}{option and '.'}{option}={shown(text)} {error}{hint}") from None
     share = tuple(beside(path, other) for other in values.pop("share", ()))
     return Binding(path, name, beside(path, values.pop("")), share=share, **values)
 
@@ -148,26 +175,36 @@ def access_of(binding: Binding, cluster: Cluster, listeners: Mapping[str, Listen
         store = store_of(binding.store, cluster, listeners)
     except ConfigError as error:
         raise ConfigError(f"{binding.label}: {error}") from None
-    database = _database(binding, store)
-    for refusal in (*forbidden(binding, cluster), *_unfit(binding, store, database)):
+    for refusal in (*forbidden(binding, cluster), *_unfit(binding, store)):
         raise ConfigError(refusal)
-    sharing = (other for other in others_of(binding, store, cluster) if binding.path in other.share)
-    return Access(binding, store, database, next(sharing, binding).path)
+    sharing = [other for other in others_of(binding, store, cluster) if binding.path in other.share]
+    main, *more = (
+        (database, next((other for other in sharing if database in _list_databases(other, store)), binding).path)
+        for database in _list_databases(binding, store)
+    )
+    return Access(binding, store, *main, tuple(more))
 
 
 def others_of(binding: Binding, store: Store, cluster: Cluster) -> Iterator[Binding]:
-    """Yield the bindings of other applications to the same database."""
+    """Yield the bindings of other applications to one of its databases."""
     for path, service in sorted(cluster.objects.items()):
         for other in bindings_of(service)[0] if path != binding.path and PREFIX in service.label_text else ():
-            if other.store == store.path and _database(other, store) == _database(binding, store):
+            if other.store == store.path and {*_list_databases(other, store)} & {*_list_databases(binding, store)}:
                 yield other
 
 
 def forbidden(binding: Binding, cluster: Cluster) -> Iterator[str]:
-    """Yield the refusal of a store in another namespace."""
-    namespace = binding.path.partition("/")[0]
-    if not {namespace, "*"} & {binding.store.partition("/")[0], *_words(cluster.object(binding.store).env.get(ALLOW, ""))}:
-        yield f"{binding.label}: {binding.store} is in another namespace; add {namespace} to {ALLOW} in that store's [env]"
+    """Yield what a store in another namespace does not allow."""
+    namespace, env = binding.path.partition("/")[0], cluster.object(binding.store).env
+    if binding.store.startswith(f"{namespace}/"):
+        return
+    for key, word in ((ALLOW, namespace), *((ALLOW_RIGHTS, right) for right in binding.rights)):
+        if not {word, "*"} & {*_words(env.get(key, ""))}:
+            yield f"{binding.label}: {binding.store} is in another namespace; add {shown(word)} to {key} in that store's [env]"
+
+
+def _list_databases(binding: Binding, store: Store) -> Tuple[str, ...]:
+    return tuple(dict.fromkeys((_database(binding, store), *binding.databases)))
 
 
 def _database(binding: Binding, store: Store) -> str:
@@ -177,15 +214,23 @@ def _database(binding: Binding, store: Store) -> str:
     return re.sub(r"\W", "_", _fitted(name if store.path.startswith(f"{namespace}/") else f"{namespace}_{name}", 48))
 
 
-def _unfit(binding: Binding, store: Store, database: str) -> Iterator[str]:
+def _unfit(binding: Binding, store: Store) -> Iterator[str]:
     if binding.extensions and (store.kind is not POSTGRES or binding.read_only):
         yield f"{binding.label}.extensions: only a binding that writes to PostgreSQL takes it; remove it"
     if not binding.password and store.kind is not REDIS:
         yield f"{binding.label}.password is false, and only a binding to Redis takes it; remove it"
-    if store.kind is REDIS and not re.fullmatch("([1-9][0-9]{0,3})?", database):
-        yield f"{binding.label}.database={database}: write a number from 1, because every client can reach Redis' database 0"
-    if database.lower() in RESERVED:
-        yield f"{binding.label}: {database} is the name of a server's own database; choose another with {binding.label}.database"
+    if store.kind is REDIS and binding.databases and not binding.database:
+        yield f"{binding.label}.databases: without {binding.label}.database the login has all of Redis; set that to the first number"
+    for place, database in enumerate(_list_databases(binding, store)):
+        label = f"{binding.label}.{'databases' if place else 'database'}"
+        if store.kind is REDIS and not re.fullmatch("([1-9][0-9]{0,3})?", database):
+            yield f"{label}={database}: write a number from 1, because every client can reach Redis' database 0"
+        if database.lower() in RESERVED:
+            yield f"{binding.label}: {database} is the name of a server's own database; choose another with {label}"
+    form, example = FORMS[store.kind]
+    for right in binding.rights:
+        if not form.fullmatch(right):
+            yield f"{binding.label}.rights: {shown(right)} is no right in {store.path}; write {example}"
     if store.tls and store.kind is not POSTGRES:
         yield f"{binding.label}: {store.path} has tls=true, and a binding has no certificate for it; give the application a login by hand"
 

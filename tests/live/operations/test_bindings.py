@@ -1,5 +1,9 @@
 """Applications get their own logins in Redis and MongoDB."""
 
+import os
+import sys
+from pathlib import Path
+
 import pytest
 from applications import Application
 from pymongo import MongoClient
@@ -8,6 +12,7 @@ from redis import AuthenticationError, Redis
 from redis.exceptions import NoPermissionError
 
 pytestmark = pytest.mark.timeout(500)
+QUEUES, JOBS = Path(sys.prefix, "versions/queues"), Path(__file__).parents[2] / "lab/queues"
 
 
 def test_applications_share_a_redis_without_reaching_each_other(redis):
@@ -39,7 +44,26 @@ def test_applications_share_a_redis_without_reaching_each_other(redis):
 
     redis.start("n3")
     assert "the user" not in redis.cli("n3", "status redis").out
+    user = shop.sec.read_plain("user")
+    for node in redis.nodes:
+        # As an older osvc_ha has made it.
+        redis.at(node).execute_command("ACL", "SETUSER", user, "resetpass", f">{shop.sec.read_plain('password')}", "-client|list")
+    leader = redis.await_master()
+
+    def has_upgraded():
+        redis.cli(leader, "apply redis follow")
+        return all(redis.at(node).acl_dryrun(user, "CLIENT", "LIST") == "OK" for node in redis.nodes)
+
+    assert redis.host.wait(has_upgraded, 60) and own.client_list()
     redis.stop("n3")
+    wiki.bind(database=2).start()
+    redis.start("n3")
+    assert redis.at("n3").acl_dryrun(wiki.sec.read_plain("user"), "SET", "page", "1") == "OK"
+    redis.stop("n3")
+    assert "rights: demo/svc/redis refuses them" in wiki.bind(database=2, rights="no_such").do("start").err
+    assert "is used by demo/svc/shop" in wiki.bind(database=2, databases="3 1").do("start").err
+    wider = Redis.from_url(wiki.bind(database=2, databases=3, rights="move slowlog|len").start())
+    assert wider.set("page", 1) and wider.move("page", 3) and Redis.from_url(wiki.uri[:-1] + "3").get("page") == b"1"
     second = shop.rotate()
     assert own.get("order") == Redis.from_url(second).get("order") == b"7"
     shop.rotate("--finish")
@@ -54,11 +78,29 @@ def test_applications_share_a_redis_without_reaching_each_other(redis):
     master = redis.at(redis.await_master())
     master.acl_deluser(shop.sec.read_plain("user"))
     assert "refuses the login" in shop.do("status").err and shop.start() == second
-    wiki.bind(database=2, drop_on_purge=True).purge()
+    wiki.bind(database=2, databases=3, drop_on_purge=True).purge()
     shop.purge()
     assert Redis.from_url(shop.bind(database=1, drop_on_purge=True).start()).get("order") == b"7"
     shop.purge()
     assert (master.info("keyspace"), master.acl_users()) == ({}, ["default"])
+
+
+@pytest.mark.skipif(not (QUEUES / "installed").exists(), reason="`make queues` installs RQ, Celery and BullMQ")
+def test_job_queues_work_with_the_default_rights(redis):
+    """Each runs a job and finds its worker. Redis denies nothing, not even a command whose error a library hides."""
+    redis.nodes = ("n1",)
+    redis.start_front_doors()
+    redis.start("n1")
+    shop = Application(redis, "shop")
+    assert Redis.from_url(shop.start()).client_list()
+    variables = {**os.environ, "REDIS_URL": shop.bind(database=1).start(), "NODE_PATH": str(QUEUES / "node_modules")}
+    for script in ("with_rq.py", "with_celery.py", "with_bullmq.js"):
+        done = redis.host.run([str(QUEUES / "bin/python") if script.endswith(".py") else "node", str(JOBS / script)], 150, "", variables)
+        assert (done.code, done.out.strip()) == (0, "result 7, workers 1"), done
+    cache = Redis.from_url(shop.uri)
+    with cache.lock("page"):
+        assert cache.set("page:1", 1, ex=600) and cache.keys("page:*") == list(cache.scan_iter("page:*")) and cache.role()
+    assert cache.flushdb() and redis.at("n1").acl_log() == []
 
 
 def test_an_application_with_a_login_starts_while_its_store_is_down(redis):
@@ -100,11 +142,17 @@ def test_each_application_has_its_own_database_in_mongodb(mongo):
     report = Application(mongo, "report", database="shop", read_only=True)
     assert (ask(report.start(), "shop", "count", "orders"), ask(report.uri, "shop", "drop", "orders")) == (1, "Unauthorized")
     report.purge()
+    assert "is used by demo/svc/wiki" in shop.bind(databases="stats wiki").do("start").err
+    assert "has no role clusterMonitor" in shop.bind(rights="clusterMonitor").do("start").err
+    with MongoClient(shop.bind(databases="stats", rights="dbAdmin clusterMonitor@admin").start()) as client:
+        assert client.stats.hours.insert_one({}) and client.stats.command("collMod", "hours") and client.admin.command("serverStatus")
+    assert ask(shop.bind().start(), "stats", "count", "hours") == "Unauthorized"
     second = shop.rotate()
     assert ask(first, "shop", "count", "orders") == 1
     shop.rotate("--finish")
     assert [ask(uri, "shop", "count", "orders") for uri in (first, second)] == ["AuthenticationFailed", 1]
     shop.purge()
-    assert ask(shop.bind(drop_on_purge=True).start(), "shop", "count", "orders") == 1
+    assert ask(shop.bind(databases="stats", drop_on_purge=True).start(), "shop", "count", "orders") == 1
     shop.purge()
     assert (ask(admin, "shop", "count", "orders"), ask(admin, "mine", "count", "notes")) == (0, 1)
+    assert ask(admin, "stats", "count", "hours") == 0

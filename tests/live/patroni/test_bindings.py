@@ -45,6 +45,10 @@ def test_each_application_has_its_own_database_from_its_start_to_its_purge(lab):
     wiki.purge()
     assert "that this binding did not make" in Application(lab, "blog").do("start").err
 
+    assert "is used by demo/svc/wiki" in shop.bind(databases="unmade wiki").do("start").err
+    assert "there is no role pg_none" in shop.bind(rights="pg_none").do("start").err
+    stats = shop.bind(databases="stats", rights="createdb pg_monitor").start().replace("/shop", "/stats")
+    sql(stats, "CREATE TABLE hours (); SHOW data_directory; RESET ROLE; CREATE TABLE days ()")
     sql(first, "RESET ROLE; CREATE TABLE own ()")
     second = shop.rotate()
     assert second == shop.rotate() != first and shop.sec.read_plain("password") in second
@@ -52,12 +56,20 @@ def test_each_application_has_its_own_database_from_its_start_to_its_purge(lab):
     shop.rotate("--finish")
     sql(second, "ALTER TABLE orders ADD more int; DROP TABLE own")
     assert "authentication failed" in refusal(first)
+    stats = second.replace("/shop", "/stats")
+    sql(stats, "DROP TABLE hours, days")
+    sql(second, "CREATE DATABASE tenant")
+    shop.bind().start()
+    assert "permission denied" in refusal(stats) and "permission denied" in refusal(second, "CREATE DATABASE more")
+    assert "pg_read_all_settings" in refusal(second, "SHOW data_directory")
+    lab.sql("n1", f"""ALTER ROLE "{shop.sec.read_plain("user")}" PASSWORD 'lost'""")
+    assert sql(shop.start(), "SELECT 1")
 
     shop.purge()
     assert "authentication failed" in refusal(second)
-    assert sql(shop.bind(drop_on_purge=True).start(), "SELECT n FROM orders") == [(7,)]
+    assert sql(shop.bind(databases="stats", drop_on_purge=True).start(), "SELECT n FROM orders") == [(7,)]
     shop.purge()
-    assert lab.sql("n1", "SELECT datname FROM pg_database WHERE oid > 16000 ORDER BY 1").split() == ["mine", "wiki"]
+    assert lab.sql("n1", "SELECT datname FROM pg_database WHERE oid > 16000 ORDER BY 1").split() == ["mine", "tenant", "wiki"]
 
 
 def test_a_login_is_made_although_the_leader_changes_meanwhile(lab):

@@ -34,13 +34,13 @@ class Dialect(Protocol):
         """Log in through the listener. Return the store's words if it refuses, else ""."""
 
     def grant(self, access: Access, user: str, password: str, admin: str, host: Host) -> None:
-        """Make the database, unless it is somebody else's, and a user with the rights of the binding."""
+        """Make the databases, unless one is somebody else's, and a user with the rights of the binding."""
 
     def revoke(self, access: Access, user: str, admin: str, host: Host) -> None:
         """Remove a user if the binding has made it, and end its sessions."""
 
     def drop(self, access: Access, admin: str, host: Host) -> None:
-        """Delete the data if it is marked as the owner's."""
+        """Delete the data of one database if it is marked as the owner's."""
 
 
 def dialect(store: Store) -> Dialect:
@@ -152,15 +152,19 @@ def _publish(config: Config, step: Step, host: Host) -> None:
         publish(access, login, config, host)
 
 
+def _drop_database(access: Access, config: Config, host: Host) -> None:
+    store = access.store
+    patiently(store.path, lambda: dialect(store).drop(access, admin_password(store, host), host), config.ready_timeout, host)
+
+
 def _revoke(config: Config, step: Step, host: Host) -> None:
     """Without an Access the store is gone, or the binding is wrong now. Only the sec object can be removed then."""
     desired: Desired = step.context
     if access := desired.accesses.get(step.on):
         for generation in (0, 1):
             retire(access, generation, config, host)
-        if step.on in desired.dropped:
-            store = access.store
-            patiently(store.path, lambda: dialect(store).drop(access, admin_password(store, host), host), config.ready_timeout, host)
+        for part in access.parts if step.on in desired.dropped else ():
+            _drop_database(part, config, host)
     sec = service_login.Sec(next(binding.sec for binding in desired.bindings if binding.name == step.on), host)
     patiently(sec.path, sec.delete, service_login.SETTLE_SECONDS, host)
     host.wait(lambda: not sec.read_plain(RECORD), service_login.SETTLE_SECONDS, AGAIN_SECONDS)

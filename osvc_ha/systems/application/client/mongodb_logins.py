@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import contextmanager
-from typing import Any, Optional
+from typing import Any, Dict, Optional
 
 from pymongo import MongoClient
 from pymongo.errors import OperationFailure, PyMongoError
@@ -65,22 +65,32 @@ def _maker_of(database: Any, user: str) -> Optional[str]:
 
 
 def grant(access: Access, user: str, password: str, admin: str, host: Host) -> None:
-    """Mark the database, and make the user in it."""
+    """Check everything, then mark the databases, and make the user in the main one."""
     with _database(access, admin) as database:
-        owner, maker = _owner(database), _maker_of(database, user)
-        if owner != access.owner and (owner or database.list_collection_names()):
-            raise access.taken(owner)
+        client, maker, roles = database.client, _maker_of(database, user), list(_list_roles(access))
+        owners = {part.database: _owner(client[part.database]) for part in access.parts}
+        for part in access.parts:
+            if (owner := owners[part.database]) != part.owner and (owner or client[part.database].list_collection_names()):
+                raise part.taken(owner)
         if maker not in (None, access.binding.key):
             raise access.foreign(user)
-        if not owner:
-            named = {"resource": {"db": access.database, "collection": access.owner}, "actions": ["find"]}
-            database.command("createRole", MARK, privileges=[named], roles=[], writeConcern=MAJORITY)
-        fields = {
-            "pwd": password,
-            "roles": ["read" if access.binding.read_only else "readWrite"],
-            "customData": {"osvc_ha": access.binding.key},
-        }
+        for role in roles if access.binding.rights else ():
+            if not database.command("rolesInfo", role)["roles"]:
+                raise access.refuse_rights(f"the database {role['db']} has no role {role['role']}; a role of admin needs @admin")
+        for part in access.parts:
+            if not owners[part.database]:
+                named = {"resource": {"db": part.database, "collection": part.owner}, "actions": ["find"]}
+                client[part.database].command("createRole", MARK, privileges=[named], roles=[], writeConcern=MAJORITY)
+        fields = {"pwd": password, "roles": roles, "customData": {"osvc_ha": access.binding.key}}
         database.command("updateUser" if maker else "createUser", user, **fields, writeConcern=MAJORITY)
+
+
+def _list_roles(access: Access) -> Iterator[Dict[str, str]]:
+    """Yield the user's roles. One without @DATABASE holds in each database of the binding."""
+    for right in ("read" if access.binding.read_only else "readWrite", *access.binding.rights):
+        role, _, named = right.partition("@")
+        for database in [named] if named else [part.database for part in access.parts]:
+            yield {"role": role, "db": database}
 
 
 def revoke(access: Access, user: str, admin: str, host: Host) -> None:

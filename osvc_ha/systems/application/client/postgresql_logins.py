@@ -2,6 +2,8 @@
 
 A role without a login owns the database, and its comment names the application. A login acts as that role, so its tables outlive a
 rotation. No name needs escaping: cluster/bindings.py refuses any other.
+
+PostgreSQL checks most rights on the role that a session acts as. So that role has the further rights of all its logins.
 """
 
 from __future__ import annotations
@@ -11,8 +13,11 @@ import hmac
 import os
 import re
 from base64 import b64encode
+from collections.abc import Iterable
+from typing import Dict, Set
 
 from osvc_ha.cluster.bindings import OURS, Access
+from osvc_ha.cluster.rights import ATTRIBUTES
 from osvc_ha.cluster.stores import Store
 from osvc_ha.host import Host
 from osvc_ha.machine.psql import Login
@@ -21,8 +26,10 @@ from osvc_ha.planner.errors import ApplyError, ConfigError
 PSQL = "psql"
 SECONDS = 30.0
 MARK = "osvc_ha: "
-REFUSED = re.compile("authentication failed|does not exist|permission denied")
+# These errors name the user or the database too, but a new grant would not help.
+NO_REFUSAL = re.compile(r"pg_hba\.conf|too many connections|not currently accepting")
 ROUNDS = 4096
+PLAIN = "^[A-Za-z0-9_.-]+$"
 
 
 def refusal(store: Store, user: str, password: str, database: str, host: Host) -> str:
@@ -30,7 +37,9 @@ def refusal(store: Store, user: str, password: str, database: str, host: Host) -
     try:
         Login(PSQL, user, password, database).ask(*store.at, "SELECT 1", host)
     except ApplyError as error:
-        if not REFUSED.search(str(error)):
+        # libpq has no code for a failed login, and the server translates its text. In every language a refusal quotes one of the names.
+        quoted = rf"[^\w\s] ?({re.escape(user)}|{re.escape(database)}) ?[^\w\s]"
+        if NO_REFUSAL.search(str(error)) or not re.search(quoted, str(error)):
             raise
         return str(error)
     return ""
@@ -40,6 +49,7 @@ class _Admin:
     def __init__(self, access: Access, password: str, host: Host) -> None:
         self._access, self._password, self._host = access, password, host
         self.writer, self.reader = OURS + access.database, f"{OURS}{access.database}.read"
+        self.acts_as = self.reader if access.binding.read_only else self.writer
 
     def ask(self, statement: str, database: str = "postgres", node: str = "") -> str:
         store = self._access.store
@@ -57,34 +67,91 @@ class _Admin:
 
 
 def grant(access: Access, user: str, password: str, admin: str, host: Host) -> None:
-    """Check everything, then make the roles, the database and its extensions."""
-    session, database = _Admin(access, admin, host), access.database
-    writer, reader, owner = session.writer, session.reader, session.database_owner()
-    if owner not in ("", writer):
-        raise access.taken("")
-    marks = {writer: access.owner, reader: access.owner, user: access.binding.key}
-    makers = {role: session.maker_of(role) for role in marks}
-    for role, maker in makers.items():
-        if maker not in (None, marks[role]):
-            raise access.taken(maker) if maker and role != user else access.foreign(role)
+    """Check everything, then make the roles, the databases and their extensions."""
+    session, sessions = _Admin(access, admin, host), {part.database: _Admin(part, admin, host) for part in access.parts}
+    databases = "".join(_draft_database(part, sessions[part.database]) for part in access.parts)
+    maker = session.maker_of(user)
+    if maker not in (None, access.binding.key):
+        raise access.foreign(user)
     _refuse_lacking(access, session)
-    made = "".join(
-        f"""CREATE ROLE "{role}"; COMMENT ON ROLE "{role}" IS '{MARK}{marks[role]}';""" for role in marks if makers[role] is None
-    )
-    acts_as = reader if access.binding.read_only else writer
+    rights, roles = access.binding.rights, [each.acts_as for each in sessions.values()]
+    for right in rights:
+        if right not in ATTRIBUTES and session.maker_of(right) is None:
+            raise access.refuse_rights(f"there is no role {right}")
+    switches = (f"""ALTER ROLE "{user}" IN DATABASE "{name}" SET role = '{sessions[name].acts_as}';""" for name, _ in access.more)
     session.ask(rf"""
-        BEGIN; {made} COMMIT;
-        {"" if owner else f'CREATE DATABASE "{database}" OWNER "{writer}";'}
+        {databases}
         BEGIN;
-        REVOKE ALL ON DATABASE "{database}" FROM PUBLIC;
-        GRANT CONNECT ON DATABASE "{database}" TO "{reader}";
+        {_draft_withdrawal(user, session) if maker else _draft_role(user, access.binding.key)}
         SELECT format('REVOKE %s FROM %s', roleid::regrole, member::regrole) FROM pg_auth_members
             WHERE member = '"{user}"'::regrole AND starts_with(pg_get_userbyid(roleid), '{OURS}') \gexec
-        GRANT "{acts_as}" TO "{user}";
+        {_draft_grants(user, [*roles, *rights])}
+        {"".join(_draft_grants(role, rights) for role in roles)}
         ALTER ROLE "{user}" LOGIN PASSWORD '{_verifier(password)}';
-        ALTER ROLE "{user}" SET role = '{acts_as}';
+        ALTER ROLE "{user}" SET role = '{session.acts_as}';
+        ALTER ROLE "{user}" IN DATABASE "{access.database}" RESET role;
+        {"".join(switches)}
         COMMIT;
     """)
+    for part in access.parts:
+        _prepare_database(part, sessions[part.database])
+
+
+def _draft_role(role: str, maker: str) -> str:
+    return f"""CREATE ROLE "{role}"; COMMENT ON ROLE "{role}" IS '{MARK}{maker}';"""
+
+
+def _draft_database(access: Access, session: _Admin) -> str:
+    """Return the statements that make one database and its roles. ConfigError if it is somebody else's."""
+    database, owner = access.database, session.database_owner()
+    if owner not in ("", session.writer):
+        raise access.taken("")
+    makers = {role: session.maker_of(role) for role in (session.writer, session.reader)}
+    for role, maker in makers.items():
+        if maker not in (None, access.owner):
+            raise access.taken(maker) if maker else access.foreign(role)
+    return f"""
+        BEGIN; {"".join(_draft_role(role, access.owner) for role, maker in makers.items() if maker is None)} COMMIT;
+        {"" if owner else f'CREATE DATABASE "{database}" OWNER "{session.writer}";'}
+        BEGIN;
+        REVOKE ALL ON DATABASE "{database}" FROM PUBLIC;
+        GRANT CONNECT ON DATABASE "{database}" TO "{session.reader}";
+        COMMIT;
+    """
+
+
+def _draft_grants(role: str, rights: Iterable[str]) -> str:
+    return "".join(f'ALTER ROLE "{role}" {right};' if right in ATTRIBUTES else f'GRANT "{right}" TO "{role}";' for right in rights)
+
+
+def _draft_withdrawal(user: str, session: _Admin) -> str:
+    """Return the statements that take a login's further rights: from it, and from each of its roles unless another login has them."""
+    others = _read_logins(session)
+    held = others.pop(user, set())
+    rights = {right for right in held if right in ATTRIBUTES or right.startswith("pg_")}
+    return "".join(
+        f'ALTER ROLE "{role}" NO{right};' if right in ATTRIBUTES else f'REVOKE "{right}" FROM "{role}";'
+        for role in (user, *(name for name in held if name.startswith(OURS)))
+        for right in rights
+        if not any({role, right} <= other for other in others.values())
+    )
+
+
+def _read_logins(session: _Admin) -> Dict[str, Set[str]]:
+    """Map each login of a binding to its attributes and roles. An application may have named a role, so only plain names count."""
+    attributes = ", ".join(f"CASE WHEN {column} THEN '{name}' END" for name, column in ATTRIBUTES.items())
+    rows = session.ask(f"""
+        WITH plain AS (SELECT * FROM pg_roles WHERE rolname ~ '{PLAIN}')
+        SELECT concat_ws(' ', rolname, {attributes},
+            (SELECT string_agg(rolname, ' ') FROM pg_auth_members JOIN plain ON plain.oid = roleid WHERE member = login.oid))
+        FROM plain login WHERE rolcanlogin AND starts_with(rolname, '{OURS}')
+    """)
+    return {name: set(held) for name, *held in map(str.split, rows.splitlines())}
+
+
+def _prepare_database(access: Access, session: _Admin) -> None:
+    """Make the extensions, and set the rights within one database."""
+    database, writer, reader = access.database, session.writer, session.reader
     extensions = "".join(f'CREATE EXTENSION IF NOT EXISTS "{name}" CASCADE;' for name in access.binding.extensions)
     readable = (("USAGE", "SCHEMAS"), ("SELECT", "TABLES"), ("SELECT", "SEQUENCES"))
     defaults = "".join(f'ALTER DEFAULT PRIVILEGES FOR ROLE "{writer}" GRANT {right} ON {what} TO "{reader}";' for right, what in readable)
@@ -115,14 +182,24 @@ def revoke(access: Access, user: str, admin: str, host: Host) -> None:
     """Remove a login. What it has made after RESET ROLE passes to the owner."""
     session = _Admin(access, admin, host)
     if session.maker_of(user) == access.binding.key:
-        session.ask(f"""ALTER ROLE "{user}" NOLOGIN; SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = '{user}'""")
-        if session.database_owner() == session.writer:
-            session.ask(f'BEGIN; REASSIGN OWNED BY "{user}" TO "{session.writer}"; DROP OWNED BY "{user}"; COMMIT', access.database)
+        # Also the databases that the binding had earlier, and those that the application has made.
+        used = session.ask(f"""
+            BEGIN; {_draft_withdrawal(user, session)} ALTER ROLE "{user}" NOLOGIN; COMMIT;
+            DO $$ BEGIN PERFORM pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = '{user}'; END $$;
+            SELECT datname, rolname FROM pg_database d JOIN pg_roles r ON r.oid = datdba
+            WHERE starts_with(rolname, '{OURS}') AND datname || rolname ~ '{PLAIN}'
+                AND (datname = '{access.database}' OR d.oid IN (SELECT dbid FROM pg_shdepend WHERE refobjid = '"{user}"'::regrole))
+        """)
+        for database, owner in (row.split("|") for row in used.splitlines()):
+            heir = session.writer if owner == user else owner
+            session.ask(f'BEGIN; REASSIGN OWNED BY "{user}" TO "{heir}"; DROP OWNED BY "{user}"; COMMIT', database)
         session.ask(f'DROP ROLE IF EXISTS "{user}"')
 
 
 def drop(access: Access, admin: str, host: Host) -> None:
-    """Drop the database and its roles."""
+    """Drop the database and its roles. Databases that the application has made itself stay, and so do the roles then."""
     session = _Admin(access, admin, host)
     if session.maker_of(session.writer) == access.owner and session.database_owner() in ("", session.writer):
-        session.ask(f'DROP DATABASE IF EXISTS "{access.database}" (FORCE); DROP ROLE IF EXISTS "{session.reader}", "{session.writer}"')
+        session.ask(f'DROP DATABASE IF EXISTS "{access.database}" (FORCE)')
+        if not session.ask(f"SELECT 1 FROM pg_database WHERE pg_get_userbyid(datdba) IN ('{session.reader}', '{session.writer}')"):
+            session.ask(f'DROP ROLE IF EXISTS "{session.reader}", "{session.writer}"')

@@ -9,11 +9,12 @@ from __future__ import annotations
 import hashlib
 from collections.abc import Iterator
 from contextlib import closing
-from typing import Tuple
+from typing import List, Tuple
 
-from redis import AuthenticationError
+from redis import AuthenticationError, ResponseError
 
 from osvc_ha.cluster.bindings import OURS, Access
+from osvc_ha.cluster.rights import REDIS_INSPECTION, fingerprint_rules
 from osvc_ha.cluster.stores import Store
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError, ConfigError
@@ -21,7 +22,7 @@ from osvc_ha.sentinel.blocking import Failure, Session, call, change_users
 from osvc_ha.sentinel.connections import Command, Peer
 
 SECONDS = 3.0
-MARK = f"{OURS}owner:"
+MARK, TRIAL = f"{OURS}owner:", f"{OURS}trial"
 # Redis calls these dangerous because they are slow or tell about the server. Sidekiq, Celery and Django need them.
 USUAL = "+info +keys +sort +flushdb +client|setname +client|getname +client|id"
 # The Sentinels believe what is published on __sentinel__:hello, and all applications share the functions.
@@ -47,24 +48,51 @@ def refusal(store: Store, user: str, password: str, database: str, host: Host) -
 
 
 def grant(access: Access, user: str, password: str, admin: str, host: Host) -> None:
-    """Mark the database, and set the user on every member."""
-    master, mark = _master(access, admin), _mark(access)
-    if int(access.database or 0) >= (count := int(call(master, SECONDS, "CONFIG", "GET", "databases")[1])):
-        raise ConfigError(f"{access.binding.label}.database={access.database}: {access.store.path} has the numbers 1 to {count - 1}")
-    for owner in _rivals(access, master):
-        raise access.taken(owner)
-    old = "\nredis_version:6." in call(master, SECONDS, "INFO", "server")
-    rules = ["reset", "on", f"#{hashlib.sha256(password.encode()).hexdigest()}", "~*", "&*", "+@all", "-@dangerous", *USUAL.split()]
-    rules += ["-select", f"+select|{access.database}", "-move", "-copy"] if access.database else []
-    rules += ["-@write", "-publish"] if access.binding.read_only else () if old else SINCE_7
-    call(master, SECONDS, "ACL", "SETUSER", mark)
-    if any(_rivals(access, master)):
-        call(master, SECONDS, "ACL", "DELUSER", mark)
-        raise ApplyError("another application asks for the database at the same moment")
+    """Mark the databases, and set the user on every member."""
+    master = _master(access, admin)
+    count = int(call(master, SECONDS, "CONFIG", "GET", "databases")[1])
+    for part in access.parts:
+        if int(part.database or 0) >= count:
+            raise ConfigError(
+                f"{access.binding.label}: {access.store.path} has the numbers 1 to {count - 1}, and no database {part.database}"
+            )
+        for owner in _rivals(part, master):
+            raise part.taken(owner)
+    _check_rights(access, master)
+    rules = _list_rules(access, "\nredis_version:6." in call(master, SECONDS, "INFO", "server"))
+    for part in access.parts:
+        call(master, SECONDS, "ACL", "SETUSER", _mark(part))
+        if any(_rivals(part, master)):
+            call(master, SECONDS, "ACL", "DELUSER", _mark(part))
+            raise ApplyError("another application asks for the database at the same moment")
     earlier = [
         ("ACL", "DELUSER", name) for name, database, owner in _marks(master) if access.database and (database, owner) == ("", access.owner)
     ]
-    _everywhere(access, admin, ("ACL", "SETUSER", mark), *earlier, ("ACL", "SETUSER", user, *rules))
+    marks = (("ACL", "SETUSER", _mark(part)) for part in access.parts)
+    login = ("reset", "on", f"#{hashlib.sha256(password.encode()).hexdigest()}", fingerprint_rules(rules))
+    _everywhere(access, admin, *marks, *earlier, ("ACL", "SETUSER", user, *login, *rules))
+
+
+def _list_rules(access: Access, before_7: bool) -> List[str]:
+    """Return the ACL rules of a login. A later rule wins."""
+    rules = ["~*", "&*", "+@all", "-@dangerous", *USUAL.split(), *REDIS_INSPECTION]
+    if access.database:
+        rules += ["-select", *(f"+select|{part.database}" for part in access.parts), "-move", "-copy"]
+    if access.binding.read_only:
+        rules += ["-@write", "-publish"]
+    elif not before_7:
+        rules += SINCE_7
+    return [*rules, *(f"+{right}" for right in access.binding.rights)]
+
+
+def _check_rights(access: Access, master: Peer) -> None:
+    """Raise ConfigError for a right that Redis does not know. They are tried on a disabled user."""
+    if access.binding.rights:
+        trial = ("ACL", "SETUSER", TRIAL, *(f"+{right}" for right in access.binding.rights))
+        with closing(Session(master, SECONDS)) as session:
+            reply, _ = session.ask([trial, ("ACL", "DELUSER", TRIAL)])
+        if isinstance(reply, ResponseError):
+            raise access.refuse_rights(reply)
 
 
 def revoke(access: Access, user: str, admin: str, host: Host) -> None:

@@ -8,6 +8,7 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 from typing import Dict, List, Tuple
 
 from osvc_ha.cluster.bindings import OURS
+from osvc_ha.cluster.rights import REDIS_INSPECTION, fingerprint_rules
 from osvc_ha.host import Host
 from osvc_ha.machine.tuner import Tuner
 from osvc_ha.planner.tuning import InForce
@@ -147,4 +148,12 @@ def _copy_users(config: Config, step: Step, host: Host) -> None:
     change_users(here, ACT_SECONDS, *changed, *(("ACL", "DELUSER", name) for name in own.keys() - wanted.keys()))
 
 
-DO = {"tune": _apply, "untune": _apply, "copy-users": _copy_users}
+def _upgrade_user(config: Config, step: Step, host: Host) -> None:
+    from osvc_ha.sentinel.blocking import change_users
+
+    command = ("ACL", "SETUSER", step.on, *REDIS_INSPECTION, fingerprint_rules(REDIS_INSPECTION))
+    for at in step.arg("at").split():
+        change_users(server_peer(config, at, host), ACT_SECONDS, command)
+
+
+DO = {"tune": _apply, "untune": _apply, "copy-users": _copy_users, "upgrade-user": _upgrade_user}

@@ -18,7 +18,7 @@ from osvc_ha.planner.types import Follows, Plan, Step
 from osvc_ha.systems.redis.state import Actual, Desired, Health, Seen, Sentinel
 
 from .roles import disagreement, foreign, masters_words, named_master
-from .settings import bound_users, monitor_step, sentinel_drift, sentinel_logins, server_drift, server_login
+from .settings import bound_users, monitor_step, sentinel_drift, sentinel_logins, server_drift, server_login, upgrade_users
 from .steps import at_sentinel, resolve
 
 APART = 30_000
@@ -29,7 +29,7 @@ def plan(actual: Actual, desired: Desired) -> Plan:
     """Settings are corrected on every member. Then at most one Sentinel learns its master, or forgets a member that is gone."""
     if _busy(actual):
         return ()
-    own = (*actual.tuning.steps(desired), *_renewals(actual, desired), *bound_users(actual, desired))
+    own = (*actual.tuning.steps(desired), *_renewals(actual, desired), *bound_users(actual, desired), *upgrade_users(actual, desired))
     if not (desired.first and desired.majority):
         return own
     unclear = foreign(actual, desired) or _unclear(actual, desired)

@@ -11,6 +11,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Union
 
+from osvc_ha.cluster.rights import FINGERPRINT
 from osvc_ha.planner.types import Follows, Step
 from osvc_ha.systems.redis.state import Actual, Desired, Health, Sentinel, Server
 
@@ -119,3 +120,13 @@ def bound_users(actual: Actual, desired: Desired) -> Iterator[Step]:
         args = (*at_server(desired, node), ("master", desired.server_at(master)))
         why = f"redis-server on {node} has other logins of applications than its master {master}"
         yield Step("copy-users", node, why, args, needs=Follows.MEMBERSHIP, patience=desired.config.ready_timeout)
+
+
+def upgrade_users(actual: Actual, desired: Desired) -> Iterator[Step]:
+    """Plan that logins from an older osvc_ha get today's default rights. The store does this, so no application waits or restarts."""
+    bound, node = actual.read_back.bound, actual.local
+    for user, hashes in bound.get(node, {}).items() if actual.masters() == (node,) else ():
+        if hashes and not any(found.startswith(FINGERPRINT) for found in hashes):
+            members = (node, *(other for other in bound if other != node and bound[other].get(user) == hashes))
+            args = (("at", " ".join(map(desired.server_at, members))),)
+            yield Step("upgrade-user", user, "the login lacks some of a binding's default rights", args, needs=Follows.MEMBERSHIP)
