@@ -42,6 +42,20 @@ def test_a_damaged_append_only_file_ends_the_wait_and_is_repaired_by_the_advice(
     assert (alone.status("n1").status, alone.look().here.keys) == (Status.UP, 20)
 
 
+def test_data_of_another_version_is_not_called_damaged(alone):
+    """A newer format, Valkey's format, and a newer command. A repair would delete good data."""
+    alone.start()
+    alone.reconcile("n1", Verb.STOP)
+    for pattern, start in (("*.base.rdb", b"REDIS0099"), ("*.base.rdb", b"VALKEY999"), ("*.incr.aof", b"*1\r\n$5\r\nLATER\r\n")):
+        file = next(alone.conf.parent.rglob(pattern))
+        whole = file.read_bytes()
+        file.write_bytes(start + whole[len(start) :])
+        with pytest.raises(ApplyError, match="is from a newer or different server") as error:
+            alone.start()
+        assert "--fix" not in str(error.value)
+        file.write_bytes(whole)
+
+
 def test_zeros_that_a_power_cut_left_are_cut_off(alone):
     """Also behind half a command, and when they are longer than one read."""
     alone.start()

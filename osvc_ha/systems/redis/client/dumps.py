@@ -9,10 +9,11 @@ from __future__ import annotations
 import os
 import shutil
 from collections.abc import Mapping
+from contextlib import suppress
 from pathlib import Path
 
 from osvc_ha.host import Host
-from osvc_ha.machine import durable
+from osvc_ha.machine import untrusted
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.planner.types import Step
 from osvc_ha.systems.redis.config import Config
@@ -57,16 +58,40 @@ def load_dump(config: Config, step: Step, host: Host) -> None:
     """Make the append-only file from the dump. Whole or not at all: it gets its name when all is written."""
     dump = Path(step.arg("dump"))
     folder = Path(config.directory) / "server"
-    target = dump.parent / _settings(folder, host)["appendfilename"]
-    part = target.with_name(f".{target.name}.part")
+    target = _settings(folder, host)["appendfilename"]
+    # A container can write redis.conf, so for it the names there count only within its folder.
+    root = dump.parent if config.launch else folder
+    if "/" in target or not dump.is_relative_to(root):
+        raise ApplyError(f"{folder}/redis.conf names files outside of {root}; correct dir and appendfilename there; the dump is untouched")
     try:
-        shutil.copyfile(dump, part)
-        with open(part, "rb+") as copied:
-            os.fsync(copied.fileno())
-        durable.rename(part, target)
+        _copy_beside(root, str(dump.relative_to(root)), target)
     except OSError as error:
-        host.remove(part)
-        raise ApplyError(f"{dump}: cannot be copied to {target}: {error.strerror}; the dump is untouched") from error
+        why = (
+            "it is missing or behind a symbolic link, so put the file itself there"
+            if isinstance(error, FileNotFoundError)
+            else error.strerror
+        )
+        raise ApplyError(f"{dump}: cannot be copied to {dump.parent / target}: {why}; the dump is untouched") from error
+
+
+def _copy_beside(root: Path, name: str, target: str) -> None:
+    """Copy a file within its directory, and follow no link."""
+    part = f".{target}.part"
+    with untrusted.open_entry(root, name) as original, untrusted.open_parent(root, name) as (directory, _):
+        try:
+            with suppress(FileNotFoundError):
+                os.unlink(part, dir_fd=directory)
+            created = os.open(part, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o666, dir_fd=directory)
+            with open(created, "wb") as sink, open(original, "rb", closefd=False) as source:
+                shutil.copyfileobj(source, sink)
+                sink.flush()
+                os.fsync(created)
+            os.rename(part, target, src_dir_fd=directory, dst_dir_fd=directory)
+            os.fsync(directory)
+        except OSError:
+            with suppress(OSError):
+                os.unlink(part, dir_fd=directory)
+            raise
 
 
 def _settings(folder: Path, host: Host) -> Mapping[str, str]:

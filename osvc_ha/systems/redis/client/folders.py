@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import BinaryIO
 
 from osvc_ha.host import Host
+from osvc_ha.machine import untrusted
 from osvc_ha.machine.accounts import account, give
 from osvc_ha.machine.secret_files import read_password, trouble
 from osvc_ha.machine.tls import utf16_trouble
@@ -35,12 +36,18 @@ def obstacle(config: Config, host: Host) -> str:
     """Return an account, password or TLS file that cannot be used, a full disk, or a renamed command; "" when there is
     nothing of the kind.
     """
+    files = [Path(config.directory) / file for file in ("server/redis.conf", "sentinel/sentinel.conf")]
     found = (
         _account(config),
+        *(
+            f"{file} is a symbolic link, which its container may have made; put the file itself there"
+            for file in files
+            if not config.launch and os.path.islink(file)
+        ),
         *(_password(keyword, file, host) for keyword, file in _passwords(config)),
         *(_file(keyword, file, host) for keyword, file in _tls(config)),
         _full(config),
-        *(_renamed(Path(config.directory) / file, host) for file in ("server/redis.conf", "sentinel/sentinel.conf")),
+        *(_renamed(file, host) for file in files),
     )
     return next(filter(None, found), "")
 
@@ -143,17 +150,19 @@ def torn_file(folder: Path) -> str:
     Redis 7 and later append to an incr file, which has only commands; none ends in a zero.
     """
     for file in folder.glob("*/*.incr.aof"):
-        with suppress(OSError), open(file, "rb") as source:
-            source.seek(-1, os.SEEK_END)
-            if source.read(1) == b"\0":
+        with suppress(OSError), untrusted.open_entry(folder, str(file.relative_to(folder))) as source:
+            os.lseek(source, -1, os.SEEK_END)
+            if os.read(source, 1) == b"\0":
                 return str(file)
     return ""
 
 
 def trim(config: Config, step: Step, host: Host) -> None:
     """Cut the zeros off. The folder is the account's, so a link is not followed."""
+    folder = server_directory(config)
+    name = os.path.relpath(step.arg("file"), folder)
     try:
-        with os.fdopen(os.open(step.arg("file"), os.O_RDWR | os.O_NOFOLLOW), "r+b") as file:
+        with untrusted.open_entry(folder, name) as entry, open(untrusted.name_descriptor(entry), "r+b") as file:
             file.truncate(_written(file))
             os.fsync(file.fileno())
     except OSError as error:

@@ -8,6 +8,8 @@ from typing import Tuple
 
 from osvc_ha.host import Host
 from osvc_ha.machine.logs import Logs, last_since
+from osvc_ha.machine.output import clean
+from osvc_ha.machine.untrusted import read_start
 
 # pid:role, date, time, and a sign for the level.
 LINE = re.compile(r"\d+:[A-Z] \d+ \w+ \d+ [\d:.]+ ([-.*#]) (.*)")
@@ -18,7 +20,13 @@ WORKED = re.compile(
 CHATTER = re.compile(r"WARNING|Warning|CONFIG REWRITE executed|Setting secondary replication ID|SYNC: Connection refused")
 # The counters of a client, which differ each time.
 CLIENT = re.compile(r"id=\d+ addr=(\S+):\d+ .*?(?= (scheduled to be )?closed)")
-DAMAGED = ("reading the append only file", "redis-check-aof")
+# Only for these does Redis itself advise the repair. It also fails "reading the append only file" that is whole, or that it may not read.
+DAMAGED = ("Bad file format reading the append only file", "redis-check-aof")
+OTHER_VERSION = re.compile(
+    r"Can't handle RDB format version|Unknown command .* reading the append only file|no matching module|module data I can't load"
+)
+# Valkey 9 has a signature of its own, which Redis takes for damage.
+SIGNATURE = "Wrong signature trying to load DB"
 
 
 class ServerLogs(Logs):
@@ -31,6 +39,12 @@ class ServerLogs(Logs):
     def last_words(self) -> str:
         """Return why the server has ended. For a damaged append-only file, with the command that repairs it."""
         words = super().last_words()
+        for error in map(error_in, self.lines()):
+            if OTHER_VERSION.search(error) or (SIGNATURE in error and self._has_valkey_data()):
+                return (
+                    f"{clean(error)}; the data in {self._folder} is from a newer or different server, or needs a module; "
+                    "do not repair it, but install the version and the modules that wrote it"
+                )
         damage = [line for line in words.split(" / ") if any(sign in line for sign in DAMAGED)]
         files = [*self._folder.glob("*/*.aof.manifest"), *self._folder.glob("*.aof")] if damage else []
         if not files:
@@ -39,6 +53,9 @@ class ServerLogs(Logs):
             f"{error_in(damage[-1]).partition(': make a backup')[0] or damage[-1]}; `echo y | redis-check-aof --fix {files[0]}` removes "
             "the damage and all writes after it, so copy the folder first if no other node has the data; then start the instance again"
         )
+
+    def _has_valkey_data(self) -> bool:
+        return any(read_start(self._folder, str(file.relative_to(self._folder)), 6) == b"VALKEY" for file in self._folder.rglob("*.rdb"))
 
 
 def replication_errors(folder: Path) -> Tuple[str, ...]:
