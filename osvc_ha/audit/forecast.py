@@ -12,7 +12,7 @@ from osvc_ha.cluster.labels import discover
 from osvc_ha.cluster.types import Cluster, Object, filled
 
 from .knowledge import Knowledge, node_in, nodes_by_host
-from .profiles import GROUPS, Names
+from .profiles import GROUPS, Names, is_silence_off
 
 GOES_ON, MOVES, STOPS, LOSES, DOWN = "goes on", "moves", "stops", "loses data", "is down"
 # From the mildest.
@@ -161,7 +161,9 @@ class Forecast:
                 return theirs
         if leader != lost:
             return Effect(GOES_ON, left)
-        seconds = ELECTION[system][service.env.get("node_silence", "0" if system == "patroni" else "") == "0"]
+        # The profile in an older snapshot lacks the trait. Without synchronous commits, `auto` means off.
+        off_in_env = "node_silence" in service.env and is_silence_off(system, service.env["node_silence"])
+        seconds = ELECTION[system][bool(profile.no_silence or profile.asynchronous or off_in_env)]
         if profile.asynchronous and not self._planned:
             return Effect(
                 LOSES, left, seconds, "its leader confirms commits before a replica has them", self.set(path, "env.synchronous=true")

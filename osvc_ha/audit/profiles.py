@@ -74,6 +74,8 @@ class Profile(NamedTuple):
     copies: Names = ()
     flags: Names = ()
     no_repository: Names = ()
+    no_silence: Names = ()
+    """Its ``node_silence`` is off, so a lost leader costs the servers' own time-out."""
 
 
 def profile_of(service: Object) -> Profile:
@@ -118,6 +120,8 @@ def _ours(service: Object, rid: str, system: str) -> Traits:
         yield "etcd", beside(service.path, keyword("etcd") or "etcd")
     if system == "patroni" and not is_on(service, {"on": keyword("synchronous")}, "on", True):
         yield "asynchronous", rid
+    if system in GROUPS and is_silence_off(system, keyword("node_silence")):
+        yield "no_silence", rid
     if system == "haproxy" and keyword("relay_port") in ("", "0"):
         yield "no_relay", rid
     if system in ("redis", "mongo", "patroni", "postgres"):
@@ -127,6 +131,11 @@ def _ours(service: Object, rid: str, system: str) -> Traits:
             yield "no_backups", rid
         elif "backup_dir" in service.env and not service.env.get("backup_command"):
             yield "local_backups", filled(service.env["backup_dir"], service)
+
+
+def is_silence_off(system: str, written: str) -> bool:
+    """Tell whether a value of ``node_silence`` turns it off. Only Patroni's default does."""
+    return not written.strip("0") if written else system == "patroni"
 
 
 def _any_resource(service: Object, rid: str, keys: Mapping[str, str]) -> Traits:

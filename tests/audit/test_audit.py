@@ -266,6 +266,15 @@ def test_a_flag_costs_agent_3_its_wait_for_the_dead_node(world):
     assert world.report().effects[SHOP]["n1"].seconds == {"2.1": 16, "3": 26}[world.agent]
 
 
+@pytest.mark.parametrize(
+    ("change", "seconds"), [("node_silence=auto", 7), ("node_silence=", 22), ("node_silence=0", 22), ("synchronous=false", 22)]
+)
+def test_patroni_without_node_silence_waits_for_its_ttl(world, change, seconds):
+    """An empty value turns it off, and so does `auto` without synchronous commits. Redis' default is on."""
+    effects = world.set(f"pg env.{change}", "redis env.node_silence=").report().effects
+    assert (effects[PG]["n2"].seconds, effects["prod/svc/redis"]["n3"].seconds) == (seconds, 3)
+
+
 def test_a_snapshot_gives_the_same_audit_and_has_no_secret(world, audit, tmp_path):
     """An older snapshot is audited as far as it goes, and a damaged one is refused."""
     world.set("shop env.container_args=-v up:/up -e URL=amqp://hunter2 -e DB=redis://:hunter2@n3")
