@@ -1,7 +1,7 @@
 """What osvc_ha costs a node.
 
 *CPU in one status evaluation*: the agent's command on the ingress service (HAProxy and its follower), less the same for a service of as
-many plain apps; on agent 3 each check is a process of its own. *Idle follower*: over two minutes in which no service changes.
+many plain apps; on both agents each check is a new process. *Idle follower*: over two minutes in which no service changes.
 """
 
 from __future__ import annotations

@@ -1,9 +1,10 @@
 """A node loses its power under a real agent.
 
-With the agents' default patience (23 s until a service is started elsewhere: heartbeat timeout 15 s, interval 5 s, ready period 5 s), and
-with a tuned one (4, 1 and 2 s). It must make no difference, for the followers, Sentinel and HAProxy carry the failover. Two writers run
-through each other node. In turn with a SIGKILL of redis-server, which takes no silence to notice; each at least ten seconds after the last
-failover, else it would be taken for a crash loop. Then the node of a MongoDB primary, with a writer at another node's port.
+With the agents' default timers (heartbeat time-out 15 s, interval 5 s, ready period 5 s), and with tuned ones (4, 1 and 2 s). By default
+the agents wait 20 s, and start a service elsewhere after about 23 s. The timers must make no difference, because the followers, Sentinel
+and HAProxy carry the failover. Two writers run through each other node. Alternate runs kill redis-server, which is detected at once.
+Faults are at least ten seconds apart, or they would count as a crash loop. Then the node of a MongoDB primary loses its power, with a
+writer at another node's port.
 """
 
 from __future__ import annotations

@@ -1,6 +1,7 @@
 """What the checks before a DRBD promotion cost.
 
-On the same nodes. *What the guard adds*: a START inside a Python that runs already, as on agent 2.1, less its `drbdadm primary`. The guard
+On the same nodes. *What the guard adds*: a START inside a Python that runs already, less its `drbdadm primary`.
+Both agents also start a new process for it, which this figure leaves out. The guard
 runs one `drbdsetup show`, so its time follows the speed of the machine. The baseline is a bare `drbdadm primary` before each START.
 """
 

@@ -1,9 +1,9 @@
-"""Promotes r0 inside a node of the lab, by `drbdadm primary` or as agent 2.1 starts a resource, and says how long that took.
+"""Promotes r0 inside a node of the lab, by `drbdadm primary` or by the START of the driver, and says how long that took.
 
     python drbd_starter.py pairs SNAPSHOT COUNT             in turn, a line of JSON for each pair
     python drbd_starter.py takeover SNAPSHOT bare|driver    once, and mounted; begins with a line on standard input
 
-The driver is imported before: agent 2.1 loads its drivers before it starts a service. A status has run before, in a process of its
+The driver is imported before, so the time leaves out the start of its process. A status has run before, in a process of its
 own: the agent has one run every few minutes.
 """
 

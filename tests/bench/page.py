@@ -84,7 +84,7 @@ def render(benches: Mapping[str, ModuleType], current: Mapping[str, Any]) -> str
                 parts.append(_table(how, cases, found["figures"]))
                 left = [case for case in left if case not in cases]
         if len(left) == len(bench.FIGURES) > LONGEST_LIST:
-            parts.append(f"None of the {len(left)} figures of `{name}` is recorded. `tests/bench/run.py --list` prints the limits.\n")
+            parts.append(f"This page has no figures of `{name}`. `tests/bench/run.py --list` prints its limits.\n")
         elif left:
             parts.append("Not measured:\n\n" + "".join(f"- {case.name}\n" for case in left))
     return "\n".join(parts)

@@ -7,8 +7,8 @@ without power. The command of a planned move is the driver's stop, without an ag
 
 The outage after a killed PostgreSQL varies, probably because the nodes share their cores. Around the leader's restart, Patroni on each
 replica opens a new connection for every health check, which takes CPU. Nodes with their own cores were not measured.
-Eight kills cost 1.1 to 3.0 s (median 2.0 s), so the median of three runs can be on either side of its limit. A listener for readers
-triples the health checks. With one, eight kills cost 1.1 to 4.3 s (median 2.6 s), and three planned moves 1.2 to 2.7 s.
+A kill costs 1.1 to 3.0 s (median of eight: 2.0 s). A listener for readers triples the health checks. With one, a kill costs 1.1 to 4.3 s
+(median 2.6 s), and a planned move 1.2 to 2.7 s.
 """
 
 from __future__ import annotations
