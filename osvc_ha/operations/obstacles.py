@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
-from typing import Any, Dict, List
+from collections.abc import Sequence
+from typing import Any, Dict, List, NamedTuple
 
 from osvc_ha import PROGRAM
 from osvc_ha.cluster.reading import parse_json
@@ -19,6 +19,13 @@ from .orders import Orders
 # For the file system's own needs, and for the first changes.
 ROOM = 1.2
 FOLDERS = "/var/lib/osvc_ha/folders"
+
+
+class Findings(NamedTuple):
+    """Holds what would fail some fillings. lacks_room: a node's disk is among the obstacles."""
+
+    obstacles: List[str]
+    lacks_room: bool
 
 
 def find_unreached(orders: Orders) -> List[str]:
@@ -47,6 +54,11 @@ def ask_node(node: str, words: Sequence[str], orders: Orders) -> Dict[str, Any]:
 
 def find_obstacles(fillings: Sequence[Filling], orders: Orders) -> List[str]:
     """Return what would fail these fillings."""
+    return examine_fillings(fillings, orders).obstacles
+
+
+def examine_fillings(fillings: Sequence[Filling], orders: Orders) -> Findings:
+    """Try on each node what these fillings need."""
     cluster, found = orders.read(), []
     needed = dict.fromkeys(cluster.alive(), 0.0)
     users: Dict[str, List[Filling]] = {node: [] for node in cluster.alive()}
@@ -58,21 +70,24 @@ def find_obstacles(fillings: Sequence[Filling], orders: Orders) -> List[str]:
         for node in filling.folder["env"]["nodes"].split() if size else cluster.alive():
             needed[node] += room
             users[node].append(filling)
-    of_nodes = of_each(lambda node: list(_examine_node(node, users[node], needed[node], orders)), filter(users.get, users))
-    return [*found, *(obstacle for several in of_nodes.values() for obstacle in several)]
+    of_nodes = of_each(lambda node: _examine_node(node, users[node], needed[node], orders), filter(users.get, users)).values()
+    found += (obstacle for findings in of_nodes for obstacle in findings.obstacles)
+    return Findings(found, any(findings.lacks_room for findings in of_nodes))
 
 
-def _examine_node(node: str, fillings: Sequence[Filling], needed: float, orders: Orders) -> Iterator[str]:
+def _examine_node(node: str, fillings: Sequence[Filling], needed: float, orders: Orders) -> Findings:
+    found: List[str] = []
     ways = {way_of(filling.folder).partition(":")[0] for filling in fillings}
     if ways - {COPIES}:
         checks = ask_node(node, ("doctor", *(f"--template={template}" for template in TEMPLATES)), orders)["checks"]
-        yield from (f"{node}: {check['found']} ({check['fix']})" for check in checks if check["verdict"] == "fail")
+        found += (f"{node}: {check['found']} ({check['fix']})" for check in checks if check["verdict"] == "fail")
     free = int(orders.run(["sh", "-c", 'mkdir -p "$0"; df -B1 --output=avail "$0" || echo 0', FOLDERS], node).split()[-1])
     if needed > free:
-        yield f"{node} has {free >> 20} MB free in {FOLDERS}, and the files need {needed / 2**20:.1f} MB; make room"
+        found.append(f"{node} has {free >> 20} MB free in {FOLDERS}, and the files need {needed / 2**20:.1f} MB; make room")
     for filling in fillings:
-        yield from filling.find_newer_files(node)
+        found += filling.find_newer_files(node)
     if COPIES in ways:
         peers = (f"--to={peer}" for peer in orders.read().alive() if peer != node)
         errors = ask_node(node, ("import", "try-senders", *peers), orders)["errors"]
-        yield from (f"{node} could not send files to {peer}: {why}" for peer, why in errors.items() if why)
+        found += (f"{node} could not send files to {peer}: {why}" for peer, why in errors.items() if why)
+    return Findings(found, needed > free)

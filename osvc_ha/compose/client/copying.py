@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import List, NamedTuple, Protocol, Tuple
 
 from osvc_ha.cluster.bindings import Access
@@ -25,6 +25,18 @@ class Copying(NamedTuple):
     trial: bool
     host: Host
 
+    @property
+    def keep(self) -> str:
+        """The remedy for what cannot move."""
+        return f"add --keep {self.old.container.name}"
+
+
+class Copied(NamedTuple):
+    """Describes a finished copy. amount: such as "7 keys". notes: what is different in the new store."""
+
+    amount: str
+    notes: Sequence[str] = ()
+
 
 class Mover(Protocol):
     """What the module of each kind offers."""
@@ -32,8 +44,8 @@ class Mover(Protocol):
     def has_data(self, copying: Copying) -> bool:
         """Has the target any data?"""
 
-    def copy(self, copying: Copying, user: str, password: str) -> List[str]:
-        """Copy the data for the binding with this login, and compare. Return what a person should know."""
+    def copy(self, copying: Copying, user: str, password: str) -> Copied:
+        """Copy and compare the data with the binding's login. ApplyError with the obstacles."""
 
 
 def refuse(obstacles: Iterable[str]) -> None:
@@ -44,5 +56,24 @@ def refuse(obstacles: Iterable[str]) -> None:
 
 def other_databases(names: Iterable[str], copying: Copying) -> List[str]:
     """Return an obstacle for each database that would be left behind."""
-    remedy = f"drop it, or add --keep {copying.old.container.name}"
+    remedy = f"drop it, or {copying.keep}"
     return [f"the database {name} has data too, and would not move; {remedy}" for name in names if name != copying.old.old_database]
+
+
+def find_differences(old: Mapping[str, object], new: Mapping[str, object]) -> Iterator[str]:
+    """Yield an obstacle for each thing that the copy lacks, or has in another form. The keys are such as "index by_name"."""
+    for name, form in old.items():
+        if name not in new:
+            yield f"the copy lacks the {name}"
+        elif new[name] != form:
+            yield f"the {name} is ({form}) in the old server, and ({new[name]}) in the copy"
+
+
+def describe_change(setting: str, before: object, after: object) -> str:
+    """Return the note for a setting that does not move."""
+    return f"the setting {setting} was '{before}', and is then '{after}'"
+
+
+def note_users(names: Iterable[str]) -> List[str]:
+    """Return the note for the old server's other users, if it has any."""
+    return [f"these users do not move: {listed}"] if (listed := ", ".join(sorted(names))) else []

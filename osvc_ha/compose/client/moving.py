@@ -5,61 +5,106 @@ from __future__ import annotations
 import importlib
 import json
 import secrets
-from collections.abc import Iterator
+from collections.abc import Sequence
 from dataclasses import asdict, replace
-from typing import List, cast
+from typing import List, Optional, cast
 
-from osvc_ha.cluster.bindings import Access, access_of, bindings_of
+from osvc_ha.cluster.bindings import Binding, access_of, bindings_of
 from osvc_ha.cluster.labels import discover
 from osvc_ha.cluster.stores import store_listeners
 from osvc_ha.cluster.types import Cluster, Object
 from osvc_ha.machine.output import note
 from osvc_ha.operations.filling import Mark
+from osvc_ha.operations.orders import Orders
 from osvc_ha.planner.errors import ApplyError, UnsafePlan
 from osvc_ha.planner.reconcile import reconcile
 from osvc_ha.planner.types import Verb
 from osvc_ha.systems.application import SYSTEM as APPLICATION
 from osvc_ha.systems.application.client import logins
 from osvc_ha.systems.application.plan import config_in
+from osvc_ha.systems.application.state import Login
 
-from .copying import Copying, Mover
+from .copying import Copied, Copying, Mover
 from .deploying import DOCKER, Deployment
 
 
-def clear_store(deployment: Deployment, path: str) -> None:
-    """Make a store ready for the real copy. The logins of a run that was taken back have to be made again in the new database."""
-    host = deployment.orders.host
-    _open_target(_describe_copy(deployment, path, False), Mark(path, "store", host))
-    for binding in (access.binding for access in _accesses(deployment, path)):
-        if (login := logins.read(binding, host)) and login.granted:
-            deployment.orders.store(binding.sec, {logins.RECORD: json.dumps(asdict(replace(login, granted="")))})
+class StoreMove:
+    """Moves the data of one store. bindings: all that lead to it."""
+
+    def __init__(self, copying: Copying, bindings: Sequence[Binding], orders: Orders) -> None:
+        store = copying.access.store
+        self._copying, self._bindings, self._orders = copying, bindings, orders
+        self._mark, self._dialect = Mark(store.path, "store", copying.host), logins.dialect(store)
+        self._mover = cast(Mover, importlib.import_module(f"{__package__}.{store.kind.scheme}_data"))
+
+    def clear(self) -> None:
+        """Delete what an unfinished import has left in the target. UnsafePlan if it has other data."""
+        if self._mark.read():
+            self._discard()
+        if self._mover.has_data(self._copying):
+            raise UnsafePlan("it has data already, which may be newer; delete that data, or remove the old container and its volume")
+        self._mark.write()
+        # The logins of a run that was taken back have to be made again in the new database.
+        for binding in self._bindings:
+            if (login := self._read_login(binding)) and login.granted:
+                self._orders.store(binding.sec, {logins.RECORD: json.dumps(asdict(replace(login, granted="")))})
+
+    def copy(self) -> Copied:
+        """Copy and compare the data, after ``clear``."""
+        copying, name = self._copying, self._copying.old.container.name
+        self._orders.say(f"{copying.access.store.path}: {'trying to copy' if copying.trial else 'copying'} the data of {name}")
+        user, password = self._supply_login()
+        try:
+            copied = self._mover.copy(copying, user, password)
+        except ApplyError as error:
+            raise ApplyError(_escape_controls(str(error))) from error
+        except (ValueError, TypeError, LookupError, AttributeError) as error:
+            # A container may answer anything.
+            raise ApplyError(f"an answer of {name} cannot be read ({_escape_controls(str(error))}); {copying.keep}") from error
+        return Copied(copied.amount, list(map(_escape_controls, copied.notes)))
+
+    def rehearse(self) -> Copied:
+        """Do the steps of the real move, and delete the copy."""
+        self.clear()
+        try:
+            return self.copy()
+        finally:
+            self._discard()
+
+    def _read_login(self, binding: Binding) -> Optional[Login]:
+        """Return the published login. A trial leaves it alone."""
+        return None if self._copying.trial else logins.read(binding, self._copying.host)
+
+    def _supply_login(self) -> tuple[str, str]:
+        access = self._copying.access
+        if (login := self._read_login(access.binding)) and login.granted == access.digest:
+            return access.binding.user(login.generation), login.password
+        user, password = access.binding.user(0), secrets.token_hex(20)
+        note(password)
+        self._dialect.grant(access, user, password, self._copying.admin, self._copying.host)
+        return user, password
+
+    def _discard(self) -> None:
+        access, admin, host = self._copying.access, self._copying.admin, self._copying.host
+        # In this order the administrator never enters a database that a dump has filled.
+        self._dialect.drop(access, admin, host)
+        self._dialect.revoke(access, access.binding.user(0), admin, host)
+        self._mark.remove()
 
 
-def make_logins(deployment: Deployment, path: str) -> None:
-    """Do now what a service's first start would do while its clients wait: make its logins, its network and its files."""
-    cluster = _plan_cluster(deployment)
-    deployment.orders.say(f"{path}: making its logins and its network")
-    reconcile(APPLICATION, config_in(cluster.object(path)), cluster, Verb.PROVISION, deployment.orders.host)
+def _escape_controls(text: str) -> str:
+    """Return a container's text without the characters that a terminal would obey."""
+    return "".join(letter if letter.isprintable() else ascii(letter)[1:-1] for letter in text)
 
 
-def try_store(deployment: Deployment, path: str) -> List[str]:
-    """Copy a store as a trial, and return what a person should know."""
-    deployment.orders.say(f"{path}: trying to copy the data of {deployment.stores[path].container.name}")
-    return copy(_describe_copy(deployment, path, True), Mark(path, "store", deployment.orders.host))
+def plan_moves(deployment: Deployment) -> List[StoreMove]:
+    """Return the real move of each store."""
+    cluster = plan_cluster(deployment)
+    return [plan_move(deployment, cluster, path, trial=False) for path in deployment.stores]
 
 
-def copy_store(deployment: Deployment, path: str) -> None:
-    """Copy a store after ``clear_store``."""
-    deployment.orders.say(f"{path}: copying the data of {deployment.stores[path].container.name}")
-    copying = _describe_copy(deployment, path, False)
-    login = logins.read(copying.access.binding, copying.host)
-    if login and login.granted == copying.access.digest:
-        _find_mover(copying).copy(copying, copying.access.binding.user(login.generation), login.password)
-    else:
-        _copy_with_new_login(copying)
-
-
-def _describe_copy(deployment: Deployment, path: str, trial: bool) -> Copying:
+def plan_move(deployment: Deployment, cluster: Cluster, path: str, trial: bool) -> StoreMove:
+    """Find the old server and the new store. cluster: from ``plan_cluster``."""
     store, host = deployment.stores[path], deployment.orders.host
     name, server = store.container.name, deployment.server_of(store.container)
     if "com.opensvc.path" in server.get("Config", {}).get("Labels", {}):
@@ -68,48 +113,16 @@ def _describe_copy(deployment: Deployment, path: str, trial: bool) -> Copying:
     if not server or not server["State"]["Running"]:
         raise ApplyError(f"the old server does not run; start it with `docker compose up -d {name}`")
     address = next(iter(server["NetworkSettings"]["Networks"].values()))["IPAddress"]
-    access = next(_accesses(deployment, path))
+    services = (cluster.objects[service.group.path] for service in deployment.result.services)
+    bindings = [binding for service in services for binding in bindings_of(service)[0] if binding.store == path]
+    # The first binding owns the database.
+    access = access_of(bindings[0], cluster, store_listeners(discover(cluster).listeners))
     note(store.password)
-    return Copying(store, (DOCKER, "exec", "-i", server["Id"]), address, access, logins.admin_password(access.store, host), trial, host)
+    copying = Copying(store, (DOCKER, "exec", "-i", server["Id"]), address, access, logins.admin_password(access.store, host), trial, host)
+    return StoreMove(copying, bindings, deployment.orders)
 
 
-def copy(copying: Copying, mark: Mark) -> List[str]:
-    """Copy one store into an empty target, and return what a person should know."""
-    _open_target(copying, mark)
-    try:
-        return _copy_with_new_login(copying)
-    finally:
-        if copying.trial:
-            _discard(copying, mark)
-
-
-def _find_mover(copying: Copying) -> Mover:
-    return cast(Mover, importlib.import_module(f"{__package__}.{copying.access.store.kind.scheme}_data"))
-
-
-def _open_target(copying: Copying, mark: Mark) -> None:
-    if mark.read():
-        _discard(copying, mark)
-    if _find_mover(copying).has_data(copying):
-        raise UnsafePlan("it has data already, which may be newer; delete that data, or remove the old container and its volume")
-    mark.write()
-
-
-def _copy_with_new_login(copying: Copying) -> List[str]:
-    access, password = copying.access, secrets.token_hex(20)
-    note(password)
-    logins.dialect(access.store).grant(access, access.binding.user(0), password, copying.admin, copying.host)
-    return _find_mover(copying).copy(copying, access.binding.user(0), password)
-
-
-def _discard(copying: Copying, mark: Mark) -> None:
-    access, dialect = copying.access, logins.dialect(copying.access.store)
-    dialect.revoke(access, access.binding.user(0), copying.admin, copying.host)
-    dialect.drop(access, copying.admin, copying.host)
-    mark.remove()
-
-
-def _plan_cluster(deployment: Deployment) -> Cluster:
+def plan_cluster(deployment: Deployment) -> Cluster:
     """Return the cluster with the import's services. One that exists keeps its id, from which its first password is computed."""
     cluster, planned = deployment.orders.read(), {}
     for path, config in ((service.group.path, service.config) for service in deployment.result.services):
@@ -118,9 +131,8 @@ def _plan_cluster(deployment: Deployment) -> Cluster:
     return replace(cluster, objects={**cluster.objects, **planned})
 
 
-def _accesses(deployment: Deployment, path: str) -> Iterator[Access]:
-    """The owner of the database comes first."""
-    cluster = _plan_cluster(deployment)
-    listeners = store_listeners(discover(cluster).listeners)
-    for service in (cluster.objects[service.group.path] for service in deployment.result.services):
-        yield from (access_of(binding, cluster, listeners) for binding in bindings_of(service)[0] if binding.store == path)
+def make_logins(deployment: Deployment, path: str) -> None:
+    """Do now what a service's first start would do while its clients wait: make its logins, its network and its files."""
+    cluster = plan_cluster(deployment)
+    deployment.orders.say(f"{path}: making its logins and its network")
+    reconcile(APPLICATION, config_in(cluster.object(path)), cluster, Verb.PROVISION, deployment.orders.host)

@@ -1,112 +1,174 @@
-"""The Mover of Redis and Valkey. A server refuses the DUMP of a newer one, and such a key is then copied by its value."""
+"""The Mover of Redis and Valkey. The binding's login writes each key by its value.
+
+RESTORE is not used. It does not check its payload, so a container could damage the memory of the node's server.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from contextlib import contextmanager, suppress
-from typing import Any, List
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from typing import Any, ContextManager, Dict, List
 
 import redis
 
-from osvc_ha.cluster.stores import REDIS
+from osvc_ha.cluster.stores import REDIS, Endpoint
 from osvc_ha.machine import distance
 from osvc_ha.planner.errors import ApplyError
 
-from .copying import Copying, refuse
+from .copying import Copied, Copying, describe_change, note_users, refuse
+from .redis_values import READS, Command, Value, list_writes, pair_up
 
 SECONDS = 60.0
 BATCH = 500
+# The settings that an application notices.
+SETTINGS = ("databases", "maxmemory", "maxmemory-policy", "notify-keyspace-events", "proto-max-bulk-len", "timeout")
 
 
 @contextmanager
-def _clients(copying: Copying, number: int = 0) -> Iterator[Any]:
-    store = copying.access.store
-    options: Any = {"db": number, "socket_timeout": distance.allow(SECONDS, 4, store.at[0]), "retry": None, "protocol": 2}
+def _connect(at: Endpoint, user: str, password: str, database: int = 0) -> Iterator[Any]:
+    options: Any = {"db": database, "socket_timeout": distance.allow(SECONDS, 4, at[0]), "retry": None, "protocol": 2}
     try:
-        with redis.Redis(copying.address, REDIS.port, password=copying.old.password or None, **options) as old:  # noqa: SIM117
-            with redis.Redis(*store.at, username=store.admin or None, password=copying.admin, **options) as new:
-                yield old, new
+        with redis.Redis(*at, username=user or None, password=password or None, **options) as client:
+            # The library's parsers lose a stream's repeated fields.
+            for command in set(client.response_callbacks) - {"INFO", "SCAN"}:
+                del client.response_callbacks[command]
+            yield client
     except redis.RedisError as error:
-        raise ApplyError(str(error).rpartition("caused error: ")[2]) from error
+        raise ApplyError(str(error)) from error
+
+
+def _connect_old(copying: Copying, database: int = 0) -> ContextManager[Any]:
+    return _connect((copying.address, REDIS.port), "", copying.old.password, database)
+
+
+def _connect_as_admin(copying: Copying) -> ContextManager[Any]:
+    return _connect(copying.access.store.at, copying.access.store.admin, copying.admin)
+
+
+def _ask_all(server: Any, commands: Iterable[Command]) -> List[Any]:
+    """Return the replies, after one round trip. A refusal is among them as an exception."""
+    pipeline = server.pipeline(transaction=False)
+    for command in commands:
+        pipeline.execute_command(*command)
+    return list(pipeline.execute(raise_on_error=False))
+
+
+def _ask_list(server: Any, *command: str) -> List[Any]:
+    """Return the reply to a command that not every server has."""
+    [reply] = _ask_all(server, [command])
+    return [] if isinstance(reply, Exception) else list(reply)
 
 
 def has_data(copying: Copying) -> bool:
     """Has any database a key?"""
-    with _clients(copying) as (_, new):
-        return bool(new.info("keyspace"))
+    with _connect_as_admin(copying) as admin:
+        return bool(admin.info("keyspace"))
 
 
-def copy(copying: Copying, user: str, password: str) -> List[str]:
-    """Copy every database, and the functions."""
-    obstacles, libraries, total = [], [], 0
-    with _clients(copying) as (old, new):
-        databases = list(old.info("keyspace"))
-        # Redis 6 has no functions.
-        with suppress(redis.ResponseError):
-            libraries = old.execute_command("FUNCTION", "LIST", "WITHCODE")
-        for library in libraries:
-            new.function_load(library[-1], replace=True)
-    for name in databases:
-        with _clients(copying, int(name[2:])) as (old, new):
-            cursor = None
-            while cursor != 0:
-                copying.host.sleep(0)
-                cursor, keys = old.scan(cursor or 0, count=BATCH)
-                obstacles += list(_copy_keys(keys, old, new))
-            before, after = (server.info("keyspace").get(name, {"keys": 0, "expires": 0}) for server in (old, new))
-            total += after["keys"]
-            if not copying.trial and before["keys"] - before["expires"] != after["keys"] - after["expires"]:
-                obstacles.append(f"{name} has {before['keys']} keys, and its copy has {after['keys']}")
+def copy(copying: Copying, user: str, password: str) -> Copied:
+    """Copy and compare every database, and the functions."""
+    with _connect_old(copying) as old, _connect_as_admin(copying) as admin:
+        obstacles = [f"the search index {_decode(name)} would not move; {copying.keep}" for name in _ask_list(old, "FT._LIST")]
+        obstacles += _copy_functions(old, admin, copying)
+        notes = list(_note_changes(old, admin)) if copying.trial else []
+        empty = admin.info()
+        counts_entries = not str(empty["redis_version"]).startswith("6.")
+        for name, sizes in old.info("keyspace").items():
+            number = int(name.removeprefix("db"))
+            with _connect_old(copying, number) as source, _connect(copying.access.store.at, user, password, number) as new:
+                fields_expire = bool(sizes.get("subexpiry") or sizes.get("keys_with_volatile_items"))
+                obstacles += _copy_database(source, new, fields_expire, counts_entries, copying)
+        before, after = old.info("keyspace"), admin.info("keyspace")
+        if evicted := admin.info("stats")["evicted_keys"] - empty["evicted_keys"]:
+            obstacles.insert(0, f"the new server has evicted {evicted} keys; raise redis.maxmemory in its [env]")
     refuse(obstacles)
-    return [f"gets {total} keys"]
+    refuse(() if copying.trial else _compare_sizes(before, after))
+    return Copied(f"{sum(sizes['keys'] for sizes in after.values())} keys", notes)
 
 
-def _copy_keys(keys: List[bytes], old: Any, new: Any) -> Iterator[str]:
-    reads, writes = old.pipeline(), new.pipeline(transaction=False)
-    for key in keys:
-        reads.dump(key).pttl(key)
-    answers = reads.execute()
-    found = [(key, dump, life) for key, dump, life in zip(keys, answers[::2], answers[1::2]) if dump and life not in (0, -2)]
-    for key, dump, life in found:
-        writes.restore(key, max(life, 0), dump, replace=True)
-    for (key, _, life), answer in zip(found, writes.execute(raise_on_error=False)):
-        if isinstance(answer, Exception):
-            yield from (
-                f"a key has {what}; install the old server's version on the nodes" for what in _by_value(key, old, writes.delete(key))
-            )
-            if life > 0:
-                writes.pexpire(key, life)
-    writes.execute()
+def _copy_database(old: Any, new: Any, fields_expire: bool, counts_entries: bool, copying: Copying) -> Iterator[str]:
+    """Copy the keys in batches, and yield the obstacles. A trial reads each batch back."""
+    cursor = None
+    while cursor != 0:
+        copying.host.sleep(0)
+        cursor, keys = old.scan(cursor or 0, count=BATCH)
+        kinds = dict(zip(keys, _ask_all(old, (("TYPE", key) for key in keys))))
+        for kind in set(kinds.values()) - {b"none", *READS}:
+            yield f"a key has the type {_decode(kind)}, which cannot be copied; {copying.keep}"
+        values = _read_values(old, kinds)
+        writes = (write for value in values for write in list_writes(value, counts_entries))
+        yield from {f"the new server refuses a key: {reply}" for reply in _ask_all(new, writes) if isinstance(reply, Exception)}
+        if copying.trial:
+            yield from _compare_values(values, _read_values(new, kinds))
+        if fields_expire and any(isinstance(reply, Exception) for reply in _ask_all(new, _list_field_expiries(old, values))):
+            yield "a key has fields that expire; install the old server's version on the nodes"
 
 
-def _by_value(key: bytes, old: Any, writes: Any) -> Iterator[str]:
-    """Yield what cannot be copied. During a trial a key may disappear at any time."""
-    kind = old.type(key).decode()
-    if kind == "string":
-        writes.set(key, old.get(key) or b"")
-    elif kind == "list" and (items := old.lrange(key, 0, -1)):
-        writes.rpush(key, *items)
-    elif kind == "set" and (items := old.smembers(key)):
-        writes.sadd(key, *items)
-    elif kind == "zset" and (items := old.zrange(key, 0, -1, withscores=True)):
-        writes.zadd(key, dict(items))
-    elif kind == "hash" and (items := old.hgetall(key)):
-        writes.hset(key, mapping=items)
-        with suppress(redis.ResponseError):
-            yield from ["fields that expire"] * (max(old.execute_command("HPTTL", key, "FIELDS", len(items), *items)) >= 0)
-    elif kind == "stream":
-        _stream(key, old, writes)
-    elif old.exists(key):
-        yield f"the type {kind}"
+def _read_values(server: Any, kinds: Mapping[bytes, bytes]) -> List[Value]:
+    """Return the keys that still exist with these types."""
+    known = {key: kind for key, kind in kinds.items() if kind in READS}
+    # In a transaction, the type, the value and the time to live are of one moment.
+    reads = server.pipeline()
+    for key, kind in known.items():
+        before, after = READS[kind]
+        reads.type(key).execute_command(*before, key, *after).pttl(key)
+    replies = reads.execute(raise_on_error=False)
+    found = map(Value, known, replies[::3], replies[1::3], replies[2::3])
+    values = [value for value in found if value.kind == known[value.key] and value.life not in (0, -2)]
+    refuse(f"a {_decode(value.kind)} cannot be read: {value.reply}" for value in values if isinstance(value.reply, Exception))
+    return values
 
 
-def _stream(key: bytes, old: Any, writes: Any) -> None:
-    # Nothing else makes an empty stream.
-    writes.xgroup_create(key, "new", mkstream=True).xgroup_destroy(key, "new")
-    for entry, fields in old.xrange(key):
-        writes.xadd(key, fields, entry)
-    writes.execute_command("XSETID", key, old.xinfo_stream(key)["last-generated-id"])
-    for group in old.xinfo_groups(key):
-        writes.xgroup_create(key, group["name"], group["last-delivered-id"])
-        for sent in old.xpending_range(key, group["name"], "-", "+", group["pending"] + 1):
-            writes.xclaim(key, group["name"], sent["consumer"], 0, [sent["message_id"]], retrycount=sent["times_delivered"], force=True)
+def _list_field_expiries(old: Any, values: Sequence[Value]) -> Iterator[Command]:
+    hashes = {value.key: value.reply[::2] for value in values if value.kind == b"hash"}
+    replies = _ask_all(old, (("HPTTL", key, "FIELDS", len(fields), *fields) for key, fields in hashes.items()))
+    for (key, fields), lives in zip(hashes.items(), replies):
+        # The key may have another type by now. A field that has expired meanwhile has -2.
+        if isinstance(lives, list):
+            yield from (("HPEXPIRE", key, max(life, 0), "FIELDS", 1, field) for field, life in zip(fields, lives) if life != -1)
+
+
+def _compare_values(written: Sequence[Value], read: Sequence[Value]) -> Iterator[str]:
+    """Yield the differences. They name no key, because that may be a session's token."""
+    copies = {value.key: (value.content, value.life > 0) for value in read}
+    for value in written:
+        has_expired = value.life > 0 and value.key not in copies
+        if not has_expired and copies.get(value.key) != (value.content, value.life > 0):
+            yield f"a {_decode(value.kind)} is missing or different in the copy"
+
+
+def _compare_sizes(before: Mapping[str, Any], after: Mapping[str, Any]) -> Iterator[str]:
+    for name, old in before.items():
+        new = after.get(name, {"keys": 0, "expires": 0})
+        if old["keys"] - old["expires"] != new["keys"] - new["expires"]:
+            yield f"{name} has {old['keys']} keys, and its copy has {new['keys']}; stop whatever else writes to it"
+
+
+def _list_libraries(server: Any) -> Dict[bytes, bytes]:
+    return {found[b"library_name"]: found[b"library_code"] for found in map(pair_up, _ask_list(server, "FUNCTION", "LIST", "WITHCODE"))}
+
+
+def _copy_functions(old: Any, admin: Any, copying: Copying) -> Iterator[str]:
+    """Load the libraries, and yield the obstacles. None is replaced. Loading runs no command, and a function has its caller's rights."""
+    libraries = _list_libraries(old)
+    for name, code in libraries.items() - _list_libraries(admin).items() if libraries else ():
+        [loaded] = _ask_all(admin, [("FUNCTION", "LOAD", code)])
+        if isinstance(loaded, Exception):
+            yield f"the library {_decode(name)}: {loaded}; remove it from one of the servers with FUNCTION DELETE"
+        elif copying.trial:
+            admin.function_delete(loaded)
+
+
+def _note_changes(old: Any, admin: Any) -> Iterator[str]:
+    yield from note_users(set(map(_decode, _ask_list(old, "ACL", "USERS"))) - {"default"})
+    before, after = (_ask_all(server, (("CONFIG", "GET", name) for name in SETTINGS)) for server in (old, admin))
+    if any(isinstance(reply, Exception) for reply in (*before, *after)):
+        yield "the settings were not compared, because a server refuses CONFIG GET"
+        return
+    for name, was, then in zip(SETTINGS, before, after):
+        if was and then and was != then:
+            yield f"{describe_change(name, _decode(was[1]), _decode(then[1]))}; to keep it, set redis.{name} in the store's [env]"
+
+
+def _decode(word: bytes) -> str:
+    return word.decode(errors="replace")

@@ -11,11 +11,11 @@ from osvc_ha.cluster.types import Sections
 from osvc_ha.compose.proxy import API_PORT
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.operations.filling import links_leaving
-from osvc_ha.operations.obstacles import ask_node, find_obstacles
+from osvc_ha.operations.obstacles import ask_node, examine_fillings
 from osvc_ha.planner.errors import HaError
 
 from .deploying import Deployment, name_of
-from .moving import try_store
+from .moving import plan_cluster, plan_move
 
 LISTENER_PORT = re.compile(r"osvc\.l4\.port\d+\.(?:target_)?port\Z")
 
@@ -24,11 +24,13 @@ def rehearse(deployment: Deployment) -> Tuple[List[str], List[str]]:
     """Return what a move would do, and its obstacles."""
     deployment.orders.say("checking the ports, programs, room and ssh of each node")
     lines, obstacles = list[str](), [*_find_anonymous_data(deployment), *_find_taken_ports(deployment)]
-    obstacles += find_obstacles(deployment.fillings, deployment.orders)
+    findings, cluster = examine_fillings(deployment.fillings, deployment.orders), plan_cluster(deployment)
+    obstacles += findings.obstacles
     # A copy into a store on a full disk would harm that store.
-    for path in () if any(obstacle.endswith("make room") for obstacle in obstacles) else deployment.stores:
+    for path in () if findings.lacks_room else deployment.stores:
         try:
-            lines += (f"{path}: {line.replace('gets ', 'would get ', 1)}" for line in try_store(deployment, path))
+            copied = plan_move(deployment, cluster, path, trial=True).rehearse()
+            lines += (f"{path}: {line}" for line in (f"would get {copied.amount}", *copied.notes))
         except HaError as error:
             obstacles.append(f"{path}: {error}")
     for filling in deployment.fillings:

@@ -1,0 +1,15 @@
+"""No agent runs here."""
+
+import pytest
+
+from osvc_ha.operations import filling
+from osvc_ha.systems.application.client import logins
+
+
+@pytest.fixture(autouse=True)
+def published(monkeypatch, tmp_path):
+    """Binding -> the login in its sec object."""
+    found = {}
+    monkeypatch.setattr(filling, "MARKS", tmp_path / "marks")
+    monkeypatch.setattr(logins, "read", lambda binding, host: found.get(binding))
+    return found

@@ -1,0 +1,78 @@
+"""A database moves from MongoDB 7 to the node's server, which asks for logins."""
+
+from datetime import datetime
+
+import pytest
+from bson import Decimal128, Int64, Timestamp
+from pymongo import MongoClient
+from store_moves import MARKS, NEW, OLD, VERSIONS, Project, serving, writing
+
+from osvc_ha.cluster.stores import MONGODB
+from osvc_ha.lab.mongo_program import find_mongod
+
+pytestmark = MARKS
+ADMIN = ("root", "the-administrators")
+
+
+@pytest.fixture(scope="module")
+def clients():
+    programs = {OLD: f"{VERSIONS}/mongodb-7/bin/mongod --setParameter cursorTimeoutMillis=700000", NEW: f"{find_mongod()} --auth"}
+    with serving(MONGODB, {at: f"exec {program} --dbpath . --nounixsocket --bind_ip {at}" for at, program in programs.items()}):
+        with MongoClient(NEW) as first:
+            first.admin.command("createUser", ADMIN[0], pwd=ADMIN[1], roles=["root"])
+        with MongoClient(OLD) as old, MongoClient(NEW, username=ADMIN[0], password=ADMIN[1]) as new:
+            yield old, new
+
+
+@pytest.fixture
+def project(clients):
+    made = Project(MONGODB, "wiki", admin=ADMIN)
+    yield made
+    made.plan().clear()
+    clients[0].drop_database("wiki")
+
+
+def test_indexes_views_and_a_later_validator_move(project, clients):
+    """The types of values stay, and an index does not take its collection's collation."""
+    old, new = (client.wiki for client in clients)
+    old.create_collection("pages", collation={"locale": "de", "strength": 1})
+    old.pages.insert_one({"views": Int64(1), "price": Decimal128("0.10"), "at": datetime(2020, 1, 1)})
+    old.pages.create_index([("title", "text")], collation={"locale": "simple"})
+    old.pages.create_index("slug", unique=True, collation={"locale": "simple"})
+    old.pages.create_index("ends", expireAfterSeconds=0, hidden=True, partialFilterExpression={"draft": True})
+    old.command("collMod", "pages", validator={"title": {"$exists": True}})
+    old.command("create", "long", viewOn="pages", pipeline=[{"$match": {"views": {"$type": "long"}}}])
+    old.create_collection("empty", capped=True, size=5000)
+    old.create_collection("clustered", clusteredIndex={"key": {"_id": 1}, "unique": True})
+    old.create_collection("visits", timeseries={"timeField": "at", "metaField": "page"}).insert_one({"at": datetime(2020, 1, 1)})
+    old["system.js"].insert_one({"_id": "seven", "value": 7})
+    old.command("createUser", "reports", pwd="own", roles=[])
+    notes = project.assert_moves_once("3 documents")
+    assert "do not move: reports" in notes and "cursorTimeoutMillis was '700000'" in notes
+    assert list(new.long.find()) == list(old.pages.find())
+    before, after = old.pages.index_information(), new.pages.index_information()
+    assert before.keys() == after.keys() and all(before[name] == after[name] for name in ("slug_1", "title_text"))
+    assert after["ends_1"]["expireAfterSeconds"] == 0 and after["ends_1"]["collation"]["locale"] == "de"
+    assert new.pages.options()["validator"] == old.pages.options()["validator"]
+
+
+def test_one_trial_names_all_obstacles(project, clients):
+    """A view may not read more than the login may."""
+    old = clients[0]
+    old.admin.forgotten.insert_one({})
+    old.wiki.command("create", "profiled", viewOn="system.profile", pipeline=[])
+    old.wiki.stamps.update_one({}, {"$set": {"at": Timestamp(0, 0)}}, upsert=True)
+    found = project.find_obstacles()
+    old.admin.forgotten.drop()
+    for cause in ("the database admin has data too", "profiled: not authorized", "stamps: the new server changes a document"):
+        assert cause in found
+
+
+def test_writes_do_not_disturb_the_trial(project, clients):
+    """A unique value passes to a later document while the collection is read."""
+    jobs = clients[0].wiki.jobs
+    jobs.insert_many({"slot": slot} for slot in range(300))
+    jobs.create_index("slot", unique=True)
+    with writing(lambda number: (jobs.delete_one({"slot": number % 300}), jobs.insert_one({"slot": number % 300}))):
+        for _ in range(2):
+            project.rehearse()
