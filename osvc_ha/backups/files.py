@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import re
+import stat
 from collections.abc import Callable
 from datetime import datetime, timezone
 from pathlib import Path
@@ -12,7 +13,7 @@ from typing import Any, Dict, List
 from osvc_ha.cluster.agent_words import spelled
 from osvc_ha.cluster.types import Cluster, short_name
 from osvc_ha.host import Host
-from osvc_ha.machine import durable
+from osvc_ha.machine import durable, untrusted
 from osvc_ha.machine.output import note
 from osvc_ha.planner.errors import ApplyError, ConfigError, UnsafePlan
 from osvc_ha.planner.secrecy import embedded
@@ -75,12 +76,16 @@ def take_cold(system: System[Any, Any, Any], config: Any, cluster: Cluster, to: 
         raise UnsafePlan(f"{config.path} runs on {cluster.local}, so its files are changing; stop it first: {stop}")
     if not host.names(folder):
         raise ConfigError(f"{folder}: is missing or empty on {cluster.local}; run this on a node that has the data")
+    # A server of the node may have its log or its WAL behind a link. A container's link could lead to any file of the node.
+    follows_links = getattr(config, "launch", True)
+    for entry, facts in () if follows_links else untrusted.walk_entries(folder):
+        if stat.S_ISLNK(facts.st_mode):
+            raise UnsafePlan(f"{folder}: {entry!r} is a symbolic link, which a container may have made; put its target in its place")
+    members = ("--dereference", folder.name) if follows_links else (f"{folder.name}/.",)
 
     def pack(part: Path) -> None:
         # tar ends with 1 when a file has changed meanwhile.
-        done = host.run(
-            ["tar", "--create", "--dereference", "--sparse", f"--file={part}", f"--directory={folder.parent}", folder.name], SECONDS
-        )
+        done = host.run(["tar", "--create", "--sparse", f"--file={part}", f"--directory={folder.parent}", *members], SECONDS)
         if done.code:
             raise ApplyError(f"{folder}: cannot be packed: {done.words}")
 

@@ -42,6 +42,11 @@ def plain_environment(user: str) -> Dict[str, str]:
     return {"PATH": PATH, "LC_ALL": "C.UTF-8", "HOME": "/", "USER": user}
 
 
+def english_environment(user: str) -> Dict[str, str]:
+    """Return the environment for a server whose messages are read. LANGUAGE also overrules PostgreSQL's own lc_messages."""
+    return {**plain_environment(user), "LANGUAGE": "C"}
+
+
 def give(path: str, user: str) -> None:
     """Make the account the owner of a file or directory. ApplyError when it cannot be."""
     found = account(user)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import tempfile
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
@@ -10,7 +11,7 @@ from signal import Signals
 from typing import Optional
 
 from osvc_ha.host import Host
-from osvc_ha.machine.accounts import plain_environment
+from osvc_ha.machine.accounts import account, plain_environment, run_as
 from osvc_ha.machine.daemon import POLL, Start, after, end
 from osvc_ha.machine.logs import Logs, Matters
 from osvc_ha.planner.errors import ApplyError
@@ -28,6 +29,22 @@ def folder(host: Host, parent: Path = PARENT, prefix: str = "osvc-ha-") -> Itera
         yield made
     finally:
         host.remove_tree(made)
+
+
+def lend_folder(home: Path, user: str, launch: bool, host: Host) -> str:
+    """Open a folder to the account of a scratch server, and return that account; "" is ours. user, launch: the real server's keywords.
+
+    The scratch server loads what the real one has written, so it gets no more rights than that has. A container has none on the node.
+    """
+    user = user if launch else "nobody"
+    if not user or os.geteuid():
+        return ""
+    os.chown(home, 0, account(user).pw_gid)
+    # With the sticky bit it cannot put a link in place of its log, which root reads.
+    home.chmod(0o1770)
+    if host.run([*run_as(user), "test", "-w", str(home)]).code:
+        raise ApplyError(f"the account {user} cannot enter {home.parent}; name a folder that it can enter with --scratch (verify_dir)")
+    return user
 
 
 @contextmanager

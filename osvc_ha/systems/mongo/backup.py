@@ -30,7 +30,8 @@ def verify(config: Config, file: Path, folder: Path, host: Host) -> str:
 
     where = f"--dbpath={folder}", f"--bind_ip={peer}", "--nounixsocket"
     argv = (config.mongod, *where, "--wiredTigerCacheSizeGB=0.5", "--setParameter=ttlMonitorEnabled=false")
-    with scratch.server(argv, folder, answers, host, matters=lambda line: line if '"s":"F"' in line or '"s":"E"' in line else ""):
+    user = scratch.lend_folder(folder, config.user, config.launch, host)
+    with scratch.server(argv, folder, answers, host, user, matters=lambda line: line if '"s":"F"' in line or '"s":"E"' in line else ""):
         backups.load(peer, file, host)
         return _read_all(peer)
 

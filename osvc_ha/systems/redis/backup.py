@@ -3,17 +3,18 @@
 from __future__ import annotations
 
 import re
+import shutil
 from contextlib import suppress
 from pathlib import Path
 
 from osvc_ha.backups.files import by_look, in_files
 from osvc_ha.host import Host
 from osvc_ha.machine import scratch
-from osvc_ha.planner.errors import ObserveError
+from osvc_ha.machine.accounts import give
+from osvc_ha.planner.errors import ApplyError, ObserveError
 
 from . import SYSTEM
 from .client import backups
-from .client.folders import server_directory
 from .client.log import error_in
 from .config import Config
 
@@ -25,9 +26,9 @@ OWN = 'port 0\nunixsocket socket\nsave ""\ndbfilename dump.rdb\nsanitize-dump-pa
 def verify(config: Config, file: Path, folder: Path, host: Host) -> str:
     """Redis reads every value, and compares the checksum, before it serves."""
     backups.refuse_unfit(file)
-    (folder / "dump.rdb").symlink_to(file)
-    needed = NEEDED.findall(host.read(server_directory(config) / "redis.conf", lossy=True) or "")
-    host.replace(folder / "redis.conf", "".join((*needed, OWN)))
+    needed = NEEDED.findall(backups.read_configuration(config).decode(errors="replace"))
+    host.replace(folder / "redis.conf", "".join((*needed, OWN)), 0o644)
+    user = _supply_dump(config, file, folder, host)
 
     def said() -> str:
         with suppress(ObserveError):
@@ -35,8 +36,24 @@ def verify(config: Config, file: Path, folder: Path, host: Host) -> str:
         return ""
 
     argv = config.redis_server, str(folder / "redis.conf")
-    with scratch.server(argv, folder, lambda: "\nloading:0" in said(), host, matters=error_in):
+    with scratch.server(argv, folder, lambda: "\nloading:0" in said(), host, user, matters=error_in):
         return f"{sum(map(int, re.findall(r':keys=([0-9]+)', said())))} keys"
+
+
+def _supply_dump(config: Config, file: Path, folder: Path, host: Host) -> str:
+    """Put the backup where the scratch server can read it, and return that server's account."""
+    dump = folder / "dump.rdb"
+    if config.launch and not config.user:
+        dump.symlink_to(file)
+        return ""
+    try:
+        dump.touch(0o600)
+        shutil.copyfile(file, dump)
+    except OSError as error:
+        raise ApplyError(f"it cannot be copied to {folder}: {error.strerror}; name another folder with --scratch (verify_dir)") from error
+    if user := scratch.lend_folder(folder, config.user, config.launch, host):
+        give(str(dump), user)
+    return user
 
 
 BACKUP = in_files(SYSTEM, "rdb", by_look(SYSTEM, backups.source), backups.save, verify)

@@ -63,7 +63,7 @@ def test_the_database_of_the_postgres_system_gets_two_replicas(lab):
 
 
 def test_the_dry_run_finds_what_keeps_a_containers_database_from_being_imported(lab):
-    """Its locale, its superuser, a library, a certificate. Its owner and a template1 that was made anew are no obstacles."""
+    """Its locale, its superuser, a library, a certificate, a link to a file of root. Its owner and a new template1 are no obstacles."""
     home = lab.home("container")
     shutil.copytree("/usr/lib/locale/C.utf8", home / "locales/en_ZZ.utf8")
     data, inside = home / "data", ("env", f"LOCPATH={home}/locales")
@@ -89,5 +89,12 @@ def test_the_dry_run_finds_what_keeps_a_containers_database_from_being_imported(
     run("DROP DATABASE shop")
     assert "cannot read ssl_cert_file" in dry("ssl = on")
     if os.geteuid() == 0:
+        lab.host.run(["chown", "-R", "0:0", str(data)])
+        assert not dry()
+        (data / "link").symlink_to(lab.write("only-for-root", "private", 0o600))
+        assert "which root does not follow" in dry()
         lab.host.run(["chown", "-R", "64999:64999", str(data)])
+        assert "must be able to read each file" in dry()
+        (data / "link").unlink()
+        (data / "pg_wal").symlink_to((data / "pg_wal").rename(data / "elsewhere").name)
     assert not dry("work_mem = 7MB", "--yes") and "7MB" in (lab.data("n1") / "postgresql.conf").read_text()

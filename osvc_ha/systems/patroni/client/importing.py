@@ -7,14 +7,18 @@ import json
 import os
 import re
 import shutil
+import stat
 import sys
 import tempfile
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Dict, List, NamedTuple, Set, Tuple
 
 from osvc_ha.host import Host
-from osvc_ha.machine.accounts import account, give, own_folder, plain_environment, run_as
+from osvc_ha.machine import untrusted
+from osvc_ha.machine.accounts import account, english_environment, give, own_folder, plain_environment, run_as
+from osvc_ha.machine.confinement import SOURCE, confine_folder
+from osvc_ha.machine.whole_files import LARGEST
 from osvc_ha.planner.errors import ApplyError, ConfigError, UnsafePlan
 from osvc_ha.planner.values import at
 from osvc_ha.systems.patroni.config import DATA, HOME, Config
@@ -35,6 +39,7 @@ EMPTY = ("log", "pg_log", "pg_dynshmem", "pg_logical", "pg_replslot", "pg_stat_t
 # The beginning of its row in pg_database: the number, and the name.
 TEMPLATE = re.compile(rb"(.{4})template1\0{55}", re.DOTALL)
 SECONDS = 60.0
+COPY = ("xargs", "-0", "cp", "-R", "--parents", "--reflink=auto")
 
 
 @contextlib.contextmanager
@@ -58,29 +63,56 @@ def catalogs(config: Config, source: Path, host: Host) -> Iterator[Path]:
 
 
 def _copy(source: Path, data: Path, host: Host) -> None:
-    templates = _templates(source, host)
-
-    def left_out(folder: str, names: List[str]) -> List[str]:
-        parts = Path(folder).relative_to(source).parts
-        if parts == ("base",):
-            return [name for name in names if name not in templates]
-        with_files = not (parts and parts[0] in EMPTY)
-        paths = (Path(folder, name) for name in names)
-        return [path.name for path in paths if not (path.is_dir() or (with_files and path.is_file() and path.name != "postmaster.pid"))]
-
-    shutil.copytree(source, data, ignore=left_out, copy_function=shutil.copyfile, dirs_exist_ok=True)
-    data.chmod(0o700)
+    templates, files = _templates(source, host), []
+    for folder, folders, names in os.walk(source, followlinks=True):
+        inside = Path(folder).relative_to(source)
+        (data / inside).mkdir(exist_ok=True)
+        if inside.parts == ("base",):
+            folders[:] = templates.intersection(folders)
+        elif not (inside.parts and inside.parts[0] in EMPTY):
+            files += [str(inside / name) for name in names if name != "postmaster.pid" and Path(folder, name).is_file()]
     # pg_resetwal goes on after the last name. No page may be newer than the WAL.
     for name in sorted(filter(SEGMENT.match, host.names(source / "pg_wal")), key=lambda name: name[8:])[-1:]:
         (data / "pg_wal" / name).touch()
+    _copy_as_owner(source, files, data, host)
+
+
+def _copy_as_owner(source: Path, names: Iterable[str], target: Path, host: Host) -> None:
+    """Copy entries of a data directory into a folder, with the rights of that directory's owner.
+
+    Links are followed, because pg_wal may be on another disk. But a container's link may lead to a file that only root may read.
+    """
+    owner = source.stat()
+    if owner.st_uid == 0:
+        _copy_without_links(source, names, target, host)
+        return
+    rights: Tuple[str, ...] = ()
+    if os.geteuid() == 0:
+        _run(host, "chown", "-R", str(owner.st_uid), str(target))
+        # A container could also give its directory to a group such as shadow.
+        rights = "setpriv", f"--reuid={owner.st_uid}", f"--regid={account('nobody').pw_gid}", "--clear-groups", "--"
+    # The owner may be unable to pass the folders above these two, so root opens them.
+    opened = "sh", "-c", 'exec 3<"$1" && cd "$0" && shift && exec "$@"', str(source.absolute()), str(target)
+    try:
+        _run(host, *opened, *rights, *COPY, "-Lt", "/proc/self/fd/3/", "--", text="\0".join(names))
+    except ApplyError as error:
+        raise ApplyError(f"{error}; the copy needs room, and the owner of {source} must be able to read each file") from error
+
+
+def _copy_without_links(source: Path, names: Iterable[str], target: Path, host: Host) -> None:
+    for name, facts in untrusted.walk_entries(source):
+        if stat.S_ISLNK(facts.st_mode):
+            raise ApplyError(f"{name!r} is a symbolic link, which root does not follow; give {source} to the account of its server")
+    inside = *confine_folder(SOURCE, source.absolute()), "env", "-C", SOURCE
+    _run(host, *inside, *COPY, "-Lt", str(target), "--", text="\0".join(names))
 
 
 def _templates(source: Path, host: Host) -> Set[str]:
     """Return the folder of template1. It is 1, unless somebody has made that database anew."""
     if "1" in host.names(source / "base"):
         return {"1"}
-    files = (source / "global" / name for name in host.names(source / "global") if name.isdecimal())
-    return {str(int.from_bytes(number, sys.byteorder)) for file in files for number in TEMPLATE.findall(file.read_bytes())}
+    files = (untrusted.read_start(source, f"global/{name}", LARGEST) for name in host.names(source / "global") if name.isdecimal())
+    return {str(int.from_bytes(number, sys.byteorder)) for file in files for number in TEMPLATE.findall(file)}
 
 
 COPY_SECONDS, SINGLE_SECONDS = 86400.0, 300.0
@@ -132,7 +164,7 @@ class Opened(NamedTuple):
 
 def examine(config: Config, given: Given, source: Path, file: Path, host: Host) -> List[str]:
     """Raise HaError when the import would fail, or the database would not be the same under Patroni. It may still run. Returns warnings."""
-    version = (host.read(source / "PG_VERSION") or "").strip()
+    version = untrusted.read_start(source, "PG_VERSION", 8).decode(errors="replace").strip()
     if not version or "global" not in host.names(source):
         raise ConfigError(f"{source}: is no data directory of PostgreSQL; `SHOW data_directory` names it")
     if f") {version}." not in host.run([f"{config.programs}/postgres", "--version"]).out:
@@ -191,8 +223,8 @@ def copy(config: Config, given: Given, source: Path, file: Path, host: Host) -> 
     own_folder(config.file(HOME), config.user)
     host.remove_tree(half)
     try:
-        # -L: pg_wal may be a link to another disk.
-        _run(host, "cp", "-RL", "--reflink=auto", str(source), str(half))
+        host.make_directory(half, 0o700)
+        _copy_as_owner(source, host.names(source), half, host)
         _run(host, "chown", "-R", f"{config.user}:", str(half))
         if read_control(config, source, host) != before:
             raise UnsafePlan(f"{source}: PostgreSQL was started during the copy; stop it, and keep it from starting")
@@ -214,7 +246,7 @@ def _open(config: Config, given: Given, data: Path, file: Path, host: Host, *mor
     options = (f"--{setting}" for setting in (f"data_directory={data}", f"config_file={file}", "exit_on_error=on", *QUIET, *more))
     argv = [*run_as(config.user), f"{config.programs}/postgres", "--single", "-D", str(data), *options, "template1"]
     statements = STATEMENTS.format(replicator=REPLICATOR, role=config.role, password=_quoted(given.password))
-    done = host.run(argv, SINGLE_SECONDS, statements, plain_environment(config.user))
+    done = host.run(argv, SINGLE_SECONDS, statements, english_environment(config.user))
     found = re.search(r'found = "(\w+)"', done.out)
     if done.code or not found:
         words = done.words
@@ -239,7 +271,7 @@ def _quoted(text: str) -> str:
     return "'" + text.replace("\\", "\\\\").replace("'", "''").replace("\n", "\\n") + "'"
 
 
-def _run(host: Host, *argv: str) -> None:
-    done = host.run(argv, COPY_SECONDS)
+def _run(host: Host, *argv: str, text: str = "") -> None:
+    done = host.run(argv, COPY_SECONDS, text)
     if done.code:
         raise ApplyError(done.words)

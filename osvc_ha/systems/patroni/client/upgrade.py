@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Tuple
 
 from osvc_ha.host import Host
-from osvc_ha.machine.accounts import plain_environment, run_as
+from osvc_ha.machine.accounts import english_environment, run_as
 from osvc_ha.machine.postgres_programs import major_of
 from osvc_ha.planner.errors import ApplyError, ConfigError, UnsafePlan
 from osvc_ha.systems.patroni.config import DATA, HOME, Config
@@ -66,7 +66,7 @@ def upgrade(actual: Actual, wanted: Desired, old: Config, aside: Path, really: b
 
     def run(*argv: object) -> str:
         words = [*run_as(config.user), "env", "-C", str(config.file(HOME)), *map(str, argv)]
-        done = host.run(words, SECONDS, env=plain_environment(config.user))
+        done = host.run(words, SECONDS, env=english_environment(config.user))
         if done.code:
             raise ApplyError(f"{argv[0]}: {_cause(done.out, host) or done.words}; the old data is unchanged")
         return done.out

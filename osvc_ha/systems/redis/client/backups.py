@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import os
 import shutil
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import Optional
 
 from osvc_ha.host import Host
-from osvc_ha.machine import durable
+from osvc_ha.machine import durable, untrusted
+from osvc_ha.machine.whole_files import LARGEST
 from osvc_ha.planner.errors import ApplyError, ConfigError
 from osvc_ha.sentinel.blocking import call
 from osvc_ha.systems.redis.config import Config
@@ -57,7 +59,33 @@ def save(desired: Desired, file: Path, host: Host) -> None:
     host.wait(lambda: said().get("rdb_bgsave_in_progress") == "0", SECONDS, POLL)
     if written() == before:
         raise ApplyError(f"{peer}: has not written {dump}; {folder}/redis.log says why")
-    shutil.copyfile(dump, file)
+    with _open_server_file(desired.config, dump) as opened:
+        shutil.copyfile(opened, file)
+
+
+@contextmanager
+def _open_server_file(config: Config, file: Path) -> Iterator[Path]:
+    """Yield a path that reads a file of the server. A container chooses that file's name, and may put a link in its place."""
+    if config.launch:
+        yield file
+        return
+    folder = server_directory(config)
+    name = os.path.relpath(file, folder if file.is_relative_to(folder) else folder.resolve())
+    with ExitStack() as stack:
+        try:
+            descriptor = stack.enter_context(untrusted.open_entry(folder, name))
+        except FileNotFoundError:
+            raise ApplyError(f"{str(file)!r} is no regular file within {folder}; put it there, without a symbolic link") from None
+        yield Path(untrusted.name_descriptor(descriptor))
+
+
+def read_configuration(config: Config) -> bytes:
+    """Return the server's redis.conf; nothing if it has none."""
+    file = server_directory(config) / "redis.conf"
+    if not file.exists():
+        return b""
+    with _open_server_file(config, file) as opened, open(opened, "rb") as source:
+        return source.read(LARGEST)
 
 
 def refuse_unfit(file: Path) -> None:
@@ -75,8 +103,9 @@ def restore(config: Config, file: Optional[Path], aside: Path, host: Host) -> No
     host.remove_tree(new)
     new.mkdir(0o700, parents=True)
     try:
-        if (server / "redis.conf").exists():
-            shutil.copy(server / "redis.conf", new)
+        if configuration := read_configuration(config):
+            (new / "redis.conf").touch(0o600)
+            (new / "redis.conf").write_bytes(configuration)
         if file:
             shutil.copyfile(file, new / dump_file(server, host).name)
         for path in new.iterdir():

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import os
 import re
 from collections.abc import Callable, Mapping
 from pathlib import Path
@@ -53,9 +54,14 @@ def remember(config: Config, words: str, host: Host) -> None:
 
 def _read_xfs(config: Config, host: Host) -> None:
     """-n changes nothing. With a journal that is still to be replayed its complaints mean nothing, and mounting replays it."""
-    done = host.run(["xfs_repair", "-n", config.device], seconds=config.fsck_timeout)
+    done = _run_in_english(["xfs_repair", "-n", config.device], config.fsck_timeout, host)
     if done.code and DIRTY not in done.out + done.err:
         raise ApplyError(f"{by_hand(config)}; xfs_repair -n says: {last_of(done)} (exit code {done.code})")
+
+
+def _run_in_english(argv: List[str], seconds: float, host: Host) -> Completed:
+    """Run a check. Only its words tell a journal that is still to be replayed from damage, and it has translations."""
+    return host.run(argv, seconds, env={**os.environ, "LC_ALL": "C"})
 
 
 def last_of(done: Completed) -> str:
@@ -121,7 +127,7 @@ def _more(config: Config, place: str, done: Completed, host: Host) -> str:
 def _damaged(config: Config, host: Host) -> str:
     """For a damaged filesystem, mount reports a wrong type or a bad option. A check that changes nothing shows the damage."""
     look = ["xfs_repair", "-n"] if config.kind is Kind.XFS else ["fsck.ext4", "-f", "-n"]
-    done = host.run([*look, config.device], seconds=min(LOOK_SECONDS, config.fsck_timeout))
+    done = _run_in_english([*look, config.device], min(LOOK_SECONDS, config.fsck_timeout), host)
     # A journal that is still to be replayed makes every check a complaint.
     if not done.code or UNREPLAYED.search(done.out + done.err):
         return ""
