@@ -8,7 +8,6 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any, Dict, List, NamedTuple, Optional, Tuple
 
@@ -174,10 +173,11 @@ def name_log(config: Config) -> str:
 
 def parse_document(text: str) -> Dict[str, Any]:
     """Parse one of our files, or ACME's store. A damaged one counts as empty."""
-    with suppress(ValueError, RecursionError):
-        if isinstance(document := json.loads(text.removeprefix(MARK)), dict):
-            return document
-    return {}
+    try:
+        document = json.loads(text.removeprefix(MARK))
+    except (ValueError, RecursionError):
+        return {}
+    return document if isinstance(document, dict) else {}
 
 
 def parse_resolvers(settings: str) -> Iterator[Resolver]:
