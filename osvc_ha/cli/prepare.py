@@ -12,6 +12,7 @@ from osvc_ha.agents.resource import noting
 from osvc_ha.cli import options
 from osvc_ha.host import Host
 from osvc_ha.machine.parallel import run_together
+from osvc_ha.operations.folders import data_of
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.planner.reconcile import reconcile
 from osvc_ha.planner.types import Verb
@@ -19,6 +20,7 @@ from osvc_ha.sources.containers import inspect
 from osvc_ha.systems.application import SYSTEM
 from osvc_ha.systems.application.client import logins
 from osvc_ha.systems.application.plan import config_in
+from osvc_ha.systems.folder.client.mounts import refuse_leaving_mounts
 
 EVERY = 0.3
 # The container's own retries usually end the wait sooner.
@@ -53,6 +55,7 @@ def command(service: str, healthy: Tuple[str, ...], stores: Tuple[str, ...], pro
     run_together(lambda: reconcile(SYSTEM, config, cluster, Verb.PROVISION, host, report), await_stores)
     for name in healthy:
         _await_health(config.engine, name, host)
+    refuse_leaving_mounts(cluster.object(service), data_of(service))
 
 
 def _await_health(engine: str, name: str, host: Host) -> None:

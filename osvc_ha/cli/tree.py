@@ -61,7 +61,7 @@ TASKS = {
 SYSTEMS = {name: f"`osvc-ha {name} --help` lists them." for name in find_systems("commands")}
 COMMANDS = {name: text for commands in (*TASKS.values(), SYSTEMS) for name, text in commands.items()}
 # Only programs call these.
-HANDLERS = ("thaw", "receive", "prepare")
+HANDLERS = ("thaw", "receive", "prepare", "close-ports")
 # Module and name of the commands that are not `command` in the file of their name.
 PLACES = {
     **{verb: ("cli.verbs", verb.replace("-", "_")) for verb in ("switchover", "restart", "upgrade", "rotate-password", "restore")},
@@ -69,6 +69,7 @@ PLACES = {
     **{name: ("cli.plan", name) for name in ("plan", "apply")},
     **{name: ("cli.shell", name) for name in ("man", "completion")},
     "import": ("cli.importing", "command"),
+    "close-ports": ("cli.close_ports", "command"),
     "demo": ("lab.cli", "command"),
     "conformance": ("conformance.cli", "command"),
 }

@@ -11,11 +11,14 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Dict, List, Optional, Tuple
 
-from osvc_ha.cluster.types import Cluster, Object, filled, full_path
+from osvc_ha.cluster.alphabets import shown
+from osvc_ha.cluster.types import Cluster, Object, filled, full_path, settings_of
 from osvc_ha.planner.errors import Unfit
 from osvc_ha.planner.values import is_whole, truth
 
 RESOURCE_PREFIX = "container#"
+# In [env], before the index of an optional container: how often it is restarted after an exit code other than 0.
+ON_FAILURE, UNLIMITED = "osvc.on_failure.", "unlimited"
 # The time of shlex grows with the square of a word's length.
 LONGEST_ARGS = 65536
 
@@ -145,6 +148,27 @@ def lasting_containers(service: Object) -> Dict[str, str]:
         and not is_on(service, keys, "optional")
         and is_on(service, keys, "detach", True)
     }
+
+
+def find_retried_containers(service: Object) -> Tuple[Dict[str, Tuple[str, Optional[int]]], Tuple[str, ...]]:
+    """Map each resource with the label ON_FAILURE to its container's name and its most restarts. Also return the wrong labels."""
+    found, mistakes = {}, []
+    rids = {rid.lower(): rid for rid in service.config}
+    for index, value in settings_of(service, ON_FAILURE).items():
+        label, rid = f"{ON_FAILURE}{shown(index)}={shown(value)}", rids.get(RESOURCE_PREFIX + index, "")
+        if not is_on(service, service.config.get(rid, {}), "optional"):
+            mistakes.append(f"{label} is ignored; it needs a {RESOURCE_PREFIX}{shown(index)} with optional=true")
+        elif value != UNLIMITED and not is_whole(value):
+            mistakes.append(f"{label} is ignored; write a number of restarts, or {UNLIMITED}")
+        elif not is_on(service, service.config[rid], "disable"):
+            found[rid] = _name_of(service, rid), None if value == UNLIMITED else int(value)
+    return found, tuple(mistakes)
+
+
+def has_alias(service: Object, name: str) -> bool:
+    """Does a container of the service have this name on its network?"""
+    words = (filled(keys.get("run_args", ""), service).split() for keys in service.config.values())
+    return any(name in options_in(each).get("--network-alias", ()) for each in words)
 
 
 def is_on(service: Object, keys: Mapping[str, str], keyword: str, default: bool = False) -> bool:

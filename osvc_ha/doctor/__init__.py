@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from typing import Tuple
 
 from osvc_ha.doctor.checks import boot, cluster, machine, ours, services
+from osvc_ha.doctor.checks.certificates import check_expiry
 from osvc_ha.doctor.facts import Check, Facts, Finding, Verdict
 from osvc_ha.registry import SYSTEMS, find_systems, load_system
 
@@ -49,9 +50,11 @@ LAST: Tuple[Check, ...] = (
     Check("other programs", machine.others),
     Check("accounts", machine.accounts),
     Check("backups", services.backups),
+    Check("expiry", check_expiry),
     Check("schedules", services.schedules),
     Check("podman", services.podman),
     Check("strangers", services.strangers),
+    Check("node ports", services.node_ports),
     Check("secrets", machine.secrets),
     Check("env values", services.env),
     Check("kernel", machine.kernel),

@@ -13,6 +13,7 @@ from typing import FrozenSet, Optional, Tuple
 
 from osvc_ha.backups import verdict
 from osvc_ha.cluster.links import Link
+from osvc_ha.planner.expiry import Certificate
 
 # The least and the greatest possible lead of a clock over ours.
 Bounds = Tuple[float, float]
@@ -217,6 +218,28 @@ class Links:
 
 
 @dataclass(frozen=True)
+class OpenService:
+    """A service that publishes ports for the ingress to everybody. keywords: what to set, so that only the nodes reach them."""
+
+    path: str
+    ports: Tuple[str, ...]
+    keywords: Tuple[str, ...]
+
+
+@dataclass(frozen=True)
+class NodePorts:
+    """Describes the ports that only the nodes should reach.
+
+    mistakes: service -> its wrong label. unenforced: services whose rules this node lacks. error: why the rules cannot be read.
+    """
+
+    unlabelled: Tuple[OpenService, ...] = ()
+    mistakes: Mapping[str, str] = field(default_factory=dict)
+    unenforced: Tuple[str, ...] = ()
+    error: str = ""
+
+
+@dataclass(frozen=True)
 class Facts:
     """The input of all checks.
 
@@ -267,6 +290,8 @@ class Facts:
     rowless: Tuple[str, ...] = ()
     missing_accounts: Tuple[str, ...] = ()
     runs: Optional[Tuple[Run, ...]] = ()
+    certificates: Tuple[Certificate, ...] = ()
+    node_ports: NodePorts = field(default_factory=NodePorts)
 
 
 @dataclass(frozen=True)

@@ -19,14 +19,17 @@ from osvc_ha.agents.sockets import find_agent
 from osvc_ha.cluster.agent_words import DAEMON_PIDS
 from osvc_ha.cluster.labels import discover
 from osvc_ha.cluster.needed_ports import clashes
+from osvc_ha.cluster.node_ports import NODES_ONLY
 from osvc_ha.doctor import PART, network, node, parsing
 from osvc_ha.doctor.backups import verdicts
+from osvc_ha.doctor.certificates import gather_certificates
 from osvc_ha.doctor.checks.cluster import GREAT
 from osvc_ha.doctor.checks.machine import HUGE_PAGES, OVERCOMMIT, SOMAXCONN
 from osvc_ha.doctor.exposed import open_to_strangers
 from osvc_ha.doctor.facts import AgentFacts, Bounds, Facts, Finding, Kept, NodeFacts, Program, Socket, Watcher
 from osvc_ha.doctor.network import read_links
 from osvc_ha.doctor.node import read_boot
+from osvc_ha.doctor.node_ports import read_node_ports
 from osvc_ha.doctor.runs import read_runs
 from osvc_ha.doctor.unused import unused_values
 from osvc_ha.doctor.used import Settings, Used, used_here
@@ -37,6 +40,7 @@ from osvc_ha.machine.secret_files import is_open
 from osvc_ha.planner.errors import HaError, ObserveError
 from osvc_ha.planner.last_check import parse_seen, troubles
 from osvc_ha.registry import SETTINGS, SYSTEMS, find_systems, load_part, load_system
+from osvc_ha.sources.cluster import Source
 
 RUN = Path("/run/osvc_ha")
 KERNEL = {
@@ -125,6 +129,8 @@ def _agent(facts: Facts, om: Om, settings: Settings, host: Host) -> Tuple[Facts,
         parallel = om.node_value("node.max_parallel") or config.get("node", {}).get("max_parallel", "")
         agent = replace(agent, parallel=int(parallel) if parallel.isdecimal() else 0)
     used = used_here(cluster, feed.evaluated, settings)
+    # The firewall's rules also have the last known addresses of silent nodes.
+    addressed = Source(None, "", host, feed).read() if any(NODES_ONLY in found.env for found in cluster.objects.values()) else cluster
     problems = (*(problem for problem in listeners.problems if problem.closes), *clashes(cluster, listeners.listeners))
     return replace(
         facts,
@@ -132,7 +138,9 @@ def _agent(facts: Facts, om: Om, settings: Settings, host: Host) -> Tuple[Facts,
         links=read_links(cluster, host),
         boot=read_boot(agent, host),
         open_ports=open_to_strangers(cluster, used.services, host),
+        node_ports=read_node_ports(addressed, host),
         backups=tuple(verdicts(cluster, used.services, host)),
+        certificates=tuple(gather_certificates(cluster, used.services, host)),
         unused=unused_values(cluster),
         runs=read_runs(cluster, host),
         labels=tuple(dict.fromkeys(problem.message for problem in problems if not problem.shared)),

@@ -8,6 +8,7 @@ from typing import Optional, Protocol, Tuple
 
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.follower.fast_path import FastPaths
+from osvc_ha.follower.firewall import Firewall
 from osvc_ha.follower.loop import Followed
 from osvc_ha.follower.old_workers import OldWorkers
 from osvc_ha.follower.probes import Surveyor
@@ -33,7 +34,7 @@ class Companions:
     """All companions of one follower, as one. wake: makes the follower check."""
 
     def __init__(self, host: Host, wake: Callable[[], None] = lambda: None) -> None:
-        self._all: Tuple[Companion, ...] = (Surveyor(wake), Grants(host), OldWorkers(host), Masters(host), Unfollowed(host))
+        self._all: Tuple[Companion, ...] = (Surveyor(wake), Grants(host), OldWorkers(host), Masters(host), Unfollowed(host), Firewall(host))
 
     def follow(self, cluster: Cluster, followed: Sequence[Followed]) -> None:
         """Every companion follows, and the first HaError is raised afterwards."""

@@ -105,7 +105,11 @@ def _sent(peer: _Peer, method: str, route: str, accept: str, document: Optional[
 
 
 def _body(response: HTTPResponse) -> str:
-    return response.read().decode("utf-8", "replace")
+    try:
+        return response.read().decode("utf-8", "replace")
+    except (MemoryError, OverflowError, ValueError) as error:
+        # http.client reserves whatever length the server names, and the server may be a container.
+        raise OSError(None, "the answer names an impossible length") from error
 
 
 @contextlib.contextmanager

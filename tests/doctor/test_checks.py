@@ -11,7 +11,23 @@ from osvc_ha.backups.verdict import Task
 from osvc_ha.backups.verdict import Verdict as Backups
 from osvc_ha.cluster.links import Link
 from osvc_ha.doctor import examine, exit_code, find_checks
-from osvc_ha.doctor.facts import Boot, Facts, Finding, Heartbeat, Kept, Links, NodeFacts, Program, Run, Socket, Taken, Verdict, Watcher
+from osvc_ha.doctor.facts import (
+    Boot,
+    Facts,
+    Finding,
+    Heartbeat,
+    Kept,
+    Links,
+    NodeFacts,
+    NodePorts,
+    Program,
+    Run,
+    Socket,
+    Taken,
+    Verdict,
+    Watcher,
+)
+from osvc_ha.planner.expiry import Certificate
 
 OK, WARN, FAIL, UNKNOWN = Verdict.OK, Verdict.WARN, Verdict.FAIL, Verdict.UNKNOWN
 V2 = {"kind": "2.1"}
@@ -132,6 +148,9 @@ WRONG: list[tuple[str, dict[str, Any], Verdict, str, str]] = [
     ),
     ("podman", {"lists": True, "agent": {"services": False}}, FAIL, "cannot read this version's `inspect`", "docs/doctor.md"),
     ("podman", {"lists": True, "agent": {"podman": ("prod/svc/c",)}}, FAIL, "as prod/svc/c does", "type=docker"),
+    ("expiry", {"certificates": (Certificate("shop", -2, -1, "1969-12-31", b"", b"", "/a.pem"),)}, FAIL, "expired on", "osvc-ha doctor"),
+    ("node ports", {"node_ports": NodePorts(mistakes={"prod/svc/c": "has http"})}, FAIL, "has http", "om prod/svc/c config edit"),
+    ("node ports", {"node_ports": NodePorts(error="needs iptables")}, FAIL, "needs iptables", "osvc-ha doctor"),
     ("strangers", {"open_ports": ("redis-server of prod/svc/c answers everybody",)}, WARN, "answers everybody", "osvc-ha doctor"),
     (
         "backups",

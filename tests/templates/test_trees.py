@@ -37,7 +37,7 @@ USUAL = {
     "EDITOR",
     "PYTHONPATH",
 }
-LABEL = "osvc.l4."
+LABEL = "osvc."
 # What the first configuration of a server in a container has to hold.
 FIRST = {
     "app": "engine directory subnets haproxy",

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 
+from osvc_ha import PROGRAM
 from osvc_ha.cluster.agent_words import spelled
 from osvc_ha.cluster.schedules import add_all_weeks, find_longest_pause
 from osvc_ha.doctor.facts import Change, Facts, Finding, advise, fail, ok, unknown, warn
@@ -46,6 +47,25 @@ def strangers(facts: Facts) -> Finding:
     if facts.open_ports:
         return warn("; ".join(facts.open_ports), "osvc-ha doctor  # again after the change")
     return ok("every server requires a login")
+
+
+def node_ports(facts: Facts) -> Finding:
+    """Check that only the nodes reach the ports that containers publish for the ingress."""
+    if facts.agent is None:
+        return unknown(facts.silence)
+    found, kind = facts.node_ports, facts.agent.kind
+    if found.mistakes:
+        return fail("; ".join(found.mistakes.values()), spelled(kind, "edit", path=min(found.mistakes)))
+    if found.error:
+        return fail(found.error, "osvc-ha doctor  # again after the change")
+    said, changes = [], []
+    for service in found.unlabelled:
+        said.append(f"{service.path} publishes port {' '.join(service.ports)} to everybody, past osvc.l4.allow and ufw")
+        changes.append(Change(spelled(kind, "service_set", *service.keywords, path=service.path), shared=True))
+    for path in found.unenforced:
+        said.append(f"this node's firewall rules for {path} are missing or outdated")
+        changes.append(Change(f"{PROGRAM} close-ports {path}"))
+    return advise("; ".join(said), *changes) if said else ok("each is closed to all but the nodes, or open on purpose")
 
 
 def labels(facts: Facts) -> Finding:

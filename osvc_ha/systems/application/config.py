@@ -16,6 +16,8 @@ NONE = "none"
 ENV, HOSTS, BINDINGS, FILES = "env", "hosts", "bindings", "files"
 # For the driver, the proxy and the watcher.
 STARTED, PROXY, LUA, LOADED, WATCHED, HEALTH, LOG = "started", "proxy.cfg", "login.lua", "proxy.loaded", "watched.json", "health", "log"
+# What the last start has had the firewall close.
+CLOSED = "closed.json"
 BYTE = r"(25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)"
 
 

@@ -10,12 +10,14 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator, Mapping
+from dataclasses import replace
 from typing import Tuple
 
 from osvc_ha.cluster.bindings import Access, access_of, bindings_of, others_of
-from osvc_ha.cluster.containers import lasting_containers
+from osvc_ha.cluster.containers import find_retried_containers, has_alias, lasting_containers
 from osvc_ha.cluster.given_files import GivenFile, given_files_of
 from osvc_ha.cluster.labels import discover
+from osvc_ha.cluster.node_ports import NODES_ONLY, read_restriction
 from osvc_ha.cluster.our_resources import values_of
 from osvc_ha.cluster.stores import identity_of, store_listeners
 from osvc_ha.cluster.types import GOING, Cluster, Object
@@ -23,8 +25,10 @@ from osvc_ha.planner.errors import ConfigError
 from osvc_ha.planner.guard import refuse_unresolved
 from osvc_ha.planner.types import Facts, Plan, Step, Verb
 
-from .config import BINDINGS, ENV, HEALTH, HOSTS, KEYWORDS, LOADED, NONE, PROXY, WATCHED, Config, parse
+from .config import BINDINGS, CLOSED, ENV, HEALTH, HOSTS, KEYWORDS, LOADED, NONE, PROXY, WATCHED, Config, parse
 from .state import HEALTHY, STARTING, Actual, Desired, rendering
+
+CLOSE_SECONDS = 10.0
 
 
 def config_in(service: Object) -> Config:
@@ -39,7 +43,8 @@ def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
     if service is None:
         return Desired(verb, config)
     bindings, mistakes = bindings_of(service)
-    listeners, accesses = store_listeners(discover(cluster).listeners) if bindings else {}, {}
+    discovered = discover(cluster).listeners if bindings or verb is Verb.PROVISION else ()
+    listeners, accesses = store_listeners(discovered), {}
     for binding in bindings:
         try:
             accesses[binding.name] = access_of(binding, cluster, listeners)
@@ -57,7 +62,14 @@ def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
     types = ((rid, service.config[rid].get("type", config.engine)) for rid in containers)
     mistakes += tuple(f"{rid} has type={kind}, but engine={config.engine}; make them equal" for rid, kind in types if kind != config.engine)
     given, wrong = given_files_of(service)
-    return Desired(verb, config, bindings, accesses, mistakes + wrong, containers, last, dropped, identity_of(service), given)
+    found = Desired(verb, config, bindings, accesses, mistakes + wrong, containers, last, dropped, identity_of(service), given)
+    if config.engine != NONE:
+        retried, ignored = find_retried_containers(service)
+        found = replace(found, retried=retried, ignored=ignored, aliased=has_alias(service, service.name))
+    try:
+        return replace(found, restriction=read_restriction(service, cluster, discovered))
+    except ConfigError as error:
+        return replace(found, wrong_ports=str(error))
 
 
 def _is_dropped(access: Access, cluster: Cluster) -> bool:
@@ -78,7 +90,22 @@ def _prepare(actual: Actual, desired: Desired) -> Plan:
     if desired.mistakes and ENV not in actual.files:
         return tuple(Step("resolve", "bindings", mistake) for mistake in desired.mistakes)
     first = (*(() if desired.mistakes else _logins(actual, desired)), *_network(actual, desired.config))
-    return first or tuple(_files(actual, desired))
+    return first or (*_files(actual, desired), *_close_ports(actual, desired))
+
+
+def _close_ports(actual: Actual, desired: Desired) -> Iterator[Step]:
+    """Yield the firewall's step before a start. While the application runs, the ingress's follower keeps the rules right."""
+    if actual.started and desired.verb is not Verb.PROVISION:
+        return
+    text = json.dumps([desired.restriction, actual.network and actual.network.bridge])
+    if desired.wrong_ports:
+        if CLOSED not in actual.files and not actual.started:
+            yield Step("resolve", "ports", desired.wrong_ports)
+    elif desired.restriction and actual.files.get(CLOSED) != text:
+        # A follower that has not yet seen a new service may remove its rules once.
+        yield Step("close", "ports", f"only the nodes may reach those of {NODES_ONLY}", payload=text, patience=CLOSE_SECONDS)
+    elif not desired.restriction and CLOSED in actual.files:
+        yield Step("open", "ports", f"{NODES_ONLY} names no port any more")
 
 
 def _logins(actual: Actual, desired: Desired) -> Iterator[Step]:
@@ -106,6 +133,9 @@ def _files(actual: Actual, desired: Desired) -> Iterator[Step]:
     wanted = actual.files if desired.mistakes else rendering.files(actual, desired)
     gone = [name for name in actual.files.keys() - wanted.keys() if name.startswith(BINDINGS) or name == PROXY]
     changed = {**dict.fromkeys(gone), **{name: text for name, text in wanted.items() if actual.files.get(name) != text}}
+    if actual.started and desired.verb is Verb.START and changed.keys() == {HOSTS} and HOSTS in actual.files:
+        # A running container keeps its hosts file, so that of an earlier version is no reason for a warning.
+        changed = {}
     if changed or not actual.group:
         yield Step("write", desired.config.directory, "the application's files differ from its bindings", payload=json.dumps(changed))
     yield from () if desired.mistakes else _given(actual, desired, wanted)
@@ -131,7 +161,7 @@ def _lacking(file: GivenFile) -> str:
 
 def _start(actual: Actual, desired: Desired) -> Iterator[Step]:
     text = rendering.watched(desired)
-    if desired.containers and (not actual.watcher or actual.files.get(WATCHED) != text):
+    if (desired.containers or desired.retried) and (not actual.watcher or actual.files.get(WATCHED) != text):
         yield Step(
             "watch", "containers", "the watcher has older keywords" if actual.watcher else "the containers are not watched", payload=text
         )
@@ -149,6 +179,8 @@ def _remove(actual: Actual, desired: Desired) -> Iterator[Step]:
     # The namespace outlives a network that was pruned.
     if actual.network.ours if actual.network else HOSTS in actual.files:
         yield Step("disconnect", desired.config.network, "the service is unprovisioned")
+    if CLOSED in actual.files:
+        yield Step("open", "ports", "the service is unprovisioned")
     if actual.files:
         yield Step("remove", desired.config.directory, "the service is unprovisioned")
 
@@ -164,6 +196,7 @@ def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
     found += [
         f"{access.store.path} does not answer: {why}" for name, access in desired.accesses.items() if (why := actual.bound[name].silent)
     ]
+    found += filter(None, (desired.wrong_ports, *desired.ignored))
     found += [_lacking(file) for name, file in desired.given.items() if file.source and not actual.sources[name]]
     if any(bound.login and bound.login.rotating for bound in actual.bound.values()):
         found.append(f"the old logins still work; `osvc-ha rotate-password {desired.config.path} --finish --yes` ends them")

@@ -18,6 +18,15 @@ CLI = containers.Image("localhost/redis-cli:lab", lambda: shutil.which("redis-cl
 WEB = containers.Image("localhost/web:lab", lambda: shutil.which("busybox"), ("httpd", "sh", "cat"))
 # The first has the port that the containers use, on all addresses.
 STORES = {"first": 6379, "second": 7000}
+# The watcher asks the agent whether the instance is frozen. Here the snapshot answers.
+WATCHER = """
+import pathlib, runpy
+from osvc_ha.agents.feed import Feed
+from osvc_ha.host import Host
+from osvc_ha.sources.surroundings import load_cluster
+Feed.read = lambda self: load_cluster(pathlib.Path("/root/cluster.json"), Host())[0]
+runpy.run_module("osvc_ha.systems.application.client.watcher", run_name="__main__")
+"""
 
 
 class Node:
@@ -107,6 +116,8 @@ def test_the_status_names_a_container_that_fails_its_check_or_dies(node):
     node.do("provision", "shop")
     node.sh("mkdir /root/pages; touch /root/pages/ready")
     node.run("shop", "httpd -f -h /pages", WEB, "-d --name shop -v /root/pages:/pages")
+    posing = "osvc_ha.systems.application.client.watcher /run/osvc_ha/applications/prod.shop/watched.json"
+    node.run("shop", f"sh -c 'httpd -f; true' {posing}", WEB, "-d --name poser")
     keywords = "--set health=http:/ready --set health_interval=1"
     node.do("start", "shop", keywords)
     for change, said in (
@@ -117,7 +128,27 @@ def test_the_status_names_a_container_that_fails_its_check_or_dies(node):
         node.sh(change)
         wait_until(said, lambda said=said: said in node.do("status", "shop", keywords), 60, 0.5)
     node.do("stop", "shop")
+    assert node.sh(f"{node.engine} kill poser"), "a container with the watcher's command line was taken for the watcher"
+    node.sh(f"{node.engine} wait poser")
     assert node.sh("pgrep -f '[c]lient.watcher'", False) == ""
+
+
+@pytest.mark.parametrize("node", ["docker"], indirect=True)
+def test_a_container_that_may_end_is_restarted_only_after_a_failure(node):
+    """The first fails twice and gives up, the second finishes at once, the third finishes at its second run."""
+    scripts = {"1bad": ("1", "exit 3"), "2good": ("unlimited", "true"), "3late": ("unlimited", "test -e /ran || ! : >/ran")}
+    labels = {f"osvc.on_failure.{name}": limit for name, (limit, _) in scripts.items()}
+    node.declare("shop", labels, {f"container#{name}": {"name": name, "optional": "true"} for name in scripts})
+    own = "/run/osvc_ha/applications/prod.shop"
+    node.do("start", "shop", "--set health_interval=1")
+    wait_until("a warning", lambda: "1bad has no container" in node.sh(f"cat {own}/health"), 60, 0.2)
+    node.do("stop", "shop")
+    node.sh("mkdir /root/runs")
+    for name, (_, script) in scripts.items():
+        node.run("shop", f"sh -c 'echo {name} >>/runs/all; {script}'", WEB, f"--name {name} -v /root/runs:/runs")
+    node.sh(f"{sys.executable} -c '{WATCHER}' {own}/watched.json >/root/log 2>&1 &")
+    wait_until("the last failure", lambda: "1bad has ended with exit code 3, and is not" in node.sh(f"cat {own}/health", False), 90, 0.2)
+    wait_until("five runs", lambda: node.sh("sort /root/runs/all").split() == ["1bad", "1bad", "2good", "3late", "3late"], 60, 0.2)
 
 
 def test_a_proxy_or_watcher_that_is_replaced_or_removed_has_not_died(node):

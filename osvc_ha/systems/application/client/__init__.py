@@ -11,34 +11,55 @@ from dataclasses import replace
 from typing import Dict, List
 
 from osvc_ha.agents import servers
+from osvc_ha.cluster.node_ports import Restriction
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
-from osvc_ha.machine import processes
+from osvc_ha.machine import firewall, processes
 from osvc_ha.machine.accounts import account, own_folder, plain_environment
 from osvc_ha.machine.daemon import Start, after
 from osvc_ha.machine.logs import Logs
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.planner.types import Step, Verb
-from osvc_ha.systems.application.config import BINDINGS, ENV, FILES, HEALTH, HOSTS, LOADED, LOG, LUA, NONE, PROXY, STARTED, WATCHED, Config
+from osvc_ha.systems.application.config import (
+    BINDINGS,
+    CLOSED,
+    ENV,
+    FILES,
+    HEALTH,
+    HOSTS,
+    LOADED,
+    LOG,
+    LUA,
+    NONE,
+    PROXY,
+    STARTED,
+    WATCHED,
+    Config,
+)
 from osvc_ha.systems.application.plan import desired
 from osvc_ha.systems.application.state import Actual
 from osvc_ha.systems.application.state.rendering import KEYS
 
-from . import given, logins, network
+from . import given, logins, mounted, network
 
 WATCHER = f"{__name__}.watcher"
 PID = "proxy.pid"
 START_SECONDS, END_SECONDS = 30.0, 5.0
+LONGEST_FILE = 16384
 Do = Callable[[Config, Step, Host], None]
 
 
 def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
     """Return this node's state. The logins are tried only where the application runs."""
     files = _read(config, host)
+    if CLOSED in files and not firewall.has_record(config.path, host):
+        # A directory on a disk outlives a boot, and the rules do not.
+        del files[CLOSED]
     wanted = desired(config, cluster, Verb.FOLLOW)
     bound = logins.observe(wanted, STARTED in files, host)
     group = not files or os.stat(config.directory).st_gid == _group(config)
-    found = Actual(bound, files, group=group, sources=given.sources(wanted.given, host), installed=given.installed(config, host))
+    sources = given.sources(wanted.given, host)
+    found = Actual(bound, files, group=group, sources=sources, installed=given.installed(config, sources, host))
     if config.engine == NONE:
         return found
     proxy = processes.confirm(processes.pid_in(config.file(PID), host), lambda process: _is_proxy(process, config), host)
@@ -47,8 +68,9 @@ def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
 
 def _read(config: Config, host: Host) -> Dict[str, str]:
     keys = (f"{BINDINGS}/{name}/{key}" for name in host.names(config.file(BINDINGS)) for key in KEYS)
-    names = (*keys, ENV, HOSTS, STARTED, PROXY, LUA, LOADED, WATCHED, HEALTH)
-    return {name: text for name in names if (text := host.read(config.file(name), lossy=True)) is not None}
+    found = {name: file[0] for name in (*keys, HOSTS) if (file := mounted.read_file(config, name, LONGEST_FILE))}
+    names = (ENV, STARTED, PROXY, LUA, LOADED, WATCHED, HEALTH, CLOSED)
+    return {**found, **{name: text for name in names if (text := host.read(config.file(name), lossy=True)) is not None}}
 
 
 def _group(config: Config) -> int:
@@ -56,7 +78,16 @@ def _group(config: Config) -> int:
 
 
 def _is_proxy(process: processes.Process, config: Config) -> bool:
-    return process.has(str(config.file(PROXY)), "-f") and process.has(str(config.file(PID)), "-p")
+    return process.has(str(config.file(PROXY)), "-f") and process.has(str(config.file(PID)), "-p") and _is_of_node(process)
+
+
+def _is_watcher(process: processes.Process, config: Config) -> bool:
+    return process.argv[-2:] == (WATCHER, str(config.file(WATCHED))) and _is_of_node(process)
+
+
+def _is_of_node(process: processes.Process) -> bool:
+    """Tell the node's processes from a container's, which can have any command line."""
+    return processes.shares(process.pid, "pid")
 
 
 def _proxies(config: Config, host: Host) -> List[int]:
@@ -65,7 +96,7 @@ def _proxies(config: Config, host: Host) -> List[int]:
 
 
 def _watchers(config: Config, host: Host) -> List[int]:
-    return [process.pid for process in processes.search(lambda process: process.argv[-2:] == (WATCHER, str(config.file(WATCHED))), host)]
+    return [process.pid for process in processes.search(lambda process: _is_watcher(process, config), host)]
 
 
 def _write(config: Config, step: Step, host: Host) -> None:
@@ -80,13 +111,14 @@ def _write(config: Config, step: Step, host: Host) -> None:
     for name, text in json.loads(step.payload).items():
         if text is None:
             _remove_file(config, name, host)
+        elif name.startswith((BINDINGS, HOSTS)):
+            mounted.write_file(config, name, text, (0o644, -1, -1), host)
         else:
-            own_folder(config.file(name).parent, "", 0o755)
             host.replace(config.file(name), text, 0o644)
 
 
 def _remove_file(config: Config, name: str, host: Host) -> None:
-    host.remove(config.file(name))
+    mounted.remove_file(config, name)
     host.remove_directory(config.file(name).parent)
 
 
@@ -109,6 +141,17 @@ def _connect(config: Config, step: Step, host: Host) -> None:
     # The proxy would go on listening in the namespace that is replaced.
     _end(config, step, host)
     network.connect(config, host)
+
+
+def _close_ports(config: Config, step: Step, host: Host) -> None:
+    restriction, bridge = json.loads(step.payload)
+    firewall.close_ports([Restriction(*restriction)], host, bridge or "")
+    host.replace(config.file(CLOSED), step.payload, 0o600)
+
+
+def _open_ports(config: Config, step: Step, host: Host) -> None:
+    firewall.open_ports(config.path, host)
+    host.remove(config.file(CLOSED))
 
 
 def _end_watcher(config: Config, host: Host) -> None:
@@ -145,6 +188,8 @@ DO: Mapping[str, Do] = {
     "connect": _connect,
     "write": _write,
     "install": given.install,
+    "close": _close_ports,
+    "open": _open_ports,
     "load": _load,
     "watch": _watch,
     "mark": lambda config, step, host: host.replace(config.file(STARTED), ""),

@@ -33,7 +33,8 @@ def observe(config: Config, host: Host) -> Optional[Network]:
     else:
         subnet, bridge = found["subnets"][0]["subnet"], found["network_interface"]
     link = host.run(["ip", "-o", "link", "show", _cable(config)], SECONDS).out
-    return Network(subnet.rpartition(".")[0], bridge, attached=f" master {bridge} " in link and f"alias {subnet}" in link)
+    attached = f" master {bridge} " in link and f"alias {subnet}" in link
+    return Network(subnet.rpartition(".")[0], bridge, attached=attached, dns=found.get("dns_enabled", True))
 
 
 def _cable(config: Config) -> str:
@@ -46,7 +47,7 @@ def _digest(config: Config) -> bytes:
 
 def connect(config: Config, host: Host) -> None:
     """Make the network if it is missing, and the namespace anew. The last command marks the work as complete."""
-    prefix, bridge, _, _ = observe(config, host) or _create(config, host)
+    prefix, bridge, *_ = observe(config, host) or _create(config, host)
     cable, name = _cable(config), config.network
     _unplug(config, host)
     if host.run(["ip", "link", "show", bridge], SECONDS).code:

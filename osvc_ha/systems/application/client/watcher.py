@@ -1,7 +1,9 @@
-"""Watches an application's containers, as a process of its own. It starts nothing: it tells OpenSVC, which restarts or moves.
+"""Watches an application's containers, as a process of its own. It tells OpenSVC of a failure, which restarts or moves.
 
 An agent takes an unhealthy container for up, and sees a dead one only at its next evaluation. It also forgets its restarts after each
 one that works, so it would never move a container that dies again and again.
+
+An agent cannot tell a container that has finished from one that has failed. So the watcher itself restarts those that may end.
 """
 
 from __future__ import annotations
@@ -10,10 +12,10 @@ import json
 import logging
 import sys
 import threading
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import List
+from typing import List, Optional
 
 from osvc_ha.agents.feed import Feed
 from osvc_ha.agents.om import is_queued, reason_of
@@ -36,6 +38,8 @@ WINDOW_SECONDS = 600.0
 # A container that is not back after this time has failed once more.
 RESTART_SECONDS = 45.0
 COMMAND_SECONDS = 60.0
+# The longest pause between two restarts of a container that may end, and between two checks of one that has ended.
+LONGEST_PAUSE = 60.0
 GONE = "does not run"
 
 
@@ -96,11 +100,56 @@ class Container:
         return "" if 200 <= status < 400 else f"the answer is {status}"
 
 
+@dataclass
+class Retried:
+    """Holds what is known of a container that may end, but not fail. limit: its most restarts. due: when the engine is asked next."""
+
+    rid: str
+    name: str
+    limit: Optional[int]
+    identity: str = ""
+    pid: int = 0
+    restarts: int = 0
+    due: float = 0.0
+    verdict: str = HEALTHY
+
+    def needs_restart(self, config: Config, host: Host) -> bool:
+        """Update the verdict, and return whether the container has failed and has restarts left."""
+        if host.monotonic() < self.due or (self.pid and host.alive(self.pid)):
+            return False
+        found = inspect(config.engine, "container", self.name, host)
+        if not found:
+            # The agents ignore the failed start of an optional container.
+            self.verdict = f"{self.rid} has no container; see `om {short(config.path)} logs`"
+            return False
+        if found["Id"] != self.identity:
+            self.identity, self.restarts = found["Id"], 0
+        state = found["State"]
+        self.pid, code = state.get("Pid", 0), 0 if state.get("Running") else state.get("ExitCode", 0)
+        self.verdict = f"{self.rid} has ended with exit code {code}" if code else HEALTHY
+        if code and self.restarts != self.limit:
+            return True
+        if code:
+            self.verdict += f", and is not restarted; see `{config.engine} logs {self.name}`"
+        if not self.pid:
+            self.due = host.monotonic() + LONGEST_PAUSE
+        return False
+
+    def restart(self, config: Config, host: Host) -> None:
+        """Start the same container again. Each restart makes the next pause longer."""
+        LOG.warning("%s; it is started again", self.verdict)
+        self.due = host.monotonic() + min(LONGEST_PAUSE, self.restarts * config.health_interval)
+        self.restarts += 1
+        done = host.run([*command_of(config.engine, host), "start", self.name], COMMAND_SECONDS)
+        if done.code:
+            LOG.warning("%s does not start: %r", self.rid, done.words)
+
+
 class Watcher:
     """Checks the containers of one application, and acts on their failures."""
 
-    def __init__(self, config: Config, names: Mapping[str, str], host: Host) -> None:
-        self._config, self._host = config, host
+    def __init__(self, config: Config, names: Mapping[str, str], host: Host, retried: Sequence[Retried] = ()) -> None:
+        self._config, self._host, self._retried = config, host, retried
         self._containers = [Container(rid, name, rid == min(names) and config.health != NONE) for rid, name in names.items()]
         self._failures: List[float] = []
         self._said = ""
@@ -113,7 +162,7 @@ class Watcher:
             while True:
                 woken.clear()
                 began = self._host.monotonic()
-                verdicts = [self._attend(container) for container in self._containers]
+                verdicts = [*map(self._attend, self._containers), *map(self._retry, self._retried)]
                 self._say(max(verdicts, key=lambda verdict: (verdict != HEALTHY, verdict != STARTING)))
                 deaths.watch(
                     "", [container.pid for container in self._containers if container.pid and self._host.alive(container.pid)], began
@@ -137,6 +186,14 @@ class Watcher:
         except HaError as error:
             return f"{why}, and the agent cannot be told: {error}"
         return why
+
+    def _retry(self, container: Retried) -> str:
+        try:
+            if container.needs_restart(self._config, self._host) and self._may_act(Feed(self._host).read()):
+                container.restart(self._config, self._host)
+        except HaError as error:
+            return f"{container.verdict}, and is not restarted: {error}"
+        return container.verdict
 
     def _may_act(self, cluster: Cluster) -> bool:
         """A frozen instance, and one that the agent works on, are left alone."""
@@ -162,4 +219,5 @@ class Watcher:
 if __name__ == "__main__":
     logging.basicConfig(level=logging.INFO, format="%(asctime)s %(message)s")
     watched = json.loads(Path(sys.argv[1]).read_text(encoding="utf-8"))
-    Watcher(Config(**watched["config"]), watched["containers"], Host()).run()
+    may_end = [Retried(rid, name, limit) for rid, (name, limit) in watched.get("retried", {}).items()]
+    Watcher(Config(**watched["config"]), watched["containers"], Host(), may_end).run()

@@ -8,6 +8,7 @@ from typing import NamedTuple, Optional, Tuple
 
 from osvc_ha.cluster.bindings import Access, Binding
 from osvc_ha.cluster.given_files import GivenFile
+from osvc_ha.cluster.node_ports import Restriction
 from osvc_ha.planner.types import Verb
 from osvc_ha.systems.application.config import STARTED, Config
 
@@ -47,6 +48,8 @@ class Network(NamedTuple):
     bridge: str
     ours: bool = True
     attached: bool = False
+    dns: bool = True
+    """The engine answers for the containers' names."""
 
 
 @dataclass(frozen=True)
@@ -86,3 +89,12 @@ class Desired:
     dropped: Tuple[str, ...] = ()
     identity: str = ""
     given: Mapping[str, GivenFile] = field(default_factory=dict)
+    restriction: Optional[Restriction] = None
+    wrong_ports: str = ""
+    """The mistake that leaves the restriction unknown."""
+    retried: Mapping[str, Tuple[str, Optional[int]]] = field(default_factory=dict)
+    """The containers that may end, but not fail: resource -> name and most restarts."""
+    ignored: Tuple[str, ...] = ()
+    """The wrong labels that hold up nothing."""
+    aliased: bool = False
+    """A container has the service's name as an alias."""

@@ -17,11 +17,12 @@ from osvc_ha.cluster.given_files import placeholder
 from osvc_ha.cluster.stores import Endpoint
 from osvc_ha.systems.application.config import BINDINGS, ENV, HOSTS, LUA, NONE, PROXY, Config
 
-from . import Actual, Desired, Login
+from . import Actual, Desired, Login, Network
 
 KEYS = ("host", "port", "user", "password", "database", "uri")
 # The last number of an address. Containers get those below FIRST.
 GATEWAY, FIRST = 1, 128
+LOCALHOST = "127.0.0.1 localhost\n::1 localhost ip6-localhost ip6-loopback\n"
 TWO_OKS = b"+OK\r\n+OK\r\n"
 LOGIN = rf"""-- Logs a client in to Redis before its first command, and hides the two answers.
 core.register_action("log_in", {{"tcp-req"}}, function(txn, user, password, database)
@@ -75,8 +76,7 @@ def files(actual: Actual, desired: Desired) -> Dict[str, str]:
         return found
     prefix = actual.network.prefix
     addresses = _addresses(prefix, actual, desired)
-    own_name = {config.path.rpartition("/")[2]} - addresses.keys()
-    found[HOSTS] = f"127.0.0.1 localhost {''.join(own_name)}\n::1 localhost\n" + "".join(f"{at} {name}\n" for name, at in addresses.items())
+    found[HOSTS] = _render_hosts(addresses, actual.network, desired)
     if desired.accesses:
         lua = not all(binding.password for binding in desired.bindings)
         lines = (
@@ -84,6 +84,17 @@ def files(actual: Actual, desired: Desired) -> Dict[str, str]:
         )
         found.update({LUA: LOGIN, PROXY: HEAD.format(lua=f"    lua-load {config.file(LUA)}\n" * lua) + "\n".join((*lines, ""))})
     return found
+
+
+def _render_hosts(stores: Mapping[str, str], network: Network, desired: Desired) -> str:
+    """Return the hosts file. A container's own address is not known before its start, so its name is left to the engine's DNS.
+
+    Podman's DNS is a package of its own, and older versions know only aliases. There the name is 0.0.0.0: a server that listens on it
+    is reached from outside, and a client reaches its own container.
+    """
+    resolved = desired.config.engine == "docker" or (network.dns and desired.aliased)
+    own = {} if resolved else {desired.config.path.rpartition("/")[2]: "0.0.0.0"}  # noqa: S104
+    return LOCALHOST + "".join(f"{at} {name}\n" for name, at in {**own, **stores}.items())
 
 
 def given(text: str, files: Mapping[str, str], actual: Actual, desired: Desired) -> str:
@@ -120,4 +131,5 @@ def _listen(access: Access, login: Login, address: str, prefix: str, config: Con
 
 def watched(desired: Desired) -> str:
     """Return what the watcher reads at its start."""
-    return json.dumps({"config": asdict(desired.config), "containers": desired.containers}, sort_keys=True)
+    retried = {"retried": desired.retried} if desired.retried else {}
+    return json.dumps({"config": asdict(desired.config), "containers": desired.containers, **retried}, sort_keys=True)
