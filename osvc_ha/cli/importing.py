@@ -25,7 +25,7 @@ from osvc_ha.compose.client.cutover import Cutover
 from osvc_ha.compose.client.deploying import Deployment
 from osvc_ha.compose.containers import Mount
 from osvc_ha.compose.project import CHANGED, KEPT, REFUSED, Choices, allowed
-from osvc_ha.compose.services import Import, deployed, imported, refuse_deploy
+from osvc_ha.compose.services import REPORT, Import, deployed, imported, refuse_deploy
 from osvc_ha.doctor.gather import gather
 from osvc_ha.host import Host
 from osvc_ha.machine.database_files import find_database
@@ -96,7 +96,7 @@ def compose(
     difference = output.write(result, result.choices if cluster else result.choices._replace(home=choices.home), folder, dry_run, host)
     counts = Counter(entry.verdict for entry in result.report)
     lines = [f"{entry.verdict} {entry.key}: {entry.how}" for entry in result.report if entry.how and entry.verdict != CHANGED]
-    where = "nothing was written" if dry_run else f"{folder / 'report.txt'} has each"
+    where = "nothing was written" if dry_run else f"{folder / REPORT} has each"
     if not cluster and any(service.group.way not in ("", folders.COPIES) for service in result.services):
         lines.append(f"{SECOND_NODE} stands for DRBD's second node; an import on the cluster chooses it")
     lines += [*result.places(), f"keys: {', '.join(f'{counts[verdict]} {verdict}' for verdict in (KEPT, CHANGED, REFUSED))}; {where}"]
@@ -137,7 +137,9 @@ def data(folder: Path, keep_timers: bool, seconds: int, yes: bool, form: str) ->
     orders = _orders(seconds, host)
     result = _converted(choices, folder, orders.read(), host)
     refuse_deploy(result, orders.read())
-    if output.write(result, choices, folder, True, host) or result.stores.keys() - orders.read().objects.keys():
+    # This refuses a file that was changed by hand.
+    output.write(result, choices, folder, True, host)
+    if output.has_changed(result, folder, host) or result.stores.keys() - orders.read().objects.keys():
         raise ConfigError("the project has changed, or its stores are missing; run `osvc-ha import compose --deploy` first")
     deployment = _prepared(result, seconds, host) if yes else Deployment(result, orders)
     lines, obstacles = trial.rehearse(deployment)

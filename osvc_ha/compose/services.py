@@ -29,6 +29,7 @@ from .stores import Kept, Store
 # Between the stores' usual ports.
 NODE_PORTS = range(20000, 26000)
 MIDDLEWARE = re.compile(r"traefik\.http\.middlewares\.([^.]+)\.")
+REPORT = "report.txt"
 HEAD = "# Written by `osvc-ha import compose`. Change the Compose file, and import again.\n"
 
 
@@ -71,7 +72,7 @@ class Import(NamedTuple):
     def files(self) -> Dict[str, str]:
         """Return the files for git. A sec object has only the names of its keys there."""
         keys = (f"{entry.verdict:8}{entry.key}{entry.how and ': '}{entry.how}" for entry in self.report)
-        found = {"report.txt": "\n".join((*self.places(), "", *keys, ""))}
+        found = {REPORT: "\n".join((*self.places(), "", *keys, ""))}
         if self.proxy:
             found[f"{self.proxy.path.partition('/')[2]}.conf"] = HEAD + text_of(self.proxy.public, self.choices.agent)
         for service in self.services:

@@ -12,7 +12,7 @@ from compose_project import bind, cluster_with, convert_resolved, importer, make
 from compose_stack import COMPOSE
 
 from osvc_ha.compose import groups
-from osvc_ha.compose.client import edits, reading
+from osvc_ha.compose.client import edits, output, reading
 from osvc_ha.compose.services import refuse_deploy
 from osvc_ha.host import Host
 from osvc_ha.operations.orders import Orders
@@ -59,6 +59,14 @@ def test_an_embedded_database_gets_a_warning_and_a_link_is_not_followed():
     Path("data/link").symlink_to("../other")
     report = read_report(convert_mount("data"))
     assert "fails over, with its files by copies" in report and "queue\\x1b has files of LevelDB" in report
+
+
+def test_a_new_warning_is_no_change_of_the_project():
+    """The application goes on writing between --deploy and `import data`."""
+    output.write(first := convert_mount("data"), first.choices, Path("opensvc"), False, Host())
+    make_files({"data/data.mdb": ""})
+    assert not output.has_changed(convert_mount("data"), Path("opensvc"), Host())
+    assert output.has_changed(convert_mount("data", image="shop:2"), Path("opensvc"), Host())
 
 
 def test_import_folder_does_not_choose_copies_for_a_server(osvc_ha):  # noqa: F811

@@ -5,12 +5,12 @@ from __future__ import annotations
 import difflib
 import math
 from pathlib import Path
-from typing import List
+from typing import Dict, List
 
 import yaml
 
 from osvc_ha.compose.project import Choices, digest
-from osvc_ha.compose.services import Import
+from osvc_ha.compose.services import REPORT, Import
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ConfigError
 
@@ -43,8 +43,7 @@ def read_time(folder: Path) -> float:
 
 def write(result: Import, choices: Choices, folder: Path, dry_run: bool, host: Host) -> List[str]:
     """Write the folder, and return the difference from an earlier import. ConfigError over a file that a person has changed."""
-    ours = [line.split(" ", 1) for line in (host.read(folder / WRITTEN) or "").splitlines() if " " in line and "../" not in line]
-    sums, new = {name: total for total, name in ours if not name.startswith("/")}, result.files()
+    sums, new = _read_sums(folder, host), result.files()
     old = {name: (folder / name).read_bytes().decode(errors="replace") for name in {*sums, *new} if (folder / name).exists()}
     changed = sorted(name for name in {*old, *new} if old.get(name) != new.get(name))
     for name in (name for name in changed if name in old and _sum(old[name]) != sums.get(name)):
@@ -59,6 +58,17 @@ def write(result: Import, choices: Choices, folder: Path, dry_run: bool, host: H
         host.replace(folder / WRITTEN, "".join(f"{_sum(text)} {name}\n" for name, text in sorted(new.items())), 0o644)
     versions = ((name, old.get(name, "").splitlines(), new.get(name, "").splitlines()) for name in changed if sums)
     return [line for name, before, after in versions for line in difflib.unified_diff(before, after, name, name, n=1, lineterm="")]
+
+
+def has_changed(result: Import, folder: Path, host: Host) -> bool:
+    """Do the services differ from the last import? The report does not count, because it also describes data that is being written."""
+    sums, new = _read_sums(folder, host), {name: _sum(text) for name, text in result.files().items()}
+    return bool(sums) and any(name != REPORT for name, _ in sums.items() ^ new.items())
+
+
+def _read_sums(folder: Path, host: Host) -> Dict[str, str]:
+    ours = [line.split(" ", 1) for line in (host.read(folder / WRITTEN) or "").splitlines() if " " in line and "../" not in line]
+    return {name: total for total, name in ours if not name.startswith("/")}
 
 
 def _sum(text: str) -> str:
