@@ -4,26 +4,29 @@ from __future__ import annotations
 
 import json
 import os
-import shlex
+import stat
 import tempfile
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import closing
+from functools import partial
 from pathlib import Path
 from typing import Dict
 
+from osvc_ha.cluster.imported import PROJECT
 from osvc_ha.cluster.types import Sections, short_name
 from osvc_ha.host import Host
-from osvc_ha.machine.parallel import of_each
-from osvc_ha.machine.ssh import ssh_to
+from osvc_ha.machine.parallel import of_each, run_together
+from osvc_ha.machine.untrusted import leaves_folder, walk_entries
 from osvc_ha.planner.errors import ApplyError, NotConverged, UnsafePlan
-from osvc_ha.systems.folder.client.disk import Disk
-from osvc_ha.systems.folder.client.link import LONGEST, VANISHED, Link
+from osvc_ha.systems.folder.client.disk import OPEN, Disk
+from osvc_ha.systems.folder.client.link import LONGEST, Link
 from osvc_ha.systems.folder.config import parse
 
+from .file_copies import run_rsync
 from .folders import COPIES, data_of, way_of
-from .orders import Orders
+from .orders import AT_ONCE, Orders
 
 MARKS = Path("/var/lib/osvc_ha/imports")
 PROGRESS_SECONDS = 10.0
@@ -66,18 +69,9 @@ def mark_begun(marks: Iterable[Mark], orders: Orders) -> None:
 
 def links_leaving(source: str) -> Iterator[str]:
     """Yield the symbolic links whose targets will not be replicated."""
-    for folder, folders, files in os.walk(source):
-        links = filter(os.path.islink, (os.path.join(folder, name) for name in (*folders, *files)))
-        for link in (link for link in links if not f"{os.path.realpath(link)}/".startswith(f"{source}/")):
+    for link in (f"{source}/{name}" for name, facts in walk_entries(Path(source)) if stat.S_ISLNK(facts.st_mode)):
+        if leaves_folder(link, source):
             yield f"{link!r} is a link that leaves the folder; it is copied, and its target is not"
-
-
-def run_rsync(source: str, target: str, node: str, orders: Orders, *options: str) -> None:
-    """Copy a file or a folder of this node to any node. A file that disappears meanwhile is no error."""
-    ends = (source + "/" * os.path.isdir(source), target if node == orders.local else f"{node}:{target}")
-    done = orders.attempt(["rsync", "-aAXs", "--numeric-ids", *options, f"--rsh={shlex.join(ssh_to(node)[:-1])}", *ends], seconds=LONGEST)
-    if done.code not in (0, VANISHED):
-        raise ApplyError(f"rsync of {source} to {node}: {' '.join(done.words.splitlines()[:2])}")
 
 
 class Filling:
@@ -86,6 +80,8 @@ class Filling:
     def __init__(self, path: str, folder: Sections, sources: Mapping[str, str], orders: Orders) -> None:
         self.path, self.folder, self.sources, self._orders = path, folder, sources, orders
         self.marks = {name: Mark(path, f"folder.{name}", orders.host) for name in sources}
+        # Resolved once, so that a link which takes the place of one later is refused.
+        self._originals = {name: source and os.path.realpath(source) for name, source in sources.items()}
         self._begun: Dict[str, float] = {}
         self._filled = 0.0
 
@@ -108,11 +104,17 @@ class Filling:
         """Copy while the application runs. An active folder passes the files on by itself; for any other one, each node gets them."""
         cluster = self._orders.read()
         service = cluster.objects.get(self.path)
+        if service and PROJECT in self.folder["env"]:
+            of_each(self._close_directory, set(service.scope) & set(cluster.alive()))
         if service and way_of(service.config) and service.placed():
             self._copy(service.placed()[:1])
             self.await_standbys()
         elif way_of(self.folder) == COPIES and not (service and way_of(service.config)):
             self._copy(cluster.alive())
+
+    def _close_directory(self, node: str) -> None:
+        """Keep the node's users from a container's setuid files, as the engine does with its volumes."""
+        self._orders.run(["install", "--directory", "--mode=700", os.path.dirname(data_of(self.path))], node)
 
     def copy_rest(self) -> None:
         """Copy what has changed since, to the node where the folder is active."""
@@ -122,7 +124,7 @@ class Filling:
         orders = self._orders
         for newer in (newer for node in nodes for newer in self.find_newer_files(node)):
             raise UnsafePlan(newer)
-        for mark in self.marks.values():
+        for mark in () if self._begun else self.marks.values():
             mark.write()
         orders.say(f"{self.path}: copying {', '.join(filter(None, self.sources.values())) or 'no files'} to {', '.join(nodes)}")
         self._show_progress(lambda: of_each(self._copy_to, nodes), nodes)
@@ -130,28 +132,33 @@ class Filling:
 
     def _copy_to(self, node: str) -> None:
         orders, since, begun = self._orders, self._begun.get(node), time.time() - DATE_SLACK
-        orders.run(["mkdir", "-p", data_of(self.path)], node)
-        for name, source in self.sources.items():
-            target = f"{data_of(self.path)}/{name}"
-            if not source:
-                orders.run(["sh", "-c", 'test -e "$0" || mkdir "$0"', target], node)
+        data = data_of(self.path)
+
+        def copy_folder(name: str) -> None:
+            if not (source := self._originals[name]):
+                orders.run(["sh", "-c", 'test -e "$0" || mkdir "$0"', f"{data}/{name}"], node)
             elif since is None or not os.path.isdir(source):
                 # A write through mmap changes a file's date only once between two flushes.
                 orders.run(["sync", "--file-system", source], seconds=LONGEST)
-                run_rsync(source, target, node, orders, "--sparse", "--delete", "--ignore-times")
+                run_rsync(source, data, name, node, orders, "--sparse", "--delete", "--ignore-times")
             else:
-                self._copy_changes(source, target, node, since)
-        orders.run(["sync", "--file-system", data_of(self.path)], node, LONGEST)
+                self._copy_changes(source, name, node, since)
+
+        if since is None:
+            orders.run(["sh", "-c", f'mkdir -p -m {OPEN:o} "$0" && mkdir -p "$1"', os.path.dirname(data), data], node)
+        with ThreadPoolExecutor(AT_ONCE) as pool:
+            list(pool.map(copy_folder, self.sources))
+        orders.run(["sync", "--file-system", data], node, LONGEST)
         self._begun.setdefault(node, begun)
 
-    def _copy_changes(self, source: str, target: str, node: str, since: float) -> None:
-        """A changed file may have its old size and date, so the kernel's own date of the change decides too."""
-        run_rsync(source, target, node, self._orders, "--sparse", "--delete", "--modify-window=-1")
+    def _copy_changes(self, source: str, name: str, node: str, since: float) -> None:
+        """Copy what differs. A changed file may have its old size and date, so the kernel's own date of the change decides too."""
+        copy = partial(run_rsync, source, data_of(self.path), name, node, self._orders, "--sparse")
         with tempfile.NamedTemporaryFile() as names:
-            self._orders.run(
-                ["find", source, "-type", "f", "-newerct", f"@{since:.0f}", "-fprintf", names.name, "./%P\\0"], seconds=LONGEST
-            )
-            run_rsync(source, target, node, self._orders, "--sparse", "--ignore-times", "--from0", f"--files-from={names.name}")
+            find = ["find", source, "-type", "f", "-newerct", f"@{since:.0f}", "-fprintf", names.name, "./%P\\0"]
+            run_together(partial(copy, "--delete", "--modify-window=-1"), partial(self._orders.run, find, seconds=LONGEST))
+            if os.path.getsize(names.name):
+                copy("--ignore-times", "--from0", f"--files-from={names.name}")
 
     def _show_progress(self, work: Callable[[], object], nodes: Sequence[str]) -> None:
         with ThreadPoolExecutor(1) as pool:

@@ -40,11 +40,11 @@ class Nodes:
     def file(self, name, path):
         return Path(f"/proc/{self.machines.process(name)}/root{path}")
 
-    def attempt(self, name, verb, *keywords, lost=(), instances=None, rid=""):
+    def attempt(self, name, verb, *keywords, lost=(), instances=None, rid="", config=None):
         """lost: nodes that have power, and that this node's agent misses. rid: the resource, as an agent names it."""
         nodes = {node: {"alive": node in self.alive() and node not in lost} for node in self.names}
         head = {"format": "osvc-ha-snapshot", "version": 1, "local": name, "cluster": {"id": "lab", "name": "lab"}}
-        objects = {"prod/svc/files": {"scope": self.names, "instances": instances or {}}}
+        objects = {"prod/svc/files": {"scope": self.names, "instances": instances or {}, "config": config or {}}}
         self.file(name, "/run/cluster.json").write_text(json.dumps({**head, "nodes": nodes, "objects": objects}))
         words = ["resource", "folder", verb, "--service=prod/svc/files", "--snapshot=/run/cluster.json"]
         variables = ["env", f"OPENSVC_RID={rid}"] if rid else []

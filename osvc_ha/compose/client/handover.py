@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import tempfile
 from collections.abc import Sequence
 from dataclasses import replace
@@ -9,12 +10,13 @@ from pathlib import Path
 from typing import List
 
 from osvc_ha.cluster.types import Object
+from osvc_ha.compose.groups import enclosing
 from osvc_ha.compose.project import File
 from osvc_ha.compose.proxy import CERTIFICATE, DOMAIN, FILES, KEY, Proxy
 from osvc_ha.machine.issuing import self_signed
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.operations.asking import Answer, ask_all
-from osvc_ha.operations.filling import run_rsync
+from osvc_ha.operations.file_copies import run_rsync
 from osvc_ha.operations.questions import list_questions
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.systems.traefik.state import EntryPoint
@@ -33,7 +35,7 @@ def supply_files(proxy: Proxy, deployment: Deployment) -> None:
     orders.say(f"{proxy.path}: copying its files to each node")
     pair = [orders.host.read(directory / name) or "" for name in (CERTIFICATE, KEY)]
     certificate, key = pair if all(pair) else self_signed("osvc_ha", [f"*.{DOMAIN}"])
-    originals = {name: deployment.find_original(copy.source) for name, copy in proxy.copies.items()}
+    originals = {name: _resolve_original(copy.source, proxy, deployment) for name, copy in proxy.copies.items()}
     with tempfile.TemporaryDirectory() as staged:
         for name, file in {**proxy.texts, CERTIFICATE: File(certificate, 0o644), KEY: File(key, 0o600)}.items():
             orders.host.replace(Path(staged, name), file.text, file.mode)
@@ -44,16 +46,28 @@ def supply_files(proxy: Proxy, deployment: Deployment) -> None:
                 if original:
                     # A container goes on seeing the old file where one is replaced and not written in place.
                     run_rsync(
-                        original, str(directory / name), node, orders, "--inplace", "--update" if proxy.copies[name].own else "--delete"
+                        original, str(directory), name, node, orders, "--inplace", "--update" if proxy.copies[name].own else "--delete"
                     )
                 elif name.startswith(FILES):
                     orders.run(["mkdir", "-p", str(directory / name)], node)
-            run_rsync(staged, str(directory), node, orders, "--inplace", "--checksum")
+            run_rsync(os.path.realpath(staged), str(directory), "", node, orders, "--inplace", "--checksum")
             # A running Traefik reads its certificates again after any change in this folder.
             orders.run(["touch", "--no-create", str(directory / state.CERTIFICATE)], node)
             orders.run(["sync", "--file-system", str(directory)], node)
 
         of_each(supply, orders.read().alive())
+
+
+def _resolve_original(source: str, proxy: Proxy, deployment: Deployment) -> str:
+    """Return a source's path without links; "" if this node has none. ApplyError if a link leads it out of its mount."""
+    mounted = {mount.source for mount in proxy.container.mounts}
+    mount = next((outer for outer in reversed(enclosing(source)) if outer in mounted), source)
+    if not (original := deployment.find_original(source)):
+        return ""
+    real = os.path.realpath(original)
+    if mount != source and not Path(real).is_relative_to(os.path.realpath(deployment.find_original(mount))):
+        raise ApplyError(f"{original}: a symbolic link leads it out of {mount}; put the files there, or add --keep {proxy.container.name}")
+    return real
 
 
 def ask_old_proxy(proxy: Proxy, deployment: Deployment) -> List[Answer]:

@@ -36,7 +36,7 @@ def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
     alive = tuple(node for node in peers if cluster.node(node).alive)
     instances = (service.instances[node] for node in alive if node in service.instances)
     idle = tuple(instance.node for instance in instances if instance.avail == "down" and not instance.state.endswith("ing"))
-    return Desired(verb, config, cluster.local, peers, alive, idle, cluster.has_majority())
+    return Desired(verb, config, cluster.local, peers, alive, idle, cluster.has_majority(), service)
 
 
 def plan(actual: Actual, desired: Desired) -> Plan:

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import json
 from collections.abc import Mapping
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, field
 from typing import Any, NamedTuple, Optional, Tuple
 
+from osvc_ha.cluster.types import Object
 from osvc_ha.planner.types import Verb
 
 from .config import Config
@@ -95,6 +96,7 @@ class Desired:
     alive: Tuple[str, ...] = ()
     idle: Tuple[str, ...] = ()
     majority: bool = False
+    service: Optional[Object] = field(default=None, repr=False, compare=False)
 
     @property
     def orders(self) -> str:

@@ -52,7 +52,7 @@ def test_a_planned_move_loses_nothing_even_after_the_senders_have_died(nodes):
     assert "still active on n1" in nodes.attempt("n2", "start").err
     nodes.sh("n1", "kill -9 $(pgrep -f 'client[.]sender.* n2$')")
     nodes.warns("n1", "its sender does not run")
-    nodes.write("n1", ODD)
+    nodes.write("n1", f"touch -r kept /tmp/time; echo other >kept; touch -r /tmp/time kept; {ODD}")
     nodes.do("n1", "stop")
     written = nodes.listing("n1")
     nodes.machines.kill("n1")

@@ -16,6 +16,7 @@ from osvc_ha.systems.folder.state import Copy, Desired, Record, Term
 
 from . import process
 from .link import LONGEST, Link
+from .mounts import refuse_leaving_mounts
 from .receiver import Receiver
 
 
@@ -39,7 +40,10 @@ def activate(desired: Desired, host: Host) -> None:
     with poll.own.disk.opened() as own:
         if own.promised != term:
             raise UnsafePlan(f"{own.promised.writer} is starting {config.path} at the same time; leave it there")
+        if desired.service:
+            refuse_leaving_mounts(desired.service, str(config.data))
         config.data.mkdir(exist_ok=True)
+        poll.own.disk.admit_users(True)
         poll.own.disk.write(Record(own.copy.continued(term) if own.copy else Copy(term), term))
         host.replace(config.runtime(ORDERS), desired.orders, 0o600)
     process.send(desired, host)

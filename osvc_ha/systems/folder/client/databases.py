@@ -3,91 +3,77 @@
 from __future__ import annotations
 
 import os
-import shutil
-import sqlite3
 import stat
+import sys
 import time
-from contextlib import closing, suppress
+from contextlib import suppress
 from pathlib import Path
-from typing import Dict, Tuple
+from typing import Dict, Set, Tuple
 
+from osvc_ha.machine.confinement import SOURCE, confine_folder
+from osvc_ha.machine.untrusted import copy_attributes, read_start, read_type, stat_entry
 from osvc_ha.planner.errors import ApplyError
 
-from .disk import mode_of
+from .names import LONGEST_PART, count_bytes
+from .outgoing import Outgoing
 
 MAGIC = b"SQLite format 3\0"
 # SQLite builds the last one anew from the others.
 SUFFIXES = ("", "-wal", "-journal", "-shm")
 # A write within one tick of the kernel's clock leaves a file's times as they are.
 TICK = 0.02
-BUSY_SECONDS = 10.0
+BACKUP, BACKUP_SECONDS = Path(__file__).with_name("sqlite_backup.py"), 3600.0
 
 
-def database_of(root: Path, name: str) -> str:
+def find_database(root: Path, name: str) -> str:
     """Return the database that an entry belongs to, even a removed journal; "" for any other entry."""
     for base in (name.removesuffix(suffix) for suffix in SUFFIXES if name.endswith(suffix)):
-        with suppress(OSError):
-            if stat.S_ISREG(mode_of(root, base)):
-                with open(os.open(root / base, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK), "rb", 0) as file:
-                    if file.read(len(MAGIC)) == MAGIC:
-                        return base
+        if not base.endswith("/") and _is_database(root, base) and name in list_files(root, base):
+            return base
     return ""
 
 
-def snapshot(root: Path, name: str, to: Path) -> bool:
-    """Copy a database to the same name below ``to``. Return whether the copy is exact; if not, take another one later.
+def _is_database(root: Path, name: str) -> bool:
+    return read_start(root, name, len(MAGIC)) == MAGIC
+
+
+def list_files(root: Path, database: str) -> Set[str]:
+    """Return a database's files, also the missing ones. A directory, a link or another database only has the name of one."""
+    room = LONGEST_PART - count_bytes(database.rpartition("/")[2])
+    names = (database + suffix for suffix in SUFFIXES[1:] if len(suffix) <= room)
+    return {database, *(name for name in names if read_type(root, name) in (0, stat.S_IFREG) and not _is_database(root, name))}
+
+
+def take_snapshot(database: str, files: Set[str], outgoing: Outgoing) -> bool:
+    """Copy a database. Return whether the copy is exact; if not, take another one later.
 
     Files that do not change meanwhile are what a power cut would leave. They need no lock, and arrive byte for byte.
     """
-    (to / name).parent.mkdir(parents=True, exist_ok=True)
+    root, needed = outgoing.data, files - {database + SUFFIXES[-1]}
+    outgoing.drop_files(files)
     with suppress(FileNotFoundError):
-        before = _stamps(root, name)
+        before = _read_stamps(root, needed)
         time.sleep(max(0.0, min(TICK, max((stamp[0] for stamp in before.values()), default=0) / 1e9 + TICK - time.time())))
-        if before == _stamps(root, name):
+        if database in before and before == _read_stamps(root, needed):
             for file in before:
-                shutil.copyfile(root / file, to / file, follow_symlinks=False)
-                _give_attributes(root / file, to / file)
-            if before == _stamps(root, name):
+                outgoing.copy_file(file)
+            if before == _read_stamps(root, needed):
                 return True
-    for suffix in SUFFIXES:
-        (to / (name + suffix)).unlink(missing_ok=True)
-    _back_up(root / name, to / name)
-    _give_attributes(root / name, to / name)
-    # So that no comparison of times takes it for the original.
-    os.utime(to / name)
+    outgoing.drop_files(files)
+    _back_up(database, outgoing)
     return False
 
 
-def _stamps(root: Path, name: str) -> Dict[str, Tuple[int, ...]]:
-    found = {file: (root / file).lstat() for file in (name + suffix for suffix in SUFFIXES[:-1]) if stat.S_ISREG(mode_of(root, file))}
-    return {file: (facts.st_ctime_ns, facts.st_size, facts.st_ino) for file, facts in found.items()}
+def _read_stamps(root: Path, files: Set[str]) -> Dict[str, Tuple[int, ...]]:
+    return {file: (facts.st_ctime_ns, facts.st_size, facts.st_ino) for file in files if (facts := stat_entry(root, file))}
 
 
-def _back_up(database: Path, to: Path) -> None:
-    try:
-        with closing(sqlite3.connect(f"{database.as_uri()}?mode=ro", 0, uri=True)) as source, closing(sqlite3.connect(to)) as target:
-            _begin_reading(source)
-            target.execute("PRAGMA synchronous = OFF")
-            source.backup(target)
-    except sqlite3.Error as error:
-        raise ApplyError(f"{database}: changes all the time, and SQLite cannot read it: {error}") from error
-
-
-def _begin_reading(source: sqlite3.Connection) -> None:
-    """SQLite's own wait tries ten times a second, and would miss the short gaps of a busy writer."""
-    give_up = time.monotonic() + BUSY_SECONDS
-    source.execute("BEGIN")
-    while True:
-        try:
-            source.execute("PRAGMA schema_version").fetchall()
-            return
-        except sqlite3.OperationalError as error:
-            if "locked" not in str(error) or time.monotonic() > give_up:
-                raise
-        time.sleep(0.001)
-
-
-def _give_attributes(original: Path, copy: Path) -> None:
-    owner = original.lstat()
-    os.lchown(copy, owner.st_uid, owner.st_gid)
-    shutil.copystat(original, copy, follow_symlinks=False)
+def _back_up(database: str, outgoing: Outgoing) -> None:
+    parent, _, last = database.rpartition("/")
+    argv = [*confine_folder(SOURCE, outgoing.data, parent), sys.executable, "-IS", str(BACKUP), SOURCE, last, str(outgoing.draft)]
+    with outgoing.add_file(database) as (original, copy):
+        if (done := outgoing.host.run(argv, BACKUP_SECONDS)).code:
+            raise ApplyError(f"it changes all the time, and SQLite cannot read it ({done.words}); if that lasts, replicate it on DRBD")
+        copy_attributes(original, copy)
+        # So that no comparison of times takes it for the original.
+        os.utime(copy)

@@ -8,13 +8,11 @@ from __future__ import annotations
 
 import json
 import os
-import shutil
 import stat
 import time
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import Optional
 
 from osvc_ha.host import Host
 from osvc_ha.machine.accounts import own_folder
@@ -23,18 +21,8 @@ from osvc_ha.systems.folder.config import ORDERS, Config
 from osvc_ha.systems.folder.state import Copy, Record, record_from
 
 SECONDS = 600.0
-
-
-def mode_of(root: Path, name: str) -> int:
-    """Return the mode of an entry; 0 if there is none, or if a symbolic link leads to it."""
-    path, mode = str(root), stat.S_IFDIR
-    try:
-        for part in name.split("/"):
-            path = f"{path}/{part}"
-            mode = os.lstat(path).st_mode if stat.S_ISDIR(mode) and part not in ("", ".", "..") else 0
-    except (FileNotFoundError, NotADirectoryError):
-        return 0
-    return mode
+# The modes of the directory on the active node, and on a standby.
+OPEN, CLOSED = 0o711, 0o710
 
 
 class Disk:
@@ -68,12 +56,17 @@ class Disk:
     def opened(self) -> Iterator[Record]:
         """Lock the folder, complete an interrupted change, and yield the record."""
         try:
-            own_folder(self._home, "", 0o711)
+            own_folder(self._home, "", OPEN)
             with self._host.lock(self._home / "lock", SECONDS):
                 self._replay()
                 yield self.read()
         except OSError as error:
             raise ApplyError(f"{error.filename or self._home}: {error.strerror or error}") from error
+
+    def admit_users(self, admitted: bool) -> None:
+        """Open or close the directory to the node's users, who could run a container's setuid file. A mode that is not ours stays."""
+        if stat.S_IMODE(self._home.stat().st_mode) == (CLOSED if admitted else OPEN):
+            self._home.chmod(OPEN if admitted else CLOSED)
 
     def write(self, record: Record) -> None:
         """Save a record. The file's time holds the age, so an idle folder costs no write."""
@@ -88,8 +81,10 @@ class Disk:
 
     def commit(self, before: Record, copy: Copy, moment: float, staged: Path, removed: Sequence[str]) -> None:
         """Turn the copy into a newer one, by the entries in ``staged`` and without the removed ones."""
-        for name in removed:
-            self._discard(staged, name, None)
+        # Not at the top: a status check changes nothing.
+        from .merging import Merge
+
+        Merge(staged, self.incoming, None).discard_entries(removed)
         self._flush()
         aside = "" if copy.contains(before.copy) else f"{time.strftime('%Y-%m-%dT%H%M%SZ', time.gmtime())}.{staged.name[:4]}"
         record = Record(copy, before.promised)._asdict()
@@ -100,39 +95,27 @@ class Disk:
     def _replay(self) -> None:
         if not self._journal.exists():
             return
+        from .merging import Merge
+
         journal = json.loads(self._journal.read_bytes())
         aside = self._aside / journal["aside"] if journal["aside"] else None
-        for name in sorted(journal["removed"]):
-            self._discard(self.config.data, name, aside)
-        self._merge(self.incoming / journal["staged"], "", aside)
+        merge = Merge(self.config.data, self.incoming, aside)
+        merge.discard_entries(journal["removed"])
+        merge.take_entries(self.incoming / journal["staged"])
         self._flush()
         self.write(record_from(journal["record"])._replace(age=time.time() - journal["moment"]))
         self._host.remove(self._journal)
-        self._host.remove_tree(self.incoming)
+        self.remove_tree(self.incoming)
 
-    def _merge(self, staged: Path, prefix: str, aside: Optional[Path]) -> None:
-        data, owner = self.config.data, (staged / prefix).stat()
-        os.chown(data / prefix, owner.st_uid, owner.st_gid)
-        shutil.copystat(staged / prefix, data / prefix)
-        for name in (prefix + entry for entry in os.listdir(staged / prefix)):
-            if stat.S_ISDIR(mode_of(staged, name)) and stat.S_ISDIR(mode_of(data, name)):
-                self._merge(staged, f"{name}/", aside)
-            else:
-                self._discard(data, name, aside)
-                os.rename(staged / name, data / name)
-
-    def _discard(self, root: Path, name: str, aside: Optional[Path]) -> None:
-        mode = mode_of(root, name)
-        if mode and aside:
-            self._aside.mkdir(0o700, exist_ok=True)
-            (aside / name).parent.mkdir(parents=True, exist_ok=True)
-            os.rename(root / name, aside / name)
-        elif stat.S_ISDIR(mode):
-            shutil.rmtree(root / name)
-        elif mode:
-            os.unlink(root / name)
+    def remove_tree(self, path: Path) -> None:
+        """Remove a directory of any depth, if it is there. Python's own function ends at its recursion limit."""
+        if path.exists():
+            self._run("rm", "-rf", "--one-file-system", str(path))
 
     def _flush(self) -> None:
-        done = self._host.run(["sync", "--file-system", str(self._home)], SECONDS)
+        self._run("sync", "--file-system", str(self._home))
+
+    def _run(self, *argv: str) -> None:
+        done = self._host.run(argv, SECONDS)
         if done.code:
             raise ApplyError(done.words)

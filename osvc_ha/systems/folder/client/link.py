@@ -4,28 +4,37 @@ from __future__ import annotations
 
 import json
 import os
-import re
 import select
 import shlex
+import signal
 import subprocess
 import tempfile
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 from contextlib import suppress
 from dataclasses import asdict
 from pathlib import Path
-from typing import Any, Set
+from typing import Any, Dict, Set
 
 from osvc_ha import PROGRAM
-from osvc_ha.host import Host
+from osvc_ha.host import Completed, Host
+from osvc_ha.machine import distance
+from osvc_ha.machine.child import command
+from osvc_ha.machine.confinement import SOURCE, TARGET, confine_folder
 from osvc_ha.machine.ssh import ssh_to
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.systems.folder.config import Config
 from osvc_ha.systems.folder.state import Record, record_from
 
+from .names import MOST_LEVELS
+from .rsync_output import LIST_FORMAT, PARTIAL, VANISHED, find_failed, has_disk_failed, parse_names
+
 # ssh notices a dead node by itself, and rsync a stalled transfer.
-QUESTION_SECONDS, LONGEST = 60.0, 86400.0
-RSYNC = ("-lptgoAXO", "--numeric-ids", "--force", "--timeout=600")
-VANISHED = 24
+QUESTION_SECONDS, STALLED_SECONDS, LONGEST = 60.0, 600.0, 86400.0
+# The round trips of ssh's login, and of a question or of rsync's greeting on an open connection.
+LOGIN_TRIPS, TRIPS = 16, 6
+RSYNC = ("-lptgoAXO", "--numeric-ids", "--force")
+HIDE_DEEP = f"--filter=hide {'/*' * (MOST_LEVELS + 1)}"
+WAKE_SECONDS = 1.0
 
 
 class Link:
@@ -33,6 +42,7 @@ class Link:
 
     def __init__(self, node: str, config: Config, host: Host) -> None:
         self.node, self.config, self.host = node, config, host
+        self._logged_in = False
         self._folder = tempfile.TemporaryDirectory(prefix="osvc_ha-")
         self._socket, self._errors, self._list = (Path(self._folder.name, name) for name in ("ssh", "errors", "list"))
         argv = [*ssh_to(node, "-M", "-S", str(self._socket), "-o", "ControlPersist=no"), PROGRAM, "receive"]
@@ -51,15 +61,20 @@ class Link:
     def ask(self, word: str, seconds: float = QUESTION_SECONDS, **arguments: Any) -> Record:
         """Call a method of the receiver, and return that node's record afterwards."""
         assert self._ssh.stdin and self._ssh.stdout
+        seconds, began = distance.allow(seconds, TRIPS if self._logged_in else LOGIN_TRIPS, self.node), self.host.monotonic()
         with suppress(BrokenPipeError):
             self._ssh.stdin.write(json.dumps({"config": asdict(self.config), "do": word, "with": arguments}).encode() + b"\n")
             self._ssh.stdin.flush()
         if not select.select([self._ssh.stdout], [], [], seconds)[0]:
-            raise ApplyError(f"{self.node}: no answer within {seconds:g} s")
+            raise ApplyError(f"{self.node}: no answer within {seconds:.0f} s")
         line = self._ssh.stdout.readline()
         if not line.startswith(b"{") or not line.endswith(b"\n"):
             words = (line or self._errors.read_bytes()).decode(errors="replace").strip().rpartition("\n")[2]
             raise ApplyError(f"{self.node}: {words or 'the connection has ended'}")
+        # The socket is ssh's, so the kernel cannot be asked. These two questions cost the receiver next to nothing.
+        if self._logged_in and word in ("show", "begin"):
+            distance.note(self.node, self.host.monotonic() - began)
+        self._logged_in = True
         answer = json.loads(line)
         if "error" in answer:
             raise ApplyError(f"{self.node}: {answer['error']}")
@@ -67,24 +82,48 @@ class Link:
 
     def differences(self) -> Set[str]:
         """Return the entries in which the two copies differ."""
-        data = self.config.data
-        listed = self._rsync(data, data, "--dry-run", "--recursive", "--delete", "--modify-window=-1", "--out-format=/%i/%n")
-        names = (line.split(b"/", 2)[2].rstrip(b"/") for line in listed.encode().split(b"\n") if line.startswith(b"/"))
-        return {os.fsdecode(re.sub(rb"\\#([0-7]{3})", lambda code: bytes([int(code[1], 8)]), name)) for name in names} - {"."}
+        # Without --ignore-errors, one entry that rsync cannot list would hide all deletions.
+        options = ("--dry-run", "--recursive", "--delete", "--ignore-errors", "--modify-window=-1", HIDE_DEEP, LIST_FORMAT)
+        return parse_names(self._rsync(self.config.data, self.config.data, *options).out)
 
-    def send(self, root: Path, names: Collection[str], staged: Path) -> None:
-        """Put entries beside the other node's copy. Only the blocks that differ from that copy travel."""
-        if names:
-            # rsync would take a name that begins with # for a comment.
-            self._list.write_bytes(b"\0".join(os.fsencode(f"./{name}") for name in sorted(names)))
-            listed = (f"--files-from={self._list}", "--from0", "--ignore-missing-args")
-            self._rsync(root, staged, *listed, "--ignore-times", "--sparse", f"--copy-dest={self.config.data}")
+    def send(self, root: Path, names: Collection[str], staged: Path) -> Dict[str, str]:
+        """Put entries beside the other node's copy, and map those that fail to the cause. Only blocks that differ from that copy travel."""
+        if not names:
+            return {}
+        # rsync would take a name that begins with # for a comment.
+        self._list.write_bytes(b"\0".join(os.fsencode(f"./{name}") for name in sorted(names)))
+        listed = (f"--files-from={self._list}", "--from0", "--ignore-missing-args")
+        done = self._rsync(root, staged, *listed, "--ignore-times", "--sparse", f"--copy-dest={self._locate_there(self.config.data)}")
+        if done.code != PARTIAL:
+            return {}
+        if failed := find_failed(done.err, names):
+            return failed
+        raise self._describe_failure(root, done)
 
-    def _rsync(self, source: Path, target: Path, *options: str) -> str:
+    def _locate_there(self, path: Path) -> Path:
+        return TARGET / path.relative_to(self.config.directory)
+
+    def _rsync(self, source: Path, target: Path, *options: str) -> Completed:
         shell, rsync = shlex.join(ssh_to(self.node, "-S", str(self._socket))[:-1]), self.config.rsync
-        argv = [rsync, *RSYNC, *options, f"--rsync-path={rsync}", f"--rsh={shell}", f"{source}/", f"{self.node}:{target}/"]
+        theirs = shlex.join((*confine_folder(TARGET, self.config.directory), rsync))
+        connection = (f"--rsync-path={theirs}", f"--rsh={shell}", f"--timeout={distance.allow(STALLED_SECONDS, TRIPS, self.node):.0f}")
+        ends = (f"{SOURCE}/", f"{self.node}:{self._locate_there(target)}/")
+        done = self._run_waking([*confine_folder(SOURCE, source), rsync, *RSYNC, *options, *connection, *ends])
+        if done.code not in (0, PARTIAL, VANISHED) or has_disk_failed(done.err):
+            raise self._describe_failure(source, done)
+        return done
+
+    def _run_waking(self, argv: Sequence[str]) -> Completed:
+        """Run rsync. It would wait for ever to open a pipe that has just replaced a file. SIGCHLD ends that wait, and does nothing else."""
         # In this locale rsync escapes every byte of a name that is not ASCII.
-        done = self.host.run(argv, LONGEST, env={**os.environ, "LC_ALL": "C"})
-        if done.code not in (0, VANISHED):
-            raise ApplyError(f"{self.node}: {' '.join(done.words.splitlines()[:2])}")
-        return done.out
+        with command(argv, {**os.environ, "LC_ALL": "C"}) as child:
+            for _ in range(int(LONGEST / WAKE_SECONDS)):
+                with suppress(subprocess.TimeoutExpired):
+                    out, err = child.communicate(timeout=WAKE_SECONDS)
+                    return Completed(child.returncode, out, err)
+                child.send_signal(signal.SIGCHLD)
+            raise ApplyError(f"{self.node}: rsync has not ended within {LONGEST:g} s")
+
+    def _describe_failure(self, source: Path, done: Completed) -> ApplyError:
+        words = " ".join(done.words.splitlines()[:2]).replace(SOURCE, str(source)).replace(TARGET, self.config.directory)
+        return ApplyError(f"{self.node}: {words}")

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import os
-import shutil
 import time
 from collections.abc import Generator, Iterable, Iterator, Sequence
 from contextlib import closing, contextmanager, suppress
@@ -60,14 +59,12 @@ class Receiver:
 
     def give(self, term: Sequence[Any]) -> None:
         """Send this node's copy to the node that is starting."""
-        from .transfer import Transfer
+        from .transfer import send_copy
 
         with self._obeying(term) as record, closing(Link(Term(*term).writer, self._config, self._host)) as link:
             if record.copy is None:
                 raise ApplyError("its copy has disappeared")
-            transfer = Transfer(link, Term(*term))
-            transfer.stage(None)
-            transfer.commit(record.copy, record.age)
+            send_copy(link, Term(*term), record.copy, record.age)
 
     def begin(self, term: Sequence[Any]) -> None:
         """Note the time. The next commit has every write before it."""
@@ -80,7 +77,8 @@ class Receiver:
             if record.copy is None:
                 self.disk.write(record)
                 self._config.data.mkdir(exist_ok=True)
-            self._host.remove_tree(self.disk.incoming)
+            self.disk.admit_users(False)
+            self.disk.remove_tree(self.disk.incoming)
             self.disk.incoming.mkdir(0o700)
             (self.disk.incoming / name).mkdir()
             (self.disk.incoming / f"{name}.mark").touch()
@@ -107,7 +105,7 @@ class Receiver:
         """Free the room of an unfinished transfer, which may have filled the disk."""
         if self._staged:
             with suppress(HaError), self.disk.opened():
-                shutil.rmtree(self.disk.incoming / self._staged, ignore_errors=True)
+                self.disk.remove_tree(self.disk.incoming / self._staged)
 
 
 def answers(questions: Iterable[str], host: Host) -> Generator[str, None, None]:

@@ -1,7 +1,4 @@
-"""Keeps one standby current, as a process of its own. SIGUSR1 asks for the last copy.
-
-Threads would not do: when one of them closes a database's file, the kernel drops SQLite's locks of the whole process.
-"""
+"""Keeps one standby current, as a process of its own. SIGUSR1 asks for the last copy."""
 
 from __future__ import annotations
 
@@ -13,7 +10,7 @@ import time
 from contextlib import closing, suppress
 from pathlib import Path
 from queue import Empty, SimpleQueue
-from typing import List, Optional, Set, Tuple
+from typing import List, Optional, Tuple
 
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError, HaError
@@ -23,6 +20,7 @@ from osvc_ha.systems.folder.state import FINAL, Record
 from .changes import Changes
 from .disk import Disk
 from .link import Link
+from .names import describe_left_out
 from .transfer import Transfer
 
 LOG = logging.getLogger("osvc_ha.folder")
@@ -38,7 +36,6 @@ class Sender:
         self._changes, self._inode = Changes(config.data), config.data.stat().st_ino
         self._theirs, self._error, self._finishing, self._failures = Record(), "", False, 0
         self._asked: SimpleQueue[bool] = SimpleQueue()
-        self._again: Set[str] = set()
         self._current: Optional[float] = None
         self._lags: List[Tuple[float, float]] = []
 
@@ -52,7 +49,7 @@ class Sender:
                 with closing(Link(self._node, self._config, self._host)) as link:
                     return self._keep_current(link)
             except (HaError, OSError) as error:
-                self._changes.forget()
+                self._changes.request_comparison()
                 self._failures += 1
                 self._report(str(error).removeprefix(f"{self._node}: "))
             if last_try:
@@ -62,30 +59,33 @@ class Sender:
     def _keep_current(self, link: Link) -> None:
         while True:
             began = time.monotonic()
-            self._send(link)
+            left_out = self._send(link)
             now, self._failures = time.monotonic(), 0
             pause = max(self._config.interval, min(LONGEST_PAUSE, now - began))
             # The next copy will take about as long as this one.
             lag = max(2 * (now - began) + pause, 0.0 if self._error else now - (self._current or began))
             self._current, self._lags = began, [*(pair for pair in self._lags if now - pair[0] < WINDOW_SECONDS), (now, lag)]
-            self._report("")
+            self._report(left_out)
             if self._finishing:
                 return
             self._pause(pause)
 
-    def _send(self, link: Link) -> None:
+    def _send(self, link: Link) -> str:
+        """Send one copy, and return what it lacks."""
         own = self._disk.read().copy
         if own is None or self._config.data.stat().st_ino != self._inode:
             raise ApplyError(f"{self._config.data} was removed or replaced, so nothing is sent; restart {self._config.path}")
         self._disk.confirm(time.time())
-        transfer, serial = Transfer(link, own.term), time.monotonic_ns()
+        transfer, serial = Transfer(link, own.term, self._changes), time.monotonic_ns()
         if transfer.before.copy != self._theirs.copy or time.monotonic() - self._changes.compared > self._config.rescan:
-            self._changes.forget()
-        names = self._changes.take()
-        transfer.stage(None if names is None else names | self._again, self._changes.take)
+            self._changes.request_comparison()
+        if self._finishing:
+            self._changes.request_scan()
+        transfer.stage(own)
         if transfer.is_empty and transfer.before.copy and transfer.before.copy.term == own.term:
             serial = transfer.before.copy.serial
-        self._theirs, self._again = transfer.commit(own._replace(serial=FINAL if self._finishing else serial)), transfer.again
+        self._theirs = transfer.commit(own._replace(serial=FINAL if self._finishing else serial))
+        return describe_left_out(transfer.left_out)
 
     def _pause(self, seconds: float) -> None:
         with suppress(Empty):

@@ -1,72 +1,160 @@
-"""Makes another node's copy equal to this node's, as one change there."""
+"""Makes another node's copy equal to this node's, as one change there.
+
+An application writes a file before the row that names it, and deletes the row before the file. So a copy has each file that was there when
+its databases were read: a file that is written until then is sent, and one that is deleted after that stays until the next copy.
+"""
 
 from __future__ import annotations
 
+import math
 import secrets
+import shutil
 import stat
-from collections.abc import Callable
-from pathlib import Path, PurePath
-from typing import Optional, Set
+import time
+from contextlib import closing, suppress
+from pathlib import Path
+from typing import Dict, Set
 
-from osvc_ha.systems.folder.state import Copy, Record, Term
+from osvc_ha.machine.untrusted import read_type, stat_entry
+from osvc_ha.planner.errors import ApplyError
+from osvc_ha.systems.folder.state import FINAL, Copy, Record, Term
 
-from .databases import SUFFIXES, database_of, snapshot
-from .disk import Disk, mode_of
+from .changes import Changes
+from .databases import TICK, find_database, list_files, take_snapshot
+from .disk import Disk
 from .link import LONGEST, Link
+from .names import TOO_LONG, is_too_long, list_parents
+from .outgoing import Outgoing
 
 # Files that change during a pass are sent again. A pass without such a change is one moment of the folder.
 PASSES = 3
 COPIED = (stat.S_IFREG, stat.S_IFDIR, stat.S_IFLNK)
+# So many bytes of new files are copied together with the databases, before the application can delete them again.
+HELD_BYTES = 64 * 2**20
+# rsync reads the holes of a file too.
+LARGEST_SPARSE = 2**38
+
+
+def send_copy(link: Link, term: Term, copy: Copy, age: float = 0.0) -> None:
+    """Send a folder once."""
+    with closing(Changes(link.config.data)) as changes:
+        transfer = Transfer(link, term, changes)
+        transfer.stage(copy)
+        transfer.commit(copy, age)
 
 
 class Transfer:
-    """Sends one copy. before: the other node's record. again: the entries that the next transfer has to send."""
+    """Sends one copy. before: the other node's record. left_out: each entry that cannot be sent -> why."""
 
-    def __init__(self, link: Link, term: Term) -> None:
-        self._link, self._term, self._data = link, term, link.config.data
+    def __init__(self, link: Link, term: Term, changes: Changes) -> None:
+        self._link, self._term, self._changes, self._data = link, term, changes, link.config.data
         self._staged = Disk(link.config, link.host).incoming / secrets.token_hex(8)
-        self._outgoing = Path(link.config.directory, f"outgoing.{link.node}")
         self._sent: Set[str] = set()
         self._removed: Set[str] = set()
+        # The databases that wait for their snapshot, and the files of those that have had it.
         self._databases: Set[str] = set()
-        self.again: Set[str] = set()
+        self._database_files: Set[str] = set()
+        # For the next transfer.
+        self._again: Set[str] = set()
+        self.left_out: Dict[str, str] = {}
+        self._began, self._room = time.time(), HELD_BYTES
         self.before = link.ask("begin", term=term)
 
-    def stage(self, names: Optional[Set[str]], more: Callable[[], Optional[Set[str]]] = set) -> None:
-        """Send these entries, and then those that ``more`` names. None: all that differ."""
-        if names != set():
-            self._link.ask("prepare", LONGEST, term=self._term, name=self._staged.name)
-        for number in range(PASSES):
-            names = more() if number else names
-            if not self._pass(self._link.differences() | self._sent | self._removed if names is None else names):
-                return
+    def stage(self, own: Copy) -> None:
+        """Put all changes beside the other node's copy. own: this node's copy."""
+        # A file that has changed while no sender ran may have its old size and date. A diverged node would set equal files aside.
+        since = self._began - self.before.age - TICK if own.contains(self.before.copy) else math.inf
+        _, compare = self._changes.take(since)
+        if not compare and not self._changes.unsent:
+            return
+        self._link.ask("prepare", LONGEST, term=self._term, name=self._staged.name)
+        names = self._select_plain(self._changes.unsent, compare)
+        for _ in range(PASSES):
+            self._send(self._data, self._remove_missing(names))
+            names = self._select_plain(*self._changes.take())
+            if self._databases or not names:
+                break
+        if self._databases:
+            self._send_with_databases(names)
+        else:
+            self._again |= names
 
-    def _pass(self, names: Set[str]) -> bool:
-        """A database goes first, and only once, so the copy has every file that a row of it names."""
-        bases = {name: database_of(self._data, name) for name in names}
-        plain, databases = {name for name, base in bases.items() if not base}, set(bases.values()) - {""}
-        self.again |= databases & self._databases
-        if databases := databases - self._databases:
-            self._send_databases(databases)
-        # The snapshots have come with directories of the wrong owner.
-        self._send(self._data, plain | {str(parent) for name in databases for parent in PurePath(name).parents} - {"."})
-        return bool(plain or databases)
+    def _select_plain(self, names: Set[str], compare: bool) -> Set[str]:
+        """Return the changed entries that are sent as they are. Note the databases among them, and what cannot be sent."""
+        if compare:
+            gone = {name for name in self._sent if read_type(self._data, name) not in COPIED}
+            names = names | gone | (self._link.differences() - self._sent - self._removed)
+        plain, disk_size = set(), shutil.disk_usage(self._data).total or math.inf
+        for name in names:
+            if is_too_long(name):
+                if not is_too_long(name.rpartition("/")[0]) and read_type(self._data, name):
+                    self.left_out[name] = TOO_LONG
+            elif (facts := stat_entry(self._data, name)) and facts.st_size > max(disk_size, LARGEST_SPARSE):
+                self.left_out[name] = f"it is a sparse file of {facts.st_size >> 30} GB, which takes hours to read; replicate it on DRBD"
+            elif name in self._database_files:
+                self._again.add(name)
+            elif database := find_database(self._data, name):
+                self._databases.add(database)
+            else:
+                plain.add(name)
+        return plain
 
-    def _send_databases(self, names: Set[str]) -> None:
-        self._databases |= names
-        self._link.host.remove_tree(self._outgoing)
+    def _remove_missing(self, names: Set[str]) -> Set[str]:
+        """Note the missing ones of these entries as removed, and return the others."""
+        missing = {name for name in names if read_type(self._data, name) not in COPIED}
+        (self._again if self._database_files else self._removed).update(missing)
+        return names - missing
+
+    def _send_with_databases(self, names: Set[str]) -> None:
+        """Take the snapshots, and send them with the entries that have changed until then."""
+        with Outgoing(self._data, Path(self._link.config.directory, f"outgoing.{self._link.node}"), self._link.host) as outgoing:
+            rest, journals = self._hold_files(names, outgoing), set[str]()
+            for _ in range(PASSES):
+                while self._databases:
+                    journals |= self._hold_database(self._databases.pop(), outgoing)
+                rest |= self._hold_files(self._select_plain(*self._changes.take()), outgoing)
+                if not self._databases:
+                    break
+            self._again |= self._databases
+            self._removed |= journals
+            self._send(outgoing.root, outgoing.names)
+        self._send(self._data, self._remove_missing(rest - self._database_files))
+
+    def _hold_files(self, names: Set[str], outgoing: Outgoing) -> Set[str]:
+        """Copy the small files among these entries, and return the other entries that exist."""
+        rest = self._remove_missing(names)
+        for size, name in sorted((facts.st_size, name) for name in rest if (facts := stat_entry(self._data, name))):
+            if size <= self._room:
+                with suppress(OSError):
+                    outgoing.copy_file(name)
+                    rest.remove(name)
+                    self._room -= size
+        return rest
+
+    def _hold_database(self, database: str, outgoing: Outgoing) -> Set[str]:
+        """Take a snapshot, and return the journals that the other node has to remove."""
+        files = list_files(self._data, database)
+        self._database_files |= files
         try:
-            self._outgoing.mkdir(0o700)
-            self.again.update(name for name in names if not snapshot(self._data, name, self._outgoing))
-            self._send(self._outgoing, {name + suffix for name in names for suffix in SUFFIXES})
-        finally:
-            self._link.host.remove_tree(self._outgoing)
+            if not take_snapshot(database, files, outgoing):
+                self._again |= files
+        except (ApplyError, OSError) as error:
+            outgoing.drop_files(files)
+            if not isinstance(error, FileNotFoundError):
+                self.left_out[database] = getattr(error, "strerror", "") or str(error)
+            # The other node keeps its older rows, so it keeps their files too.
+            self._again |= files | self._removed
+            self._removed = set()
+            return set()
+        return files - outgoing.names
 
     def _send(self, root: Path, names: Set[str]) -> None:
-        present = {name for name in names if stat.S_IFMT(mode_of(root, name)) in COPIED}
-        self._link.send(root, present, self._staged)
-        self._sent |= present
-        self._removed = (self._removed | names) - present
+        failed = self._link.send(root, names, self._staged)
+        self.left_out = {**{name: why for name, why in self.left_out.items() if name not in names}, **failed}
+        # rsync also sends the directories above each entry.
+        names = names.union(*map(list_parents, names))
+        self._sent |= names
+        self._removed -= names
 
     @property
     def is_empty(self) -> bool:
@@ -75,8 +163,13 @@ class Transfer:
 
     def commit(self, copy: Copy, age: float = 0.0) -> Record:
         """Have the other node take the changes. age: that of the copy when this transfer began."""
+        if self.left_out and copy.serial == FINAL and copy != self.before.copy:
+            # This node then still has the newest copy, and sets aside what a later writer replaces.
+            copy = copy._replace(serial=FINAL - 1)
         top = self._data.stat()
         changes = None if self.is_empty else {"name": self._staged.name, "removed": sorted(self._removed)}
-        return self._link.ask(
+        record = self._link.ask(
             "commit", LONGEST, term=self._term, copy=copy, age=age, top=(top.st_uid, top.st_gid, top.st_mode), changes=changes
         )
+        self._changes.unsent = self._again | self.left_out.keys()
+        return record

@@ -14,7 +14,7 @@ from osvc_ha.systems.folder.config import parse
 from osvc_ha.systems.folder.state import Copy, Term
 
 from .link import Link
-from .transfer import Transfer
+from .transfer import send_copy
 
 
 def try_sending(node: str, host: Host) -> str:
@@ -24,9 +24,7 @@ def try_sending(node: str, host: Host) -> str:
     try:
         host.replace(config.data / "file", nonce)
         with closing(Link(node, config, host)) as link:
-            transfer = Transfer(link, term)
-            transfer.stage(None)
-            transfer.commit(Copy(term))
+            send_copy(link, term, Copy(term))
     except HaError as error:
         return str(error).removeprefix(f"{node}: ")
     finally:

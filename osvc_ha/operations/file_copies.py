@@ -1,0 +1,33 @@
+"""Copies a container's files to a node with rsync. Containers may be running at both ends, so both are confined."""
+
+from __future__ import annotations
+
+import os
+import shlex
+
+from osvc_ha.machine.confinement import SOURCE, TARGET, confine_folder
+from osvc_ha.machine.ssh import ssh_to
+from osvc_ha.planner.errors import ApplyError
+from osvc_ha.systems.folder.client.link import LONGEST
+from osvc_ha.systems.folder.client.rsync_output import VANISHED
+
+from .orders import Orders
+
+RSYNC = ("rsync", "-aHAXs", "--no-devices", "--numeric-ids")
+
+
+def run_rsync(source: str, root: str, name: str, node: str, orders: Orders, *options: str) -> None:
+    """Copy a file or a folder of this node to a name below ``root`` on any node. A file that disappears meanwhile is no error.
+
+    source: a path without symbolic links. root: a directory that no container can replace.
+    """
+    folder, file = (source, "") if os.path.isdir(source) else os.path.split(source)
+    reading, writing = confine_folder(SOURCE, "/", folder.lstrip("/")), confine_folder(TARGET, root)
+    if node == orders.local:
+        argv = [*reading, *writing, *RSYNC, *options, f"{SOURCE}/{file}", f"{TARGET}/{name}"]
+    else:
+        remote = (f"--rsh={shlex.join(ssh_to(node)[:-1])}", f"--rsync-path={shlex.join((*writing, 'rsync'))}")
+        argv = [*reading, *RSYNC, *options, *remote, f"{SOURCE}/{file}", f"{node}:{TARGET}/{name}"]
+    if (done := orders.attempt(argv, seconds=LONGEST)).code not in (0, VANISHED):
+        words = " ".join(done.words.splitlines()[:2]).replace(SOURCE, folder).replace(TARGET, root)
+        raise ApplyError(f"rsync of {source} to {node}: {words}")
