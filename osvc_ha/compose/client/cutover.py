@@ -9,13 +9,14 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from typing import Any, Dict, List, Set
 
 from osvc_ha.cluster.addresses import address_of
 from osvc_ha.cluster.bindings import PREFIX
-from osvc_ha.cluster.containers import RESOURCE_PREFIX
 from osvc_ha.cluster.imported import DIGEST, FOLDERS, PROJECT
+from osvc_ha.cluster.reasons import has_containers
 from osvc_ha.cluster.types import Sections
 from osvc_ha.compose.proxy import CONTAINER
 from osvc_ha.compose.resource import mounts_any
@@ -43,11 +44,12 @@ class Cutover:
         self._proxy, self._services = deployment.result.proxy, {service.group.path: service for service in deployment.result.services}
         self._changed = deployment.find_changed_configs()
         self._gone = sorted(deployment.earlier.keys() - deployment.result.configs.keys())
-        self._ran = {path for path, service in deployment.earlier.items() if service.placed() and _has_containers(service.config)}
+        self._ran = {path for path, service in deployment.earlier.items() if service.placed() and has_containers(service.config)}
         self._new_proxy = self._proxy.path if self._proxy and (deployment.running_proxy() or self._proxy.path not in self._ran) else ""
         # The services that are frozen, and have no container yet.
         self._held: Set[str] = set()
         self._launched: Dict[str, str] = {}
+        self._moves: List[moving.StoreMove] = []
         self._released = False
         self._served: List[Answer] = []
 
@@ -57,9 +59,7 @@ class Cutover:
         with self._undoing:
             self._prepare()
             self._stop_earlier_services()
-            run_together(self._move_data, partial(self._stop_containers, deployment.running_proxy()))
-            self._retire_old_containers()
-            run_together(self._start_services, self._start_proxy)
+            self._replace_containers()
             self._await_serving()
         orders.for_each(self._open_listeners, sorted(self._held))
         self._release()
@@ -74,15 +74,34 @@ class Cutover:
             self._changed.setdefault(filling.path, deployment.result.configs[filling.path])
         new = [path for path in self._changed if path in self._services and not self._has_containers(path)]
         run_together(partial(orders.for_each, self._hold, new), self._prepare_proxy)
-        for filling in deployment.fillings:
-            filling.copy_ahead()
-        for path in deployment.stores:
-            moving.clear_store(deployment, path)
+        self._moves = moving.plan_moves(deployment)
+        for move in self._moves:
+            move.clear()
         for path in new:
             moving.make_logins(deployment, path)
+        # Last, so that little changes between this copy and the stop.
+        for filling in deployment.fillings:
+            filling.copy_ahead()
+
+    def _replace_containers(self) -> None:
+        """Stop the old containers, move the data, and start the new ones. Traefik needs no data, so it is replaced meanwhile."""
+        held = set(self._held)
+
+        def start_proxy() -> None:
+            stopped.result()
+            self._start_proxy(held)
+
+        with ThreadPoolExecutor(1) as beside:
+            stopped = beside.submit(self._stop_containers, self._deployment.running_proxy())
+            started = beside.submit(start_proxy)
+            self._move_data()
+            stopped.result()
+            self._retire_old_containers()
+            self._start_services()
+            started.result()
 
     def _has_containers(self, path: str) -> bool:
-        return path in self._deployment.earlier and _has_containers(self._deployment.earlier[path].config)
+        return path in self._deployment.earlier and has_containers(self._deployment.earlier[path].config)
 
     def _write_waiting_config(self, path: str) -> Sections:
         """Return a service with its folder and nothing else. Its values tell the next run which stores and folders are in use."""
@@ -95,7 +114,7 @@ class Cutover:
     def _hold(self, orders: Orders, path: str) -> None:
         """Bring a service's folder up. The agents start nothing of a frozen service, whatever its config gains."""
         service, found = self._services[path], orders.read().objects.get(path)
-        if not found or _has_containers(found.config) or way_of(found.config) != service.group.way or not service.folder:
+        if not found or has_containers(found.config) or way_of(found.config) != service.group.way or not service.folder:
             orders.install(path, self._write_waiting_config(path))
         if service.folder:
             orders.start(path)
@@ -134,8 +153,7 @@ class Cutover:
         self._stop_containers(deployment.running(False))
         waiting = [filling.path for filling in deployment.fillings if filling.path not in self._held]
         orders.for_each(self._hold, waiting)
-        copies = (partial(moving.copy_store, deployment, path) for path in deployment.stores)
-        run_together(*copies, *(filling.copy_rest for filling in deployment.fillings))
+        run_together(*(move.copy for move in self._moves), *(filling.copy_rest for filling in deployment.fillings))
         for mark in self._list_marks():
             mark.write(MOVED)
 
@@ -143,13 +161,13 @@ class Cutover:
         yield from (Mark(path, "store", self._orders.host) for path in self._deployment.stores)
         yield from (mark for filling in self._deployment.fillings for mark in filling.marks.values())
 
-    def _start_proxy(self) -> None:
+    def _start_proxy(self, held: Set[str]) -> None:
         """Traefik finds this node's containers by itself. Unless one starts elsewhere, the other resources would only slow their start."""
         if path := self._new_proxy:
             orders, cluster = self._orders, self._orders.read()
-            elsewhere = any(set(cluster.object(service).placed()) - {orders.local} for service in self._held)
+            elsewhere = any(set(cluster.object(service).placed()) - {orders.local} for service in held)
             self._undoing.note(lambda orders: orders.act(path, "stop_instance"))
-            alone = not elsewhere and self._held == self._services.keys()
+            alone = not elsewhere and held == self._services.keys()
             orders.act(path, "provision_leader", "", *(["--rid", CONTAINER] if alone else []))
 
     def _stop_containers(self, containers: Sequence[Any]) -> None:
@@ -238,18 +256,15 @@ class Cutover:
         for container in self._services[path].group.containers:
             name = f"{self._deployment.result.choices.namespace}.{container.name}"
             if wanted := next((_describe(old["State"]) for old in self._deployment.old.get(container.name, ())), ""):
-                state = self._orders.attempt([DOCKER, "container", "inspect", "--format={{json .State}}", name], node).out
-                found = _describe(json.loads(state.strip() or "{}"))
-                if wanted in ("healthy", "running") and found not in ("healthy", wanted):
+                text = self._orders.attempt([DOCKER, "container", "inspect", "--format={{json .State}}", name], node).out
+                found = _describe(state := json.loads(text.strip() or "{}"))
+                done = container.may_end and (state.get("Status"), state.get("ExitCode")) == ("exited", 0)
+                if wanted in ("healthy", "running") and found not in ("healthy", wanted) and not done:
                     yield f"{name} is {found}"
 
     def _open_listeners(self, orders: Orders, path: str) -> None:
         env = self._changed[path]["env"]
         orders.set_values(path, {key: env[key] for key in (LISTENS, DIGEST) if key in env})
-
-
-def _has_containers(config: Sections) -> bool:
-    return any(rid.startswith(RESOURCE_PREFIX) for rid in config)
 
 
 def _describe(state: Any) -> str:
