@@ -162,7 +162,7 @@ def test_the_import_ends_with_gitea_at_every_node(lab):
     with lab.user.watching("n1") as gaps:
         done = attempt(lab, MOVE)
     tell(f"Gitea was away for {sum(end - start for start, end in gaps):.1f} s; the limit is {lab.own_restart + 20:.1f} s")
-    assert done.code == 0 and "none of 7 services would stop or lose data" in done.out
+    assert done.code == 0 and "none of 6 services would stop or lose data" in done.out
     lab.user.assert_reads_all(*NODES)
     lab.user.commit("n3", "imported")
     assert not lab.shell("n1", OLD)
