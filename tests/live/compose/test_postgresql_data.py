@@ -19,7 +19,7 @@ from osvc_ha.systems.application.client import postgresql_logins
 pytestmark = MARKS
 NEWER = VERSIONS / "postgresql-17/bin"
 ACCOUNT = "setpriv --reuid postgres --regid postgres --clear-groups --inh-caps +dac_read_search --ambient-caps +dac_read_search"
-UNITS = """CREATE TABLE units (id serial, shipped bool); INSERT INTO units VALUES (0, true);
+UNITS = """CREATE TABLE units (id serial, shipped bool, undumped serial); INSERT INTO units VALUES (0, true);
     SELECT pg_extension_config_dump('units', 'WHERE NOT shipped'); SELECT pg_extension_config_dump('units_id_seq', '');"""
 
 
@@ -90,6 +90,7 @@ def test_the_application_finds_everything_as_it_was(project):
     notes = project.assert_moves_once("5 tables with 3 rows")
     for note in ("sorted by C, and is then sorted by de_DE", "max_connections was '33'", "synchronous_commit was 'off'", "move: cashier"):
         assert note in notes
+    assert "keeps its time zone Asia/Tokyo" in notes
     asked = """TABLE notes; TABLE clock; INSERT INTO units (shipped) VALUES (false); TABLE units;
         SHOW work_mem; ALTER TABLE notes ADD b int;
         SELECT to_timestamp(0)::timestamp, two(), md5(lo_get(7)), obj_description('notes'::regclass), nextval('orders_id_seq')"""

@@ -39,6 +39,8 @@ def copy(copying: Copying, user: str, password: str) -> Copied:
             obstacles += load_dump(session, dump)
     refuse(obstacles)
     with log_in() as session:
+        if old.extensions:
+            extensions.advance_sequences(session)
         new = survey.read_new(session, old)
     refuse(f"{difference}; {copying.keep}" for difference in _compare(earlier or old, old, new))
     refuse(f"{difference}; stop whatever else writes to it" for difference in find_differences(old.counters, new.counters))

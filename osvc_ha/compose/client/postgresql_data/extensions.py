@@ -8,7 +8,7 @@ from psycopg.sql import SQL, Identifier
 
 from osvc_ha.compose.client.copying import Copying
 
-from .servers import attempt, connect_as_admin
+from .servers import Session, attempt, connect_as_admin
 
 OWNER = "SELECT pg_get_userbyid(datdba) FROM pg_database WHERE datname = current_database()"
 INSTALLED = "SELECT extname, nspname FROM pg_extension JOIN pg_namespace n ON n.oid = extnamespace"
@@ -17,11 +17,20 @@ INSTALLED = "SELECT extname, nspname FROM pg_extension JOIN pg_namespace n ON n.
 GRANTS = f"""
     SELECT format('GRANT USAGE ON SCHEMA %s TO %2$I; GRANT SELECT, UPDATE, %3$s %4$s TO %2$I', relnamespace::regnamespace, ({OWNER}),
         CASE relkind WHEN 'S' THEN 'USAGE ON SEQUENCE' ELSE 'INSERT, DELETE ON' END, c.oid::regclass)
-    FROM pg_extension JOIN pg_class c ON c.oid = ANY (extconfig) WHERE strpos(current_setting('shared_preload_libraries'), extname) = 0
+    FROM pg_extension JOIN pg_class c ON c.oid = ANY (extconfig)
+        OR relkind = 'S' AND c.oid IN (SELECT objid FROM pg_depend WHERE classid = c.tableoid AND refobjid = ANY (extconfig))
+    WHERE strpos(current_setting('shared_preload_libraries'), extname) = 0
     UNION ALL
     SELECT format('ALTER SCHEMA %I OWNER TO %I', nspname, ({OWNER})) FROM pg_namespace n
     WHERE nspname !~ '^(pg_|information_schema$|public$)'
         AND NOT EXISTS (SELECT FROM pg_depend WHERE (classid, objid, deptype) = (n.tableoid, n.oid, 'e'))"""
+# An extension may have its table dumped without that table's sequence, as postgis_topology 3.3 does.
+ADVANCES = """
+    SELECT pg_catalog.format('SELECT setval(%s, max(%2$I)) FROM %3$s HAVING max(%2$I) >= %4$s',
+        seqrelid, attname, attrelid::regclass, seqstart)
+    FROM pg_extension JOIN pg_attribute ON attrelid = ANY (extconfig) JOIN pg_depend ON (refobjid, refobjsubid) = (attrelid, attnum)
+    JOIN pg_sequence ON (classid, objid) = ('pg_class'::regclass, seqrelid)
+    WHERE seqrelid <> ALL (extconfig) AND has_sequence_privilege(seqrelid, 'UPDATE')"""
 
 
 def find_lacking(copying: Copying, wanted: Sequence[Mapping[str, str]]) -> Iterator[str]:
@@ -49,3 +58,8 @@ def create(copying: Copying, wanted: Sequence[Mapping[str, str]]) -> Iterator[st
             if refusal := attempt(admin, SQL(steps).format(name=Identifier(name), schema=Identifier(schema))):
                 yield f"the extension {name}: {refusal}"
         admin.execute(";".join(grant for (grant,) in admin.execute(GRANTS)))
+
+
+def advance_sequences(session: Session) -> None:
+    """Set each sequence that the dump has left out to the highest value in its table. session: of the login."""
+    session.execute(";".join(advance for (advance,) in session.execute(ADVANCES)))

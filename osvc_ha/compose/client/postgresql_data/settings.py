@@ -40,7 +40,9 @@ def find_lost(old: Survey, new: Survey) -> Iterator[str]:
 
 
 def note_changes(old: Survey, new: Survey) -> Iterator[str]:
-    """Yield a note for each setting that has not moved."""
+    """Yield a note for each setting that has not moved, and for a time zone that is not the store's."""
+    if (zone := new.settings["timezone"])["own"]:
+        yield f"the database keeps its time zone {zone['value']}, and the rest of the store has another"
     yield from _describe_changes(old, new).values()
 
 
