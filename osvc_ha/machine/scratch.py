@@ -43,6 +43,9 @@ def lend_folder(home: Path, user: str, launch: bool, host: Host) -> str:
     # With the sticky bit it cannot put a link in place of its log, which root reads.
     home.chmod(0o1770)
     if host.run([*run_as(user), "test", "-w", str(home)]).code:
+        if launch:
+            # A server of the node is trusted, so a folder that only root may enter is no error.
+            return ""
         raise ApplyError(f"the account {user} cannot enter {home.parent}; name a folder that it can enter with --scratch (verify_dir)")
     return user
 
