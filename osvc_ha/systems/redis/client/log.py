@@ -26,7 +26,7 @@ OTHER_VERSION = re.compile(
     r"Can't handle RDB format version|Unknown command .* reading the append only file|no matching module|module data I can't load"
 )
 # Valkey 9 has a signature of its own, which Redis takes for damage.
-SIGNATURE = "Wrong signature trying to load DB"
+UNREADABLE = re.compile(r"Wrong signature trying to load DB|Bad file format reading the append only file \S+\.rdb")
 
 
 class ServerLogs(Logs):
@@ -40,9 +40,12 @@ class ServerLogs(Logs):
         """Return why the server has ended. For a damaged append-only file, with the command that repairs it."""
         words = super().last_words()
         for error in map(error_in, self.lines()):
-            if OTHER_VERSION.search(error) or (SIGNATURE in error and self._has_valkey_data()):
+            unreadable = UNREADABLE.search(error)
+            if OTHER_VERSION.search(error) or (unreadable and self._has_valkey_data()):
+                # The rest of such a line is Redis' own advice to repair.
+                cause = clean(unreadable[0] if unreadable else error)
                 return (
-                    f"{clean(error)}; the data in {self._folder} is from a newer or different server, or needs a module; "
+                    f"{cause}; the data in {self._folder} is from a newer or different server, or needs a module; "
                     "do not repair it, but install the version and the modules that wrote it"
                 )
         damage = [line for line in words.split(" / ") if any(sign in line for sign in DAMAGED)]
