@@ -11,13 +11,32 @@ from typing import Any, Dict, List, Set
 
 import yaml
 
+from osvc_ha.planner.errors import ConfigError
+
+# It makes only strings, lists and mappings, whatever tags they have.
+LOADER = getattr(yaml, "CBaseLoader", yaml.BaseLoader)
+DEEPEST = 100
 DEFAULT = re.compile(r"\$\{\w+(?::?-([^{}]*))?\}")
 ASSIGNMENT = re.compile(r"""(?m)^[ \t]*(?:export +)?([\w.-]+)[ \t]*[=:][ \t]*(?:"((?:\\.|[^"\\])*)"|'([^']*)'|(.*?)(?: +#.*)?[ \t]*$)""")
 
 
 def parse_documents(text: str) -> List[Any]:
-    """Return the documents of a YAML text. This loader makes only strings, lists and mappings, whatever tags they have."""
-    return [document for document in yaml.load_all(text, getattr(yaml, "CBaseLoader", yaml.BaseLoader)) if document]
+    """Return the documents of a YAML text. ConfigError names the line of a mistake."""
+    try:
+        _refuse_deep_nesting(text)
+        return [document for document in yaml.load_all(text, LOADER) if document]
+    except yaml.YAMLError as error:
+        mark = getattr(error, "problem_mark", None)
+        raise ConfigError(f"line {mark.line + 1 if mark else 1}: {getattr(error, 'problem', 'is no YAML')}; correct it") from None
+
+
+def _refuse_deep_nesting(text: str) -> None:
+    """The loader in C has no limit, and would overflow its stack."""
+    depth = 0
+    for event in yaml.parse(text, LOADER):
+        depth += isinstance(event, yaml.CollectionStartEvent) - isinstance(event, yaml.CollectionEndEvent)
+        if depth > DEEPEST:
+            raise ConfigError(f"line {event.start_mark.line + 1}: is nested more than {DEEPEST} levels deep; check its brackets")
 
 
 def read_with_includes(files: Iterable[Path]) -> List[Any]:
@@ -25,7 +44,7 @@ def read_with_includes(files: Iterable[Path]) -> List[Any]:
     waiting, found = list(files), dict[Path, List[Any]]()
     while waiting:
         if (file := waiting.pop().resolve()) not in found and file.is_file():
-            with suppress(OSError, ValueError, AttributeError, yaml.YAMLError):
+            with suppress(OSError, ValueError, AttributeError, ConfigError):
                 found[file] = parse_documents(file.read_text(encoding="utf-8"))
                 waiting += (file.parent / DEFAULT.sub(r"\1", name) for document in found[file] for name in _list_named_files(document))
     return [document for documents in found.values() for document in documents]

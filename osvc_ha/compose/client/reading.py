@@ -116,9 +116,8 @@ def _text(file: Path, host: Host) -> str:
 def _parsed(file: Path, text: str) -> Dict[str, Any]:
     try:
         found = literals.parse_documents(text)
-    except (yaml.YAMLError, RecursionError) as error:
-        mark = getattr(error, "problem_mark", None)
-        raise ConfigError(f"{file}, line {mark.line + 1 if mark else 1}: {getattr(error, 'problem', 'is no YAML')}; correct it") from None
+    except ConfigError as error:
+        raise ConfigError(f"{file}, {error}") from None
     if not found or not isinstance(found[0], dict):
         raise ConfigError(f"{file}: has no services; name a Compose file")
     return found[0]

@@ -10,6 +10,7 @@ from typing import Dict, Set
 from .names import list_parents
 
 LIST_FORMAT = "--out-format=/%i/%n"
+LISTED = re.compile(r"^/[^/\n]*/(.+)", re.MULTILINE)
 PARTIAL, VANISHED = 23, 24
 FAILURE = re.compile(r'^rsync: (?P<what>[^"\n]*)(?P<path>.*): (?P<why>[^:\n]*) \((?P<number>\d+)\)$', re.MULTILINE)
 OF_THE_DISK = (errno.ENOSPC, errno.EDQUOT, errno.EROFS, errno.EIO)
@@ -23,7 +24,7 @@ def _unescape(text: str) -> str:
 
 def parse_names(listed: str) -> Set[str]:
     """Return the entries of a list in LIST_FORMAT."""
-    return {_unescape(line.split("/", 2)[2].rstrip("/")) for line in listed.split("\n") if line.startswith("/")} - {"."}
+    return {_unescape(name.rstrip("/")) for name in LISTED.findall(listed)} - {"."}
 
 
 def has_disk_failed(errors: str) -> bool:
