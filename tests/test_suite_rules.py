@@ -12,7 +12,7 @@ import pytest
 from hypothesis import settings
 
 TESTS = Path(__file__).parent
-PLUGINS = ("levels", "node_logs", "resume")
+PLUGINS = ("levels", "node_logs", "resume", "slowest")
 PASSES = "def test_it():\n    pass\n"
 ELAPSED = re.compile(r"(monotonic|perf_counter|process_time)\(\) -|outage|\btook\b|\bseconds\b")
 
@@ -111,10 +111,11 @@ def test_a_failed_test_prints_the_logs_of_its_nodes(suite):
 
 
 def test_a_run_goes_on_where_it_was_interrupted(suite, tmp_path):
-    """A file that has passed at this commit is left out. A file with a failure runs whole, and a change runs everything."""
+    """A file that has passed is left out, until it or the product changes. A file with a failure runs whole."""
     fragile = f"import os\n\n{PASSES}\ndef test_more():\n    assert not os.environ.get('FAIL')\n"
     cut = "import os\n\ndef test_it():\n    if os.environ.get('FAIL'):\n        os._exit(9)\n"
     (tmp_path / ".gitignore").write_text("build\n.pytest_cache\n")
+    (tmp_path / "page.md").write_text("Type:\n```sh\ntrue\n```\n")
     commit = "git init -q && git add -A && git -c user.name=t -c user.email=t@example.com commit -qm one"
     subprocess.run(commit, shell=True, cwd=tmp_path, check=True)
     resume = ("--resume=build/passed",)
@@ -122,7 +123,35 @@ def test_a_run_goes_on_where_it_was_interrupted(suite, tmp_path):
     assert suite({}, *resume).passed == ["test_b.py::test_it", "test_b.py::test_more", "test_c.py::test_it"]
     done = suite({}, *resume)
     assert (done.returncode, done.passed) == (0, []) and "4 passed and 0 skipped in an earlier run" in done.stdout
-    assert len(suite({"test_a.py": f"{PASSES}\n"}, *resume).passed) == 4
+    subprocess.run(commit, shell=True, cwd=tmp_path, check=True)
+    assert suite({"test_a.py": f"{PASSES}\n", "../page.md": "Run:\n```sh\ntrue\n```\n"}, *resume).passed == ["test_a.py::test_it"]
+    assert len(suite({"../page.md": "Run:\n```sh\nfalse\n```\n"}, *resume).passed) == 4
+    assert len(suite({"../product.py": "VALUE = 1\n"}, *resume).passed) == 4
+
+
+BUSY_FIXTURE = """
+import time
+import pytest
+
+@pytest.fixture
+def built():
+    until = time.process_time() + 0.5
+    while time.process_time() < until:
+        pass
+
+def test_it(built):
+    pass
+"""
+
+
+def test_a_run_tells_where_its_time_went(suite, tmp_path):
+    """A run over its budget says so and still passes, because another machine may be slower."""
+    done = suite({"test_a.py": PASSES, "test_b.py": BUSY_FIXTURE}, "--times=build/times.txt", "--budget=0.001")
+    assert done.returncode == 0 and "minutes, over the budget of 0.001" in done.stdout.splitlines()[-2]
+    heading, *rows = map(str.split, (tmp_path / "build/times.txt").read_text().splitlines())
+    files = {row[-1]: dict(zip(heading, map(float, row[:-1]))) for row in rows}
+    assert sorted(files) == ["tests/test_a.py", "tests/test_b.py"]
+    assert files["tests/test_b.py"]["set-up"] >= 0.5 and files["tests/test_b.py"]["CPU"] >= 0.2
 
 
 def limits_in(source):

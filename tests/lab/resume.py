@@ -1,5 +1,6 @@
-"""A pytest plugin: ``--resume FOLDER`` leaves out the files that have passed at this commit, so a long run goes on after an interruption.
+"""A pytest plugin: ``--resume FOLDER`` leaves out the files that have passed, so a long run goes on after an interruption.
 
+A result holds until its test file changes, or something that the tests share.
 A file counts once for each agent, because all tests run with one agent before any runs with the other. A file runs whole or not at
 all, because its tests may build on each other.
 """
@@ -9,40 +10,47 @@ from __future__ import annotations
 import hashlib
 import json
 import os
+import re
 import subprocess
 from pathlib import Path
 
 import pytest
 from levels import AGENTS
 
+PASTED = re.compile(rb"^```(?s:.*?)^```|^(?:#|<!--|    ).*", re.MULTILINE)
+
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    parser.addoption("--resume", type=Path, metavar="FOLDER", help="leave out the files that have passed at this commit")
+    parser.addoption("--resume", type=Path, metavar="FOLDER", help="leave out the files that have passed with the same code")
 
 
 def pytest_configure(config: pytest.Config) -> None:
     if folder := config.getoption("resume"):
-        config.pluginmanager.register(Resume(folder / f"{state_of(config.rootpath)}.json"))
+        config.pluginmanager.register(Resume(folder / f"{digest_shared_files(config.rootpath)}.json"))
 
 
-def state_of(tree: Path) -> str:
-    """The commit, and a digest of what else decides a result: uncommitted changes, and which agents are used."""
+def digest_shared_files(tree: Path) -> str:
+    """A digest of what any test may depend on: the product, the labs, the commands in the manual, and the agents' locations."""
+    argv = ["git", "-c", f"safe.directory={tree}", "ls-files", "-z", "--cached", "--others", "--exclude-standard"]
+    done = subprocess.run(argv, cwd=tree, capture_output=True, check=False)
+    if done.returncode:
+        raise pytest.UsageError(f"--resume needs a git checkout: {tree}: {done.stderr.decode(errors='replace').strip()}")
+    names = sorted(set(os.fsdecode(done.stdout).split("\0")))
+    parts = [(name, read_shared_part(tree / name)) for name in names if (tree / name).is_file() and not Path(name).match("test_*.py")]
+    return digest_value((parts, [os.environ.get(name) for name in AGENTS]))
 
-    def git(*words: str) -> bytes:
-        done = subprocess.run(["git", "-c", f"safe.directory={tree}", *words], cwd=tree, capture_output=True, check=False)
-        if done.returncode:
-            raise pytest.UsageError(f"--resume needs a git checkout: {tree}: {done.stderr.decode(errors='replace').strip()}")
-        return done.stdout
 
-    commit = git("rev-parse", "--short=12", "HEAD").decode().strip()
-    new = [tree / os.fsdecode(name) for name in git("ls-files", "-z", "--others", "--exclude-standard").split(b"\0") if name]
-    agents = [(name, os.environ.get(name)) for name in AGENTS]
-    rest = (git("diff", "HEAD"), [(file, file.read_bytes()) for file in new if file.is_file()], agents)
-    return f"{commit}-{hashlib.sha256(repr(rest).encode()).hexdigest()[:8]}"
+def read_shared_part(file: Path) -> object:
+    """The tests paste the blocks of a page, and find them by its headings and comments. Its prose decides no result."""
+    return PASTED.findall(file.read_bytes()) if file.suffix == ".md" else file.read_bytes()
+
+
+def digest_value(value: object) -> str:
+    return hashlib.sha256(repr(value).encode()).hexdigest()[:16]
 
 
 class Resume:
-    """Keeps test -> "passed" or "skipped" in a file, for the test files that have passed."""
+    """Keeps "passed" or "skipped" by test and version of its file, for the test files that have passed."""
 
     def __init__(self, file: Path) -> None:
         self._file = file
@@ -51,6 +59,7 @@ class Resume:
         self._outcomes: dict[str, str] = {}
         self._finished: set[str] = set()
         self._siblings: dict[str, list[str]] = {}
+        self._keys: dict[str, str] = {}
         self._left_out: list[str] = []
 
     @pytest.hookimpl(trylast=True)
@@ -60,8 +69,9 @@ class Resume:
             agent = item.callspec.params.get("agent") if hasattr(item, "callspec") else None
             self._siblings[item.nodeid] = files.setdefault((item.path, agent), [])
             self._siblings[item.nodeid].append(item.nodeid)
-        done = [item for item in items if all(test in self._before for test in self._siblings[item.nodeid])]
-        self._left_out = [item.nodeid for item in done]
+            self._keys[item.nodeid] = f"{item.nodeid} {digest_value(item.path.read_bytes())}"
+        done = [item for item in items if all(self._keys[test] in self._before for test in self._siblings[item.nodeid])]
+        self._left_out = [self._keys[item.nodeid] for item in done]
         config.hook.pytest_deselected(items=done)
         items[:] = [item for item in items if item not in done]
 
@@ -74,7 +84,7 @@ class Resume:
         tests = self._siblings[report.nodeid]
         outcomes = {self._outcomes.get(test) for test in tests}
         if self._finished.issuperset(tests) and "passed" in outcomes and "failed" not in outcomes:
-            self._kept.update({test: self._outcomes[test] for test in tests})
+            self._kept.update({self._keys[test]: self._outcomes[test] for test in tests})
             self._file.parent.mkdir(parents=True, exist_ok=True)
             new = self._file.with_suffix(".new")
             new.write_text(json.dumps(self._kept, indent=0))
@@ -87,4 +97,4 @@ class Resume:
     def pytest_terminal_summary(self, terminalreporter: pytest.TerminalReporter) -> None:
         if outcomes := [self._before[test] for test in self._left_out]:
             counts = f"{outcomes.count('passed')} passed and {outcomes.count('skipped')} skipped"
-            terminalreporter.write_line(f"{counts} in an earlier run at this commit; remove {self._file} to run them again")
+            terminalreporter.write_line(f"{counts} in an earlier run with the same code; remove {self._file} to run them again")
