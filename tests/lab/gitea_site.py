@@ -13,7 +13,7 @@ import sys
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing, contextmanager
+from contextlib import closing, contextmanager, suppress
 from pathlib import Path
 from urllib.parse import urlencode
 
@@ -78,6 +78,17 @@ class User:
                 return answer.status, answer.read().decode(errors="replace")
         except (OSError, http.client.HTTPException) as error:
             return 0, str(error)
+
+    def read_greeting(self, node, port):
+        """What a server says first at that port; nothing if it is closed."""
+
+        def read():
+            with suppress(OSError), socket.create_connection((self.machines.addresses[node], port), 3.0) as connection:
+                return connection.recv(100)
+            return b""
+
+        with ThreadPoolExecutor(1, initializer=self.machines.join_network) as outside:
+            return outside.submit(read).result()
 
     def log_in(self, node):
         token = re.search(r'name="_csrf" value="([^"]+)"', self.ask(node, "GET", "/user/login")[1])[1]

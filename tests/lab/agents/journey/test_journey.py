@@ -170,6 +170,15 @@ def test_the_import_ends_with_gitea_at_every_node(lab):
     assert [fix for fix in fixes if fix["check"] not in BEYOND] == []
 
 
+def assert_ssh_only_by_the_listener(lab, witness):
+    """The listener of another node needs the node port, and the client outside is refused there."""
+    service = lab.cluster(witness).object(GITEA)
+    (home,) = service.placed()
+    for node in lab.alive():
+        lab.wait(f"ssh through {node}", lambda node=node: lab.user.read_greeting(node, 222).startswith(b"SSH-"))
+    assert lab.user.read_greeting(home, int(service.env["osvc.l4.port222.target_port"])) == b""
+
+
 def await_copies(lab, node):
     now, reports = time.monotonic(), list(lab.file(node, "/run/osvc_ha/folders/gitea.server").glob("*.report"))
     lab.wait("current copies", lambda: all((json.loads(report.read_text())["current"] or 0) > now for report in reports))
@@ -205,6 +214,7 @@ def test_gitea_outlives_a_power_cut_and_the_node_serves_again(lab, lost):
     tell(f"{lost} has booted, and everything serves after {time.time() - began:.0f} s")
     lab.user.assert_reads_all(*NODES)
     assert not lab.shell(lost, OLD)
+    assert_ssh_only_by_the_listener(lab, witness)
 
 
 def test_a_node_that_refuses_clients_is_not_called_well_and_retry_starts_it(lab):
