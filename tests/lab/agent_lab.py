@@ -18,12 +18,15 @@ from typing import Any, Tuple
 
 from far_machines import FarMachines
 from namespaces import Contents, Machines, address_of
+from node_reader import NodeReader
 
 from osvc_ha.cluster.snapshot import cluster_from_snapshot
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Completed
 
 SECONDS = 60.0
+# Between two polls. The agents need the processor more.
+PAUSE = 0.3
 # Agent 2.1 refuses orders while it starts a resource again that is `warn`, as Redis is for a moment when its Sentinel forgets a member.
 RESTARTING = "in restarting state"
 # A join of agent 3 ends with the start of a daemon, and can read that daemon's pid file before it is written. The daemon runs all the same.
@@ -139,6 +142,9 @@ def cluster_files(name: str, blueprint: Blueprint, node_conf: str) -> dict[str, 
 class Lab:
     """The nodes of a blueprint under one agent. round_trip: seconds between any two of them."""
 
+    # The nodes' Python with osvc_ha.
+    python = sys.executable
+
     def __init__(self, agent: Agent, blueprint: Blueprint = SAMPLES, round_trip: float = 0) -> None:
         self._begin(agent, blueprint.nodes)
         self.blueprint = blueprint
@@ -154,6 +160,7 @@ class Lab:
         """The state of every lab, also of one that has no blueprint."""
         self.agent, self.names, self.seen = agent, names, ""
         self._free_at: dict[str, float] = {}
+        self._readers: dict[str, NodeReader] = {}
 
     def add_secret(self) -> None:
         """A sec object of the cluster."""
@@ -201,7 +208,10 @@ class Lab:
 
     def serves(self, name: str) -> bool:
         """Does the node's agent answer?"""
-        return self.machines.running(name) and self.osvc_ha(name, "snapshot").code == 0
+        try:
+            return self.machines.running(name) and bool(self._poll_snapshot(name))
+        except AssertionError:
+            return False
 
     def file(self, name: str, path: str) -> Path:
         """A file of a node that has power, as this machine reaches it."""
@@ -235,9 +245,12 @@ class Lab:
         document: dict[str, Any] = json.loads(done.out)
         return document
 
+    def _poll_snapshot(self, name: str) -> dict[str, Any]:
+        return self._readers.setdefault(name, NodeReader(self.machines, name, self.python)).read_snapshot()
+
     def cluster(self, name: str) -> Cluster:
         """The cluster as a node sees it."""
-        cluster = cluster_from_snapshot(self.snapshot(name))
+        cluster = cluster_from_snapshot(self._poll_snapshot(name))
         self.seen = f"from {name}: {cluster.nodes}, {[(path, *found.instances.values()) for path, found in cluster.objects.items()]}"
         return cluster
 
@@ -250,12 +263,13 @@ class Lab:
         give_up = time.monotonic() + SECONDS
         while not condition():
             assert time.monotonic() < give_up, f"not within {SECONDS:g} s: {what}; seen last: {self.seen}"
-            # A look costs an osvc-ha process, and the agents need the processor more.
-            time.sleep(0.3)
+            time.sleep(PAUSE)
 
     def close(self) -> None:
         """Power everything off."""
         self.machines.close()
+        for reader in self._readers.values():
+            reader.close()
 
     def _well(self, name: str) -> bool:
         try:

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import time
 from collections.abc import Iterator, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
+import outsider
+from agent_lab import PAUSE
 from ha_lab import GROUP, INGRESS, REDIS, HaLab
-from writers import ask_outside
 
 SECONDS = 60.0
 HAPROXY = "/run/osvc_ha/haproxy/haproxy.sock"
@@ -39,6 +41,7 @@ def agree(
     give_up = time.monotonic() + seconds
     while wrong := list(look.complaints()):
         assert time.monotonic() < give_up, f"agent {lab.agent.version}, not within {seconds:g} s: " + "\n  ".join(("agreement", *wrong))
+        time.sleep(PAUSE)
 
 
 class Agreement:
@@ -53,7 +56,8 @@ class Agreement:
         """All that does not hold now. The dear questions come last, and only when the others are answered well."""
         addresses = self._lab.machines.addresses
         asked = dict.fromkeys(self._living + self._members)
-        seen = ask_outside(self._lab.machines, "servers", GROUP, *(f"{name}={addresses[name]}" for name in asked))
+        with ThreadPoolExecutor(initializer=self._lab.machines.join_network) as outside:
+            seen = dict(zip(asked, outside.map(lambda name: outsider.look(GROUP, addresses[name]), asked)))
         masters = [name for name in self._members if seen[name]["server"].get("role") == "master"]
         if len(masters) != 1:
             yield f"masters: {masters}, of { ({name: seen[name]['server'] for name in self._members}) }"

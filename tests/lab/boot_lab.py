@@ -94,6 +94,8 @@ class FarBootingMachines(FarMachines, BootingMachines):
 class BootLab(HaLab):
     """n1, n2 and n3 with the Redis of docs/start.md. n4 has no power yet. round_trip: in seconds. power_cuts: by time.monotonic."""
 
+    python = "/opt/osvc-ha/bin/python"
+
     def __init__(self, agent: Agent, debian: str, round_trip: float = 0.0) -> None:
         self._begin(agent, NODES)
         count, image = len(NODES) + 1, boot_image.image(debian)

@@ -154,6 +154,10 @@ class Machines:
         with open(self.directory / f"{name}.log", "ab") as log:
             return subprocess.Popen([*self._on(name, {}), *argv], stdin=subprocess.DEVNULL, stdout=log, stderr=log)
 
+    def open_pipes(self, name: str, argv: Sequence[str]) -> subprocess.Popen[bytes]:
+        """Start a program on a node, with pipes to its input and from its output."""
+        return subprocess.Popen([*self._on(name, {}), *argv], stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+
     @property
     def directory(self) -> Path:
         """The disks of all nodes, as this machine reaches them."""

@@ -1,9 +1,8 @@
 """What a client outside the cluster sees of its servers. A program, run on the nodes' network: it prints one JSON document.
 
-    outsider.py servers <group> n1=10.77.0.1 n2=10.77.0.2 ...   every door, redis-server and Sentinel
-    outsider.py numbers <address> <key> ...                     what a list holds, read through the door at that address
+    outsider.py <address> <key> ...   what a list holds, read through the door at that address
 
-Asked of the programs themselves, by another library than the one under test.
+Polls call ``look`` from a thread on that network. It asks the programs themselves, by another library than the one under test.
 """
 
 from __future__ import annotations
@@ -21,12 +20,8 @@ SECONDS = 1.0
 
 
 def main(words: Sequence[str]) -> None:
-    if words[0] == "servers":
-        nodes = dict(word.split("=") for word in words[2:])
-        print(json.dumps({name: look(words[1], address) for name, address in nodes.items()}))
-    else:
-        door = connect(words[1], DOOR)
-        print(json.dumps({key: [int(number) for number in door.lrange(key, 0, -1)] for key in words[2:]}))
+    door = connect(words[0], DOOR)
+    print(json.dumps({key: [int(number) for number in door.lrange(key, 0, -1)] for key in words[1:]}))
 
 
 def look(group: str, address: str) -> dict[str, Any]:

@@ -79,7 +79,7 @@ class Writers:
         try:
             if kind is None:
                 ledgers = collect(self._clients)
-                held = ask_outside(self._machines, "numbers", self._machines.addresses[self.door], *(one.key for one in self._clients))
+                held = ask_outside(self._machines, self._machines.addresses[self.door], *(one.key for one in self._clients))
                 self.seen = summarise(ledgers, {one.name: frozenset(held[one.key]) for one in self._clients})
         finally:
             self._run.__exit__()
