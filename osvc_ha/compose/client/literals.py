@@ -36,7 +36,8 @@ def _refuse_deep_nesting(text: str) -> None:
     for event in yaml.parse(text, LOADER):
         depth += isinstance(event, yaml.CollectionStartEvent) - isinstance(event, yaml.CollectionEndEvent)
         if depth > DEEPEST:
-            raise ConfigError(f"line {event.start_mark.line + 1}: is nested more than {DEEPEST} levels deep; check its brackets")
+            line = event.start_mark.line + 1 if event.start_mark else 1
+            raise ConfigError(f"line {line}: is nested more than {DEEPEST} levels deep; check its brackets")
 
 
 def read_with_includes(files: Iterable[Path]) -> List[Any]:
