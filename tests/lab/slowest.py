@@ -15,7 +15,7 @@ import psutil
 import pytest
 
 COLUMNS = ("total", "set-up", "waiting", "CPU")
-BEGAN = time.monotonic()
+BEGAN, STOLEN_BEFORE = time.monotonic(), psutil.cpu_times().steal
 LAST_READING = pytest.StashKey[Counter]()
 
 
@@ -69,4 +69,6 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter, config: p
     if budget := config.getoption("budget"):
         minutes = (time.monotonic() - BEGAN) / 60
         verdict = "over" if minutes > budget else "within"
-        terminalreporter.write_line(f"{minutes:.1f} minutes, {verdict} the budget of {budget:g} for two cores")
+        # The host of a virtual machine may give its cores to others, and the load does not show that.
+        stolen = (psutil.cpu_times().steal - STOLEN_BEFORE) / os.cpu_count() / (60 * minutes)
+        terminalreporter.write_line(f"{minutes:.1f} minutes, {verdict} the budget of {budget:g} for two cores; steal time: {stolen:.0%}")
