@@ -304,9 +304,22 @@ def _prepared(result: Import, seconds: int, host: Host) -> Deployment:
 
 
 def _foresee_timers(host: Host) -> List[str]:
-    finding = dict(doctor.examine_planned(("app",), host))[TIMERS[0]]
+    """Return what the import would do to the agents' timers. They are no obstacle to the move."""
+    try:
+        finding = dict(doctor.examine_planned(("app",), host))[TIMERS[0]]
+    except HaError as error:
+        return [f"! the agents' timers were not checked: {error}"]
     changes = f"it would be shortened on all nodes, by `{finding.fix}`. A node that is cut off then stops itself sooner"
     return [f"{finding.found}; {changes}. --keep-timers leaves it"] * bool(finding.changes)
+
+
+def _shorten_timers(host: Host) -> List[str]:
+    """Return what has failed. The application has moved by now, so no failure here is one of the import."""
+    try:
+        rows = doctor.fix_all(lambda: gather(host, {}), True, False, TIMERS, host)
+    except HaError as error:
+        rows = [{"node": "the agents", "error": str(error)}]
+    return [f"! the timers of {row['node']}: {row['error']}; run `osvc-ha doctor --fix --yes`" for row in rows if row["error"]]
 
 
 def _cut_over(result: Import, seconds: int, keep_timers: bool, document: Dict[str, Any], form: str) -> None:
@@ -318,8 +331,7 @@ def _cut_over(result: Import, seconds: int, keep_timers: bool, document: Dict[st
     # Somebody may have chosen other timers since the first import.
     applications = (service for path, service in deployment.earlier.items() if not result.proxy or path != result.proxy.path)
     if not keep_timers and not any(DIGEST in service.env for service in applications):
-        rows = doctor.fix_all(lambda: gather(host, {}), True, False, TIMERS, host)
-        lines += (f"! the timers of {row['node']}: {row['error']}; run `osvc-ha doctor --fix --yes`" for row in rows if row["error"])
+        lines += _shorten_timers(host)
     report = audit.audit_now(host, result.configs)
     shape.show(form, {**document, "messages": lines, "audit": report.document(), "done": True}, [*lines, *audit.lines_of(report)])
     if result.configs.keys() & report.down:
