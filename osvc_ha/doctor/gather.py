@@ -25,6 +25,7 @@ from osvc_ha.doctor.backups import verdicts
 from osvc_ha.doctor.certificates import gather_certificates
 from osvc_ha.doctor.checks.cluster import GREAT
 from osvc_ha.doctor.checks.machine import HUGE_PAGES, OVERCOMMIT, SOMAXCONN
+from osvc_ha.doctor.encryption import has_slow_encryption
 from osvc_ha.doctor.exposed import open_to_strangers
 from osvc_ha.doctor.facts import AgentFacts, Bounds, Facts, Finding, Kept, NodeFacts, Program, Socket, Watcher
 from osvc_ha.doctor.network import read_links
@@ -137,6 +138,7 @@ def _agent(facts: Facts, om: Om, settings: Settings, host: Host) -> Tuple[Facts,
         agent=parsing.with_clocks(agent, _clocks(agent, host)),
         links=read_links(cluster, host),
         boot=read_boot(agent, host),
+        slow_encryption=has_slow_encryption(host),
         open_ports=open_to_strangers(cluster, used.services, host),
         node_ports=read_node_ports(addressed, host),
         backups=tuple(verdicts(cluster, used.services, host)),
