@@ -26,8 +26,6 @@ from osvc_ha.compose.client.deploying import Deployment
 from osvc_ha.compose.containers import Mount
 from osvc_ha.compose.project import CHANGED, KEPT, REFUSED, Choices, allowed
 from osvc_ha.compose.services import REPORT, Import, deployed, imported, refuse_deploy
-from osvc_ha.doctor.checks.cluster import SLOW_ENCRYPTION
-from osvc_ha.doctor.encryption import has_slow_encryption
 from osvc_ha.doctor.gather import gather
 from osvc_ha.host import Host
 from osvc_ha.machine.database_files import find_database
@@ -46,7 +44,6 @@ from osvc_ha.systems.folder.client.trial import try_sending
 AGENTS = ("2.1", "3")
 # Without a cluster, this name stands for the second node of DRBD.
 SECOND_NODE = "second-node"
-TIMERS_STAY = f"! the agents' timers stay as they are: {SLOW_ENCRYPTION.found}; run: {SLOW_ENCRYPTION.fix}"
 PATIENCE = shape.within(600, "The time limit for each step, except for copies.", click.IntRange(20, 86400))
 FOLDER = click.option("--to", "folder", type=click.Path(path_type=Path), default="opensvc", show_default=True, help="The import's folder.")
 KEEP_TIMERS = click.option("--keep-timers", is_flag=True, help="Do not shorten the time for which the agents wait for a lost node.")
@@ -308,24 +305,25 @@ def _prepared(result: Import, seconds: int, host: Host) -> Deployment:
 
 def _foresee_timers(host: Host) -> List[str]:
     """Return what the import would do to the agents' timers. They are no obstacle to the move."""
-    if has_slow_encryption(host):
-        return [TIMERS_STAY]
     try:
         finding = dict(doctor.examine_planned(("app",), host))[TIMERS[0]]
     except HaError as error:
         return [f"! the agents' timers were not checked: {error}"]
+    if not finding.changes:
+        return [f"! the agents' timers stay as they are: {finding.found}; run: {finding.fix}"] if finding.fix else []
     changes = f"it would be shortened on all nodes, by `{finding.fix}`. A node that is cut off then stops itself sooner"
-    return [f"{finding.found}; {changes}. --keep-timers leaves it"] * bool(finding.changes)
+    return [f"{finding.found}; {changes}. --keep-timers leaves it"]
 
 
 def _shorten_timers(host: Host) -> List[str]:
     """Return what has failed. The application has moved by now, so no failure here is one of the import."""
-    if has_slow_encryption(host):
-        return [TIMERS_STAY]
     try:
         rows = doctor.fix_all(lambda: gather(host, {}), True, False, TIMERS, host)
     except HaError as error:
         rows = [{"node": "the agents", "error": str(error)}]
+    if not any(row["error"] or row["check"] == TIMERS[0] for row in rows):
+        # The timers are short already, or the doctor has a reason to keep them.
+        return _foresee_timers(host)
     return [f"! the timers of {row['node']}: {row['error']}; run `osvc-ha doctor --fix --yes`" for row in rows if row["error"]]
 
 

@@ -263,7 +263,7 @@ class Facts:
     now: float = 0.0
     drivers: Optional[Mapping[str, str]] = None
     old_daemon: str = ""
-    slow_encryption: bool = False
+    slow_encryption: Tuple[str, ...] = ()
     to_install: Tuple[str, ...] = ()
     sockets: Optional[Tuple[Socket, ...]] = None
     bind: Tuple[str, ...] = ("*",)

@@ -14,9 +14,8 @@ from typing import Dict, Optional, Tuple
 from osvc_ha import __version__, install
 from osvc_ha.agents.config_files import dated_after
 from osvc_ha.agents.feed import Feed
-from osvc_ha.agents.om import Om
+from osvc_ha.agents.om import Om, daemon_pid
 from osvc_ha.agents.sockets import find_agent
-from osvc_ha.cluster.agent_words import DAEMON_PIDS
 from osvc_ha.cluster.labels import discover
 from osvc_ha.cluster.needed_ports import clashes
 from osvc_ha.cluster.node_ports import NODES_ONLY
@@ -25,7 +24,7 @@ from osvc_ha.doctor.backups import verdicts
 from osvc_ha.doctor.certificates import gather_certificates
 from osvc_ha.doctor.checks.cluster import GREAT
 from osvc_ha.doctor.checks.machine import HUGE_PAGES, OVERCOMMIT, SOMAXCONN
-from osvc_ha.doctor.encryption import has_slow_encryption
+from osvc_ha.doctor.encryption import find_slow_encryption
 from osvc_ha.doctor.exposed import open_to_strangers
 from osvc_ha.doctor.facts import AgentFacts, Bounds, Facts, Finding, Kept, NodeFacts, Program, Socket, Watcher
 from osvc_ha.doctor.network import read_links
@@ -93,6 +92,8 @@ def gather(host: Host, settings: Settings, planned: Optional[Used] = None) -> Fa
         # No follower has to run yet.
         more = set(planned.resources) - {"follow"}
         facts = replace(facts, agent=facts.agent and replace(facts.agent, systems=tuple(sorted(more.union(facts.agent.systems)))))
+    if facts.agent and facts.agent.kind == "2.1" and "application" in facts.agent.systems:
+        facts = replace(facts, slow_encryption=find_slow_encryption(facts.agent.local, facts.agent.nodes, host))
     return _of_used(facts, used, host)
 
 
@@ -138,7 +139,6 @@ def _agent(facts: Facts, om: Om, settings: Settings, host: Host) -> Tuple[Facts,
         agent=parsing.with_clocks(agent, _clocks(agent, host)),
         links=read_links(cluster, host),
         boot=read_boot(agent, host),
-        slow_encryption=has_slow_encryption(host),
         open_ports=open_to_strangers(cluster, used.services, host),
         node_ports=read_node_ports(addressed, host),
         backups=tuple(verdicts(cluster, used.services, host)),
@@ -170,12 +170,9 @@ def _listening() -> Tuple[Socket, ...]:
 
 
 def _files(host: Host) -> Optional[int]:
-    for file in DAEMON_PIDS:
-        pid = (host.read(Path(file)) or "").strip()
-        if pid.isdecimal():
-            with contextlib.suppress(ObserveError):
-                limits = host.read(Path("/proc", pid, "limits"))
-                return parsing.hard_limit(limits) if limits else None
+    with contextlib.suppress(ObserveError):
+        if limits := host.read(Path(f"/proc/{daemon_pid(host)}/limits")):
+            return parsing.hard_limit(limits)
     return None
 
 

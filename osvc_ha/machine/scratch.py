@@ -35,6 +35,7 @@ def lend_folder(home: Path, user: str, launch: bool, host: Host) -> str:
     """Open a folder to the account of a scratch server, and return that account; "" is ours. user, launch: the real server's keywords.
 
     The scratch server loads what the real one has written, so it gets no more rights than that has. A container has none on the node.
+    A server of the node is trusted: where its account cannot enter the folder, the scratch server runs as ours.
     """
     user = user if launch else "nobody"
     if not user or os.geteuid():
@@ -44,7 +45,6 @@ def lend_folder(home: Path, user: str, launch: bool, host: Host) -> str:
     home.chmod(0o1770)
     if host.run([*run_as(user), "test", "-w", str(home)]).code:
         if launch:
-            # A server of the node is trusted, so a folder that only root may enter is no error.
             return ""
         raise ApplyError(f"the account {user} cannot enter {home.parent}; name a folder that it can enter with --scratch (verify_dir)")
     return user

@@ -108,7 +108,7 @@ WRONG: list[tuple[str, dict[str, Any], Verdict, str, str]] = [
     ("heartbeat", {"agent": {"heartbeats": {"hb#1": Heartbeat(), "hb#2": Heartbeat(4.0, 2.0)}}}, WARN, "hb#2", "hb#2.timeout=6s"),
     ("heartbeat", {"agent": {"heartbeats": {}}}, FAIL, "none configured", "hb#1.type=unicast"),
     ("takeover", {"agent": {"systems": ("application",)}}, WARN, "before it starts the applications", "hb#1.interval=1s' && sleep"),
-    ("takeover", {"agent": {"systems": ("application",)}, "slow_encryption": True}, WARN, "without PyCryptodome", "apt-get install"),
+    ("takeover", {"agent": {"systems": ("application",)}, "slow_encryption": ("n2",)}, WARN, "on n2 encrypts", "apt-get install"),
     ("frozen nodes", {"node": {"frozen": True}}, WARN, "n2 frozen", "om node unfreeze"),
     ("clocks", {"node": {"clock": (3.0, float("inf"))}}, WARN, "n2 is at least 3.0 s ahead", "chronyc"),
     ("clocks", {"node": {"clock": (-61.0, -60.0)}}, FAIL, "n2 is at least 60.0 s behind", "chronyc"),

@@ -62,8 +62,11 @@ class User:
 
     def ask(self, node, method, path, body=None, headers=(), seconds=10.0):
         """The status and the body; 0 and the reason without an answer."""
+        return self._call_outside(self._ask, node, method, path, body, dict(headers), seconds)
+
+    def _call_outside(self, function, *arguments):
         with ThreadPoolExecutor(1, initializer=self.machines.join_network) as outside:
-            return outside.submit(self._ask, node, method, path, body, dict(headers), seconds).result()
+            return outside.submit(function, *arguments).result()
 
     def _ask(self, node, method, path, body, headers, seconds):
         session = {"Cookie": "; ".join(map("=".join, self.cookies.items()))} if "Authorization" not in headers else {}
@@ -87,8 +90,7 @@ class User:
                 return connection.recv(100)
             return b""
 
-        with ThreadPoolExecutor(1, initializer=self.machines.join_network) as outside:
-            return outside.submit(read).result()
+        return self._call_outside(read)
 
     def log_in(self, node):
         token = re.search(r'name="_csrf" value="([^"]+)"', self.ask(node, "GET", "/user/login")[1])[1]

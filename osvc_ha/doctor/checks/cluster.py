@@ -24,10 +24,6 @@ QUICK = Heartbeat(timeout=5.0, interval=1.0)
 SLOW_TAKEOVER = 9
 # For a change of the cluster's config to reach all nodes.
 SPREAD_SECONDS = 5
-SLOW_ENCRYPTION = warn(
-    "agent 2.1 encrypts its heartbeats without PyCryptodome, so with short timers a healthy node can look dead and crash itself",
-    "apt-get install -y python3-pycryptodome && om daemon restart  # on one node after the other; then osvc-ha doctor --fix --yes",
-)
 
 
 def version(facts: Facts) -> Finding:
@@ -192,7 +188,11 @@ def takeover(facts: Facts) -> Finding:
     if "application" not in agent.systems or not agent.heartbeats:
         return ok("not needed: no application may move to this node")
     if facts.slow_encryption:
-        return SLOW_ENCRYPTION
+        return warn(
+            f"agent 2.1 on {', '.join(facts.slow_encryption)} encrypts its heartbeats without PyCryptodome, "
+            "so with short timers a healthy node can look dead and crash itself",
+            "apt-get install -y python3-pycryptodome && om daemon restart  # on one node after the other; then osvc-ha doctor --fix --yes",
+        )
     ready, least = agent.nodes[agent.local].ready or 0.0, ceil(_suicide(agent) + QUICK.interval)
     seconds = max(beat.timeout for beat in agent.heartbeats.values()) + ready
     said = f"the agent waits {seconds:g} s before it starts the applications of a lost node"
