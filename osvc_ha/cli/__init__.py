@@ -13,11 +13,12 @@ OBJECTS = 100_000
 def main() -> None:
     """Run the program."""
     filter_streams()
+    # A process that ends need not search its imported code for garbage.
+    atexit.register(gc.freeze)
     words = sys.argv[1:]
     if words[:1] == ["resource"]:
         # Nearly all objects of a driver are imported code, in which the collector finds nothing to free.
         gc.set_threshold(OBJECTS)
-        atexit.register(gc.freeze)
         if words[3:] == ["--driver"]:
             from osvc_ha.cli import driver
 

@@ -64,7 +64,8 @@ COMMANDS = {name: text for commands in (*TASKS.values(), SYSTEMS) for name, text
 HANDLERS = ("thaw", "receive", "prepare", "close-ports")
 # Module and name of the commands that are not `command` in the file of their name.
 PLACES = {
-    **{verb: ("cli.verbs", verb.replace("-", "_")) for verb in ("switchover", "restart", "upgrade", "rotate-password", "restore")},
+    **{verb: ("cli.verbs", verb.replace("-", "_")) for verb in ("switchover", "restart", "rotate-password")},
+    **{verb: ("cli.actions", verb) for verb in ("restore", "upgrade")},
     **{name: (f"systems.{name}.commands", "command") for name in SYSTEMS},
     **{name: ("cli.plan", name) for name in ("plan", "apply")},
     **{name: ("cli.shell", name) for name in ("man", "completion")},

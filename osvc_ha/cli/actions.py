@@ -1,0 +1,95 @@
+"""The verbs whose options come from the systems: restore and upgrade. Importing this file imports all those systems."""
+
+from __future__ import annotations
+
+import inspect
+from collections.abc import Mapping
+from typing import Any, Dict, Optional
+
+import click
+
+from osvc_ha.cli import shape, targets
+from osvc_ha.cli.targets import of_service
+from osvc_ha.cli.verbs import MEANT_FOR, refuse_wrong_node, restart_instances, show
+from osvc_ha.machine.deadline import TimedHost
+from osvc_ha.operations.records import PART, Action, Result, offering
+from osvc_ha.operations.target import Target
+from osvc_ha.planner.errors import ConfigError
+
+DAY = 86400
+RESTART_SECONDS = 180
+HERE = click.option("--here", is_flag=True, help="Do only this node's part, as after an interruption.")
+
+
+def with_actions(command: click.Command) -> click.Command:
+    """Add the parameters and the paragraph of each system that has an Action for this verb."""
+    actions: Dict[str, Action] = offering(str(command.name))
+    command.params += {parameter.name: parameter for action in actions.values() for parameter in action.parameters}.values()
+    paragraphs = (f"{system}: {inspect.getdoc(action.here)}" for system, action in actions.items())
+    command.help = "\n\n".join((inspect.cleandoc(command.help or ""), *paragraphs))
+    return command
+
+
+@with_actions
+@click.command()
+@HERE
+@MEANT_FOR
+@shape.within(DAY, "The time limit for each node.", click.IntRange(1))
+@shape.confirmed
+@of_service(PART)
+def restore(target: Target, here: bool, meant_for: str, seconds: int, yes: bool, form: str, **given: Any) -> None:
+    """Replace the data of SERVICE with a backup. FILE is a file on this node.
+
+    \b
+    osvc-ha restore prod/svc/redis backup.rdb --yes
+    osvc-ha restore prod/svc/pg --time '2026-01-31 14:00:00+0100' --yes
+    """
+    show(form, _act(target, given, here, meant_for, seconds, yes), yes)
+
+
+@with_actions
+@click.command()
+@HERE
+@MEANT_FOR
+@click.option("--within", "seconds", type=click.IntRange(20), metavar="SECONDS", help="The time limit for each node.")
+@shape.confirmed
+@of_service(PART)
+def upgrade(target: Target, here: bool, meant_for: str, seconds: Optional[int], yes: bool, form: str, **given: Any) -> None:
+    """Bring SERVICE to the version that is installed now. Without an option of its system, that is a rolling restart.
+
+    \b
+    osvc-ha upgrade prod/svc/redis --yes
+    osvc-ha upgrade prod/svc/mongo --finish --yes
+    osvc-ha upgrade prod/svc/pg --from /usr/lib/postgresql/15/bin --yes
+
+    docs/upgrade.md has the steps for each system.
+    """
+    if any(given.values()):
+        return show(form, _act(target, given, here, meant_for, seconds or DAY, yes), yes)
+    if here:
+        raise ConfigError("--here: a rolling restart has no part for one node; leave the option out")
+    return show(form, restart_instances(target, min(seconds or RESTART_SECONDS, 3600), yes), yes)
+
+
+def _act(target: Target, given: Mapping[str, Any], here: bool, meant_for: str, seconds: int, yes: bool) -> Result:
+    refuse_wrong_node(target, meant_for)
+    command, cluster, say = click.get_current_context().command, target.read(), shape.progress()
+    actions: Dict[str, Action] = offering(str(command.name))
+    if not target.system or target.system.name not in actions:
+        raise ConfigError(f"{target.path}: is no service of {' or '.join(actions)}; `osvc-ha {command.name} --help` says what each takes")
+    action = actions[target.system.name]
+    own = {str(parameter.name): given[str(parameter.name)] for parameter in action.parameters}
+    for parameter in command.params:
+        if given.get(str(parameter.name)) and parameter.name not in own:
+            shown = parameter.opts[0] if isinstance(parameter, click.Option) else parameter.human_readable_name
+            raise ConfigError(f"{shown}: {target.path} is a service of {target.system.name}, which does not take it; leave it out")
+
+    def on_node(node: str, yes: bool, **changed: Any) -> Result:
+        if yes and not meant_for:
+            say(f"{command.name} on {node}")
+        if node == cluster.local:
+            return action.here(target.config, cluster, TimedHost(seconds), yes, **{**own, **changed})
+        reported = targets.ask(target, node, **changed, yes=yes, here=True, meant_for=node)
+        return Result(reported, reported["messages"])
+
+    return action.across(target.config, cluster, on_node, yes, **own) if action.across and not here else on_node(cluster.local, yes)
