@@ -36,7 +36,10 @@ NO_JSON = {"completion", "man"}
 # Prints the commands of the package in the current directory, with their options.
 WALK = """
 import click, json
-from osvc_ha.cli import group
+try:
+    from osvc_ha.cli import group
+except ImportError:
+    from osvc_ha.cli.tree import group
 def walk(command, path):
     if not isinstance(command, click.Group):
         return [(path, [word for option in command.params for word in option.opts if word[0] == "-"])]

@@ -79,11 +79,10 @@ def packaged(agent: Agent, image: Path) -> Contents:
     # As opensvc2.agent does, for the node's Python.
     compiling = 'mount --bind "$1" "$0/mnt" && chroot "$0" python3 -B -m compileall -qq /mnt'
     subprocess.run(["unshare", "--mount", "sh", "-c", compiling, image, f"{checkout}/opensvc"], capture_output=True, check=False)
-    # The package adds a file with its version. Without that file the agent imports a module that Python 3.12 has dropped.
     versioned = boot_image.TREE / "build" / "agent-version"
     shutil.copytree(f"{checkout}/opensvc/utilities/version", versioned, dirs_exist_ok=True)
-    (versioned / "version.py").write_text('version = "2.1-1804"\n')
-    mounts["/usr/share/opensvc/opensvc/utilities/version"] = str(versioned)
+    (versioned / "version.py").write_text(opensvc2.VERSION)
+    mounts[str(Path(opensvc2.VERSION_FILE).parent)] = str(versioned)
     return Contents(mounts, files, {**links, **own.links})
 
 

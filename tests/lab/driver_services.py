@@ -10,8 +10,8 @@ from agent_lab import Lab
 
 from osvc_ha.host import Completed
 
-# A cluster of one node, beside the others.
-ALONE = "n4"
+# The node of the fixture `alone`.
+ALONE = "n1"
 HEAD = "[DEFAULT]\nnodes = {nodes}\norchestrate = no\n"
 NO_SYNC = "\n[sync#i0]\ndisable = true\n"
 

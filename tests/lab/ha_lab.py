@@ -6,9 +6,10 @@ Nodes n1, n2 and n3 are the cluster; n4 is a machine beside it, with an agent an
 from __future__ import annotations
 
 from collections.abc import Iterable
-from concurrent.futures import ThreadPoolExecutor
 
 from agent_lab import Agent, Blueprint, Lab
+
+from osvc_ha.machine.parallel import of_each
 
 INGRESS, REDIS, GROUP = "prod/svc/ingress", "prod/svc/redis", "redis"
 GRACE = 5
@@ -21,14 +22,13 @@ PID_FILE = "/var/lib/opensvc/osvcd.pid"
 class HaLab(Lab):
     """Three nodes with osvc_ha installed, and what an operator, or bad luck, does to them."""
 
-    def __init__(self, agent: Agent, round_trip: float = 0) -> None:
-        super().__init__(agent, BLUEPRINT, round_trip)
+    def __init__(self, agent: Agent, round_trip: float = 0, blueprint: Blueprint = BLUEPRINT) -> None:
+        super().__init__(agent, blueprint, round_trip)
         try:
             first, *others = self.names
             self.install(first)
             # Most of it is waiting for om.
-            with ThreadPoolExecutor() as pool:
-                list(pool.map(self.install, others))
+            of_each(self.install, others)
             # A starting agent 3 reports its node as frozen, and a peer may copy that. The hook that undoes it was not installed yet.
             self.thaw_nodes()
         except BaseException:
@@ -74,8 +74,7 @@ class HaLab(Lab):
 
     def provision(self) -> None:
         """Both services, and wait until the agent says that it is done."""
-        for path in SERVICES:
-            self.order("n1", "provision", seconds=120.0, path=path)
+        of_each(lambda path: self.order("n1", "provision", seconds=120.0, path=path), SERVICES)
 
     def deploy(self, path: str, template: str, values: str, up: int = 3) -> None:
         """Another service from one of the templates, up on so many nodes."""

@@ -17,9 +17,17 @@ from namespaces import Machines
 # Each reading is a child, so that none remembers anything of an earlier one.
 PROGRAM = """
 import json, os, sys
+from osvc_ha.agents.feed import Feed
 from osvc_ha.cluster.snapshot import snapshot_of
 from osvc_ha.host import Host
 from osvc_ha.sources.cluster import Source
+
+def give_up(feed, error):
+    raise error
+
+# `om` would take a second of CPU for each poll of a daemon that starts.
+assert Feed._otherwise
+Feed._otherwise = give_up
 
 while sys.stdin.readline():
     if os.fork() == 0:

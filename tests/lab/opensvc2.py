@@ -30,6 +30,8 @@ if [ -e /usr/lib/python3.11/distutils/version.py ]; then export SETUPTOOLS_USE_D
 """
 # What the package's postinstall makes; without the first, the monitor thread ends at each start.
 DIRECTORIES = ("/var/lib/opensvc/node", "/var/lib/opensvc/lock", "/var/lib/opensvc/compliance", "/var/log/opensvc", "/var/tmp/opensvc")
+# The package adds this file. Without it each `om` runs `git describe` twice, and imports a module that Python 3.12 has dropped.
+VERSION_FILE, VERSION = "/usr/share/opensvc/opensvc/utilities/version/version.py", 'version = "2.1-1804"\n'
 
 
 def agent(checkout: str) -> Agent:
@@ -41,7 +43,7 @@ def agent(checkout: str) -> Agent:
         files = cluster_files(name, blueprint, NODE_CONF)
         files.update({path: text + NO_SYNC for path, text in blueprint.objects.items() if path in files})
         files.update({f"{directory}/.keep": "" for directory in DIRECTORIES})
-        files["/etc/default/opensvc"] = DEFAULTS
+        files.update({"/etc/default/opensvc": DEFAULTS, VERSION_FILE: VERSION})
         return Contents({"/usr/share/opensvc": checkout}, files, {"/usr/bin/om": "/usr/share/opensvc/bin/om"})
 
     return Agent("2.1", contents, WORDS)

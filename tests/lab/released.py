@@ -7,7 +7,7 @@ import pytest
 from osvc_ha.host import Host
 
 FIRST_RELEASE = "a3a02ac"
-RELEASES = (FIRST_RELEASE, "d596bbc")
+RELEASES = (FIRST_RELEASE, "d596bbc", "4db54659")
 
 
 def unpack(part: str, folder: Path, release: str = FIRST_RELEASE) -> None:

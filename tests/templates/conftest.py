@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import pytest
+from released import RELEASES, unpack
 
 from osvc_ha.agents.v3 import keywords_from
 from osvc_ha.registry import SYSTEMS, load_system
@@ -70,8 +71,8 @@ class Template:
         return value
 
 
-def _read(version: str, name: str) -> Template:
-    text = (TREES / version / f"{name}.conf").read_text(encoding="utf-8")
+def _read(version: str, name: str, trees: Path = TREES) -> Template:
+    text = (trees / version / f"{name}.conf").read_text(encoding="utf-8")
     parser = configparser.RawConfigParser(delimiters=("=",), comment_prefixes=("#",), inline_comment_prefixes=None, default_section="none")
     parser.optionxform = str  # type: ignore[assignment,method-assign]
     parser.read_string(text)
@@ -90,3 +91,11 @@ def template(request: pytest.FixtureRequest) -> Template:
 def documented(template: Template) -> str:
     """The template's page."""
     return (DOCS / f"{template.name}.md").read_text(encoding="utf-8")
+
+
+@pytest.fixture(params=RELEASES)
+def released(request: pytest.FixtureRequest, tmp_path: Path) -> list[Template]:
+    """All files of each release."""
+    unpack(TREES.name, tmp_path, request.param)
+    trees = tmp_path / TREES.name
+    return [_read(version, file.stem, trees) for version in VERSIONS for file in (trees / version).glob("*.conf")]

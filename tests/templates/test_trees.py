@@ -114,6 +114,14 @@ def test_triggers_name_keywords_that_exist(template: Any) -> None:
                 assert {"port", "directory"} <= set(pairs)
 
 
+def test_the_templates_of_a_release_are_still_understood(released: list[Any]) -> None:
+    """Services keep the text that they were made from. Agent 3's files name every keyword as ours, so an unknown one fails."""
+    assert len(released) > 10
+    for template in released:
+        test_the_defaults_are_accepted(template)
+        test_triggers_name_keywords_that_exist(template)
+
+
 def test_a_first_configuration_is_written_as_the_member_would(template: Any) -> None:
     """What only the first configuration can carry is in the trigger: names, passwords, TLS, what the server starts with."""
     first = {rid: section for rid, section in template.sections.items() if rid[:9] == "container" and "blocking_pre_provision" in section}

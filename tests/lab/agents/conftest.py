@@ -10,13 +10,16 @@ from typing import Optional
 import opensvc2
 import opensvc3
 import pytest
-from agent_lab import Agent, Lab
+from agent_lab import Agent, Blueprint, Lab
 from agreement import agree
+from driver_services import Services
 from ha_lab import HaLab
 
 SERVERS = ("redis-server", "redis-sentinel", "redis-cli", "haproxy")
 # Agent -> the variable that says where it is, and how to run it from there.
 AGENTS = {"2.1": ("OSVC2_AGENT", opensvc2.agent), "3": ("OSVC3_OM", opensvc3.agent)}
+# The fixtures whose cluster serves several files.
+SHARED = ("samples", "alone", "installed")
 
 
 def why_not(version: str) -> str:
@@ -27,10 +30,27 @@ def why_not(version: str) -> str:
     return "" if os.environ.get(variable) else f"{variable} not set"
 
 
+def pytest_configure(config: pytest.Config) -> None:
+    config.addinivalue_line("markers", "only_on(version): the other agent lacks this behaviour, or does not differ in it")
+    config.addinivalue_line("markers", "destructive: leaves a shared cluster unfit for other tests, so it runs after them")
+
+
+def is_for_its_agent(item: pytest.Item) -> bool:
+    only = item.get_closest_marker("only_on")
+    return not only or "agent" not in item.fixturenames or item.callspec.params["agent"] == only.args[0]
+
+
+def rank_by_cluster(item: pytest.Item) -> tuple[int, bool]:
+    """A file with a cluster of its own keeps its order."""
+    kinds = [number for number, fixture in enumerate(SHARED, 1) if fixture in getattr(item, "fixturenames", ())]
+    return max(kinds, default=0), item.get_closest_marker("destructive") is not None
+
+
 @pytest.hookimpl(tryfirst=True)
-def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Tests on the cluster with servers come last, so that each cluster is started once. pytest sorts by agent afterwards."""
-    items.sort(key=lambda item: "installed" in getattr(item, "fixturenames", ()))
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    """Each shared cluster is started once. pytest sorts by agent afterwards."""
+    config.hook.pytest_deselected(items=[item for item in items if not is_for_its_agent(item)])
+    items[:] = sorted(filter(is_for_its_agent, items), key=rank_by_cluster)
 
 
 class Bench:
@@ -81,21 +101,35 @@ def agent(request: pytest.FixtureRequest) -> Agent:
 
 
 @pytest.fixture
-def lab(agent: Agent, bench: Bench) -> Lab:
+def samples(agent: Agent, bench: Bench) -> Lab:
     """Nodes n1, n2, n3: a flex service on all of them, a failover service on n2, a secret. Leave it as you found it."""
     return bench.take(f"samples {agent.version}", lambda: Lab(agent), Lab.add_secret)
 
 
 @pytest.fixture
-def installed(agent: Agent, bench: Bench) -> HaLab:
-    """Nodes n1, n2, n3 with osvc_ha installed, and n4 beside them."""
+def lab(samples: Lab) -> Lab:
+    """Unless a file has a fixture of this name."""
+    return samples
+
+
+@pytest.fixture
+def servers() -> None:
+    """Redis and HAProxy are on this machine."""
     absent = [name for name in SERVERS if shutil.which(name) is None]
     if absent:
         pytest.skip(f"not installed: {', '.join(absent)}; `make test-agent` as root installs them")
-    found = bench.take(f"servers {agent.version}", lambda: HaLab(agent))
-    assert isinstance(found, HaLab)
-    found.ready_spare()
-    return found
+
+
+@pytest.fixture
+def alone(agent: Agent, bench: Bench, servers: None) -> Lab:
+    """A cluster of n1 alone, with osvc_ha installed."""
+    return bench.take(f"alone {agent.version}", lambda: HaLab(agent, blueprint=Blueprint(nodes=("n1",), labelled=True)))
+
+
+@pytest.fixture
+def installed(agent: Agent, bench: Bench, servers: None) -> Lab:
+    """Nodes n1, n2, n3 with osvc_ha installed. n4 beside them has no power yet."""
+    return bench.take(f"servers {agent.version}", lambda: HaLab(agent))
 
 
 @pytest.fixture
@@ -107,6 +141,14 @@ def serving(installed: HaLab, bench: Bench) -> HaLab:
         return installed
     except AssertionError:
         bench.clear()
-        fresh = bench.take(f"servers {installed.agent.version}", lambda: HaLab(installed.agent), HaLab.ready_spare, HaLab.bring_up, agree)
+        fresh = bench.take(f"servers {installed.agent.version}", lambda: HaLab(installed.agent), HaLab.bring_up, agree)
         assert isinstance(fresh, HaLab)
         return fresh
+
+
+@pytest.fixture
+def services(alone: Lab) -> Iterator[Services]:
+    """None yet, on a cluster of one node."""
+    found = Services(alone)
+    yield found
+    found.clear()

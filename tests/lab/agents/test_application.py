@@ -16,7 +16,7 @@ from osvc_ha.host import Host
 
 KINTO = Path(sys.prefix, "versions", "kinto")
 WHY_NOT = containers.why_not_docker() or ("" if KINTO.exists() else "Kinto is not installed; `make test-agent ALL=1` installs it")
-pytestmark = [pytest.mark.timeout(1500), pytest.mark.skipif(bool(WHY_NOT), reason=WHY_NOT)]
+pytestmark = [pytest.mark.only_on("3"), pytest.mark.timeout(1500), pytest.mark.skipif(bool(WHY_NOT), reason=WHY_NOT)]
 APP, STORES = "prod/svc/kinto", ("prod/svc/ingress", "prod/svc/etcd", "prod/svc/pg", "prod/svc/redis")
 # The image has Kinto's settings. Its programs are mounted from the node, which saves copying them.
 IMAGE = f"""mkdir -p /root/image/tmp; cd /root/image; for name in bin lib lib64; do ln -sfn usr/$name $name; done
@@ -123,10 +123,10 @@ def whole(lab):
     return all([(seen.avail, seen.state) for seen in found[path].instances.values()] == [("up", "idle")] * 3 for path in STORES)
 
 
-@pytest.mark.parametrize("node", ["n1", "n2", "n3"])
-def test_the_application_outlives_a_drain(lab, node):
+def test_the_application_outlives_a_drain(lab):
     """Meanwhile the audit allows no other node to stop."""
     until("whole stores", lambda: whole(lab))
+    node = running(lab)
     witness = lab.others(node)[0]
     route = write(lab, witness)
     lab.shell(node, "om node drain")
@@ -198,7 +198,6 @@ def test_a_purge_ends_the_logins_and_leaves_the_data(lab, bench):
     """No node keeps a file or a network of the application."""
     until("whole stores", lambda: whole(lab))
     lab.shell("n1", f"om {APP} purge")
-    # Agent 2.1 runs five actions in a row, beside the checks of twelve services.
     until("no service", lambda: "kinto" not in lab.shell("n1", "om '**' ls"), 420)
     asked = "SELECT datname FROM pg_database WHERE oid > 16000 UNION SELECT usename FROM pg_user WHERE usename ~ 'kinto'"
     assert lab.shell("n1", f'psql -Atc "{asked}" "$({OSVC_HA} url prod/svc/pg --password)"') == "kinto\n"

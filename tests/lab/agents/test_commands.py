@@ -8,7 +8,7 @@ import pytest
 from agent_lab import OSVC_HA
 from ha_lab import INGRESS, REDIS, HaLab
 
-pytestmark = pytest.mark.timeout(300)
+pytestmark = [pytest.mark.only_on("3"), pytest.mark.timeout(300)]
 
 
 def test_commands_speak_of_the_service_that_runs(serving: HaLab) -> None:

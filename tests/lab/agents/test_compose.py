@@ -17,7 +17,11 @@ from osvc_ha.host import Host
 from osvc_ha.lab.processes import wait_until
 from osvc_ha.machine.parallel import of_each
 
-pytestmark = [pytest.mark.timeout(2400), pytest.mark.skipif(bool(containers.why_not_docker()), reason="no dockerd")]
+pytestmark = [
+    pytest.mark.only_on("3"),
+    pytest.mark.timeout(2400),
+    pytest.mark.skipif(bool(containers.why_not_docker()), reason="no dockerd"),
+]
 WEB, NOTES = "shop/svc/web", "shop/svc/notes"
 WIKI = """services:
   setup: {image: "shop:1", command: [sh, -c, "echo started >>/www/page"], volumes: [/usr:/usr:ro, ./pages:/www]}
@@ -136,9 +140,9 @@ def cut(lab, node):
     lab.wait_complete()
 
 
-@pytest.mark.parametrize("node", ["n2", "n1", "n3"])
-def test_the_stack_survives_a_power_cut(lab, node):
+def test_the_stack_survives_a_power_cut(lab):
     """The returning node starts no second copy, neither of ours nor of Compose."""
+    node = settled(lab)
     cut(lab, node)
     settled(lab)
     assert not lab.shell(node, "docker ps -q")

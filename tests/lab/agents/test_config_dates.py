@@ -5,6 +5,7 @@ import shlex
 import sys
 
 import pytest
+from ha_lab import HaLab
 
 from osvc_ha.cluster.agent_words import spelled
 
@@ -22,11 +23,9 @@ def install(mark):
 
 
 @pytest.fixture
-def nodes(installed, bench):
-    """No later test gets this cluster: its changes would be undone."""
-    installed.open_ssh()
-    yield installed
-    bench.clear()
+def nodes(agent, bench):
+    """No other file gets this cluster: its changes would be undone."""
+    return bench.take(f"dates {agent.version}", lambda: HaLab(agent), HaLab.open_ssh)
 
 
 def call(nodes, code):
@@ -43,26 +42,6 @@ def all_have(nodes, file, text):
     return all(text in nodes.shell(name, f"cat {file}; true") for name in nodes.names)
 
 
-def test_an_import_replaces_a_service_on_all_nodes(nodes):
-    """The copies are equal, too, when the old one has come back."""
-    file = "/etc/opensvc/namespaces/prod/svc/dated.conf"
-    call(nodes, "install('first')")
-    date_ahead(nodes, file)
-    call(nodes, "install('second')")
-    assert all_have(nodes, file, "second")
-
-
-def test_a_keyword_of_the_cluster_reaches_all_nodes(nodes):
-    """First as the installer sets it, then as the doctor does."""
-    file = "/etc/opensvc/cluster.conf"
-    date_ahead(nodes, file)
-    call(nodes, f"Om({nodes.agent.version!r}, 'om', Host()).set_cluster({{'node.loc_city': 'Lyon'}})")
-    nodes.wait("the keyword on all nodes", lambda: all_have(nodes, file, "Lyon"))
-    command = spelled(nodes.agent.version, "cluster_set", "node.loc_city=Porto")
-    call(nodes, f"assert not make(Fix('city', (Change(command={command!r}),)), Host(), print).error")
-    nodes.wait("the doctor's keyword on all nodes", lambda: all_have(nodes, file, "Porto"))
-
-
 def test_the_doctor_names_the_file_on_another_node(nodes):
     """Not node.conf, which no agent copies."""
 
@@ -76,3 +55,22 @@ def test_the_doctor_names_the_file_on_another_node(nodes):
     found = finding()
     assert found["verdict"] == "warn" and "/etc/opensvc/cluster.conf is dated" in str(found)
     assert nodes.shell("n3", found["fix"]).split() == ["/etc/opensvc/cluster.conf"]
+
+
+def test_a_keyword_of_the_cluster_reaches_all_nodes(nodes):
+    """First as the installer sets it, then as the doctor does. The file has its date from the test before."""
+    file = "/etc/opensvc/cluster.conf"
+    call(nodes, f"Om({nodes.agent.version!r}, 'om', Host()).set_cluster({{'node.loc_city': 'Lyon'}})")
+    nodes.wait("the keyword on all nodes", lambda: all_have(nodes, file, "Lyon"))
+    command = spelled(nodes.agent.version, "cluster_set", "node.loc_city=Porto")
+    call(nodes, f"assert not make(Fix('city', (Change(command={command!r}),)), Host(), print).error")
+    nodes.wait("the doctor's keyword on all nodes", lambda: all_have(nodes, file, "Porto"))
+
+
+def test_an_import_replaces_a_service_on_all_nodes(nodes):
+    """The copies are equal, too, when the old one has come back."""
+    file = "/etc/opensvc/namespaces/prod/svc/dated.conf"
+    call(nodes, "install('first')")
+    date_ahead(nodes, file)
+    call(nodes, "install('second')")
+    assert all_have(nodes, file, "second")

@@ -1,4 +1,4 @@
-"""Every system keeps the contract inside the real agent: `osvc-ha conformance SYSTEM --agent` on a cluster of one node."""
+"""A driver keeps the contract inside the real agent: `osvc-ha conformance SYSTEM --agent` on a cluster of one node."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from agent_lab import OSVC_HA
 from driver_services import ALONE
 from ha_lab import HaLab
 
-from osvc_ha.conformance import CASES, FAIL, NEVER, PASS, SKIP, find_subject, find_subjects, name_of
+from osvc_ha.conformance import CASES, FAIL, NEVER, PASS, SKIP, find_subject, name_of
 from osvc_ha.host import Completed
 
 pytestmark = pytest.mark.timeout(1500)
@@ -19,6 +19,8 @@ SKIPPED = {"2.1": {"exit_codes"}, "3": {"exit_codes", "provision", "provision_wh
 # Part of others, where each word costs seconds.
 PART_OF_OTHERS = ("start", "stop", "start_after_stop", "status_while_stopped")
 TRIED = tuple(name for name in map(name_of, CASES) if name not in PART_OF_OTHERS)
+# A server, a member of a group, and a mount. The agents call all systems alike, and tests/live/conformance has each.
+SUBJECTS = ("haproxy", "redis", "volumes")
 # Not /tmp: a node sees this machine's below its own, and there another run may be at work.
 TMPDIR = "/run/tried"
 # What the nodes of this lab lack: they share this machine's kernel.
@@ -38,43 +40,43 @@ def tried(lab: HaLab, name: str) -> Completed:
     return lab.machines.run(ALONE, words, seconds=1400.0, env={"TMPDIR": TMPDIR})
 
 
-@pytest.mark.parametrize("name", [name for name in find_subjects() if name not in LACKING])
-def test_the_contract_is_kept_inside_the_agent(installed: HaLab, name: str) -> None:
+@pytest.mark.parametrize("name", SUBJECTS)
+def test_the_contract_is_kept_inside_the_agent(alone: HaLab, name: str) -> None:
     """Every case passes that makes sense and that the agent has words for; then neither service, files, processes nor mounts are left."""
-    done = tried(installed, name)
+    done = tried(alone, name)
     assert done.code in (0, 1), f"{done.out}{done.err}"
     cases = json.loads(done.out)["cases"]
     assert {one["case"]: f"expected {one['expected']}; seen {one['seen']}" for one in cases if one["result"] == FAIL} == {}
-    never, skipped = find_subject(name).never, SKIPPED[installed.agent.version]
+    never, skipped = find_subject(name).never, SKIPPED[alone.agent.version]
     wanted = {case: NEVER if case in never else SKIP if case in skipped else PASS for case in TRIED}
     assert {one["case"]: one["result"] for one in cases} == wanted
     path = f"osvc-ha/svc/conformance-{name}"
-    installed.wait("the service is gone", lambda: is_gone(installed, path))
+    alone.wait("the service is gone", lambda: is_gone(alone, path))
     # [o]: whoever looks is not found.
-    assert installed.machines.run(ALONE, ["pgrep", "-fa", "[o]svc_ha-conformance-"]).out == ""
-    assert installed.machines.run(ALONE, ["grep", TMPDIR, "/proc/self/mountinfo"]).out == ""
-    left = installed.machines.run(ALONE, ["ls", TMPDIR])
+    assert alone.machines.run(ALONE, ["pgrep", "-fa", "[o]svc_ha-conformance-"]).out == ""
+    assert alone.machines.run(ALONE, ["grep", TMPDIR, "/proc/self/mountinfo"]).out == ""
+    left = alone.machines.run(ALONE, ["ls", TMPDIR])
     assert (left.code, left.out) == (0, "")
 
 
-def test_a_service_that_is_not_purged_is_named(installed: HaLab) -> None:
+def test_a_service_that_is_not_purged_is_named(alone: HaLab) -> None:
     """The purge fails: the verdicts are printed all the same, and the command in the error removes the service."""
     path = "osvc-ha/svc/conformance-traefik"
     om = '#!/bin/sh\n[ "$2" != purge ] || { echo not now >&2; exit 1; }\nPATH=${PATH#*:} exec om "$@"\n'
     script = f"mkdir -p /run/no-purge; printf %s {shlex.quote(om)} >/run/no-purge/om; chmod +x /run/no-purge/om; PATH=/run/no-purge:$PATH"
-    done = installed.machines.run(ALONE, ["sh", "-c", f"{script} {OSVC_HA} conformance traefik --agent --case stop --format json"], 300.0)
+    done = alone.machines.run(ALONE, ["sh", "-c", f"{script} {OSVC_HA} conformance traefik --agent --case stop --format json"], 300.0)
     found = json.loads(done.out)
     assert (done.code, [one["result"] for one in found["cases"]]) == (5, [PASS])
     _, advice, why = found["error"]["message"].split("`")
     assert "not now" in why
-    assert not is_gone(installed, path)
-    assert installed.machines.run(ALONE, advice.split(), 90.0).code == 0
-    installed.wait("the service is gone", lambda: is_gone(installed, path))
+    assert not is_gone(alone, path)
+    assert alone.machines.run(ALONE, advice.split(), 90.0).code == 0
+    alone.wait("the service is gone", lambda: is_gone(alone, path))
 
 
 @pytest.mark.parametrize("name", LACKING)
-def test_what_a_node_lacks_is_said(installed: HaLab, name: str) -> None:
+def test_what_a_node_lacks_is_said(alone: HaLab, name: str) -> None:
     """Nothing is begun, no service is made, and the sentence names the way out."""
-    done = tried(installed, name)
+    done = tried(alone, name)
     assert (done.code, json.loads(done.out)["error"]["message"]) == (5, LACKING[name])
-    assert installed.cluster(ALONE).objects.get(f"osvc-ha/svc/conformance-{name}") is None
+    assert alone.cluster(ALONE).objects.get(f"osvc-ha/svc/conformance-{name}") is None

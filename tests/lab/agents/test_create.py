@@ -16,7 +16,7 @@ from planted import until
 from osvc_ha.cluster.agent_words import spelled
 from osvc_ha.lab.mongo_program import find_mongod, why_no_mongod
 
-pytestmark = [pytest.mark.timeout(900), pytest.mark.skipif(bool(why_no_mongod()), reason=why_no_mongod())]
+pytestmark = [pytest.mark.only_on("3"), pytest.mark.timeout(900), pytest.mark.skipif(bool(why_no_mongod()), reason=why_no_mongod())]
 MONGO = "data/svc/mongo"
 BIND = f"--env osvc.bind.mongodb={MONGO}"
 # It prints its database's name, and how often it has run.

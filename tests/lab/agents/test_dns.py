@@ -143,6 +143,7 @@ def is_one_of(lab: HaLab, nodes: tuple[str, ...]) -> bool:
     return len(found) == 1 and found[0] in nodes
 
 
+@pytest.mark.only_on("3")
 def test_a_daemon_killed_alone_leaves_one_writer(published: HaLab, knot: OutsideKnot) -> None:
     """kill -9 of the writer's agent: another node writes, and the follower that was left alive does not; with the agent back, one does."""
     lab = published
@@ -188,6 +189,7 @@ def test_of_two_writers_the_command_in_the_warning_leaves_one(published: HaLab) 
     lab.wait(f"{kept} alone", lambda: writers(lab) == [kept])
 
 
+@pytest.mark.only_on("3")
 def test_a_writer_that_is_cut_off_writes_nothing(published: HaLab, knot: OutsideKnot) -> None:
     """It still reaches the provider, and none of its peers: it says that it has no majority, and the side that has one writes.
 

@@ -71,7 +71,8 @@ def doctored(lab: Lab) -> Iterator[Lab]:
     lab.order("n1", "quorum", value="false")
     lab.order("n2", "thaw_node")
     for name in lab.names:
-        lab.osvc_ha(name, "install", "--uninstall", seconds=BUSY)
+        if lab.file(name, "/usr/share/osvc-ha").exists():
+            lab.osvc_ha(name, "install", "--uninstall", seconds=BUSY)
     lab.settle()
 
 
@@ -102,11 +103,10 @@ def test_a_node_without_osvc_ha_is_named(doctored: Lab) -> None:
     lab.wait("all there", lambda: verdict(lab, "versions") == "ok")
 
 
+@pytest.mark.only_on("2.1")
 def test_a_driver_that_vanished_on_another_node_is_named(doctored: Lab) -> None:
     """Agent 2.1 drops its resource there without a word; from here it is seen, and the fix brings it back."""
     lab = doctored
-    if lab.agent.version == "3":
-        pytest.skip("agent 3 runs commands, it imports nothing")
     for name in ("n1", "n2"):
         assert lab.osvc_ha(name, "install", seconds=BUSY).code == 0
     done = lab.machines.run(
@@ -130,11 +130,10 @@ def test_a_driver_that_vanished_on_another_node_is_named(doctored: Lab) -> None:
         lab.wait("probe gone", lambda: "root/svc/probe" not in lab.cluster("n1").objects)
 
 
+@pytest.mark.only_on("3")
 def test_what_agent_2_1_left_to_agent_3_is_named(doctored: Lab) -> None:
     """Its native section in a config that an upgrade took over: 3 runs the service without it, and says so nowhere."""
     lab = doctored
-    if lab.agent.version != "3":
-        pytest.skip("agent 2.1 loads them")
     assert verdict(lab, "drivers") == "ok"
     write_probe(lab, "[app#1]\ntype = simple\nstart = /bin/sleep 1000000\n[app#2member]\ntype = haredis\n")
     try:
@@ -215,11 +214,10 @@ def test_a_daemon_that_does_not_run_is_said(doctored: Lab) -> None:
     lab.order("n3", "run")
 
 
+@pytest.mark.only_on("2.1")
 def test_a_daemon_with_older_drivers_is_told_from_one_without(doctored: Lab) -> None:
     """Agent 2.1's daemon keeps the drivers that it imported: a package newer than a service that uses it asks for a restart."""
     lab = doctored
-    if lab.agent.version == "3":
-        pytest.skip("agent 3 runs commands, it imports nothing")
     assert lab.osvc_ha("n1", "install", seconds=BUSY).code == 0
     touch = ["touch", "--no-dereference", "/usr/share/opensvc/osvc_ha"]
     lab.machines.run("n1", touch)

@@ -16,10 +16,9 @@ SLOW_KEYGEN = '#!/bin/sh\ntouch /run/slowed\nsleep 6\nexec /usr/bin/ssh-keygen "
 
 
 @pytest.mark.timeout(600)
+@pytest.mark.only_on("3")
 def test_root_reaches_a_node_that_takes_long_to_generate_its_key(agent, bench):
     """The agent's token for that node expires meanwhile."""
-    if agent.version != "3":
-        pytest.skip("agent 2.1 generates no key")
     lab = bench.take("no ssh keys", lambda: HaLab(agent))
     for node in lab.names:
         lab.shell(node, "rm -f /etc/ssh/ssh_host_*; ssh-keygen -A")

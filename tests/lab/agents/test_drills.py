@@ -29,6 +29,8 @@ osvc.l4.enable = true
 osvc.l4.port = 8080
 osvc.l4.target_port = 8081
 """
+# These need no command of the agent. tests/live/operations/test_drill.py has kill and pause.
+OF_THE_MACHINE = ("haproxy", "slow", "partition", "power")
 
 
 def drill(lab, node, words):
@@ -38,7 +40,7 @@ def drill(lab, node, words):
     return verdict
 
 
-@pytest.mark.parametrize("fault", ["move", "kill", "haproxy", "daemon", "slow", "partition", "power"])
+@pytest.mark.parametrize("fault", ["move", "daemon", *(pytest.param(fault, marks=pytest.mark.only_on("3")) for fault in OF_THE_MACHINE)])
 def test_a_drill_leaves_the_service_whole(serving, fault):
     """From a replica's node. Redis may lose what its master had not replicated yet."""
     serving.open_ssh()
@@ -55,9 +57,8 @@ def test_a_drill_leaves_the_service_whole(serving, fault):
             serving.machines.kill(old)
             serving.boot(old)
     verdict = job.result()
-    assert verdict.get("lacks") == "" and verdict["lost"] <= (fault in ("kill", "partition", "power")), verdict
+    assert verdict.get("lacks") == "" and verdict["lost"] <= (fault in ("partition", "power")), verdict
     happened = {
-        "kill": "noticed" in verdict["stages"],
         "slow": verdict["outage"]["writer"] > 0.2,
         **dict.fromkeys(("haproxy", "daemon", "power"), before != serving.shell(old, "cat /var/lib/opensvc/osvcd.pid; pidof haproxy")),
     }

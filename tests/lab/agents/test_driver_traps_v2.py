@@ -16,7 +16,7 @@ from ha_lab import HaLab
 from osvc_ha import PROGRAM
 from osvc_ha.install.places import site_drivers
 
-pytestmark = [pytest.mark.timeout(300), pytest.mark.parametrize("agent", ["2.1"], indirect=True)]
+pytestmark = [pytest.mark.timeout(300), pytest.mark.only_on("2.1")]
 
 AGENT = "/usr/share/opensvc"
 STUB = f"{AGENT}/site_opensvc/drivers/resource/app/hafollow.py"
@@ -68,14 +68,6 @@ def made(services: Services, path: str) -> dict[str, Any]:
     assert done.code == 0, done.words
     told: dict[str, Any] = json.loads(done.out)
     return told
-
-
-@pytest.fixture
-def services(installed: HaLab) -> Iterator[Services]:
-    """None yet."""
-    found = Services(installed)
-    yield found
-    found.clear()
 
 
 @pytest.fixture
@@ -201,9 +193,10 @@ def test_a_volume_is_mounted_stays_and_is_unmounted(services: Services) -> None:
     assert services.seen("goods")["avail"] == "down" and services.sh("ls /var/at/goods") == ""
 
 
-def test_a_slow_check_does_not_stop_the_heartbeats(services: Services) -> None:
+def test_a_slow_check_does_not_stop_the_heartbeats(installed: HaLab, request: pytest.FixtureRequest) -> None:
     """After news of a peer, the daemon itself evaluates each resource without a cache. A refresh removes the cache while it runs."""
-    lab, path = services.lab, "prod/svc/slow"
+    lab, services, path = installed, Services(installed), "prod/svc/slow"
+    request.addfinalizer(services.clear)
     services.sh("mkdir -p /var/slow", "n2")
     services.create("slow", LOCAL.format("slow"), "n2")
     assert services.om("slow", "provision --local --leader --disable-rollback", "n2").code == 0

@@ -3,26 +3,16 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
 
 import pytest
 from driver_services import ALONE, Services
-from ha_lab import HaLab
 
-pytestmark = [pytest.mark.timeout(300), pytest.mark.parametrize("agent", ["2.1"], indirect=True)]
+pytestmark = [pytest.mark.timeout(300), pytest.mark.only_on("2.1")]
 
 FOLLOW = "type = hafollow\nruntime_dir = /run/osvc_ha/{0}\nsystems = haproxy\nkeywords = haproxy.runtime_dir=/run/osvc_ha/none\n"
 HAPROXY = "type = hahaproxy\nruntime_dir = /run/osvc_ha/{0}\nconfig_file = /etc/osvc_ha/{0}.cfg\n"
 REDIS = "type = haredis\nport = {1}\nsentinel_port = 2{1}\n"
 TOUCHED = "type = forking\nstart = /usr/bin/touch /run/touched\ncheck = /usr/bin/test -e /run/touched\nstop = /bin/rm -f /run/touched\n"
-
-
-@pytest.fixture
-def services(installed: HaLab) -> Iterator[Services]:
-    """None yet."""
-    found = Services(installed)
-    yield found
-    found.clear()
 
 
 def status_of(services: Services, name: str) -> dict[str, str]:
@@ -44,7 +34,7 @@ def test_a_keyword_from_the_future_is_a_warning(services: Services) -> None:
 
 def test_known_keywords_pass_the_validation(services: Services) -> None:
     """Without a word, scoped ones too."""
-    services.create("valid", f"[app#1]\n{REDIS.format('valid', 6401)}port@n1 = 6402\n[app#2]\n{HAPROXY.format('valid')}")
+    services.create("valid", f"[app#1]\n{REDIS.format('valid', 6401)}port@n2 = 6402\n[app#2]\n{HAPROXY.format('valid')}")
     done = services.om("valid", "validate config")
     assert (done.code, done.out, done.err) == (0, "", "")
 
@@ -66,7 +56,7 @@ def test_a_broken_value_stops_a_start_before_anything_is_touched(services: Servi
 
 def test_a_value_scoped_to_another_node_does_not_count_here(services: Services) -> None:
     """The mistake is another node's."""
-    services.create("scoped", f"[app#1]\n{REDIS.format('scoped', 6401)}port@n1 = 70000\n")
+    services.create("scoped", f"[app#1]\n{REDIS.format('scoped', 6401)}port@n2 = 70000\n")
     assert status_of(services, "scoped") == {"app#1": "down"}
 
 

@@ -3,25 +3,15 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator
 from typing import Any
 
 import pytest
 from driver_services import ALONE, Services
-from ha_lab import HaLab
 
-pytestmark = [pytest.mark.timeout(300), pytest.mark.parametrize("agent", ["3"], indirect=True)]
+pytestmark = [pytest.mark.timeout(300), pytest.mark.only_on("3")]
 
 PROGRAM = "/usr/share/osvc-ha/bin/osvc-ha"
 SECONDS = 30.0
-
-
-@pytest.fixture
-def services(installed: HaLab) -> Iterator[Services]:
-    """None yet."""
-    found = Services(installed)
-    yield found
-    found.clear()
 
 
 def section(number: int, system: str, environment: str, more: str = "") -> str:

@@ -117,10 +117,9 @@ def test_references_are_resolved_on_demand(lab: Lab) -> None:
 
 
 @pytest.mark.parametrize("reports", [1, 10])
+@pytest.mark.only_on("3")
 def test_a_short_fault_costs_agent_3_two_checks(agent, bench, reports) -> None:
     """One check finds the fault, and one finds its end. More would slow a busy node down, and fewer would leave a false status."""
-    if agent.version != "3":
-        pytest.skip("agent 2.1 is given the status")
     lab = bench.take(f"slow check {reports}", lambda: Lab(agent, SLOW_CHECK))
     lab.order("n1", "freeze_node")
     (line,) = probe(lab, "n1", "flap", WEB, str(reports))

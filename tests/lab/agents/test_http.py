@@ -9,7 +9,7 @@ import pytest
 from ha_lab import HaLab
 from web_stage import ADDRESS, HTTP, SHOP, TRAEFIK, VIP, WEB, Web, web_on, why_not
 
-pytestmark = pytest.mark.timeout(900)
+pytestmark = [pytest.mark.only_on("3"), pytest.mark.timeout(900)]
 
 
 @pytest.fixture

@@ -74,10 +74,9 @@ def test_the_majority_starts_a_service_only_after_the_lone_node_has_ended_it(lab
     reunite(lab)
 
 
+@pytest.mark.only_on("2.1")
 def test_a_lone_node_that_cannot_stop_its_service_reboots(lab):
     """These nodes have no init system, so busybox provides `reboot`. It ends only the node's own namespace."""
-    if lab.agent.version == "3":
-        pytest.skip("agent 3 crashes a lone node itself")
     (home,) = find_running(lab)
     lab.shell(home, f"touch /run/cannot-stop; ln -sf {shutil.which('busybox')} /usr/local/sbin/reboot")
     leave_alone(lab, home, "shutdown")

@@ -21,7 +21,7 @@ from osvc_ha.host import Host
 from osvc_ha.lab.mongo_program import find_mongod, why_no_mongod
 from osvc_ha.lab.process import Process
 
-pytestmark = pytest.mark.timeout(420)
+pytestmark = [pytest.mark.destructive, pytest.mark.timeout(420)]
 MONGO, NAME, PORT, DOMAIN = "prod/svc/mongo", "mongo", 27017, "db.lab"
 # Of the template's own values only what makes three servers of one machine's memory; and a shorter wait for the dead.
 SMALL = "--env cache_mb=256 --env oplog_mb=990 --env election_timeout=5000 --env grace=5 --env resync=5"
@@ -123,6 +123,7 @@ def replica_set(installed: HaLab, bench: Any) -> Iterator[Set]:
     if why_no_mongod():
         pytest.skip(why_no_mongod())
     lab = installed
+    lab.ready_spare()
     for name in (*lab.names, "n4"):
         assert lab.machines.run(name, ["sh", "-c", f"printf %s '{lines(lab.machines.addresses)}' >>/etc/hosts"]).code == 0
     values = f"--env domain={DOMAIN} --env mongod={find_mongod()} {SMALL}"
@@ -200,6 +201,7 @@ def test_a_lost_majority_is_a_persons_to_mend(replica_set: Set) -> None:
         kept_all(found, writer)
 
 
+@pytest.mark.only_on("3")
 def test_a_node_is_replaced(replica_set: Set) -> None:
     """n4 enters without a vote, n3 is drained and leaves, n4 gets its vote: nobody else noticed."""
     lab, found = replica_set.lab, replica_set

@@ -16,7 +16,7 @@ from ha_lab import INGRESS, TEMPLATES, HaLab
 
 from osvc_ha.lab.mongo_program import why_no_mongod
 
-pytestmark = pytest.mark.timeout(900)
+pytestmark = [pytest.mark.destructive, pytest.mark.only_on("3"), pytest.mark.timeout(900)]
 MONGO, PORT, DOOR, DOMAIN = "prod/svc/mongo", 27017, 17017, "db.lab"
 SMALL = "--env cache_mb=256 --env oplog_mb=990 --env grace=5 --env resync=5"
 SECRETS = "/etc/osvc_ha/secrets"

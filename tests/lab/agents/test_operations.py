@@ -43,6 +43,7 @@ def test_a_generated_password_stays_rotated_after_a_restart(serving):
     serving.order("n1", "purge", seconds=90.0, path=path)
 
 
+@pytest.mark.destructive
 def test_a_password_reaches_all_agents_after_a_clock_was_set_back(serving, bench, request):
     """The agents keep the copy with the latest date. With the old password there, no server would start again."""
     path, ports = "prod/svc/ahead", "--env port=7011 --env sentinel_port=7012 --env osvc.l4.port=7010"

@@ -28,6 +28,7 @@ def test_a_daemon_killed_alone_leaves_its_servers_running(serving: HaLab) -> Non
     unhurt(writers)
 
 
+@pytest.mark.only_on("3")
 def test_a_cut_without_quorum_leaves_one_writable_side(serving: HaLab) -> None:
     """No agent stops anything, and yet the side without a majority takes no write; healed, the group is one again."""
     alone = serving.master()

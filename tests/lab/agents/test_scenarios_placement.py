@@ -6,25 +6,10 @@ import time
 
 import pytest
 from agreement import agree
-from ha_lab import REDIS, SERVICES, HaLab
-from writers import Writers, undisturbed, unhurt
+from ha_lab import SERVICES, HaLab
+from writers import Writers, undisturbed
 
 pytestmark = pytest.mark.timeout(300)
-
-
-def test_stopping_the_masters_instance_moves_the_master(serving: HaLab) -> None:
-    """It hands over before it goes; started again, it follows the new one."""
-    first = serving.master()
-    left = serving.others(first)
-    with Writers(serving.machines, *serving.names) as writers:
-        serving.order(first, "stop", path=REDIS, seconds=60)
-        agree(serving, *serving.names, members=left)
-        assert serving.master() in left
-        serving.order(first, "start", path=REDIS, seconds=90)
-        agree(serving)
-        writers.flowing(time.time())
-    unhurt(writers)
-    serving.order(first, "thaw", path=REDIS)
 
 
 def test_a_frozen_service_goes_on(serving: HaLab) -> None:

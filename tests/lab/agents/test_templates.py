@@ -201,6 +201,7 @@ def proxies(lab: HaLab) -> dict[str, str]:
     return {name: said(lab, name, "pgrep -x haproxy") for name in lab.names}
 
 
+@pytest.mark.only_on("3")
 def test_a_second_ingress_is_purged_and_the_first_does_not_notice(serving: HaLab, second: str) -> None:
     """An ingress that was made by mistake goes without a failure, and no HAProxy of the first is ended or started anew."""
     before = proxies(serving)

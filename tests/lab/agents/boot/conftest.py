@@ -1,4 +1,6 @@
-"""A cluster on nodes that boot, for each agent and each version of Debian."""
+"""A cluster on nodes that boot, for each agent."""
+
+import os
 
 import boot_image
 import pytest
@@ -7,12 +9,12 @@ from boot_lab import BootLab
 from osvc_ha.lab.mongo_program import why_no_mongod
 
 
-@pytest.fixture(scope="session", params=boot_image.SUITES, ids=lambda version: f"debian{version}")
-def debian(request):
-    """Its version."""
+@pytest.fixture(scope="session")
+def debian():
+    """Its version. The journey pastes the same packages and units on Debian 13."""
     if why := boot_image.why_not() or why_no_mongod():
         pytest.skip(why)
-    return request.param
+    return os.environ.get("DEBIAN", "12")
 
 
 def all_serve(lab):

@@ -10,7 +10,7 @@ from pasted import page
 
 from osvc_ha.host import Host
 
-pytestmark = pytest.mark.timeout(1800)
+pytestmark = [pytest.mark.only_on("3"), pytest.mark.timeout(1800)]
 REDIS, SHOP = "prod/svc/redis", "prod/svc/shop"
 
 

@@ -4,7 +4,7 @@ import pytest
 from boot_lab import POSTGRES_17
 from operated import NO_COLUMN_OPTIONS
 
-pytestmark = pytest.mark.timeout(1800)
+pytestmark = [pytest.mark.only_on("3"), pytest.mark.timeout(1800)]
 SERVERS = "-x 'redis-server|mongod|etcd|patroni'"
 FOLLOWERS = "-f '[o]svc.ha watch'"
 

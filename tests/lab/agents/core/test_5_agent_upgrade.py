@@ -2,18 +2,14 @@
 
 from __future__ import annotations
 
-import contextlib
 import os
 from collections.abc import Iterator
-from dataclasses import replace
 
-import opensvc2
 import opensvc3
 import pytest
 from agent_lab import OSVC_HA, Agent, Blueprint, Lab
 from agreement import SHOW_STAT, agree
 from ha_lab import REDIS, HaLab
-from namespaces import Contents
 from pasted import page
 from writers import Writers
 
@@ -22,6 +18,7 @@ from osvc_ha.cluster.snapshot import snapshot_of
 AGENTS = [os.environ.get(name, "") for name in ("OSVC2_AGENT", "OSVC3_OM")]
 pytestmark = [
     pytest.mark.timeout(300),
+    pytest.mark.only_on("2.1"),
     pytest.mark.skipif(not all(AGENTS) or os.geteuid() != 0, reason="an upgrade needs OSVC2_AGENT, OSVC3_OM and root"),
 ]
 WEB = "prod/svc/web"
@@ -43,28 +40,17 @@ osvc.l4.port = 8080
 osvc.l4.target_port = 18080
 """
 BLUEPRINT = Blueprint(nodes=("n1",), objects={"/etc/opensvc/namespaces/prod/svc/web.conf": CONF}, placed={WEB: ("n1",)}, labelled=True)
-OM3 = "/usr/bin/om3"
 # What replaces the package: the name `om`, and no root that was 2.1's (agent 3 would look for its config below it).
-INSTALL = f"mv {OM3} /usr/bin/om && rm -f /etc/default/opensvc"
+INSTALL = f"ln -sf {AGENTS[1]} /usr/bin/om && rm -f /etc/default/opensvc"
 LOG = "/var/log/watch.log"
 WATCH = f"setsid {OSVC_HA} watch haproxy >{LOG} 2>&1 </dev/null &"
 
 
-def with_both(old: Agent) -> Agent:
-    """Agent 2.1 on a node where the binary of 3 lies ready."""
-
-    def contents(name: str, blueprint: Blueprint) -> Contents:
-        found = old.contents(name, blueprint)
-        return replace(found, links={**found.links, OM3: AGENTS[1]})
-
-    return replace(old, contents=contents)
-
-
 @pytest.fixture
-def node(request: pytest.FixtureRequest) -> Iterator[Lab]:
+def node(agent: Agent, bench) -> Iterator[Lab]:
     """One node under agent 2.1 with a service that is up, HAProxy, and a follower started by hand."""
-    request.getfixturevalue("bench").clear()
-    lab = Lab(with_both(opensvc2.agent(AGENTS[0])), BLUEPRINT)
+    bench.clear()
+    lab = Lab(agent, BLUEPRINT)
     try:
         started = lab.osvc_ha("n1", "apply", "haproxy", "--verb", "start")
         assert started.code == 0, started.words
@@ -114,34 +100,33 @@ def test_agent_3_takes_the_place_of_2_under_a_follower(node: Lab) -> None:
     lab.wait("the start under agent 3 is followed", lambda: in_use(lab))
 
 
+@pytest.mark.destructive
 @pytest.mark.timeout(900)
-def test_three_nodes_go_from_2_to_3_while_redis_serves(bench) -> None:
+def test_three_nodes_go_from_2_to_3_while_redis_serves(serving: HaLab, bench, request) -> None:
     """The steps of docs/upgrade.md. No server is restarted, and afterwards agent 3 moves the master."""
-    bench.clear()
-    with contextlib.closing(HaLab(with_both(opensvc2.agent(AGENTS[0])))) as lab:
+    lab = serving
+    request.addfinalizer(bench.clear)
 
-        def everywhere(line: str) -> list[str]:
-            return [lab.shell(name, line) for name in lab.names]
+    def everywhere(line: str) -> list[str]:
+        return [lab.shell(name, line) for name in lab.names]
 
-        def paste() -> None:
-            for command in (line for one in page("upgrade", lab.agent.version) if one.section == "Agent 2.1 to 3" for line in one.commands):
-                everywhere(command)
+    def paste() -> None:
+        for command in (line for one in page("upgrade", lab.agent.version) if one.section == "Agent 2.1 to 3" for line in one.commands):
+            everywhere(command)
 
+    servers = everywhere("pidof redis-server haproxy")
+    with Writers(lab.machines, "n3", rate=10) as writers:
+        paste()
+        everywhere(INSTALL)
+        lab.agent = opensvc3.agent(AGENTS[1])
+        for name in lab.names:
+            lab.order(name, "run")
+        lab.wait_complete()
+        paste()
         lab.bring_up()
         agree(lab)
-        servers = everywhere("pidof redis-server haproxy")
-        with Writers(lab.machines, "n3", rate=10) as writers:
-            paste()
-            everywhere(INSTALL)
-            lab.agent = opensvc3.agent(AGENTS[1])
-            for name in lab.names:
-                lab.order(name, "run")
-            lab.wait_complete()
-            paste()
-            lab.bring_up()
-            agree(lab)
-        assert not writers.seen.lost and everywhere("pidof redis-server haproxy") == servers
-        print(writers.seen)
-        old = lab.master()
-        lab.order(old, "stop", seconds=90.0, path=REDIS)
-        assert lab.master() != old
+    assert not writers.seen.lost and everywhere("pidof redis-server haproxy") == servers
+    print(writers.seen)
+    old = lab.master()
+    lab.order(old, "stop", seconds=90.0, path=REDIS)
+    assert lab.master() != old

@@ -1,4 +1,7 @@
-"""Services that were made from the templates of a release run with this version."""
+"""Services that were made from the templates of the first release run with this version.
+
+The later releases lie between these templates and today's. tests/templates/test_trees.py checks their keywords.
+"""
 
 import json
 import sys
@@ -7,8 +10,8 @@ from pathlib import Path
 import mongo_outsider
 import pytest
 from agreement import agree
-from ha_lab import INGRESS, REDIS, SERVICES, HaLab
-from released import RELEASES, unpack
+from ha_lab import INGRESS, REDIS, SERVICES
+from released import unpack
 
 from osvc_ha.host import Host
 from osvc_ha.lab.mongo_program import find_mongod, why_no_mongod
@@ -17,14 +20,13 @@ pytestmark = [pytest.mark.timeout(900), pytest.mark.skipif(bool(why_no_mongod())
 MONGO = "prod/svc/mongo"
 
 
-@pytest.mark.parametrize("release", RELEASES)
-def test_its_services_are_started_followed_and_stopped(agent, bench, tmp_path, release):
+def test_its_services_are_started_followed_and_stopped(installed, tmp_path):
     """The listeners follow when the instances with Redis' master and MongoDB's primary stop."""
-    unpack("service_templates", tmp_path, release)
-    lab = bench.take(f"{release} {agent.version}", lambda: HaLab(agent))
+    unpack("service_templates", tmp_path)
+    lab = installed
     small = f"--env allow_addresses=true --env mongod={find_mongod()} --env cache_mb=256 --env oplog_mb=990"
     for path, (template, values) in {**SERVICES, MONGO: ("mongodb-replicaset", small)}.items():
-        lab.file("n1", "/root/old.conf").write_text((tmp_path / "service_templates" / agent.version / f"{template}.conf").read_text())
+        lab.file("n1", "/root/old.conf").write_text((tmp_path / "service_templates" / lab.agent.version / f"{template}.conf").read_text())
         lab.make(path, "/root/old.conf", values)
         lab.wait(f"{path} up", lambda path=path: len(lab.placed(path)) == 3)
 
@@ -40,7 +42,7 @@ def test_its_services_are_started_followed_and_stopped(agent, bench, tmp_path, r
     # The first node has the highest priority.
     lab.order("n1", "stop", seconds=90.0, path=MONGO)
     lab.wait("the listener leads to the next primary", primary_behind_n3)
-    for path in (MONGO, REDIS, INGRESS):
+    # Agent 2.1 keeps the order to purge for a while, and the next test needs the first two names.
+    for path in (REDIS, INGRESS, MONGO):
         lab.order("n1", "purge", seconds=90.0, path=path)
     lab.wait("no server", lambda: not any(lab.machines.run(node, ["pgrep", "redis-|mongod|haproxy"]).out for node in lab.names))
-    bench.clear()
