@@ -12,14 +12,14 @@ MIXED_SECONDS = int(os.environ.get("MIXED_SECONDS", "0"))
 
 
 @pytest.mark.timeout(500 + MIXED_SECONDS)
-@pytest.mark.parametrize("release", [RELEASES[0], RELEASES[-1]])
+@pytest.mark.parametrize("release", RELEASES[:2])
 def test_nodes_with_a_release_of_osvc_ha_work_beside_newer_ones(redis, release):
     """One node after the other gets this version and new followers, while the master is moved again and again."""
     folder, old = redis.run.directory / "release", set(redis.nodes)
     folder.mkdir()
     unpack("osvc_ha", folder, release)
     redis.inside = lambda node: ["env", "-C", str(folder)] if node in old else []
-    assert redis.cli("n1", "--version").out != redis.host.run([*redis.program(""), "--version"]).out
+    assert "No such command" in redis.cli("n1", "switchover").err
     redis.bring_up("n1")
     client = start_client(redis.run, "writer", redis.addresses["n2"], redis.write_port, rate=5)
     for node in redis.nodes:
