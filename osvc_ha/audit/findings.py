@@ -216,7 +216,7 @@ def _of_cluster(forecast: Forecast) -> Iterator[Finding]:
             RISK, (), (), "a node that is cut off keeps its services running", spelled(cluster.agent, "cluster_set", "cluster.quorum=true")
         )
     if (
-        known.takeover > SLOW_TAKEOVER
+        known.takeover > SLOW_TAKEOVER.get(cluster.agent, SLOW_TAKEOVER["3"])
         and not known.arbitrators
         and any("application" in profile.systems for profile in known.profiles.values())
     ):

@@ -311,8 +311,8 @@ def _foresee_timers(host: Host) -> List[str]:
         return [f"! the agents' timers were not checked: {error}"]
     if not finding.changes:
         return [f"! the agents' timers stay as they are: {finding.found}; run: {finding.fix}"] if finding.fix else []
-    changes = f"it would be shortened on all nodes, by `{finding.fix}`. A node that is cut off then stops itself sooner"
-    return [f"{finding.found}; {changes}. --keep-timers leaves it"]
+    changes = f"the timers would be changed on all nodes, by `{finding.fix}`. A node that is cut off stops itself after that time-out"
+    return [f"{finding.found}; {changes}. --keep-timers leaves them"]
 
 
 def _shorten_timers(host: Host) -> List[str]:

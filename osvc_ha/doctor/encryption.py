@@ -1,6 +1,6 @@
 """Finds the nodes on which agent 2.1 encrypts its heartbeats in plain Python, as it does without PyCryptodome (core/comm.py).
 
-That takes about 500 times as long. When a node returns, each heartbeat has a whole status, and the daemons fall behind.
+That takes about 500 times as long. When a node returns, each heartbeat has a whole status.
 """
 
 from __future__ import annotations

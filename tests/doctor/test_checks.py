@@ -318,3 +318,13 @@ def test_the_exit_code_is_the_worst_verdict(well: Facts) -> None:
     assert exit_code((*findings, ("x", Finding(UNKNOWN, "")))) == 0
     assert exit_code((*findings, ("x", Finding(WARN, "")))) == 6
     assert exit_code((*findings, ("x", Finding(WARN, "")), ("y", Finding(FAIL, "")))) == 1
+
+
+@pytest.mark.parametrize("beat", [Heartbeat(), Heartbeat(5.0, 1.0)], ids=["default", "from an earlier release"])
+def test_agent_2_gets_no_time_out_below_its_default(beat, spoilt, finding) -> None:
+    """Its daemon falls silent when a peer returns. With 5 s, the returning node lost its quorum and crashed itself."""
+    agent = {"kind": "2.1", "systems": ("application",), "heartbeats": {"hb#1": beat}}
+    told = finding("takeover", spoilt(agent=agent))
+    assert told.verdict is WARN and "hb#1.timeout=15s" in str(told.changes[0])
+    fixed = {**agent, "local": "n2", "heartbeats": {"hb#1": Heartbeat(15.0, 1.0)}}
+    assert finding("takeover", spoilt(agent=fixed, node={"ready": 3.0})).verdict is Verdict.OK

@@ -20,8 +20,11 @@ LEAST_BEATS = 3
 # In both agents the newest time stamp wins. Their own loops take about a second.
 SLIGHT, GREAT = 1.0, 5.0
 # Seconds. These timers leave room for nodes that are 500 ms apart, by the rule of `links`.
-QUICK = Heartbeat(timeout=5.0, interval=1.0)
-SLOW_TAKEOVER = 9
+# Agent 2.1 keeps its default time-out. When a peer returns, its daemon evaluates every object and asks the container engine, with a lock
+# that the heartbeats need (daemon/monitor.py, merge_rx). That takes 0.4 s on an idle node, and 12 s on one without spare CPU.
+QUICK = {"2.1": Heartbeat(timeout=15.0, interval=1.0), "3": Heartbeat(timeout=5.0, interval=1.0)}
+# By agent: the time-out, and a ready period of up to 4 s.
+SLOW_TAKEOVER = {kind: beat.timeout + 4 for kind, beat in QUICK.items()}
 # For a change of the cluster's config to reach all nodes.
 SPREAD_SECONDS = 5
 
@@ -187,20 +190,28 @@ def takeover(facts: Facts) -> Finding:
         return unknown(facts.silence)
     if "application" not in agent.systems or not agent.heartbeats:
         return ok("not needed: no application may move to this node")
+    quick = QUICK[agent.kind]
+    if agent.kind == "2.1" and (longest := max(beat.timeout for beat in agent.heartbeats.values())) < quick.timeout:
+        said = (
+            f"the heartbeat time-out is {longest:g} s. A busy agent 2.1 sends no heartbeat for longer than that when a peer returns, "
+            "so a healthy node can look dead and crash itself"
+        )
+        timeouts = (f"{name}.timeout={quick.timeout:g}s" for name in sorted(agent.heartbeats))
+        return advise(said, Change(spelled(agent.kind, "cluster_set", *timeouts), shared=True))
     if facts.slow_encryption:
         return warn(
             f"agent 2.1 on {', '.join(facts.slow_encryption)} encrypts its heartbeats without PyCryptodome, "
-            "so with short timers a healthy node can look dead and crash itself",
+            "which takes too much CPU for a beat each second",
             "apt-get install -y python3-pycryptodome && om daemon restart  # on one node after the other; then osvc-ha doctor --fix --yes",
         )
-    ready, least = agent.nodes[agent.local].ready or 0.0, ceil(_suicide(agent) + QUICK.interval)
+    ready, least = agent.nodes[agent.local].ready or 0.0, ceil(_suicide(agent) + quick.interval)
     seconds = max(beat.timeout for beat in agent.heartbeats.values()) + ready
     said = f"the agent waits {seconds:g} s before it starts the applications of a lost node"
-    if seconds <= max(SLOW_TAKEOVER, QUICK.timeout + least):
+    if seconds <= max(SLOW_TAKEOVER[agent.kind], quick.timeout + least):
         return ok(said)
-    slow = [name for name, beat in sorted(agent.heartbeats.items()) if beat.timeout > QUICK.timeout or beat.interval > QUICK.interval]
+    slow = [name for name, beat in sorted(agent.heartbeats.items()) if beat.timeout > quick.timeout or beat.interval > quick.interval]
     # The interval comes first: with the old interval and the new time-out, a healthy peer would look dead.
-    timers = ([f"{name}.{timer}={getattr(QUICK, timer):g}s" for name in slow] for timer in ("interval", "timeout"))
+    timers = ([f"{name}.{timer}={getattr(quick, timer):g}s" for name in slow] for timer in ("interval", "timeout"))
     pause = ceil(max(beat.interval for beat in agent.heartbeats.values())) + SPREAD_SECONDS
     beats = Change(f" && sleep {pause} && ".join(spelled(agent.kind, "cluster_set", *values) for values in timers), shared=True)
     return advise(said, *[beats] * bool(slow), Change(spelled(agent.kind, "node_set", f"node.ready_period={least}s")))

@@ -157,7 +157,7 @@ def test_bad_input_a_signal_while_gitea_is_stopped(lab, number, words):
 def test_the_import_ends_with_gitea_at_every_node(lab):
     """The trial speaks of what would happen. Afterwards neither the audit nor the doctor has work left."""
     trial = attempt(lab, TRIAL)
-    assert trial.code == 0 and "would be stopped: gitea" in trial.out and "it would be shortened" in trial.out
+    assert trial.code == 0 and "would be stopped: gitea" in trial.out and "the timers would be changed" in trial.out
     assert_under_compose(lab, "after-the-trial")
     with lab.user.watching("n1") as gaps:
         done = attempt(lab, MOVE)
@@ -209,7 +209,8 @@ def test_gitea_outlives_a_power_cut_and_the_node_serves_again(lab, lost):
     lab.user.commit(witness, f"without-{lost}")
     began = time.time()
     lab.boot(lost)
-    assert lab.machines._host.wait(lambda: lab.user.is_served(lost), 400, 2.0), lab.osvc_ha(witness, "status").out
+    assert lab.machines._host.wait(lambda: lab.user.is_served(lost) or lab.alive() != NODES, 400, 2.0), lab.osvc_ha(witness, "status").out
+    assert lab.alive() == NODES, "an agent has crashed its node"
     lab.await_serving(witness)
     tell(f"{lost} has booted, and everything serves after {time.time() - began:.0f} s")
     lab.user.assert_reads_all(*NODES)
