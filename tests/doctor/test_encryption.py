@@ -25,6 +25,7 @@ def test_what_each_running_daemon_has_loaded_counts(module, slow, tmp_path, monk
 
 @pytest.mark.parametrize("step", [importing._foresee_timers, importing._shorten_timers])
 def test_an_import_keeps_the_timers_and_names_the_slow_peer(step, spoilt, monkeypatch, host):
+    """In its trial and after the move, with the remedy."""
     facts = spoilt(agent={"systems": ("application",)}, slow_encryption=("n2",))
     for module in (doctor, importing):
         monkeypatch.setattr(module, "gather", lambda *_: facts)
