@@ -26,6 +26,8 @@ from osvc_ha.compose.client.deploying import Deployment
 from osvc_ha.compose.containers import Mount
 from osvc_ha.compose.project import CHANGED, KEPT, REFUSED, Choices, allowed
 from osvc_ha.compose.services import REPORT, Import, deployed, imported, refuse_deploy
+from osvc_ha.doctor.checks.cluster import takeover
+from osvc_ha.doctor.facts import Facts, Finding
 from osvc_ha.doctor.gather import gather
 from osvc_ha.host import Host
 from osvc_ha.machine.database_files import find_database
@@ -303,6 +305,11 @@ def _prepared(result: Import, seconds: int, host: Host) -> Deployment:
     return deployment
 
 
+def _explain_kept_timers(finding: Finding) -> List[str]:
+    """Return a warning when the doctor changes nothing until a person has acted."""
+    return [f"! the agents' timers stay as they are: {finding.found}; run: {finding.fix}"] if finding.fix and not finding.changes else []
+
+
 def _foresee_timers(host: Host) -> List[str]:
     """Return what the import would do to the agents' timers. They are no obstacle to the move."""
     try:
@@ -310,21 +317,25 @@ def _foresee_timers(host: Host) -> List[str]:
     except HaError as error:
         return [f"! the agents' timers were not checked: {error}"]
     if not finding.changes:
-        return [f"! the agents' timers stay as they are: {finding.found}; run: {finding.fix}"] if finding.fix else []
+        return _explain_kept_timers(finding)
     changes = f"the timers would be changed on all nodes, by `{finding.fix}`. A node that is cut off stops itself after that time-out"
     return [f"{finding.found}; {changes}. --keep-timers leaves them"]
 
 
 def _shorten_timers(host: Host) -> List[str]:
     """Return what has failed. The application has moved by now, so no failure here is one of the import."""
+    readings: List[Facts] = []
+
+    def read_facts() -> Facts:
+        readings.append(gather(host, {}))
+        return readings[-1]
+
     try:
-        rows = doctor.fix_all(lambda: gather(host, {}), True, False, TIMERS, host)
+        rows = doctor.fix_all(read_facts, True, False, TIMERS, host)
     except HaError as error:
         rows = [{"node": "the agents", "error": str(error)}]
-    if not any(row["error"] or row["check"] == TIMERS[0] for row in rows):
-        # The timers are short already, or the doctor has a reason to keep them.
-        return _foresee_timers(host)
-    return [f"! the timers of {row['node']}: {row['error']}; run `osvc-ha doctor --fix --yes`" for row in rows if row["error"]]
+    failures = [f"! the timers of {row['node']}: {row['error']}; run `osvc-ha doctor --fix --yes`" for row in rows if row["error"]]
+    return failures or _explain_kept_timers(takeover(readings[-1]))
 
 
 def _cut_over(result: Import, seconds: int, keep_timers: bool, document: Dict[str, Any], form: str) -> None:

@@ -191,7 +191,8 @@ def takeover(facts: Facts) -> Finding:
     if "application" not in agent.systems or not agent.heartbeats:
         return ok("not needed: no application may move to this node")
     quick = QUICK[agent.kind]
-    if agent.kind == "2.1" and (longest := max(beat.timeout for beat in agent.heartbeats.values())) < quick.timeout:
+    longest = max(beat.timeout for beat in agent.heartbeats.values())
+    if agent.kind == "2.1" and longest < quick.timeout:
         said = (
             f"the heartbeat time-out is {longest:g} s. A busy agent 2.1 sends no heartbeat for longer than that when a peer returns, "
             "so a healthy node can look dead and crash itself"
@@ -205,7 +206,7 @@ def takeover(facts: Facts) -> Finding:
             "apt-get install -y python3-pycryptodome && om daemon restart  # on one node after the other; then osvc-ha doctor --fix --yes",
         )
     ready, least = agent.nodes[agent.local].ready or 0.0, ceil(_suicide(agent) + quick.interval)
-    seconds = max(beat.timeout for beat in agent.heartbeats.values()) + ready
+    seconds = longest + ready
     said = f"the agent waits {seconds:g} s before it starts the applications of a lost node"
     if seconds <= max(SLOW_TAKEOVER[agent.kind], quick.timeout + least):
         return ok(said)
