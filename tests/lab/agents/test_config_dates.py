@@ -60,6 +60,7 @@ def test_the_doctor_names_the_file_on_another_node(nodes):
 def test_a_keyword_of_the_cluster_reaches_all_nodes(nodes):
     """First as the installer sets it, then as the doctor does. The file has its date from the test before."""
     file = "/etc/opensvc/cluster.conf"
+    assert all_have(nodes, file, "#ahead")
     call(nodes, f"Om({nodes.agent.version!r}, 'om', Host()).set_cluster({{'node.loc_city': 'Lyon'}})")
     nodes.wait("the keyword on all nodes", lambda: all_have(nodes, file, "Lyon"))
     command = spelled(nodes.agent.version, "cluster_set", "node.loc_city=Porto")

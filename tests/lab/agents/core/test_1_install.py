@@ -68,8 +68,9 @@ def test_an_install_is_done_once_for_all(lab: Lab) -> None:
     assert sum(steps.count("label") for steps in did) == 3
     # Before the agent has copied the cluster's config another node may write the same once more.
     assert did[0].count("hook") == 1
-    assert install(lab, "n2")["steps"] == []
     for name in lab.names:
+        assert install(lab, name)["steps"] == []
+        assert install(lab, name, "--check")["steps"] == []
         assert lab.machines.run(name, [f"{STABLE}/bin/osvc-ha", "--version"]).code == 0
     drivers = told[0]["drivers"]
     if lab.agent.version == "3":
@@ -100,13 +101,18 @@ def test_a_file_in_a_drivers_place_is_named_and_the_others_see_it(lab: Lab) -> N
     assert told["foreign"][0].startswith(f"{SITE}/haredis.py: a file")
     assert "RuntimeError: 42" in told["drivers"]["resource/app/haredis.py"]
     lab.wait("the others see that it is broken", lambda: labels(lab, "n2")["n1"] == "broken")
-    lab.file("n1", f"{SITE}/haredis.py").unlink()
+    install(lab, "n1", "--uninstall")
+    assert there(lab, "n1", f"{SITE}/haredis.py")
+    lab.machines.run("n1", ["rm", "-r", "/usr/share/opensvc/site_opensvc"])
+    install(lab, "n1")
 
 
 def test_uninstall_leaves_nothing(lab: Lab) -> None:
     """No path, no label, no hook that runs; before the last node is done the section stays for the others."""
-    for told in of_each(lambda name: install(lab, name, "--uninstall"), ("n1", "n2")).values():
-        assert any("n3" in note for note in told["notes"]), told
+    lab.wait("all labelled", lambda: set(labels(lab, "n1").values()) == {__version__})
+    told = install(lab, "n1", "--uninstall")
+    assert any("n2" in note and "n3" in note for note in told["notes"]), told
+    install(lab, "n2", "--uninstall")
     lab.wait("n3 sees that it is the last", lambda: labels(lab, "n3") == {"n1": "", "n2": "", "n3": __version__})
     assert has_hook(lab, "n3")
     install(lab, "n3", "--uninstall")
@@ -114,4 +120,4 @@ def test_uninstall_leaves_nothing(lab: Lab) -> None:
         for path in (STABLE, "/usr/share/opensvc/osvc_ha", "/usr/share/opensvc/site_opensvc"):
             assert not there(lab, name, path), f"{name}: {path}"
         lab.wait(f"no hook section on {name}", lambda name=name: not has_hook(lab, name))
-    assert install(lab, "n1", "--uninstall", "--check")["steps"] == []
+        assert install(lab, name, "--uninstall", "--check")["steps"] == []
