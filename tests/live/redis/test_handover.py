@@ -30,6 +30,21 @@ def test_the_master_moves_to_the_node_that_was_asked_for(running, writer):
     running.eventually(lambda: {running.status(node).status for node in running.nodes} == {Status.UP}, 20)
 
 
+def test_a_start_on_the_heir_does_not_undo_its_promotion(running, writer):
+    """An agent starts a resource again that warns. Sentinel names the old master until it next reads the heir, up to a second later."""
+    steps = plan_of(running, "n1")
+    with writer(running) as load:
+        running.eventually(lambda: running.look().sentinels["n2"].replicas[0].read_ago < 100)
+        for step in steps:
+            apply(running.config("n1"), step, running.host)
+            if step.do == "demote":
+                running.start("n2", "n3")
+        load.progress()
+    assert running.master() == "n2"
+    assert {sentinel.epoch for sentinel in running.look().sentinels.values()} == {1}, "the group needed a second failover"
+    assert load.lost() == set()
+
+
 def test_r11_when_no_replica_is_promoted_the_pause_ends_at_once(running, writer):
     """The Sentinel that was asked does nothing: STOP fails with its reason, writes go on, the fence is gone."""
     steps = plan_of(running, "n1")

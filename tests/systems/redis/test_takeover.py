@@ -153,6 +153,28 @@ def test_a_server_started_again_leads_only_when_nobody_replaces_it(world):
     assert part(made.actual, made.desired).move is Move.WAIT
 
 
+DEPOSING = {"n2": {"deposing": True, "flags": ["master", "failover_in_progress"]}}
+PROMOTED = {"role": "master", "master": ""}
+
+
+@pytest.mark.parametrize(
+    ("local", "servers", "sentinels"),
+    [
+        pytest.param("n3", {}, DEPOSING, id="the old master is paused"),
+        pytest.param("n3", {"n1": {"health": "absent", "role": ""}}, DEPOSING, id="the old master is dead"),
+        pytest.param("n3", {"n1": {"handover": True}}, {}, id="the Sentinels answered before the failover"),
+        pytest.param("n3", {"n1": {"role": "slave", "master": "n3"}}, {"n2": {"health": "silent"}}, id="the leading Sentinel is silent"),
+        pytest.param("n2", {"n2": {"master": "n3"}}, DEPOSING, id="a replica follows the heir already"),
+        pytest.param("n1", {"n1": {"role": "slave", "master": "n3"}}, {"n2": {"health": "silent"}}, id="the old master has stepped down"),
+    ],
+)
+def test_a_start_sends_nobody_back_to_a_master_that_is_being_replaced(world, local, servers, sentinels):
+    """n3 is promoted, and may have taken writes. The Sentinels still name n1."""
+    made = world(local).change({"n3": PROMOTED, **servers}, sentinels)
+    assert named(made.actual.view()) == "n1"
+    assert part(made.actual, made.desired).move is Move.WAIT
+
+
 def test_only_processes_of_this_service_are_watched(world):
     """Another service's redis-server on this port may end without a word from us."""
     made = world().change({"n1": {"pid": 7}}, {"n1": {"pid": 8}})

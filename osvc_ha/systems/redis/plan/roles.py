@@ -89,6 +89,8 @@ def part(actual: Actual, desired: Desired) -> Part:
         return Part(Move.WAIT, astray(name or actual.watcher.master, desired))
     if name == actual.local:
         return _lead(actual)
+    if name and (succession := _describe_succession(name, actual)):
+        return Part(Move.WAIT, succession)
     if name:
         return _follow(name, actual, desired, f"the Sentinels report {name} as the master")
     masters = tuple(node for node in actual.masters() if node != actual.local)
@@ -144,11 +146,26 @@ def moved_master(actual: Actual, desired: Desired) -> str:
     return name if name in desired.scope else claims[0] if len(claims) == 1 else ""
 
 
+def _describe_succession(named_node: str, actual: Actual) -> str:
+    """Return why the master that the Sentinels still name must not be given replicas or its role back; "" if it may.
+
+    Sentinel notices a promotion up to a second after it. The promoted server takes writes by then, and would lose them as a replica.
+    """
+    for node, sentinel in sorted(actual.sentinels.items()):
+        if sentinel.deposing and sentinel.master == named_node:
+            return f"the Sentinel on {node} is making another node the master in place of {named_node}"
+    # The Sentinel that leads the failover may not have answered, or may have answered before it began.
+    old = actual.servers[named_node]
+    for heir in actual.masters():
+        if heir != named_node and (old.handover or old.master == heir):
+            return f"{heir} has taken over from {named_node}, and the Sentinels do not report that yet"
+    return ""
+
+
 def _lead(actual: Actual) -> Part:
     here = actual.here
-    deposing = next((node for node, sentinel in sorted(actual.sentinels.items()) if sentinel.deposing and sentinel.master == here.node), "")
-    if deposing and here.role != "master":
-        return Part(Move.WAIT, f"the Sentinel on {deposing} is making another node the master in place of {here.node}")
+    if here.role != "master" and (succession := _describe_succession(here.node, actual)):
+        return Part(Move.WAIT, succession)
     richer = tuple(node for node, server in sorted(actual.servers.items()) if server.answers and server.keys > 0)
     if here.answers and here.keys == 0 and richer:
         if here.role == "master":
