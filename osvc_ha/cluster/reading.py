@@ -138,19 +138,20 @@ def is_provisioned(value: object) -> Optional[bool]:
     return value is not False
 
 
-def is_removing(monitor: Mapping[str, Any]) -> bool:
-    """Does an instance's monitor have the order to remove all instances? Both agents use these words."""
-    return monitor.get("global_expect") in ("purged", "unprovisioned")
+def read_order(monitor: Mapping[str, Any]) -> str:
+    """Return the order for the whole service that an instance's monitor holds, such as "purged"; "" without one."""
+    order = str(monitor.get("global_expect") or "")
+    return "" if order in ("init", "none") else order
 
 
 def instance_of(
-    known: Known, where: str, node: str, avail: Any, overall: Any, frozen: bool, provisioned: Any, state: Any, removing: bool
+    known: Known, where: str, node: str, avail: Any, overall: Any, frozen: bool, provisioned: Any, state: Any, order: str
 ) -> Instance:
     """Return one report as an Instance.
 
     Equal ones share it: a thousand services on ten nodes have ten thousand reports, nearly all equal.
     """
-    key = (node, avail, overall, frozen, provisioned, state, removing)
+    key = (node, avail, overall, frozen, provisioned, state, order)
     try:
         found = known.get(key)
     except TypeError as error:
@@ -158,7 +159,9 @@ def instance_of(
     if found is None:
         if not isinstance(avail, str):
             raise ObserveError(f"{_at(where, 'avail')} should be a string, not {kind_of(avail)}")
-        found = known[key] = Instance(node, avail, str(overall or ""), frozen, is_provisioned(provisioned), str(state or ""), removing)
+        removing, ordered = order in ("purged", "unprovisioned"), bool(order)
+        found = Instance(node, avail, str(overall or ""), frozen, is_provisioned(provisioned), str(state or ""), removing, ordered)
+        known[key] = found
     return found
 
 

@@ -125,8 +125,8 @@ def _instance(node: str, instances: Mapping[str, Any], where: str, known: Known)
     # null is an instance of which only some resources are provisioned.
     provisioned = "mixed" if report.get("provisioned", True) is None else report.get("provisioned", True)
     avail, frozen = text_at(report, where, "avail"), report.get("frozen") is True
-    state, removing = report.get("state", "idle"), report.get("removing") is True
-    return instance_of(known, where, node, avail, report.get("overall"), frozen, provisioned, state, removing)
+    state, order = report.get("state", "idle"), "purged" if report.get("removing") is True else ""
+    return instance_of(known, where, node, avail, report.get("overall"), frozen, provisioned, state, order)
 
 
 def _object_out(found: Object) -> Dict[str, Any]:

@@ -15,9 +15,9 @@ from osvc_ha.cluster.reading import (
     Known,
     actor_path,
     instance_of,
-    is_removing,
     names_at,
     preferred,
+    read_order,
     section,
     sections_by_path,
     some,
@@ -203,4 +203,4 @@ def _declared(config: Sections) -> Tuple[str, str]:
 def _instance(node: str, report: Mapping[str, Any], where: str, known: Known) -> Instance:
     monitor = some(report, where, "monitor")
     frozen, provisioned, state = bool(report.get("frozen")), report.get("provisioned", True), monitor.get("status", "")
-    return instance_of(known, where, node, report["avail"], report.get("overall"), frozen, provisioned, state, is_removing(monitor))
+    return instance_of(known, where, node, report["avail"], report.get("overall"), frozen, provisioned, state, read_order(monitor))

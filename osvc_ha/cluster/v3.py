@@ -14,9 +14,9 @@ from osvc_ha.cluster.reading import (
     Known,
     actor_path,
     instance_of,
-    is_removing,
     names_at,
     preferred,
+    read_order,
     section,
     sections_by_path,
     some,
@@ -137,7 +137,7 @@ def _instance(node: str, entry: Mapping[str, Any], where: str, known: Known) -> 
     avail = text_at(status, f"{where}.status", "avail")
     monitor = some(entry, where, "monitor")
     frozen, provisioned, state = _is_set(status.get("frozen_at")), status.get("provisioned", True), monitor.get("state", "")
-    return instance_of(known, where, node, avail, status.get("overall"), frozen, provisioned, state, is_removing(monitor))
+    return instance_of(known, where, node, avail, status.get("overall"), frozen, provisioned, state, read_order(monitor))
 
 
 def _is_set(moment: object) -> bool:

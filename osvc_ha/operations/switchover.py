@@ -57,6 +57,7 @@ def carry_out(target: Target, steps: Plan, leader: str, to: str, seconds: int, s
     if not (target.system and hands_over(target)):
         say(steps[0].why)
         switch(target, to, seconds)
+        await_end_of_order(target, seconds)
     elif failure := one_by_one(target.system, target.config, steps, target.host, lambda step: say(step.why)):
         raise failure
     give_up = target.host.monotonic() + seconds
@@ -80,6 +81,16 @@ def switch(target: Target, to: str, seconds: int) -> None:
             if not BUSY.search(str(error)) or target.host.monotonic() >= give_up:
                 raise
         target.host.sleep(1.0)
+
+
+def await_end_of_order(target: Target, seconds: int) -> None:
+    """Wait until the agents take the next order. `om switch --wait` returns before each node has ended this one."""
+
+    def has_ended() -> bool:
+        return not any(instance.ordered for instance in target.read().object(target.path).instances.values())
+
+    if not target.host.wait(has_ended, seconds, 0.2):
+        raise NotConverged(f"{target.path}: the agents have not ended the move within {seconds} s; see `om mon`")
 
 
 def _await_move(target: Target, before: Sequence[str], to: str, seconds: int) -> None:

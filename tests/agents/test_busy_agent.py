@@ -8,9 +8,10 @@ from osvc_ha.cli import retry
 from osvc_ha.cluster.types import Cluster, Instance, Node, Object
 from osvc_ha.host import Completed
 from osvc_ha.operations import orders
-from osvc_ha.operations.switchover import switch
+from osvc_ha.operations.switchover import carry_out, switch
 from osvc_ha.operations.target import Target
 from osvc_ha.planner.errors import ApplyError, NotConverged
+from osvc_ha.planner.types import Step
 from osvc_ha.systems.application import SYSTEM
 from osvc_ha.systems.application.client import watcher
 from osvc_ha.testing import FakeHost
@@ -36,8 +37,8 @@ def rejecting(*reasons):
     return FakeHost(programs={"om": om, "docker": Completed(0, "", "")})
 
 
-def running_on(home, state="idle"):
-    instances = {"n1": Instance("n1", "down"), "n2": Instance("n2", "down"), home: Instance(home, "up", state=state)}
+def running_on(home, state="idle", ordered=False):
+    instances = {"n1": Instance("n1", "down"), "n2": Instance("n2", "down"), home: Instance(home, "up", state=state, ordered=ordered)}
     return Cluster("", "", "n1", {name: Node(name, True) for name in instances}, {SHOP: Object(SHOP, ("n1", "n2"), instances)})
 
 
@@ -57,6 +58,13 @@ def test_a_queued_switch_that_moves_nothing_is_no_success():
     """The monitor may refuse the order later."""
     with pytest.raises(NotConverged, match="has not moved within 60 s; the agent was busy, and may still move it"):
         switch(target(rejecting(QUEUED)), "", 60)
+
+
+def test_a_switchover_is_not_over_while_a_node_holds_its_order():
+    """The agent would reject the user's next command."""
+    moving = target(FakeHost(programs={"om": Completed(0, "", "")}), lambda: running_on("n2", ordered=True))
+    with pytest.raises(NotConverged, match="the agents have not ended the move within 60 s"):
+        carry_out(moving, (Step("switch", SHOP, "it moves"),), "n1", "n2", 60, print)
 
 
 def test_a_rejected_switch_names_the_reason():
