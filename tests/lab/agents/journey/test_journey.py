@@ -218,12 +218,22 @@ def test_gitea_outlives_a_power_cut_and_the_node_serves_again(lab, lost):
     assert_ssh_only_by_the_listener(lab, witness)
 
 
+def leave_only_the_routes_up(lab, node):
+    """Agent 2.1 restarts each resource of an instance that was up, until the whole instance is stopped."""
+    server = "container#1server,app#1member"
+    commands = {
+        "3": [f"instance stop --rid {server},app#3follow"],
+        "2.1": ["stop --local", f"start --local --rid {server},app#2routes", f"stop --local --rid {server}", "thaw --local"],
+    }
+    for command in commands[lab.agent.version]:
+        lab.shell(node, f"om {TRAEFIK} {command}")
+
+
 def test_a_node_that_refuses_clients_is_not_called_well_and_retry_starts_it(lab):
     """Its Traefik is down and its routes are not, as earlier versions left them after a power cut."""
     (home,) = lab.cluster("n1").object(GITEA).placed()
     stuck, other = lab.others(home)
-    stop = "instance stop" if lab.agent.version == "3" else "stop --local"
-    lab.shell(stuck, f"om {TRAEFIK} {stop} --rid container#1server,app#1member,app#3follow")
+    leave_only_the_routes_up(lab, stuck)
     lab.wait("the advice", lambda: f"osvc-ha retry {TRAEFIK}" in str(lab.status(home)[1]["reasons"]))
     assert lab.status(home)[1]["states"][GITEA] == "degraded" and not lab.user.is_served(stuck)
     refusal = lab.osvc_ha(home, "audit", "--without", other)
