@@ -26,6 +26,7 @@ from osvc_ha.planner.errors import ApplyError, UnsafePlan
 
 VERSIONS = Path(sys.prefix, "versions")
 OLD, NEW = (f"127.38.{os.getpid() % 250}.{last}" for last in (1, 2))
+AS_POSTGRES = "setpriv --reuid postgres --regid postgres --clear-groups --inh-caps +dac_read_search --ambient-caps +dac_read_search"
 LACKING = os.geteuid() or not all((VERSIONS / name).exists() for name in ("postgresql-17", "redis-server-8", "mongodb-7"))
 MARKS = [pytest.mark.timeout(300), pytest.mark.skipif(bool(LACKING), reason="needs root, and the servers of .ci/versions")]
 

@@ -7,6 +7,7 @@ import time
 from collections.abc import Iterator
 
 import containers
+from agent_lab import OSVC_HA
 from ha_lab import HaLab
 from writers import OutsideRun
 
@@ -77,7 +78,8 @@ class Web:
 
     def deploy_traefik(self, values: str = "") -> None:
         """As a process, unless the values say otherwise."""
-        self.lab.deploy(HTTP, "http-traefik", f"{FILES} {values or f'--env traefik={find_traefik()}'}")
+        self.lab.open_ssh()
+        self.lab.shell("n1", f"{OSVC_HA} create traefik {HTTP} {FILES} {values or f'--env traefik={find_traefik()}'} --yes")
 
     def deploy_shop(self) -> None:
         """On n1 and n2."""

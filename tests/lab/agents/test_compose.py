@@ -32,6 +32,16 @@ WIKI = """services:
     volumes: [/usr:/usr:ro, ./pages:/www, /cache]
     depends_on: {setup: {condition: service_completed_successfully}}
 """
+# Only agent 3 gives a container these variables, so the new one never becomes healthy.
+SLOW = """services:
+  slow:
+    image: shop:1
+    init: true
+    restart: always
+    ports: ["8083:80"]
+    volumes: [/usr:/usr:ro, ./pages:/www]
+    healthcheck: {test: [CMD-SHELL, "! env | grep -q ^OPENSVC_"], interval: 1s, start_period: 1h}
+"""
 
 
 def typed(lab, line, folder=HOME):
@@ -184,6 +194,16 @@ def test_a_project_with_a_job_stays_on_its_node_and_is_replicated_later(empty):
     assert (replicated := starts()) > pinned
     empty.order("n1", "switch", 180, path=path, to=empty.others(*empty.placed(path))[0])
     assert starts() == replicated + 1 and wiki("cat pages/page").count("started") == pinned
+
+
+def test_after_the_time_limit_the_container_of_compose_runs_again(empty):
+    """It has its port and its restart policy back."""
+    empty.shell("n1", f"mkdir -p /root/slow/pages; echo kept >/root/slow/pages/page; echo '{SLOW}' >/root/slow/compose.yml")
+    typed(empty, f"{COMPOSE} up -d --wait && osvc-ha import compose --deploy", "/root/slow")
+    printed = typed(empty, "(! osvc-ha import data --yes --within 20 2>&1)", "/root/slow")
+    assert "stopping slow-slow-1" in printed and "not serving after 20 s" in printed
+    assert empty.shell("n2", "curl -sf http://n1:8083/page") == "kept\n"
+    assert empty.shell("n1", "docker inspect -f {{.HostConfig.RestartPolicy.Name}} $(docker ps -qf name=slow)") == "always\n"
 
 
 def test_one_command_replicates_the_folder_of_a_service(empty):

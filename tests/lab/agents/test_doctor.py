@@ -146,6 +146,15 @@ def test_what_agent_2_1_left_to_agent_3_is_named(doctored: Lab) -> None:
         remove_probe(lab)
 
 
+@pytest.mark.only_on("3")
+def test_the_end_of_the_agent_s_own_certificate_is_named(lab: Lab) -> None:
+    """The agent has made it for a year, and does not renew it."""
+    assert verdict(lab, "expiry") == "ok"
+    done = lab.machines.run("n1", ["faketime", "-f", "+360d", OSVC_HA, "doctor", "--format", "json"], seconds=BUSY)
+    (row,) = (row for row in json.loads(done.out)["checks"] if row["name"] == "expiry")
+    assert row["verdict"] == "warn" and "certificate_chain" in row["found"] and "system/sec/cert" in str(row)
+
+
 def test_a_frozen_node_is_named(doctored: Lab) -> None:
     """With the agent's own word to thaw it."""
     lab = doctored

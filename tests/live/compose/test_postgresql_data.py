@@ -5,7 +5,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
-from store_moves import MARKS, NEW, OLD, VERSIONS, Project, serving
+from store_moves import AS_POSTGRES, MARKS, NEW, OLD, VERSIONS, Project, serving
 
 from osvc_ha.cluster.stores import POSTGRES
 from osvc_ha.host import Host
@@ -18,7 +18,6 @@ from osvc_ha.systems.application.client import postgresql_logins
 
 pytestmark = MARKS
 NEWER = VERSIONS / "postgresql-17/bin"
-ACCOUNT = "setpriv --reuid postgres --regid postgres --clear-groups --inh-caps +dac_read_search --ambient-caps +dac_read_search"
 UNITS = """CREATE TABLE units (id serial, shipped bool, undumped serial); INSERT INTO units VALUES (0, true);
     SELECT pg_extension_config_dump('units', 'WHERE NOT shipped'); SELECT pg_extension_config_dump('units_id_seq', '');"""
 
@@ -27,7 +26,8 @@ def write_start(address, programs, shared, zone, options, more=""):
     return f"""cp -rL {shared} extension; mount --bind extension {shared}
         echo "default_version = '1'" >extension/units.control; echo "{UNITS}" >extension/units--1.sql
         cp -r /usr/lib/locale/C.utf8 de_DE.utf8; export LOCPATH=$PWD TZ={zone}; unset LANGUAGE
-        {ACCOUNT} {programs}/initdb -NE UTF8 -A trust {options} d; exec {ACCOUNT} {programs}/postgres -FD d -k '' -h {address} {more}"""
+        {AS_POSTGRES} {programs}/initdb -NE UTF8 -A trust {options} d
+        exec {AS_POSTGRES} {programs}/postgres -FD d -k '' -h {address} {more}"""
 
 
 @pytest.fixture(scope="module")
