@@ -186,7 +186,7 @@ class Filling:
                 remedy = f"see `osvc-ha status {self.path}`, or raise --within"
                 raise NotConverged(f"{self.path}: {', '.join(lacking)} lacks the files after {orders.seconds:g} s; {remedy}")
 
-        orders.say(f"{self.path}: waiting until {', '.join(lacking) or 'no other node'} has the files")
+        orders.say(f"{self.path}: waiting for the copies on {', '.join(lacking) or 'no other node'}")
         self._show_progress(await_files, tuple(lacking))
 
     def _refuse_failed_senders(self, active: str, standbys: Sequence[str]) -> None:
