@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import Tuple
+from typing import Dict, Set, Tuple
 
 from osvc_ha.agents.moments import moment
 from osvc_ha.agents.steps import read_steps
@@ -23,17 +23,19 @@ from osvc_ha.systems.application.state import HEALTHY, STARTING
 
 # The time, the stage and the text of an event.
 Entry = Tuple[float, str, str]
-# A step after a longer pause begins another start.
+# A step after a longer pause begins another start. So does the first step after the loss of a node.
 PAUSE = 60.0
 STARTED = "started"
 
 
 def list_entries(service: Object, logs: Sequence[Path], host: Host) -> Iterator[Entry]:
     """Yield the events. logs: those of this node's followers."""
-    yield from _list_losses(logs)
+    losses = list(_list_losses(logs))
+    yield from losses
     last = 0.0
     for at, text in read_steps(service.path, host):
-        yield at, "asked" if at - last > PAUSE else "", text
+        begins = at - last > PAUSE or any(last < lost_at <= at for lost_at, _, _ in losses)
+        yield at, "asked" if begins else "", text
         last = at
     config = config_in(service)
     for number, name in enumerate(lasting_containers(service).values()):
@@ -47,12 +49,19 @@ def list_entries(service: Object, logs: Sequence[Path], host: Host) -> Iterator[
 
 
 def _list_losses(logs: Sequence[Path]) -> Iterator[Entry]:
-    """Each follower logs the same loss, so the first of them counts."""
-    found = []
-    for line in (line for log in logs for line in filter(re.compile(LOST.format(r"\S+")).search, last_lines(log))):
-        with suppress(ValueError):
-            at, _, text = parse_line(line)
-            found.append((at, text))
-    for at, text in sorted(set(found)):
-        if not any(text == other and 0 < at - before < PAUSE for before, other in found):
+    """Each follower logs a loss once, and the first of them counts. A second line in one log is another loss, however soon it comes."""
+    began: Dict[str, float] = {}
+    witnesses: Dict[str, Set[Path]] = {}
+    for at, text, log in sorted(_read_losses(logs)):
+        if text not in began or at - began[text] > PAUSE or log in witnesses[text]:
+            began[text], witnesses[text] = at, set()
             yield at, "noticed", text
+        witnesses[text].add(log)
+
+
+def _read_losses(logs: Sequence[Path]) -> Iterator[Tuple[float, str, Path]]:
+    for log in logs:
+        for line in filter(re.compile(LOST.format(r"\S+")).search, last_lines(log)):
+            with suppress(ValueError):
+                at, _, text = parse_line(line)
+                yield at, text, log
