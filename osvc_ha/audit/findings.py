@@ -19,7 +19,7 @@ LINK = "a link"
 # A weakness that one fault alone does not turn into an outage; and what the audit could not check.
 RISK, UNCHECKED = "risk", "unchecked"
 MOST_NAMED = 5
-# Trait of a Profile -> the cause, and the keyword to set or the edit to make. {0} is the trait's entry.
+# Trait of a Profile -> the cause, and the edit to make. {0} is the trait's entry.
 TRAITS = {
     "stores": ("{0} is a store in one container", "replace {0} by `osvc-ha create` and a binding"),
     "engine_restarts": (
@@ -27,14 +27,19 @@ TRAITS = {
         "remove --restart from {0}.run_args",
     ),
     "no_network": ("{0} gets no network, because the agents know only --net and netns", "write --net NAME in {0}.run_args"),
-    "kept": ("{0} is started again as it was, so changed keywords have no effect", "{0}.rm=true"),
-    "floating": ("the image of {0} has no fixed tag, so the nodes may run different versions", "{0}.image=IMAGE:TAG"),
+    "kept": ("{0} is started again as it was, so changed keywords have no effect", "set rm=true in {0}"),
+    "floating": ("the image of {0} has no fixed tag, so the nodes may run different versions", "give the image a fixed tag"),
     "unwatched": ("nothing acts on the health check of {0}", "add the resource app#1application of the template app.conf"),
-    "socket": ("{0} mounts the engine's socket, and sees only the containers of its own node", "topology=flex"),
+    "socket": (
+        "{0} mounts the engine's socket, and sees only the containers of its own node",
+        "run it on every node, or without the socket",
+    ),
     "unreadable": ("the run_args of {0} cannot be split into words, so they are not checked", "close the quote in {0}.run_args"),
     "guards": ("{0} reads the client's address, so other nodes serve it only by whole TLS connections", "use a plain ipallowlist"),
     "copies": ("{0} is replicated by copies, so a power cut loses its last seconds", "use DRBD, if that is too much: docs/folders.md"),
 }
+# Trait -> the keyword that makes its edit.
+KEYWORDS = {"kept": "{0}.rm=true", "floating": "{0}.image=IMAGE:TAG"}
 NEW_DNS = "osvc-ha create dns NAMESPACE/svc/dns --env domain=DOMAIN --env zone=ZONE --env token_file=FILE --yes  # docs/start.md, DNS"
 NIGHTLY = "02:00-04:00"
 # The parts of a cause in which services differ that have the same weakness.
@@ -174,9 +179,7 @@ def _risks(forecast: Forecast, path: str) -> Iterator[Tuple[str, str]]:
     profile, service, (bindings, mistakes) = known.profiles[path], cluster.objects[path], forecast.bindings[path]
     if (now := forecast.effect(path, "")).cause and now.serves:
         yield f"already now, {now.cause}", now.remedy
-    for trait, (cause, change) in TRAITS.items():
-        for entry in getattr(profile, trait) if (trait, service.topology) != ("socket", "flex") else ():
-            yield cause.format(entry), (forecast.edit if " " in change else forecast.set)(path, change.format(entry))
+    yield from _of_traits(forecast, path)
     nightly = f"env.backup_schedule={add_all_weeks(NIGHTLY) if cluster.agent == '3' else NIGHTLY}"
     if profile.no_backups:
         yield "it has no scheduled backup", forecast.set(path, nightly)
@@ -188,10 +191,7 @@ def _risks(forecast: Forecast, path: str) -> Iterator[Tuple[str, str]]:
     for name in profile.uses:
         where = "a file of Traefik, which each node needs" if "@" in name else forecast.definers.get(name, "no service")
         yield f"its middleware {name} is defined by {where}", forecast.edit(path, COPY_MIDDLEWARE)
-    for name in (
-        sorted(set(profile.objects) - {*known.objects, *(binding.sec for binding in bindings)}) if known.objects is not None else ()
-    ):
-        yield f"{name} does not exist, so the service starts without those variables", f"om {name} create"
+    yield from _of_variables(forecast, path)
     refusals = (refusal for binding in bindings if binding.store in cluster.objects for refusal in forbidden(binding, cluster))
     yield from ((mistake, forecast.edit(path, "correct the binding")) for mistake in (*mistakes, *refusals))
     if bindings and "application" not in profile.systems and known.whole:
@@ -203,6 +203,39 @@ def _risks(forecast: Forecast, path: str) -> Iterator[Tuple[str, str]]:
         yield from ((f"{node} lacks the {need}", supply(need, source, node, cluster.agent)) for node in lacking)
     for need in filter(forecast.is_built, profile.needs):
         yield f"the {need} is only built, so a new node cannot fetch it", forecast.edit(path, "name an image from a registry")
+
+
+def _of_traits(forecast: Forecast, path: str) -> Iterator[Tuple[str, str]]:
+    profile = forecast.known.profiles[path]
+    if {*forecast.running[path]} >= {*forecast.cluster.alive()}:
+        # Each node's engine has an instance of its own.
+        profile = profile._replace(socket=())
+    for trait, (cause, change) in TRAITS.items():
+        for entry in getattr(profile, trait):
+            if trait in KEYWORDS:
+                yield cause.format(entry), forecast.set_or_edit(path, KEYWORDS[trait].format(entry), change.format(entry))
+            else:
+                yield cause.format(entry), forecast.edit(path, change.format(entry))
+
+
+def _of_variables(forecast: Forecast, path: str) -> Iterator[Tuple[str, str]]:
+    """An empty object gives no variable either, so its keys count too. A start writes the objects of the bindings."""
+    known, agent = forecast.known, forecast.cluster.agent
+    if known.objects is None:
+        return
+    profile = known.profiles[path]
+    for name in sorted({*profile.objects} - {binding.sec for binding in forecast.bindings[path][0]}):
+        keys = [key for owner, _, key in (entry.partition(" ") for entry in profile.keys) if owner == name]
+        if name not in known.objects:
+            commands = [f"om {name} create", *(_spell_new_key(agent, name, key) for key in keys)]
+            yield f"{name} does not exist, so the service starts without those variables", " && ".join(commands)
+        for key in keys:
+            if f"{name} {key}" in known.lacking_keys:
+                yield f"{name} has no key {key}, so the service starts without that variable", _spell_new_key(agent, name, key)
+
+
+def _spell_new_key(agent: str, name: str, key: str) -> str:
+    return spelled(agent, "add_key", "KEY" if "*" in key else key, "--from", "FILE", path=name)
 
 
 def _of_cluster(forecast: Forecast) -> Iterator[Finding]:

@@ -79,9 +79,21 @@ class Forecast:
         """Return the command that sets keywords of a service."""
         return spelled(self.cluster.agent, "service_set", *values, path=path)
 
+    def spread(self, path: str) -> str:
+        """Return the commands that put a service on all nodes. The agents start no instance that is not provisioned."""
+        return f"{self.set(path, 'nodes={clusternodes}')} && om {path} provision"
+
+    def is_imported(self, path: str) -> bool:
+        """Does an import from Compose write the service's config?"""
+        return path in self.cluster.objects and PROJECT in self.cluster.objects[path].env
+
+    def set_or_edit(self, path: str, value: str, change: str) -> str:
+        """Return the command that sets a keyword. An imported service needs the change in its project instead."""
+        return self.edit(path, change) if self.is_imported(path) else self.set(path, value)
+
     def edit(self, path: str, change: str) -> str:
         """Return the command that opens a service's config, with the change to make there. The next import would undo such a change."""
-        if path in self.cluster.objects and PROJECT in self.cluster.objects[path].env:
+        if self.is_imported(path):
             return f"osvc-ha import compose --deploy  # after this change of the project: {change}"
         return f"{spelled(self.cluster.agent, 'edit', path=path)}  # {change}"
 
@@ -137,12 +149,13 @@ class Forecast:
             return Effect(GOES_ON, running)
         left = tuple(node for node in running if node != lost)
         if len(service.scope) == 1:
-            profile, spread = self.known.profiles[path], f"{self.set(path, 'nodes={clusternodes}')} && om {path} provision"
+            profile = self.known.profiles[path]
             # More nodes alone would turn an outage into a loss.
             has_data = profile.stores or any(map(self.is_local, profile.folders))
-            if PROJECT in service.env:
+            if self.is_imported(path):
                 return _stops(f"its only node is {lost}", "osvc-ha import compose  # says what keeps it there")
-            return _stops(f"its only node is {lost}", self.edit(path, f"before you add nodes, {TO_VOLUME}") if has_data else spread)
+            remedy = self.edit(path, f"before you add nodes, {TO_VOLUME}") if has_data else self.spread(path)
+            return _stops(f"its only node is {lost}", remedy)
         if system := self.group_of(path):
             return self._group(service, system, left, lost)
         return Effect(GOES_ON, left) if left else self._failover(service, lost)
@@ -154,7 +167,7 @@ class Forecast:
         ready = [node for node in left if service.instances[node].avail == "up" and not service.instances[node].leaving]
         alone = system == "patroni" or (system == "redis" and size == 2 and leader != lost)
         if len(ready) < (1 if alone else size // 2 + 1):
-            remedy = self.set(path, "nodes={clusternodes}") if size < 3 else f"osvc-ha status {path}"
+            remedy = self.spread(path) if size < 3 else f"osvc-ha status {path}"
             return _stops(f"only {len(ready)} of its {size} members would be ready, which is too few", remedy)
         for etcd in profile.etcd:
             if not (theirs := self._needing(etcd, lost)).serves:
@@ -222,9 +235,10 @@ class Forecast:
                 yield _stops(f"its middleware {name} exists only on the node of {other}", self.edit(path, COPY_MIDDLEWARE))
         for host in profile.calls:
             if lost and lost in (self._hosts.get(host), node_in(host, self.cluster)):
-                yield _stops(
-                    f"it connects to {host}, which is one node", f"{self.set(path, 'env.osvc.bind.NAME=STORE')}  # and connect to NAME"
-                )
+                remedy = f"{self.set(path, 'env.osvc.bind.NAME=STORE')}  # and connect to NAME"
+                if self.is_imported(path):
+                    remedy = self.edit(path, "connect to a name that no single node has")
+                yield _stops(f"it connects to {host}, which is one node", remedy)
             needed += [self._named[host]] if host in self._named else []
         for other in needed:
             yield self._needing(other, lost)
@@ -236,7 +250,7 @@ class Forecast:
                 local = bindings if proxies is self.ingresses else any(" image " in need for need in profile.needs)
                 there = (node for proxy in proxies for node in self.effect(proxy, lost).nodes if not local or node in nodes)
                 if not any(there):
-                    yield _stops(f"{proxies[0]} does not run where it is needed", self.set(proxies[0], "nodes={clusternodes}"))
+                    yield _stops(f"{proxies[0]} does not run where it is needed", self.spread(proxies[0]))
 
     def _needing(self, other: str, lost: str) -> Effect:
         theirs = self.effect(other, lost)

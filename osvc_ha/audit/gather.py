@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import fnmatch
 import math
 import os
 import re
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
+from itertools import groupby
 from pathlib import Path
 from typing import Any, Dict, Optional, Set, Tuple
 
@@ -44,15 +46,26 @@ def gather(snapshot: Optional[Path], node: str, host: Host, at_once: bool = Fals
     cluster = reader.read() if at_once else reader.read_joined()
     reports = {name: report for name, report in reports_in(cluster.agent, reader.status, cluster.local).items() if name in cluster.alive()}
     paths = map(full_path, (*at(reader.status, "monitor", "services"), *at(reader.status, "cluster", "object")))
-    return cluster, from_configs(cluster)._replace(
+    known, objects = from_configs(cluster), tuple(path for path in paths if path.split("/")[1] in ("sec", "cfg"))
+    return cluster, known._replace(
         arbitrators=reports[cluster.local].votes[0] if cluster.local in reports else 0,
         leaders=_leaders(cluster, reports),
-        objects=tuple(path for path in paths if path.split("/")[1] in ("sec", "cfg")),
+        objects=objects,
+        lacking_keys=tuple(_find_lacking_keys(known, objects, host)),
         warnings={path: (text,) for path, text in _lines(reports) if "trustedIPs" in text},
         behind=_behind(reports),
         down=tuple(path for path, service in cluster.objects.items() if service.placed() and state_of(service, cluster, reports) == DOWN),
         **_timers(cluster, host),
     )
+
+
+def _find_lacking_keys(known: Knowledge, objects: Names, host: Host) -> Iterator[str]:
+    """Only the names of the keys are read. A node may know an object whose config it does not have."""
+    needed = sorted({entry for profile in known.profiles.values() for entry in profile.keys})
+    for name, entries in groupby(needed, lambda entry: entry.partition(" ")[0]):
+        with suppress(HaError):
+            if name in objects and (config := Sec(name, host).config_of(name)):
+                yield from (entry for entry in entries if not fnmatch.filter(config.get("data", ()), entry.partition(" ")[2]))
 
 
 def _lines(reports: Reports) -> Iterator[Tuple[str, str]]:

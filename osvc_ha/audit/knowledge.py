@@ -22,7 +22,7 @@ class Knowledge(NamedTuple):
     leaders: service -> node. objects: the sec and cfg objects; None when they are unknown. warnings: service -> what its Traefik reports.
     lacks: examined node -> the ``Profile.needs`` that it does not have. whole: the profiles come from whole configs.
     behind: service -> the nodes without a current copy of its folder. down: the services that have an instance, and serve nobody.
-    refusing: service -> the nodes that refuse its clients now.
+    refusing: service -> the nodes that refuse its clients now. lacking_keys: the ``Profile.keys`` that an existing object lacks.
     """
 
     profiles: Mapping[str, Profile]
@@ -37,6 +37,7 @@ class Knowledge(NamedTuple):
     behind: Mapping[str, Names] = {}
     down: Names = ()
     refusing: Mapping[str, Names] = {}
+    lacking_keys: Names = ()
 
     def document(self) -> Dict[str, Any]:
         """Return the field of a snapshot."""
@@ -100,5 +101,6 @@ def from_snapshot(document: Mapping[str, Any], cluster: Cluster) -> Knowledge:
         behind=lists(some(known, WHERE, "behind"), "behind"),
         down=names_at(known, WHERE, "down") if known.get("down") else (),
         refusing=lists(some(known, WHERE, "refusing"), "refusing"),
+        lacking_keys=names_at(known, WHERE, "lacking_keys") if known.get("lacking_keys") else (),
         whole=known.get("whole") is True,
     )

@@ -76,6 +76,8 @@ class Profile(NamedTuple):
     no_repository: Names = ()
     no_silence: Names = ()
     """Its ``node_silence`` is off, so a lost leader costs the servers' own time-out."""
+    keys: Names = ()
+    """The keys that its variables come from, as ``OBJECT KEY``. A key may be a pattern."""
 
 
 def profile_of(service: Object) -> Profile:
@@ -145,7 +147,10 @@ def _any_resource(service: Object, rid: str, keys: Mapping[str, str]) -> Traits:
         yield "mounts", keys["mnt"]
     for kind, keyword in (("sec", "secrets_environment"), ("cfg", "configs_environment")):
         for word in keys.get(keyword, "").split():
-            yield "objects", beside(service.path, f"{kind}/{word.rpartition('=')[2].partition('/')[0]}")
+            name, _, key = word.rpartition("=")[2].partition("/")
+            owner = beside(service.path, f"{kind}/{name}")
+            yield "objects", owner
+            yield "keys", f"{owner} {key or '*'}"
     text = " ".join(keys.get(keyword, "") for keyword in ("environment", "command", "start", "run_args"))
     yield from (("calls", host) for host in CALLED.findall(text))
 

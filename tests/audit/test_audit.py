@@ -15,6 +15,7 @@ from osvc_ha.audit.forecast import Forecast
 from osvc_ha.audit.gather import lacking_here
 from osvc_ha.audit.knowledge import from_configs
 from osvc_ha.cli import tree
+from osvc_ha.cluster.imported import PROJECT
 from osvc_ha.cluster.snapshot import snapshot_of
 from osvc_ha.cluster.types import Cluster, Instance, Node, Object
 
@@ -147,6 +148,29 @@ def test_a_risk_is_named(world, change, said):
 def test_what_only_looks_like_a_weakness_is_not_named(world, change):
     """A false alarm would keep a script from patching a node."""
     assert world.set(change).said() == ""
+
+
+def test_an_empty_object_does_not_end_the_finding_about_its_variables(world):
+    """The remedy adds each key."""
+    add = {"2.1": "om prod/sec/keys add --key", "3": "om prod/sec/keys key add --name"}[world.agent]
+    world.set("shop container#1main.secrets_environment=KEY=keys/api keys/more*")
+    assert f"> om prod/sec/keys create && {add} api --from FILE && {add} KEY --from FILE" in world.said()
+    world.known.update(objects=("prod/sec/keys",), lacking_keys=("prod/sec/keys api",))
+    assert world.said() == f"{SHOP}: prod/sec/keys has no key api, so the service starts without that variable > {add} api --from FILE"
+
+
+@pytest.mark.parametrize(("nodes", "named"), [(NODES, False), (NODES[:2], True)])
+def test_only_an_instance_on_every_node_sees_all_containers(world, nodes, named):
+    world.set("shop env.container_mounts=/var/run/docker.sock:/var/run/docker.sock")
+    world.objects[SHOP] = replace(world.objects[SHOP], scope=nodes, topology="flex", instances={n: Instance(n, "up") for n in nodes})
+    assert ("the engine's socket" in world.said()) == named
+
+
+@pytest.mark.parametrize("change", ["env.image=example/shop", "env.container_args=-e DB_HOST=n2"])
+def test_an_imported_service_is_changed_in_its_project(world, change):
+    """The next import would undo a command of om."""
+    (finding,) = world.set(f"shop env.{PROJECT}=shop", f"shop {change}").report().findings
+    assert finding.remedy.startswith("osvc-ha import compose --deploy  # after this change of the project")
 
 
 def test_a_parent_that_is_lost_with_its_only_node_holds_nothing_up(world):

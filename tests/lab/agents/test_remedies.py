@@ -1,19 +1,36 @@
-"""The audit's remedies are pasted on the real agents. Then the risk is tried: a backup is taken, and a node loses power."""
+"""The audit's remedies are pasted on the real agents. Then the risk is tried: a backup is taken, a link breaks, a node loses power."""
 
 import json
-import re
 import shutil
 import tempfile
 from functools import partial
 from pathlib import Path
 
+import containers
 import pytest
 from agent_lab import OSVC_HA
 from ha_lab import HaLab
 from planted import plant, until
 
+from osvc_ha.machine.parallel import of_each
+
 pytestmark = pytest.mark.timeout(900)
 PG, REDIS = "prod/svc/pg", "prod/svc/redis"
+SHOP, INGRESS = "prod/svc/shop", "prod/svc/ingress"
+# Only n1 has its image, its network and its file. Nobody has made its secret.
+SHOP_CONF = """[DEFAULT]
+nodes = n1 n2
+orchestrate = ha
+
+[container#1]
+type = docker
+image = localhost/shop
+shared = true
+start_timeout = 30s
+run_args = --net front
+volume_mounts = /etc/shop.ini:/shop.ini:ro
+secrets_environment = TOKEN=keys/token
+"""
 RUN = {"2.1": "run", "3": "instance run"}
 
 
@@ -36,8 +53,10 @@ def find(lab, wanted):
 
 
 def paste_remedy(lab, cause, **placeholders):
-    (finding,) = find(lab, lambda finding: cause in finding["cause"])
-    lab.shell("n1", re.sub("|".join(placeholders), lambda found: str(placeholders[found[0]]), finding["remedy"]), 600)
+    (remedy,) = {finding["remedy"] for finding in find(lab, lambda finding: cause in finding["cause"])}
+    for placeholder, value in placeholders.items():
+        remedy = remedy.replace(placeholder, str(value))
+    lab.shell("n1", remedy, 600)
     until(f"an audit without {cause}", lambda: not find(lab, lambda finding: cause in finding["cause"]), 60)
 
 
@@ -80,3 +99,54 @@ def test_after_the_remedies_each_service_outlives_its_node(lab):
         until(f"all without {lost}", partial(run_without, lost))
         lab.boot(lost)
         lab.wait_complete()
+
+
+@pytest.mark.only_on("3")
+def test_after_the_remedies_the_stores_outlive_a_link_and_a_node(lab):
+    """The node that is cut off stops itself."""
+
+    def ask_redis(node, words):
+        return lab.shell(node, f"REDISCLI_AUTH=$({OSVC_HA} password {REDIS}) timeout 5 redis-cli -h {node} {words}; true").strip()
+
+    def ask_postgresql(node, statement):
+        return lab.shell(node, f'timeout 9 psql "$({OSVC_HA} url {PG} --password)" -Atc "{statement}"; true').strip()
+
+    lab.shell("n1", f"{OSVC_HA} create ingress {INGRESS} --env nodes=n1 --env relay_port=0 --yes", 600)
+    lab.shell("n1", f"{OSVC_HA} create redis {REDIS} --env 'nodes=n1 n2' --yes", 600)
+    lab.shell("n1", f"{OSVC_HA} create postgres {PG} --env synchronous=false --yes", 600)
+    for cause in ("does not run where it is needed", "which is too few", "refuses its clients", "confirms commits", "keeps its services"):
+        paste_remedy(lab, cause)
+    until("a synchronous replica", lambda: ask_postgresql("n1", "SHOW synchronous_standby_names"), 90)
+    until("three members", lambda: len(lab.placed(REDIS)) == 3 and lab.osvc_ha("n1", "audit", "--without", "n1").code == 0)
+    assert ask_postgresql("n1", "CREATE TABLE kept AS SELECT 7") and "master: n1" in lab.shell("n1", f"om {REDIS} instance status")
+    lab.machines.part("n3", "n1")
+    until("a write through the broken link", lambda: ask_redis("n3", "set kept 7") == "OK", 60)
+    lab.machines.heal("n3")
+    lab.wait_complete()
+    lab.machines.cut("n1")
+    until("n1 has stopped itself", lambda: not lab.machines.running("n1"), 60)
+    until("both stores", lambda: ask_redis("n3", "incr kept") == "8", 60)
+    until("both stores", lambda: ask_postgresql("n3", "TABLE kept") == "7", 60)
+
+
+@pytest.mark.only_on("3")
+@pytest.mark.skipif(bool(containers.why_not_docker()), reason="no dockerd")
+def test_after_the_remedies_a_container_has_all_it_needs_on_its_standby(lab):
+    """An object without the key does not end its finding."""
+    of_each(lambda node: containers.run_docker(lab.machines, node), ("n1", "n2"))
+    lab.shell("n1", f"{containers.web_image('docker', 'localhost/shop:1')}; docker tag localhost/shop:1 localhost/shop")
+    lab.shell("n1", "docker network create front; echo own >/etc/shop.ini; printf hush >/root/token")
+    lab.file("n1", "/root/shop.conf").write_text(SHOP_CONF)
+    lab.order("n1", "create", path=SHOP, file="/root/shop.conf", values="")
+    lab.shell("n1", "om prod/sec/keys create")
+    until("the missing key", lambda: find(lab, lambda finding: "has no key token" in finding["cause"]), 60)
+    paste_remedy(lab, "has no key token", FILE="/root/token")
+    paste_remedy(lab, "has no fixed tag", **{"IMAGE:TAG": "localhost/shop:1"})
+    for cause in ("is started again as it was", "lacks the docker image", "lacks the docker network", "lacks the file"):
+        paste_remedy(lab, cause)
+    lab.order("n1", "provision", seconds=150.0, path=SHOP)
+    until("the container", lambda: lab.placed(SHOP) == ("n1",))
+    lab.cut_power("n1")
+    until("the failover", lambda: lab.cluster("n2").object(SHOP).placed() == ("n2",))
+    inside = "docker exec $(docker ps -qf ancestor=localhost/shop:1 -f network=front) /busybox sh -c 'echo $TOKEN; /busybox cat /shop.ini'"
+    assert lab.shell("n2", inside).split() == ["hush", "own"]
