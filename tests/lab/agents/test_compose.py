@@ -32,6 +32,10 @@ WIKI = """services:
     volumes: [/usr:/usr:ro, ./pages:/www, /cache]
     depends_on: {setup: {condition: service_completed_successfully}}
 """
+BROKEN_RSYNC = """#!/bin/sh
+docker ps -qf name=shop-web-1 | grep -q . || exit 1
+exec /usr/bin/rsync "$@"
+"""
 # Only agent 3 gives a container these variables, so the new one never becomes healthy.
 SLOW = """services:
   slow:
@@ -72,9 +76,11 @@ def under_compose(lab):
 
 
 def fail_a_copy(lab, line):
-    """The stores are copied by then. What Compose writes afterwards must move too."""
+    """rsync fails once the old containers are stopped, and the stores are copied. What Compose writes afterwards must move too."""
+    lab.shell("n1", f"mkdir /root/broken; echo '{BROKEN_RSYNC}' >/root/broken/rsync; chmod +x /root/broken/rsync")
+    printed = typed(lab, f"(! PATH=/root/broken:$PATH {line} 2>&1)")
+    assert "rsync" in printed and "starting shop-web-1 again" in printed
     policies = "docker inspect -f '{{.Name}} {{.HostConfig.RestartPolicy.Name}}' $(docker ps -q) | grep -c always"
-    assert "rsync" in typed(lab, f"mkdir /root/broken; ln -s /bin/false /root/broken/rsync; (! PATH=/root/broken:$PATH {line} 2>&1)")
     assert lab.shell("n1", policies) == "3\n"
 
 
