@@ -83,8 +83,11 @@ def refuse_other_certificates(proxy: Proxy, before: Sequence[Answer], node: str,
     """Raise ApplyError unless a node has a certificate of its own for each name for which the old container has one."""
     wanted = [answer.question._replace(address=address) for answer in before if answer.certificate and MADE_UP not in answer.certificate]
 
+    def is_own(certificate: bytes) -> bool:
+        return bool(certificate) and DOMAIN.encode() not in certificate and MADE_UP not in certificate
+
     def find_lacking() -> List[str]:
-        return [answer.question.what for answer in ask_all(wanted) if not answer.certificate or DOMAIN.encode() in answer.certificate]
+        return [answer.question.what for answer in ask_all(wanted) if not is_own(answer.certificate)]
 
     if not deployment.orders.host.wait(lambda: not find_lacking(), LOAD_SECONDS, 0.5):
         log = f"`docker logs` of its container on {node} says why"
