@@ -180,3 +180,12 @@ def test_traefiks_files_are_neither_read_nor_written_through_a_link(nodes):
     for name in nodes.names:
         seen = nodes.sh(name, f"cd {home}; test -s hop.key && cat dynamic/compose.yml compose/certs/sub/file /var/outside/file")
         assert seen.split() == ["own", "own", "secret"]
+
+
+def test_acmes_store_reaches_every_node_with_its_mode(nodes):
+    """Traefik skips a resolver whose store others may read. n2 has an older one of that kind."""
+    store = "/var/lib/osvc_ha/traefik/prod.traefik/compose/certs/acme.json"
+    nodes.sh("n1", "mkdir /var/acme; cd /var/acme; touch tls.yml; echo account >acme.json; chmod 600 acme.json")
+    nodes.sh("n2", f"install -D -m 644 /dev/null {store}; touch -d yesterday {store}")
+    nodes.sh("n1", f"{RUN} supply_traefik /var/acme tls.yml")
+    assert [nodes.sh(name, f"stat -c %a {store}; cat {store}").split() for name in nodes.names] == [["600", "account"]] * 2
