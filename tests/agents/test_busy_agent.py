@@ -1,5 +1,6 @@
 """Orders that agent 3 reports as rejected. The lab's test_switchover.py shows a queued order on the real agent."""
 
+from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
@@ -10,7 +11,7 @@ from osvc_ha.host import Completed
 from osvc_ha.operations import orders
 from osvc_ha.operations.switchover import carry_out, switch
 from osvc_ha.operations.target import Target
-from osvc_ha.planner.errors import ApplyError, NotConverged
+from osvc_ha.planner.errors import ApplyError, NotConverged, UnsafePlan
 from osvc_ha.planner.types import Step
 from osvc_ha.systems.application import SYSTEM
 from osvc_ha.systems.application.client import watcher
@@ -91,6 +92,30 @@ def test_only_the_same_order_in_progress_counts_as_taken(monkeypatch, command):
     assert provision(rejecting(QUEUED, in_progress("provisioned"))) == 2
     with pytest.raises(ApplyError, match=">purged"):
         provision(rejecting(QUEUED, in_progress("purged")))
+
+
+@pytest.mark.parametrize(
+    ("topology", "other", "refused"),
+    [("failover", "up", True), ("failover", "warn", True), ("failover", "down", False), ("flex", "up", False)],
+)
+def test_retry_completes_no_instance_of_a_service_that_would_run_twice(monkeypatch, topology, other, refused):
+    """The container of n1 is down, and the rest of its instance is up. other: the instance of n2."""
+    service = Object(SHOP, ("n1", "n2"), {"n1": Instance("n1", "warn"), "n2": Instance("n2", other)}, topology)
+    cluster = replace(running_on("n1"), agent="3", objects={SHOP: service})
+    half = {"instance": {SHOP: {"status": {"resources": {"container#1": {"status": "down"}}}}}}
+    source = SimpleNamespace(read=lambda: cluster, read_joined=lambda: cluster, status={"cluster": {"node": {"n1": half}}})
+    host = FakeHost(programs=dict.fromkeys(("om", "sha256sum"), Completed(0, "", "")))
+    for module in (orders, retry.options):
+        monkeypatch.setattr(module, "Source", lambda *_: source)
+    for module in (orders, retry):
+        monkeypatch.setattr(module, "Host", lambda: host)
+    if refused:
+        with pytest.raises(UnsafePlan, match=f"up on n1, n2, and would run twice; run `om {SHOP} instance stop` on all but one"):
+            retry.command.callback(service=SHOP, form="text")
+        assert not host.ran
+    else:
+        retry.command.callback(service=SHOP, form="text")
+        assert [argv for argv in host.ran if argv[0] == "om"] == [("om", SHOP, "instance", "start")]
 
 
 @pytest.mark.parametrize(("reason", "restarted"), [(QUEUED, False), (in_progress("frozen"), True)])
