@@ -138,10 +138,11 @@ def _compare_values(written: Sequence[Value], read: Sequence[Value]) -> Iterator
 
 
 def _compare_sizes(before: Mapping[str, Any], after: Mapping[str, Any]) -> Iterator[str]:
-    for name, old in before.items():
-        new = after.get(name, {"keys": 0, "expires": 0})
-        if old["keys"] - old["expires"] != new["keys"] - new["expires"]:
-            yield f"{name} has {old['keys']} keys, and its copy has {new['keys']}; stop whatever else writes to it"
+    """Yield the differences. A server does not list an empty database, so the names of both count."""
+    for name in {**before, **after}:
+        old, new = (sizes[name]["keys"] - sizes[name]["expires"] if name in sizes else 0 for sizes in (before, after))
+        if old != new:
+            yield f"{name} has {old} keys that do not expire, and its copy has {new}; stop whatever else writes to it"
 
 
 def _list_libraries(server: Any) -> Dict[bytes, bytes]:

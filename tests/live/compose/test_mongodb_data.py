@@ -8,7 +8,9 @@ from pymongo import MongoClient
 from store_moves import MARKS, NEW, OLD, VERSIONS, Project, serving, writing
 
 from osvc_ha.cluster.stores import MONGODB
+from osvc_ha.compose.client import mongodb_data
 from osvc_ha.lab.mongo_program import find_mongod
+from osvc_ha.planner.errors import ApplyError
 
 pytestmark = MARKS
 ADMIN = ("root", "the-administrators")
@@ -76,3 +78,48 @@ def test_writes_do_not_disturb_the_trial(project, clients):
     with writing(lambda number: (jobs.delete_one({"slot": number % 300}), jobs.insert_one({"slot": number % 300}))):
         for _ in range(2):
             project.rehearse()
+
+
+@pytest.fixture
+def disturb(project, monkeypatch):
+    """Calls a function when a batch has been read and is not yet written: the copy checks for an interruption there."""
+    return lambda change: monkeypatch.setattr(project.copying.host, "sleep", lambda seconds: change())
+
+
+def test_a_write_stops_the_real_move(project, clients, disturb):
+    """After the application has stopped, it would be lost. Where documents expire, their number proves nothing."""
+    pages = clients[0].wiki.pages
+    pages.insert_one({})
+    disturb(lambda: pages.insert_one({}))
+    with pytest.raises(ApplyError, match="pages: it has 2 documents, and its copy has 1; stop whatever else writes"):
+        project.move()
+    pages.create_index("ends", expireAfterSeconds=0)
+    assert project.move().amount == "2 documents"
+
+
+def test_a_changed_option_is_an_obstacle(project, clients, disturb):
+    """No command fails here."""
+    old, new = (client.wiki for client in clients)
+    old.create_collection("pages", validator={"title": {"$exists": True}}, validationLevel="moderate").insert_one({"title": "a"})
+    disturb(lambda: new.command("collMod", "pages", validator={}, validationLevel="strict"))
+    found = project.find_obstacles()
+    assert "the copy lacks the option validator of pages" in found
+    assert "the option validationLevel of pages is (moderate) in the old server, and (strict) in the copy" in found
+
+
+def test_a_changed_index_is_an_obstacle(project, clients, monkeypatch):
+    """One index is hidden and one is dropped, after the server has made both."""
+    old, new = (client.wiki for client in clients)
+    old.pages.create_index("slug")
+    old.pages.create_index("title")
+    list_indexes = mongodb_data._list_indexes
+
+    def change_and_list(collection):
+        if collection.database.client.address[0] == NEW:
+            new.command("collMod", "pages", index={"name": "slug_1", "hidden": True})
+            new.pages.drop_index("title_1")
+        return list_indexes(collection)
+
+    monkeypatch.setattr(mongodb_data, "_list_indexes", change_and_list)
+    with pytest.raises(ApplyError, match=r"pages: the index slug_1 is .*'hidden': True.* in the copy; the copy lacks the index title_1"):
+        project.rehearse()

@@ -5,6 +5,9 @@ from redis import Redis
 from store_moves import MARKS, NEW, OLD, VERSIONS, Project, serving, writing
 
 from osvc_ha.cluster.stores import REDIS
+from osvc_ha.compose.client import redis_data
+from osvc_ha.compose.client.redis_values import list_writes
+from osvc_ha.planner.errors import ApplyError
 
 pytestmark = MARKS
 SAME = f"{NEW}0"
@@ -64,3 +67,41 @@ def test_writes_do_not_disturb_the_trial(old):
     with writing(write):
         for _ in range(5):
             Project(REDIS).rehearse()
+
+
+def follow_writes(monkeypatch, follow):
+    """Call a function when a key has been read and is not yet written. The new server gets the commands that it returns too."""
+    monkeypatch.setattr(redis_data, "list_writes", lambda value, counts: [*list_writes(value, counts), *follow(value.key)])
+
+
+def test_a_changed_copy_is_an_obstacle(old, monkeypatch):
+    """The value differs, the key is gone, or it would live for ever. A key's name may be a token, so none is shown."""
+    changes = {b"token1": ("APPEND", "token1", "x"), b"token2": ("DEL", "token2"), b"token3": ("PERSIST", "token3")}
+    old.pipeline().set("token1", 1).rpush("token2", 1).sadd("token3", 1).expire("token3", 900).hset("same", "f", 1).execute()
+    follow_writes(monkeypatch, lambda key: [changes.get(key, ("PING",))])
+    found = Project(REDIS).find_obstacles()
+    assert set(found.split("; ")) == {f"a {kind} is missing or different in the copy" for kind in ("string", "list", "set")}
+
+
+def test_writes_stop_the_real_move(old, monkeypatch):
+    """After the application has stopped, such a write would be lost. Only keys that expire may come and go."""
+
+    def move_during(command):
+        old.pipeline().flushall().set("a", 1).execute()
+
+        def write(key):
+            old.execute_command(*command.split())
+            return []
+
+        follow_writes(monkeypatch, write)
+        return Project(REDIS).move()
+
+    assert move_during("SETEX late 900 1").amount == "1 keys"
+    for command, name, before, after in (
+        ("SET late 1", "db3", 2, 1),
+        ("COPY a late DB 4", "db4", 1, 0),
+        ("EXPIRE a 900", "db3", 0, 1),
+        ("DEL a", "db3", 0, 1),
+    ):
+        with pytest.raises(ApplyError, match=f"{name} has {before} keys that do not expire, and its copy has {after}; stop"):
+            move_during(command)
