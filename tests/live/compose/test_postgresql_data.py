@@ -27,6 +27,7 @@ def write_start(address, programs, shared, zone, options, more=""):
         echo "default_version = '1'" >extension/units.control; echo "{UNITS}" >extension/units--1.sql
         cp -r /usr/lib/locale/C.utf8 de_DE.utf8; export LOCPATH=$PWD TZ={zone}; unset LANGUAGE
         {AS_POSTGRES} {programs}/initdb -NE UTF8 -A trust {options} d
+        sed -i '1i host all guest all scram-sha-256' d/pg_hba.conf
         exec {AS_POSTGRES} {programs}/postgres -FD d -k '' -h {address} {more}"""
 
 
@@ -184,3 +185,38 @@ def test_an_answer_that_is_no_answer_is_an_obstacle(project, tmp_path):
     """There is no traceback."""
     Host().replace(tmp_path / "psql", "#!/bin/sh\nseq 3\n", 0o700)
     assert "an answer of db cannot be read" in project.find_obstacles()
+
+
+@pytest.fixture
+def guest(project):
+    """Makes the only login whose password is checked, and returns a function that tries it."""
+    project.plan().clear()
+    postgresql_logins.grant(project.access, "guest", "right", "", Host())
+    yield lambda password: postgresql_logins.refusal(project.access.store, "guest", password, "shop", Host())
+    new("ALTER DATABASE shop ALLOW_CONNECTIONS true", "postgres", "postgres")
+    postgresql_logins.revoke(project.access, "guest", "", Host())
+
+
+def test_a_full_or_closed_database_is_no_refusal_in_any_language(guest):
+    """The message names the user or the database, but a new grant would not help. With a wrong password it would."""
+    assert not guest("right")
+    for change, words in (
+        ("DATABASE shop CONNECTION LIMIT 0", "zu viele Verbindungen für Datenbank"),
+        ("DATABASE shop ALLOW_CONNECTIONS false", "akzeptiert gegenwärtig keine Verbindungen"),
+        ("ROLE guest CONNECTION LIMIT 0", "zu viele Verbindungen von Rolle"),
+    ):
+        new(f"ALTER {change}", "postgres", "postgres")
+        with pytest.raises(ApplyError, match=words):
+            guest("right")
+        assert "Passwort-Authentifizierung" in guest("wrong")
+
+
+def test_a_lost_right_is_a_refusal_in_any_language(guest):
+    """The password is right each time."""
+    for change, words in (
+        ("ALTER ROLE guest VALID UNTIL '2000-01-01'", "Passwort-Authentifizierung"),
+        ("ALTER ROLE guest VALID UNTIL 'infinity' NOLOGIN", "keine Berechtigung zum Einloggen"),
+        ('ALTER ROLE guest LOGIN; REVOKE "osvc_bind.shop" FROM guest', "keine Berechtigung für Datenbank"),
+    ):
+        new(change, "postgres", "postgres")
+        assert words in guest("right")

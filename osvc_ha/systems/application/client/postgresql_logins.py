@@ -12,7 +12,7 @@ import hashlib
 import hmac
 import os
 import re
-from base64 import b64encode
+from base64 import b64decode, b64encode
 from collections.abc import Iterable
 from typing import Dict, Set
 
@@ -21,13 +21,14 @@ from osvc_ha.cluster.rights import ATTRIBUTES
 from osvc_ha.cluster.stores import Store
 from osvc_ha.host import Host
 from osvc_ha.machine.psql import Login
-from osvc_ha.planner.errors import ApplyError, ConfigError
+from osvc_ha.planner.errors import ApplyError, ConfigError, HaError
+from osvc_ha.systems.application.client.logins import admin_password
 
 PSQL = "psql"
 SECONDS = 30.0
 MARK = "osvc_ha: "
-# These errors name the user or the database too, but a new grant would not help.
-NO_REFUSAL = re.compile(r"pg_hba\.conf|too many connections|not currently accepting")
+# An error about this file names the user too, but a new grant would not help. No language translates the file's name.
+HBA = "pg_hba.conf"
 ROUNDS = 4096
 PLAIN = "^[A-Za-z0-9_.-]+$"
 
@@ -39,10 +40,22 @@ def refusal(store: Store, user: str, password: str, database: str, host: Host) -
     except ApplyError as error:
         # libpq has no code for a failed login, and the server translates its text. In every language a refusal quotes one of the names.
         quoted = rf"[^\w\s] ?({re.escape(user)}|{re.escape(database)}) ?[^\w\s]"
-        if NO_REFUSAL.search(str(error)) or not re.search(quoted, str(error)):
+        if HBA in str(error) or not re.search(quoted, str(error)) or _is_granted(store, user, password, database, host):
             raise
         return str(error)
     return ""
+
+
+def _is_granted(store: Store, user: str, password: str, database: str, host: Host) -> bool:
+    """Does the administrator find the login in order? Then its database is closed, or a limit of connections was reached."""
+    question = f"""SELECT rolpassword FROM pg_authid r, pg_database d WHERE rolname = '{user}' AND datname = '{database}'
+        AND rolcanlogin AND coalesce(rolvaliduntil > now(), true) AND has_database_privilege(r.oid, d.oid, 'CONNECT')"""
+    try:
+        stored = Login(PSQL, store.admin, admin_password(store, host)).ask(*store.at, question, host)
+    except HaError:
+        return False
+    salt = re.match(r"SCRAM-SHA-256\$\d+:([^$]+)", stored)
+    return salt is not None and stored == _verifier(password, b64decode(salt[1]))
 
 
 class _Admin:
@@ -170,9 +183,9 @@ def _refuse_lacking(access: Access, session: _Admin) -> None:
             )
 
 
-def _verifier(password: str) -> str:
+def _verifier(password: str, salt: bytes = b"") -> str:
     """Hash a password as RFC 5802 says, so that no log of statements has the password."""
-    salt = os.urandom(16)
+    salt = salt or os.urandom(16)
     salted = hashlib.pbkdf2_hmac("sha256", password.encode(), salt, ROUNDS)
     stored, server = hashlib.sha256(hmac.digest(salted, b"Client Key", "sha256")).digest(), hmac.digest(salted, b"Server Key", "sha256")
     return "SCRAM-SHA-256${}:{}${}:{}".format(ROUNDS, *(b64encode(part).decode() for part in (salt, stored, server)))
