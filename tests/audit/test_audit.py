@@ -161,6 +161,7 @@ def test_an_empty_object_does_not_end_the_finding_about_its_variables(world):
 
 @pytest.mark.parametrize(("nodes", "named"), [(NODES, False), (NODES[:2], True)])
 def test_only_an_instance_on_every_node_sees_all_containers(world, nodes, named):
+    """A flex service on fewer nodes does not."""
     world.set("shop env.container_mounts=/var/run/docker.sock:/var/run/docker.sock")
     world.objects[SHOP] = replace(world.objects[SHOP], scope=nodes, topology="flex", instances={n: Instance(n, "up") for n in nodes})
     assert ("the engine's socket" in world.said()) == named

@@ -29,6 +29,7 @@ def tell(tmp_path, monkeypatch):
 
 
 def test_a_loss_that_several_followers_log_is_told_once(tell):
+    """At the time of the first line."""
     assert tell([[6], [5], [7]], steps_at=[10, 12]) == [(5, "noticed"), (10, "asked")]
 
 
