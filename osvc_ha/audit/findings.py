@@ -184,7 +184,9 @@ def _risks(forecast: Forecast, path: str) -> Iterator[Tuple[str, str]]:
     if profile.no_backups:
         yield "it has no scheduled backup", forecast.set(path, nightly)
     if profile.no_repository:
-        remedy = f"{forecast.set(path, 'env.pgbackrest_config=FILE', nightly)} && osvc-ha restart {path} --yes"
+        # `osvc-ha restart` would refuse until each follower has taken the keyword.
+        apply = f"osvc-ha patroni apply-settings --service {path} --yes"
+        remedy = f"{forecast.set(path, 'env.pgbackrest_config=FILE', nightly)} && {apply}"
         yield "it can take no backup, because pgBackRest has no repository", f"{remedy}  # FILE: docs/systems/patroni.md, Backups"
     for folder in filter(forecast.is_local, profile.local_backups):
         yield f"each backup exists only in {folder} of the node that took it", forecast.set(path, "env.backup_command=PROGRAM")
