@@ -10,6 +10,7 @@ import containers
 import pytest
 from agent_lab import OSVC_HA
 from ha_lab import HaLab
+from opensvc2 import NO_SYNC
 from planted import plant, until
 
 from osvc_ha.machine.parallel import of_each
@@ -129,14 +130,13 @@ def test_after_the_remedies_the_stores_outlive_a_link_and_a_node(lab):
     until("both stores", lambda: ask_postgresql("n3", "TABLE kept") == "7", 60)
 
 
-@pytest.mark.only_on("3")
 @pytest.mark.skipif(bool(containers.why_not_docker()), reason="no dockerd")
 def test_after_the_remedies_a_container_has_all_it_needs_on_its_standby(lab):
     """An object without the key does not end its finding."""
     of_each(lambda node: containers.run_docker(lab.machines, node), ("n1", "n2"))
     lab.shell("n1", f"{containers.web_image('docker', 'localhost/shop:1')}; docker tag localhost/shop:1 localhost/shop")
     lab.shell("n1", "docker network create front; echo own >/etc/shop.ini; printf hush >/root/token")
-    lab.file("n1", "/root/shop.conf").write_text(SHOP_CONF)
+    lab.file("n1", "/root/shop.conf").write_text(SHOP_CONF + NO_SYNC * (lab.agent.version == "2.1"))
     lab.order("n1", "create", path=SHOP, file="/root/shop.conf", values="")
     lab.shell("n1", "om prod/sec/keys create")
     until("the missing key", lambda: find(lab, lambda finding: "has no key token" in finding["cause"]), 60)
