@@ -10,7 +10,7 @@ from osvc_ha.lab.uml.drbd import DrbdLab
 
 pytestmark = pytest.mark.timeout(900)
 # By hand all of them: a node of this lab takes a second for each call of the driver.
-TRIED = ("start_twice", "stop_twice", "provision", "unprovision", "missing_program", "program_dies", "start_killed_then_stop")
+TRIED = ("start_twice", "stop_twice", "provision", "unprovision", "missing_program", "program_dies", "start_killed_then_stop", "power_cut")
 
 
 def test_the_contract_is_kept_on_drbd(lab: DrbdLab) -> None:
