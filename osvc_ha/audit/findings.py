@@ -202,7 +202,7 @@ def _risks(forecast: Forecast, path: str) -> Iterator[Tuple[str, str]]:
     for need in profile.needs if known.lacks else ():
         lacking = [node for node in service.scope if need in known.lacks.get(node, ())]
         source = next((node for node in service.scope if node in known.lacks and node not in lacking), "NODE")
-        yield from ((f"{node} lacks the {need}", supply(need, source, node, cluster.agent)) for node in lacking)
+        yield from ((f"{node} lacks the {need}", supply(need, source, node, cluster)) for node in lacking)
     for need in filter(forecast.is_built, profile.needs):
         yield f"the {need} is only built, so a new node cannot fetch it", forecast.edit(path, "name an image from a registry")
 

@@ -197,7 +197,7 @@ class Forecast:
         heir = next((node for node in standbys if not self.lacking(path, node)), "")
         if not heir:
             need = self.lacking(path, standbys[0])[0]
-            return _stops(f"{standbys[0]} lacks the {need}", supply(need, lost, standbys[0], self.cluster.agent))
+            return _stops(f"{standbys[0]} lacks the {need}", supply(need, lost, standbys[0], self.cluster))
         for parent in profile.parents:
             if not self._is_up(parent, heir, lost):
                 others = " ".join(other for other in profile.parents if other != parent)
@@ -281,15 +281,17 @@ def relay(cluster: Cluster) -> str:
     return spelled(cluster.agent, "cluster_set", "hb#relay.type=relay", "hb#relay.relay=MACHINE") + "  # and that machine's login"
 
 
-def supply(need: str, source: str, node: str, agent: str) -> str:
-    """Return the command that gives a node one of ``Profile.needs``. ssh does not find the key of agent 3 by itself."""
+def supply(need: str, source: str, node: str, cluster: Cluster) -> str:
+    """Return the command that gives a node one of ``Profile.needs``. A node need not let its own root in by ssh."""
     first, _, rest = need.partition(" ")
     kind, _, name = rest.partition(" ")
-    ssh = "ssh -i ~/.ssh/opensvc" if agent == "3" else "ssh"
+    # ssh does not find the key of agent 3 by itself.
+    ssh = "ssh -i ~/.ssh/opensvc" if cluster.agent == "3" else "ssh"
+    at_source, at_node = ("" if one == cluster.local else f"{ssh} {one} " for one in (source, node))
     if first == "file":
-        return f"{ssh} {source} tar -cP {rest} | {ssh} {node} tar -xP"
-    return (
-        f"{ssh} {node} {first} network create {name}"
-        if kind == "network"
-        else f"{ssh} {source} {first} save {name} | {ssh} {node} {first} load"
-    )
+        command = f"{at_source}tar -cP {rest} | {at_node}tar -xP"
+    elif kind == "network":
+        command = f"{at_node}{first} network create {name}"
+    else:
+        command = f"{at_source}{first} save {name} | {at_node}{first} load"
+    return f"{command}  # on {cluster.local}"

@@ -237,7 +237,7 @@ def test_what_a_node_lacks_is_named(world, tmp_path, host):
     world.known["warnings"] = {"prod/svc/http": ("add that to trustedIPs",)}
     world.add("http", "http-traefik", tls_cert=f"{tmp_path}/cert.pem")
     assert world.set(f"shop env.container_mounts={tmp_path}:/a:ro {tmp_path}/shop.ini:/b:ro").row()[0] == "stops"
-    assert f"n3 lacks the file {tmp_path}/cert.pem > ssh " in world.said() and "trustedIPs" in world.said()
+    assert f"n3 lacks the file {tmp_path}/cert.pem > tar -cP {tmp_path}/cert.pem | ssh " in world.said() and "trustedIPs" in world.said()
 
 
 def test_a_node_may_be_stopped_only_while_the_others_are_ready(world, audit):
