@@ -80,8 +80,13 @@ class Forecast:
         return spelled(self.cluster.agent, "service_set", *values, path=path)
 
     def spread(self, path: str) -> str:
-        """Return the commands that put a service on all nodes. The agents start no instance that is not provisioned."""
-        return f"{self.set(path, 'nodes={clusternodes}')} && om {path} provision"
+        """Return the commands that put a service on all nodes.
+
+        The agents start no instance that is not provisioned. That order starts the first node's, so a failover service keeps its own first.
+        """
+        own_first = " ".join(dict.fromkeys((*self.running[path], *self.cluster.nodes)))
+        nodes = "{clusternodes}" if self.cluster.objects[path].topology == "flex" else own_first
+        return f"{self.set(path, f'nodes={nodes}')} && om {path} provision"
 
     def is_imported(self, path: str) -> bool:
         """Does an import from Compose write the service's config?"""

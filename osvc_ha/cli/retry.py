@@ -15,7 +15,7 @@ from osvc_ha.cluster.reasons import find_half_started
 from osvc_ha.cluster.types import Object
 from osvc_ha.host import Host
 from osvc_ha.machine.parallel import of_each
-from osvc_ha.operations.orders import Orders
+from osvc_ha.operations.orders import Orders, list_unprovisioned_standbys, would_provision_twice
 from osvc_ha.planner.errors import ApplyError, ConfigError, UnsafePlan
 
 OM_SECONDS, ACCEPT_SECONDS, START_SECONDS = 60.0, 60.0, 900.0
@@ -44,6 +44,11 @@ def command(service: str, form: str) -> None:
         raise ConfigError(f"{found.path}: no instance has failed; `osvc-ha status {found.path}` shows their state")
     # Agent 3 calls an instance provisioned that has nothing to provision, but only that order unfreezes a new one.
     new = any(instance.provisioned is not True or instance.state.startswith("provision") for instance in found.instances.values())
+    if new and would_provision_twice(found):
+        Orders(START_SECONDS, shape.progress(), host).start(found.path)
+        provision = spelled(cluster.agent, "provision_standby", path=found.path)
+        lines = [f"{provision}  # on {node}" for node in list_unprovisioned_standbys(found)]
+        return shape.show(form, {"commands": lines}, [f"{found.path} stays on {found.placed()[0]}, and its standbys are provisioned"])
     orders = [["om", found.path.removeprefix("root/"), word] for word in ("abort", "clear", "provision" if new else "start")]
     for argv in orders:
         give_up = host.monotonic() + ACCEPT_SECONDS

@@ -17,7 +17,7 @@ from osvc_ha.cluster.agent_words import WORDS, spelled
 from osvc_ha.cluster.config_text import text_of
 from osvc_ha.cluster.reasons import of_instances
 from osvc_ha.cluster.stores import identity_of
-from osvc_ha.cluster.types import Cluster, Sections
+from osvc_ha.cluster.types import Cluster, Object, Sections
 from osvc_ha.host import Completed, Host
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.machine.ssh import ssh_to
@@ -35,6 +35,16 @@ def refuse_unready(cluster: Cluster) -> None:
     """Raise UnsafePlan unless every node takes orders."""
     for node in (node for node in map(cluster.node, sorted(cluster.nodes)) if not node.alive or node.frozen):
         raise UnsafePlan(f"{node.name} is {'frozen' if node.alive else 'down'}, so nothing was created; `osvc-ha status` has the remedy")
+
+
+def would_provision_twice(service: Object) -> bool:
+    """Would the order `provision` start a second copy? It starts the instance of the first node, wherever the service runs."""
+    return service.topology != "flex" and service.placed() not in ((), service.scope[:1])
+
+
+def list_unprovisioned_standbys(service: Object) -> list[str]:
+    """Return the nodes whose instance neither runs nor is provisioned."""
+    return sorted(node for node, instance in service.instances.items() if not (instance.provisioned or instance.up))
 
 
 class Orders:
@@ -131,7 +141,11 @@ class Orders:
         """Start a service, and provision it where it is not."""
         self._clear(path)
         service = self.read().object(path)
-        if not all(instance.provisioned for instance in service.instances.values()):
+        lacking = not all(instance.provisioned for instance in service.instances.values())
+        if lacking and would_provision_twice(service):
+            of_each(lambda node: self.act(path, "provision_standby", node), list_unprovisioned_standbys(service))
+            self.thaw(path)
+        elif lacking:
             self.give(["om", path, "provision"])
         elif not service.placed():
             self.give(["om", path, "start"])

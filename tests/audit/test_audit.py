@@ -180,6 +180,12 @@ def test_a_parent_that_is_lost_with_its_only_node_holds_nothing_up(world):
     assert world.set("shop DEFAULT.parents=pinned").row()[0] == "moves"
 
 
+def test_a_service_that_gets_more_nodes_keeps_its_own_first(world):
+    """The order to provision would start a second copy on n1."""
+    world.add("pinned", "app", ("n3",), port="8081")
+    assert "'nodes=n3 n1 n2' && om prod/svc/pinned provision" in world.said()
+
+
 def test_a_service_with_data_on_its_only_node_is_not_told_to_move(world):
     """It would start empty elsewhere."""
     world.add("wiki", "app", ("n1",), port="8081", container_mounts="/srv/wiki:/data")

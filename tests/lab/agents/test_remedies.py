@@ -96,6 +96,8 @@ def test_after_the_remedies_each_service_outlives_its_node(lab):
         lab.shell(finding["faults"][0], finding["remedy"])
     until("no finding", lambda: not find(lab, stops), 90)
     for lost in lab.names:
+        # A node that has booted starts its instance of `wide` when it has joined the others.
+        until("each service once", lambda: [len(lab.placed(f"prod/svc/{name}")) for name in names] == [3, 1, 1, 1, 1], 60)
         lab.cut_power(lost)
         until(f"all without {lost}", partial(run_without, lost))
         lab.boot(lost)

@@ -25,6 +25,7 @@ start = /usr/bin/touch /run/flag
 stop = /bin/rm -f /run/flag
 check = /usr/bin/test -e /run/flag
 """
+DIRECTORY = "[fs#1]\ntype = directory\npath = /var/moved/data\n"
 # Its start waits for a lock, and its check warns while /run/stale exists.
 RESTARTED = """
 [app#2]
@@ -80,4 +81,24 @@ def test_a_switchover_waits_while_the_agent_restarts_a_resource(serving):
             serving.wait("a refusal", lambda: moved.done() or serving.file("n1", "/run/refused").exists())
         assert "n2 leads" in moved.result()
     assert serving.file("n1", "/run/refused").exists()
+    serving.order("n1", "purge", seconds=90.0, path=path)
+
+
+@pytest.mark.only_on("3")
+def test_retry_provisions_the_first_node_and_starts_no_second_copy(serving):
+    """The service runs on n2, and a file on n1 is in the way of its directory. An import provisions a new node by the same code."""
+    path = "prod/svc/moved"
+    serving.open_ssh()
+    serving.shell("n1", "rm -f /run/flag; touch /var/moved")
+    serving.shell("n2", "rm -f /run/flag")
+    serving.file("n2", "/root/moved.conf").write_text(FAILOVER.replace("n1 n2", "n2") + DIRECTORY)
+    serving.order("n2", "create", path=path, file="/root/moved.conf", values="")
+    serving.wait("the order", lambda: serving.machines.run("n2", ["om", path, "provision", "--wait"]).code == 0)
+    serving.shell("n2", spelled("3", "service_set", "nodes=n1 n2", path=path))
+    serving.wait("the instance on n1", lambda: "n1" in serving.cluster("n1").object(path).instances)
+    serving.shell("n1", f"! {spelled('3', 'provision_standby', path=path)}; rm /var/moved")
+    serving.wait("the failure", lambda: serving.cluster("n2").object(path).instances["n1"].state.endswith("failed"))
+    serving.shell("n2", f"{OSVC_HA} retry {path}")
+    serving.wait("a standby", lambda: serving.cluster("n2").standbys(path) == ("n1",))
+    assert [serving.file(node, "/run/flag").exists() for node in ("n1", "n2")] == [False, True]
     serving.order("n1", "purge", seconds=90.0, path=path)
