@@ -7,6 +7,7 @@ import tempfile
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from copy import copy
+from functools import partial
 from typing import Dict
 
 from osvc_ha.agents.config_files import config_file, superseding
@@ -43,8 +44,9 @@ def would_provision_twice(service: Object) -> bool:
 
 
 def list_unprovisioned_standbys(service: Object) -> list[str]:
-    """Return the nodes whose instance neither runs nor is provisioned."""
-    return sorted(node for node, instance in service.instances.items() if not (instance.provisioned or instance.up))
+    """Return the nodes whose instance does not run, and is not provisioned or has failed to be."""
+    standbys = (instance for instance in service.instances.values() if not instance.up)
+    return sorted(instance.node for instance in standbys if not instance.provisioned or instance.state == "provision failed")
 
 
 class Orders:
@@ -139,13 +141,14 @@ class Orders:
 
     def start(self, path: str) -> None:
         """Start a service, and provision it where it is not."""
+        standbys = list_unprovisioned_standbys(self.read().object(path))
         self._clear(path)
         service = self.read().object(path)
-        lacking = not all(instance.provisioned for instance in service.instances.values())
-        if lacking and would_provision_twice(service):
-            of_each(lambda node: self.act(path, "provision_standby", node), list_unprovisioned_standbys(service))
-            self.thaw(path)
-        elif lacking:
+        if would_provision_twice(service):
+            # A new instance is frozen.
+            for what in ("provision_standby", "thaw_instance"):
+                of_each(partial(self.act, path, what), standbys)
+        elif not all(instance.provisioned for instance in service.instances.values()):
             self.give(["om", path, "provision"])
         elif not service.placed():
             self.give(["om", path, "start"])
