@@ -171,8 +171,11 @@ class DrbdLab(Lab):
 
         return self.until(f"{name}: {what} {' or '.join(wanted)}", reported, lambda found: found in wanted, seconds)
 
-    def await_parted(self, seconds: float = 30.0) -> float:
-        """Wait until one side has given up the other: which of the two depends on who sees first that both are Primary."""
+    def await_parted(self, seconds: float = 120.0) -> float:
+        """Wait until one side has given up the other: which of the two depends on who sees first that both are Primary.
+
+        A handshake can miss the lab's short time-outs, and the fence handler runs again before the next one.
+        """
 
         def states() -> list[str]:
             return [self.drbd(name, "cstate") for name in self.names[:2]]
