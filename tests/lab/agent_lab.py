@@ -20,6 +20,7 @@ from far_machines import FarMachines
 from namespaces import Contents, Machines, address_of
 from node_reader import NodeReader
 
+from osvc_ha.agents.om import is_queued, reason_of
 from osvc_ha.cluster.snapshot import cluster_from_snapshot
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Completed
@@ -229,10 +230,32 @@ class Lab:
 
         self.wait(f"{name} takes the order {what}", answered)
         done = tries[-1]
+        if done.code and is_queued(reason_of(done)):
+            self._await_queued_order(name, what, values)
+            return ""
         assert done.code == 0 or EMPTY_PID_FILE in done.words, f"{name}: {what}: {done.words}\n{done.out}"
         if what == "purge" and self.agent.version == "2.1":
             self._free_at[values["path"]] = time.monotonic() + AFTER_A_PURGE
         return done.out
+
+    def _await_queued_order(self, name: str, what: str, values: Mapping[str, str]) -> None:
+        """Agent 3 reports the order as rejected and carries it out all the same, so `--wait` has not waited."""
+
+        def is_done() -> bool:
+            found = self.cluster(name).objects.get(values["path"])
+            if found is None or not found.instances:
+                return what == "purge"
+            instances = found.instances.values()
+            effects = {
+                "purge": False,
+                "provision": bool(found.placed()) and all(one.provisioned for one in instances),
+                "switch": found.placed() == (values.get("to"),),
+                "freeze": all(one.frozen for one in instances),
+                "unfreeze": not any(one.frozen for one in instances),
+            }
+            return effects[what] and not any(one.ordered for one in instances)
+
+        self.wait(f"the end of the queued order {what}", is_done)
 
     def osvc_ha(self, name: str, *words: str, seconds: float = 30.0) -> Completed:
         """Run osvc-ha on a node."""

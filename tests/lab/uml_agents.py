@@ -7,6 +7,7 @@ there again after a power cut; and the agent itself runs, with osvc_ha put there
 from __future__ import annotations
 
 import json
+import os
 import shlex
 import subprocess
 import sys
@@ -14,17 +15,19 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Optional
 
+import node_reader
 from agent_lab import OSVC_HA, Agent, Blueprint
 
 import osvc_ha
 from osvc_ha.cluster.snapshot import cluster_from_snapshot
 from osvc_ha.cluster.types import Cluster, Instance
-from osvc_ha.host import Completed
+from osvc_ha.host import Completed, Host
 from osvc_ha.lab.uml import guest
 from osvc_ha.lab.uml.lab import Lab
-from osvc_ha.planner.errors import HaError
 
 ROOT_MB = 512
+# Each line in this pipe has the node's reader add a snapshot to a file of the host. A new Python would take seconds there.
+QUESTIONS = "/run/questions"
 BLUEPRINT = Blueprint(labelled=True)
 # The time-out is the agents' own default: long enough for a node that waits for its turn on a busy machine (without a majority it
 # crashes itself), and longer than DRBD's.
@@ -86,6 +89,7 @@ class AgentLab(Lab):
     """
 
     memory, disk = 512, 256
+    poll_seconds = 0.5
 
     def __init__(self, agent: Agent, default_timers: bool = False) -> None:
         super().__init__({}, "")
@@ -123,6 +127,9 @@ class AgentLab(Lab):
         tree = Path(osvc_ha.__file__).resolve().parents[1]
         self.nodes[name].must(f"PYTHONPATH={tree} setsid {sys.executable} -m osvc_ha.lab.uml.remote >/run/remote.log 2>&1 &")
         self.order(name, "run")
+        (self.nodes[name].shared / "reader.py").write_text(node_reader.PROGRAM)
+        reader = f"setsid {sys.executable} /ctl/reader.py <>{QUESTIONS} >>/ctl/snapshots 2>/run/reader.log"
+        self.nodes[name].must(f"rm -f {QUESTIONS}; mkfifo {QUESTIONS}; : >/ctl/snapshots; {reader} &")
 
     def make(self) -> None:
         """Boot all, and install osvc_ha; in the end every agent sees every other."""
@@ -147,11 +154,18 @@ class AgentLab(Lab):
 
     def told(self, name: str) -> Optional[Cluster]:
         """The cluster as a node's agent tells it; None while it tells nothing."""
-        done = self.nodes[name].run(f"{OSVC_HA} snapshot", 30)
-        try:
-            return cluster_from_snapshot(json.loads(done.out)) if done.code == 0 else None
-        except HaError:
-            return None
+        with open(self.nodes[name].shared / "snapshots", "rb") as answers:
+            answers.seek(0, os.SEEK_END)
+            self.nodes[name].must(f"echo >{QUESTIONS}")
+            line = bytearray()
+
+            def is_answered() -> bool:
+                line.extend(answers.readline())
+                return line.endswith(b"\n")
+
+            assert Host().wait(is_answered, node_reader.SECONDS), f"{name}: the reader of the cluster does not answer"
+        document = json.loads(line)
+        return None if "error" in document else cluster_from_snapshot(document)
 
     def alive_to(self, name: str) -> list[str]:
         """The nodes that this one's agent takes for alive."""

@@ -8,6 +8,7 @@ import pytest
 from containers import web_image
 from pasted import page
 
+from osvc_ha.cluster.agent_words import spelled
 from osvc_ha.host import Host
 
 pytestmark = [pytest.mark.only_on("3"), pytest.mark.timeout(1800)]
@@ -59,7 +60,19 @@ def test_a_new_password_outlives_a_restart(cluster):
     assert cluster.shell("n1", "REDISCLI_AUTH=$(cat /root/new) redis-cli -h n3 get hello") == "world\n"
 
 
-def test_an_application_gets_its_databases_and_outlives_its_node(cluster, bench):
+def remove_application(cluster):
+    """The later tests need the agents' default timers. The time-out comes first: with a long interval, a healthy peer would look dead."""
+    cluster.order("n1", "purge", seconds=90.0, path=SHOP)
+    for timer in ("timeout = 15s", "interval = 5s"):
+        cluster.shell("n1", spelled("3", "cluster_set", f"hb#1.{timer.replace(' ', '')}"))
+        for node in cluster.names:
+            cluster.wait(timer, lambda node=node, timer=timer: timer in cluster.file(node, "/etc/opensvc/cluster.conf").read_text())
+    for node in cluster.names:
+        cluster.shell(node, "om node config update --unset node.ready_period; systemctl disable --now docker.socket docker containerd")
+    cluster.await_serving()
+
+
+def test_an_application_gets_its_databases_and_outlives_its_node(cluster):
     """The node's clients run in the container's network, with the container's names and variables."""
 
     def inside(node, line):
@@ -85,5 +98,4 @@ def test_an_application_gets_its_databases_and_outlives_its_node(cluster, bench)
     cluster.boot(lost)
     cluster.await_serving(witness)
     assert inside(home(witness), 'psql $DB_URL -Atc "TABLE orders"; redis-cli -u $REDIS_URL get cart') == "7\n8\n"
-    # The later tests need the default timers of the agents.
-    bench.clear()
+    remove_application(cluster)
