@@ -33,6 +33,7 @@ if TYPE_CHECKING:
 Row = Dict[str, Any]
 NODE_SECONDS = 600.0
 TRIES = 2
+EFFECT_SECONDS = 15.0
 
 
 def fix(read: Callable[[], Facts], yes: bool, here: bool, form: str, host: Host, only: Collection[str] = ()) -> int:
@@ -67,7 +68,7 @@ def fix_all(read: Callable[[], Facts], yes: bool, here: bool, only: Collection[s
 def _made(fixes: List[Fix], read: Callable[[], Facts], choose: Callable[[Findings], List[Fix]], node: str, host: Host) -> List[Fix]:
     """A fix counts when its check no longer advises it.
 
-    What is left gets a second try: the agents copy a change in their own time, and one change may call for another.
+    What is left gets a second try, because one change may call for another.
     """
     made: Dict[str, Fix] = {}
     left, findings = fixes, {}
@@ -78,12 +79,24 @@ def _made(fixes: List[Fix], read: Callable[[], Facts], choose: Callable[[Finding
             error = make(fix, host, lambda change: click.echo(f"{node}: {change}", err=True)).error
             made[fix.check] = made.get(fix.check, fix)._replace(error=error)
         os.sync()
-        findings = dict(examine(read()))
+        findings = _await_effects([fix for fix in left if not made[fix.check].error], read, host)
         left = [fix for fix in choose(findings.items()) if not made.get(fix.check, fix).error]
     made.update({fix.check: made.get(fix.check, fix)._replace(error=findings[fix.check].found) for fix in left})
     for check in [check for check, fix in made.items() if not fix.error and findings[check].verdict is Verdict.UNKNOWN]:
         made[check] = made[check]._replace(error=f"changed, but not checked: {findings[check].found}; repeat this command")
     return list(made.values())
+
+
+def _await_effects(fixes: List[Fix], read: Callable[[], Facts], host: Host) -> Dict[str, Finding]:
+    """Return the findings once they advise none of these changes, or at the time limit. A daemon reads a changed config in its own time."""
+    findings: Dict[str, Finding] = {}
+
+    def have_effect() -> bool:
+        findings.update(examine(read()))
+        return not any(change in findings[fix.check].changes for fix in fixes for change in fix.changes)
+
+    host.wait(have_effect, EFFECT_SECONDS, 1.0)
+    return findings
 
 
 def _of_peer(node: str, yes: bool, only: Collection[str], host: Host) -> List[Row]:

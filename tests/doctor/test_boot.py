@@ -5,6 +5,7 @@ from dataclasses import replace
 
 import pytest
 
+from osvc_ha.cli import doctor
 from osvc_ha.cluster.listeners import Discovery
 from osvc_ha.cluster.types import Cluster, Node, Object
 from osvc_ha.doctor import examine, fixing, parsing
@@ -13,6 +14,7 @@ from osvc_ha.doctor.fixing import fixes_in
 from osvc_ha.doctor.unused import unused_values
 from osvc_ha.host import Completed, Host
 from osvc_ha.install.state import rejoin_section
+from osvc_ha.testing import FakeHost
 
 ALL = frozenset({"n1", "n2", "n3"})
 BOOT = Boot(after=(), stored_names=ALL, served_names=ALL, first="find /var/lib/opensvc/osvcd.pid")
@@ -114,3 +116,15 @@ def test_a_restart_of_the_agent_counts_when_a_new_daemon_answers(monkeypatch, tm
     monkeypatch.setattr(fixing.Feed, "read", lambda _: Cluster("", "", "n1", {"n1": Node("n1", True)}, {}))
     assert fixing.make(fixing.Fix("certificate", (Change("om daemon restart"),)), host, print).error == ""
     assert pid.read_text() == "12"
+
+
+@pytest.mark.parametrize(("delay", "made", "error"), [(3, 1, ""), (1000, 2, "a majority waits 90 s")])
+def test_a_fix_counts_when_the_daemon_has_read_it(monkeypatch, spoilt, well, delay, made, error):
+    """The daemon reports the old value for some seconds. A change that never shows is made twice, and has failed."""
+    host, tries = FakeHost(), []
+    before = spoilt({"nodes": {name: replace(one, grace=90.0) for name, one in well.agent.nodes.items()}})
+    shows_at = host.monotonic() + delay
+    monkeypatch.setattr(doctor, "make", lambda fix, *_: tries.append(fix) or fix)
+    monkeypatch.setattr(doctor.os, "sync", lambda: None)
+    [row] = doctor.fix_all(lambda: well if host.monotonic() >= shows_at else before, True, True, (), host)
+    assert (len(tries), row["error"].partition(" for ")[0]) == (made, error)
