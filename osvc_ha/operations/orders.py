@@ -43,20 +43,21 @@ def would_provision_twice(service: Object) -> bool:
     return service.topology != "flex" and service.placed() not in ((), service.scope[:1])
 
 
-def list_unprovisioned_standbys(service: Object) -> list[str]:
+def _list_unprovisioned_standbys(service: Object) -> list[str]:
     """Return the nodes whose instance does not run, and is not provisioned or has failed to be."""
     standbys = (instance for instance in service.instances.values() if not instance.up)
     return sorted(instance.node for instance in standbys if not instance.provisioned or instance.state == "provision failed")
 
 
 class Orders:
-    """Runs `om` on this node. seconds: the time limit for each step. say: shows progress."""
+    """Runs `om` on this node. seconds: the time limit for each step. say: shows progress. given: the commands of ``act`` and ``give``."""
 
     def __init__(self, seconds: float, say: Callable[[str], None], host: Host) -> None:
         reader = Source(None, "", host)
         self.read, self.seconds, self.say, self.host = reader.read, seconds, say, host
         cluster = reader.read_joined()
         self._reader, self._shown, self.local, self.agent = reader, "", cluster.local, cluster.agent
+        self.given: list[str] = []
 
     def for_each(self, order: Callable[[Orders, str], None], paths: Iterable[str]) -> None:
         """Give one order for several services, a few at a time. One failure does not hold up the others."""
@@ -89,6 +90,7 @@ class Orders:
         self._await_copied(path, {self.local, node or self.local})
         self.say(f"{node or self.local}: {shlex.join(argv)}")
         self.finish(argv, node)
+        self.given.append(f"{spelled(self.agent, what, *options, path=path)}  # on {node or self.local}")
 
     def give(self, argv: Sequence[str]) -> None:
         """Run one command of `om PATH`. Agent 3 refuses the next one until each node has reported the service."""
@@ -102,6 +104,7 @@ class Orders:
             self.finish(argv)
         elif not self.host.wait(lambda: is_taken(argv[2], self.attempt(argv)), BUSY_SECONDS, 4 * EVERY):
             self.run(argv)
+        self.given.append(shlex.join(argv))
         self.host.wait(is_known, self.seconds, EVERY)
 
     def _states(self, path: str) -> Dict[str, str]:
@@ -130,18 +133,23 @@ class Orders:
         others = set() if self.read().object(path).topology == "flex" else RESTING
         self._await(path, "up", lambda states: states - others == {"up"})
 
+    def _abort(self, path: str) -> None:
+        """The agents refuse this when they hold no order."""
+        if not self.attempt(argv := ["om", path, "abort"]).code:
+            self.given.append(shlex.join(argv))
+
     def _clear(self, path: str) -> None:
         def has_failed() -> bool:
             return any(state.endswith("failed") for state in self._states(path).values())
 
         if has_failed():
-            self.attempt(["om", path, "abort"])
+            self._abort(path)
             self.give(["om", path, "clear"])
             self.host.wait(lambda: not has_failed(), SETTLE_SECONDS, EVERY)
 
     def start(self, path: str) -> None:
         """Start a service, and provision it where it is not."""
-        standbys = list_unprovisioned_standbys(self.read().object(path))
+        standbys = _list_unprovisioned_standbys(self.read().object(path))
         self._clear(path)
         service = self.read().object(path)
         if would_provision_twice(service):
@@ -185,7 +193,7 @@ class Orders:
 
     def halt(self, path: str) -> None:
         """Stop a service, whatever the agents are doing with it."""
-        self.attempt(["om", path, "abort"])
+        self._abort(path)
         self.stop(path)
 
     def restore(self, path: str, config: Sections, start: bool) -> None:

@@ -1,6 +1,7 @@
 """`osvc-ha switchover` on real agents, with ssh between the nodes."""
 
 import fcntl
+import json
 import time
 from concurrent.futures import ThreadPoolExecutor
 
@@ -98,7 +99,8 @@ def test_retry_provisions_the_first_node_and_starts_no_second_copy(serving):
     serving.wait("the instance on n1", lambda: "n1" in serving.cluster("n2").object(path).instances)
     serving.shell("n1", f"! {spelled('3', 'provision_standby', path=path)}; rm /var/moved")
     serving.wait("the failure", lambda: serving.cluster("n2").object(path).instances["n1"].state.endswith("failed"))
-    serving.shell("n2", f"{OSVC_HA} retry {path}")
+    commands = json.loads(serving.shell("n2", f"{OSVC_HA} retry {path} --format json"))["commands"]
+    assert commands[-3:] == [f"om {path} clear", *(f"om {path} instance {verb}  # on n1" for verb in ("provision", "unfreeze"))]
     serving.wait("a standby", lambda: serving.cluster("n2").standbys(path) == ("n1",))
     assert [serving.file(node, "/run/flag").exists() for node in ("n1", "n2")] == [False, True]
     serving.order("n1", "purge", seconds=90.0, path=path)
