@@ -154,6 +154,17 @@ def test_a_run_tells_where_its_time_went(suite, tmp_path):
     assert files["tests/test_b.py"]["set-up"] >= 0.5 and files["tests/test_b.py"]["CPU"] >= 0.2
 
 
+def test_a_resumed_run_counts_the_minutes_of_the_earlier_run(suite, tmp_path):
+    """Else every run would be within its budget after an interruption."""
+    subprocess.run(["git", "init", "-q"], cwd=tmp_path, check=True)
+    (tmp_path / ".gitignore").write_text("build\n.pytest_cache\n")
+    an_hour = "import pytest\n\n@pytest.hookimpl(tryfirst=True)\ndef pytest_runtest_logreport(report):\n    report.duration = 1200\n"
+    options = ("--resume=build/passed", "--budget=30")
+    assert suite({"slow/test_a.py": PASSES, "slow/conftest.py": an_hour}, *options).passed
+    done = suite({}, *options)
+    assert not done.passed and re.search(r"^60\.\d minutes, over the budget of 30", done.stdout, re.M)
+
+
 def limits_in(source):
     """The lines that assert a measured time to be below a constant."""
 

@@ -12,10 +12,12 @@ import json
 import os
 import re
 import subprocess
+from collections import Counter
 from pathlib import Path
 
 import pytest
 from levels import AGENTS
+from slowest import EARLIER_SECONDS
 
 PASTED = re.compile(rb"^```(?s:.*?)^```|^(?:#|<!--|    ).*", re.MULTILINE)
 
@@ -50,13 +52,14 @@ def digest_value(value: object) -> str:
 
 
 class Resume:
-    """Keeps "passed" or "skipped" by test and version of its file, for the test files that have passed."""
+    """Keeps "passed" or "skipped", and the seconds, by test and version of its file, for the test files that have passed."""
 
     def __init__(self, file: Path) -> None:
         self._file = file
-        self._before: dict[str, str] = json.loads(file.read_text()) if file.exists() else {}
+        self._before: dict[str, dict] = json.loads(file.read_text()) if file.exists() else {}
         self._kept = dict(self._before)
         self._outcomes: dict[str, str] = {}
+        self._seconds: Counter[str] = Counter()
         self._finished: set[str] = set()
         self._siblings: dict[str, list[str]] = {}
         self._keys: dict[str, str] = {}
@@ -72,10 +75,12 @@ class Resume:
             self._keys[item.nodeid] = f"{item.nodeid} {digest_value(item.path.read_bytes())}"
         done = [item for item in items if all(self._keys[test] in self._before for test in self._siblings[item.nodeid])]
         self._left_out = [self._keys[item.nodeid] for item in done]
+        config.stash[EARLIER_SECONDS] = sum(self._before[test]["seconds"] for test in self._left_out)
         config.hook.pytest_deselected(items=done)
         items[:] = [item for item in items if item not in done]
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
+        self._seconds[report.nodeid] += report.duration
         if report.failed or self._outcomes.get(report.nodeid, "passed") == "passed":
             self._outcomes[report.nodeid] = report.outcome
         if report.when != "teardown":
@@ -84,7 +89,7 @@ class Resume:
         tests = self._siblings[report.nodeid]
         outcomes = {self._outcomes.get(test) for test in tests}
         if self._finished.issuperset(tests) and "passed" in outcomes and "failed" not in outcomes:
-            self._kept.update({self._keys[test]: self._outcomes[test] for test in tests})
+            self._kept.update({self._keys[test]: {"outcome": self._outcomes[test], "seconds": self._seconds[test]} for test in tests})
             self._file.parent.mkdir(parents=True, exist_ok=True)
             new = self._file.with_suffix(".new")
             new.write_text(json.dumps(self._kept, indent=0))
@@ -95,6 +100,6 @@ class Resume:
             session.exitstatus = pytest.ExitCode.OK
 
     def pytest_terminal_summary(self, terminalreporter: pytest.TerminalReporter) -> None:
-        if outcomes := [self._before[test] for test in self._left_out]:
+        if outcomes := [self._before[test]["outcome"] for test in self._left_out]:
             counts = f"{outcomes.count('passed')} passed and {outcomes.count('skipped')} skipped"
             terminalreporter.write_line(f"{counts} in an earlier run with the same code; remove {self._file} to run them again")

@@ -17,6 +17,8 @@ import pytest
 COLUMNS = ("total", "set-up", "waiting", "CPU")
 BEGAN, STOLEN_BEFORE = time.monotonic(), psutil.cpu_times().steal
 LAST_READING = pytest.StashKey[Counter]()
+# Of the tests that --resume has left out.
+EARLIER_SECONDS = pytest.StashKey[float]()
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -67,8 +69,9 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter, config: p
         file.parent.mkdir(parents=True, exist_ok=True)
         file.write_text("\n".join((heading, *rows, "")))
     if budget := config.getoption("budget"):
-        minutes = (time.monotonic() - BEGAN) / 60
+        seconds = time.monotonic() - BEGAN
+        minutes = (seconds + config.stash.get(EARLIER_SECONDS, 0.0)) / 60
         verdict = "over" if minutes > budget else "within"
         # The host of a virtual machine may give its cores to others, and the load does not show that.
-        stolen = (psutil.cpu_times().steal - STOLEN_BEFORE) / os.cpu_count() / (60 * minutes)
+        stolen = (psutil.cpu_times().steal - STOLEN_BEFORE) / os.cpu_count() / seconds
         terminalreporter.write_line(f"{minutes:.1f} minutes, {verdict} the budget of {budget:g} for two cores; steal time: {stolen:.0%}")
