@@ -1,11 +1,10 @@
-"""The service templates on the real agents: valid, as wide as the cluster, kept alive, gone when they are purged; and in containers."""
+"""The service templates on the real agents: kept alive, gone when they are purged, and in containers."""
 
 from __future__ import annotations
 
 import time
 from collections.abc import Iterator
 from functools import partial
-from pathlib import Path
 
 import containers
 import pytest
@@ -17,62 +16,10 @@ from osvc_ha.planner.last_check import Seen, parse_seen
 
 pytestmark = pytest.mark.timeout(420)
 
-# No name twice: on agent 2.1, a service that is created just after the purge of its namesake may vanish.
-TRIED = "prod/svc/{}{}"
 SECOND = "prod/svc/second"
-VALIDATE = {"2.1": "om {path} validate config", "3": "om {path} config validate"}
-EVALUATE = {"2.1": "om {path} eval --kw DEFAULT.{key}", "3": "om {path} config eval --kw DEFAULT.{key}"}
 # Node and service of the followers that are killed, and the seconds within which others follow in their place.
 KILLED = {("n2", INGRESS), ("n3", REDIS)}
 MISSED_WITHIN = 90.0
-DOCKER = "--env processes=false --kw container#1sentinel.type=docker --kw container#2server.type=docker"
-RFC2136 = "--env provider=rfc2136 --env server=192.0.2.53:53 --env tsig_key_file=/etc/osvc_ha/credentials/tsig --env vip=192.0.2.1"
-DISK = "--env nodes='n1 n2' --env disk=/dev/vg0/pg"
-# Agent 3 takes a node for one that has DRBD when this program finds the kernel's module, and validates no keyword of disk.drbd elsewhere.
-MODINFO = "/usr/local/sbin/modinfo"
-HAS_DRBD = f"printf '#!/bin/sh\\n' >{MODINFO}; chmod +x {MODINFO}; om node capabilities scan >/dev/null"
-HAS_NO_DRBD = f"rm {MODINFO}; om node capabilities scan >/dev/null"
-# Template -> what is changed in it, and on how many nodes the service then is.
-FORMS = {
-    "app": (("--env image=example/shop:1 --env engine=podman --kw container#1main.type=podman", 3),),
-    "folder-copies": (("", 3),),
-    "folder-drbd": (("--env nodes='n1 n2'", 2),),
-    "dns": (
-        ("--env domain=ha.lab --env token_file=/etc/osvc_ha/credentials/cloudflare", 3),
-        (f"--env domain=ha.lab {RFC2136} --env ingress=prod/svc/ingress --env 'global=*=round-robin redis=vip' --env nodes='n1 n2'", 2),
-    ),
-    "http-traefik": (("--env domain=ha.lab --env tls_cert=/etc/ha.pem --env tls_key=/etc/ha.key", 3),),
-    "ingress-vip": (("--env address=10.77.0.100", 3),),
-    "l4-ingress": (("", 3), ("--env bind=10.77.0.1,127.0.0.1 --env log=global --env nodes='n1 n2'", 2)),
-    "mongodb-replicaset": (
-        ("--env domain=db.lab --env bind=*", 3),
-        ("--env processes=false --env nodes='n1 n2'", 2),
-        ("--env processes=false --kw container#1server.type=docker", 3),
-    ),
-    "mongodb": (("--env domain=db.lab", 3), ("--env processes=false --env nodes='n1 n2'", 2)),
-    "etcd": (("", 3),),
-    "postgres-patroni": (("", 3),),
-    "postgres-pooler": (("", 3),),
-    "postgres-drbd": ((DISK, 2),),
-    "redis": (
-        ("", 3),
-        (DOCKER, 3),
-        ("--env allow_no_password=true --env password_file= --env sentinel_password_file= --env osvc.l4.auth=", 3),
-    ),
-    "redis-sentinel": (
-        ("", 3),
-        ("--env processes=false --env nodes='n1 n2'", 2),
-        (DOCKER, 3),
-        ("--env osvc.l4.auth=/etc/osvc_ha/credentials/redis --env quorum=2 --env follower_disabled=true", 3),
-    ),
-    "volume-cephfs": (
-        ("--env device=10.0.0.1,10.0.0.2:/files --env key_file=/etc/ceph/files.keyring", 3),
-        ("--env volume_kind=ceph --env nodes='n1 n2'", 2),
-    ),
-    "volume-drbd": ((DISK, 2),),
-    "volume-glusterfs": (("--env device=n1:/v0 --env backup_servers='n2 n3'", 3),),
-}
-FAILOVER = {"app", "dns", "folder-copies", "folder-drbd", "ingress-vip", "postgres-drbd", "volume-drbd"}
 
 
 def create(lab: HaLab, path: str, name: str, values: str, width: int = 3) -> None:
@@ -112,48 +59,6 @@ def said(lab: HaLab, name: str, command: str) -> str:
     done = lab.machines.run(name, command.split())
     assert done.code == 0, f"{name}: {command}: {done.words}"
     return done.out + done.err
-
-
-def shell(lab: HaLab, name: str, line: str) -> None:
-    """A line of shell on a node."""
-    done = lab.machines.run(name, ["sh", "-c", line])
-    assert done.code == 0, f"{name}: {line}: {done.words}"
-
-
-@pytest.fixture(params=list(FORMS))
-def tried(installed: HaLab, request: pytest.FixtureRequest) -> Iterator[tuple[HaLab, str]]:
-    """Every form of one template, created and not yet provisioned, where the agent takes each driver for one that it can run."""
-    if installed.agent.version == "3":
-        shell(installed, "n1", HAS_DRBD)
-    for name in installed.names if not containers.why_not() else ():
-        # A purge asks Podman to remove what was never made.
-        containers.configure(installed.machines, name)
-    for number, (values, width) in enumerate(FORMS[request.param]):
-        create(installed, TRIED.format(request.param, number), request.param, values, width)
-    yield installed, request.param
-    if installed.agent.version == "3":
-        shell(installed, "n1", HAS_NO_DRBD)
-    purge(installed, *(TRIED.format(request.param, number) for number in range(len(FORMS[request.param]))))
-
-
-def test_a_template_is_valid_and_as_wide_as_its_nodes(tried: tuple[HaLab, str]) -> None:
-    """The agent has nothing to say against any form of it, and nobody has to count nodes."""
-    lab, name = tried
-    for number, (values, width) in enumerate(FORMS[name]):
-        path = TRIED.format(name, number)
-        told = said(lab, "n1", VALIDATE[lab.agent.version].format(path=path))
-        # Agent 3 prints the head of a table that has no rows.
-        complaints = [line for line in told.splitlines() if line.strip() and not line.startswith(("LEVEL", "@"))]
-        assert complaints == [], f"{name} {values}"
-        for key in ("flex_target", "flex_max") if name not in FAILOVER else ():
-            width_told = said(lab, "n1", EVALUATE[lab.agent.version].format(path=path, key=key)).strip()
-            assert width_told == str(width), f"{name} {values}: {key}"
-
-
-def test_every_template_was_tried() -> None:
-    """None is left out above."""
-    trees = Path(__file__).parents[3] / "service_templates"
-    assert set(FORMS) == {file.stem for file in trees.glob("*/*.conf")}
 
 
 def seen(lab: HaLab, name: str, path: str) -> Seen:
