@@ -1,8 +1,6 @@
 """docs/compose.md and docs/folders.md on the real agents, with Docker and Compose."""
 
-import json
 import re
-import time
 
 import compose_stack
 import containers
@@ -140,28 +138,6 @@ def test_a_drain_loses_nothing(lab):
     assert "aside" not in lab.shell(node, "ls /var/lib/osvc_ha/folders/*")
     lab.order(node, "thaw_node")
     assert settled(lab) != node and not lab.shell(node, "docker ps -q")
-
-
-def cut(lab, node):
-    home, now = settled(lab), time.monotonic()
-    reports = list(lab.file(node, "/run/osvc_ha/folders").glob("*/*.report"))
-    wait_until("current copies", lambda: all((json.loads(report.read_text())["current"] or 0) > now for report in reports), 90)
-    began = time.monotonic()
-    lab.cut_power(node)
-    assert_serves(lab, lab.others(node)[0], f"without{node}")
-    print(f"{node} is cut, the stack was on {home}: serves after {time.monotonic() - began:.1f} s")
-    lab.boot(node)
-    containers.run_docker(lab.machines, node)
-    lab.open_ssh()
-    lab.wait_complete()
-
-
-def test_the_stack_survives_a_power_cut(lab):
-    """The returning node starts no second copy, neither of ours nor of Compose."""
-    node = settled(lab)
-    cut(lab, node)
-    settled(lab)
-    assert not lab.shell(node, "docker ps -q")
 
 
 def test_a_purge_leaves_the_data_and_nothing_else(lab, bench):

@@ -179,25 +179,13 @@ def test_what_the_agent_holds_is_read(doctored: Lab) -> None:
     assert table["clocks"] == {"name": "clocks", "verdict": "ok", "found": "n2, n3 within 5 s of ours", "fix": ""}, "one machine, one clock"
 
 
-def test_a_program_on_a_listeners_port_is_named(doctored: Lab) -> None:
-    """A service's port taken by somebody else on this node: HAProxy would not start."""
-    lab = doctored
-    assert verdict(lab, "listener ports") == "ok"
-    code = 'import socket,time; s=socket.create_server(("", 8080)); time.sleep(600)'
-    lab.machines.run("n1", ["sh", "-c", f"python3 -c '{code}' >/dev/null 2>&1 & echo $! >/run/thief"])
-    lab.wait("port taken", lambda: verdict(lab, "listener ports") == "fail")
-    assert "port 8080 of root/svc/web:main is used by python3" in examine(lab)["listener ports"]["found"]
-    lab.machines.run("n1", ["sh", "-c", "kill $(cat /run/thief)"])
-    lab.wait("port free", lambda: verdict(lab, "listener ports") == "ok")
-
-
 def test_what_a_service_says_of_its_haproxy_counts(doctored: Lab) -> None:
     """Where it listens, and which program it is: not what a HAProxy without keywords would do."""
     lab = doctored
     assert lab.osvc_ha("n1", "install", seconds=BUSY).code == 0
     code = 'import socket,time; s=socket.create_server(("127.0.0.9", 8080)); time.sleep(600)'
     lab.machines.run("n1", ["sh", "-c", f"python3 -c '{code}' >/dev/null 2>&1 & echo $! >/run/thief"])
-    awaited(lab, "listener ports", "fail")
+    assert "port 8080 of root/svc/web:main is used by python3" in awaited(lab, "listener ports", "fail")["found"]
     values = f"[env]\nbind = {lab.machines.addresses['n1']}\nhaproxy = /opt/no-haproxy\n"
     write_probe(lab, HAPROXY[lab.agent.version] + values)
     try:

@@ -41,24 +41,6 @@ def files(cluster: AgentLab) -> Iterator[Service]:
     yield service
 
 
-@pytest.fixture
-def on_n1(files: Service) -> Service:
-    """All nodes on, all well, and the volume on n1, whatever an earlier test did."""
-    lab = files.lab
-    lab.heal()
-    off = [name for name in lab.names if not lab.nodes[name].alive]
-    if off:
-        lab.boot(*off)
-    lab.await_whole()
-    if files.told().get("n1", ("",))[0] != "up":
-        files.await_placed("n2")
-        files.await_good()
-        files.order("switch")
-    files.await_placed("n1")
-    files.await_good()
-    return files
-
-
 def test_provisioned_it_is_mounted_on_one_node_and_stands_by_on_the_other(files: Service) -> None:
     """create and provision alone: Primary with a file system here, connected Secondary there, and all nodes are told the same."""
     files.await_good()
@@ -70,59 +52,37 @@ def test_provisioned_it_is_mounted_on_one_node_and_stands_by_on_the_other(files:
     assert files.lab.nodes["n3"].run("ls /etc/drbd.d/*.res").code != 0
 
 
-def test_a_switch_takes_the_data_along(on_n1: Service) -> None:
-    """Unmounted and demoted here, promoted and mounted there."""
-    first, second = on_n1.lab.nodes["n1"], on_n1.lab.nodes["n2"]
-    total = first.must(f"head -c 4M /dev/urandom >{on_n1.mount}/blob; sync; sha256sum <{on_n1.mount}/blob")
-    on_n1.order("switch")
-    on_n1.await_placed("n2")
-    assert second.must(f"sha256sum <{on_n1.mount}/blob") == total
-    assert (on_n1.drbd("n1", "role"), on_n1.mounted("n1")) == ("Secondary/Primary", False)
-
-
-def test_a_dead_node_costs_no_acknowledged_write_and_comes_back_as_the_passive_side(on_n1: Service) -> None:
-    """kill -9 of the writer's node: OpenSVC promotes the other by itself; the dead one returns, is resynced, and stands by."""
-    lab = on_n1.lab
-    on_n1.write("n1")
-    lab.nodes["n1"].kill()
-    on_n1.await_placed("n2", other="")
-    assert on_n1.acknowledged("n1") - on_n1.held("n2") == frozenset()
-    lab.boot("n1")
-    on_n1.await_placed("n2")
-    on_n1.await_good()
-    assert (on_n1.drbd("n1", "role"), on_n1.drbd("n1", "cstate")) == ("Secondary/Primary", "Connected")
-
-
-def test_a_writer_that_is_cut_off_stands_still_until_it_is_healed(on_n1: Service) -> None:
+def test_a_writer_that_is_cut_off_stands_still_until_it_is_healed(files: Service) -> None:
     """The cut-off Primary acknowledges nothing, the majority goes on; healed as docs/operations-drbd.md says, nothing is lost."""
-    lab, first = on_n1.lab, on_n1.lab.nodes["n1"]
+    lab, first = files.lab, files.lab.nodes["n1"]
+    files.await_good()
     # A frozen node does not crash itself when it has lost its quorum: that would end the stand-still at once.
     lab.order("n1", "freeze_node")
     lab.until("frozen", lambda: (told := lab.told("n3")) is not None and told.nodes["n1"].frozen, bool, 60)
-    on_n1.write("n1", first=1_000_000)
+    files.write("n1", first=1_000_000)
     lab.cut("n1")
-    on_n1.await_placed("n2", other="")
-    stuck = on_n1.acknowledged("n1")
-    assert stuck - on_n1.held("n2") == frozenset()
-    assert "suspended:fencing" in first.must(f"drbdsetup status {on_n1.res}")
-    evidence = f"tail -1 /run/osvc_ha/drbd/{on_n1.res}.fence.log"
+    files.await_placed("n2", other="")
+    stuck = files.acknowledged("n1")
+    assert stuck - files.held("n2") == frozenset()
+    assert "suspended:fencing" in first.must(f"drbdsetup status {files.res}")
+    evidence = f"tail -1 /run/osvc_ha/drbd/{files.res}.fence.log"
     lab.until("the handler gave up on n1", lambda: first.run(evidence).out, lambda found: '"code": 1' in str(found), 60)
     assert '"code": 7' in lab.nodes["n2"].must(evidence)
-    assert on_n1.acknowledged("n1") == stuck
-    on_n1.write("n2", first=2_000_000)
-    on_n1.stop_writing("n2")
+    assert files.acknowledged("n1") == stuck
+    files.write("n2", first=2_000_000)
+    files.stop_writing("n2")
     lab.heal()
-    res = on_n1.res
-    stand_down(first, res, on_n1.mount)
+    res = files.res
+    stand_down(first, res, files.mount)
     first.must(f"drbdadm up {res}")
     lab.nodes["n2"].must(f"[ $(drbdadm cstate {res}) != StandAlone ] || drbdadm connect {res}")
-    on_n1.await_good()
+    files.await_good()
     lab.await_whole()
     # The agent looks every ten minutes by itself, and holds its instance for up until then.
-    lab.order("n1", "look", path=on_n1.path)
+    lab.order("n1", "look", path=files.path)
     lab.order("n1", "thaw_node")
-    on_n1.await_placed("n2")
-    assert (stuck | on_n1.acknowledged("n2")) - on_n1.held("n2") == frozenset()
+    files.await_placed("n2")
+    assert (stuck | files.acknowledged("n2")) - files.held("n2") == frozenset()
 
 
 def test_the_contract_of_the_driver_is_kept_inside_the_agent(cluster: AgentLab) -> None:

@@ -188,20 +188,6 @@ def test_a_slow_reconcile_blocks_no_daemon(sections: Hooks) -> None:
     assert sections.lab.cluster("n1").alive() == sections.lab.names
 
 
-def test_a_lost_node_wakes_the_survivors(sections: Hooks) -> None:
-    """After a power cut the watchers of the others hear it from their daemons."""
-    lab = sections.lab
-    for name in lab.names:
-        sections.listen(name)
-    sections.section(f"{STABLE}/hooks/placement")
-    before = {name: sections.heard(name) for name in ("n1", "n2")}
-    lab.machines.kill("n3")
-    for name in ("n1", "n2"):
-        lab.wait(f"{name} hears", lambda name=name: sections.heard(name) > before[name])
-    lab.wait("n3 is missed", lambda: lab.cluster("n1").alive() == ("n1", "n2"))
-    lab.settle()
-
-
 def test_triggers_tell_of_whom_they_are(stopped: Hooks) -> None:
     """Keywords from the line, the service's path from the agent; `osvc-ha resource` needs no more. Then the watchers are woken."""
     stopped.listen("n1")

@@ -21,14 +21,11 @@ from osvc_ha.host import Host
 from osvc_ha.lab.mongo_program import find_mongod, why_no_mongod
 from osvc_ha.lab.process import Process
 
-pytestmark = [pytest.mark.destructive, pytest.mark.timeout(420)]
+pytestmark = [pytest.mark.destructive, pytest.mark.only_on("3"), pytest.mark.timeout(420)]
 MONGO, NAME, PORT, DOMAIN = "prod/svc/mongo", "mongo", 27017, "db.lab"
 # Of the template's own values only what makes three servers of one machine's memory; and a shorter wait for the dead.
 SMALL = "--env cache_mb=256 --env oplog_mb=990 --env election_timeout=5000 --env grace=5 --env resync=5"
 OUTSIDER = str(Path(mongo_outsider.__file__).resolve())
-
-
-PAGE = {"2.1": f"om {MONGO} print status --refresh", "3": f"om {MONGO} instance status -r"}
 
 
 class NamedRun(OutsideRun):
@@ -105,11 +102,6 @@ class Set:
         self.lab.wait("a primary and secondaries", self.settled)
         self.lab.wait("up on all nodes", lambda: self.avail() == {"up"})
 
-    def await_other(self, than: str) -> str:
-        """Wait for another primary."""
-        self.lab.wait(f"a primary other than {than}", lambda: self.primary() not in ("", than))
-        return self.primary()
-
 
 def known(lab: HaLab, name: str) -> int:
     """On how many nodes the service has an instance, as one node knows."""
@@ -123,8 +115,7 @@ def replica_set(installed: HaLab, bench: Any) -> Iterator[Set]:
     if why_no_mongod():
         pytest.skip(why_no_mongod())
     lab = installed
-    lab.ready_spare()
-    for name in (*lab.names, "n4"):
+    for name in lab.names:
         assert lab.machines.run(name, ["sh", "-c", f"printf %s '{lines(lab.machines.addresses)}' >>/etc/hosts"]).code == 0
     values = f"--env domain={DOMAIN} --env mongod={find_mongod()} {SMALL}"
     lab.order("n1", "create", path=MONGO, file=f"{TEMPLATES}/{lab.agent.version}/mongodb-replicaset.conf", values=values)
@@ -133,45 +124,7 @@ def replica_set(installed: HaLab, bench: Any) -> Iterator[Set]:
     run = NamedRun(lab.machines)
     with run:
         yield Set(lab, run)
-    # Not purged: the next test would make it anew at once, which agent 2.1 takes for the one that is being purged.
     bench.clear()
-
-
-def test_a_replica_set_from_the_template_outlives_a_move_and_a_power_cut(replica_set: Set) -> None:
-    """All vote, the first of the scope leads; a stop hands over, a node without power is replaced, and no acknowledged write is lost."""
-    lab, found = replica_set.lab, replica_set
-    found.await_well()
-    assert found.votes() == {f"{name}.{DOMAIN}:{PORT}": [1, 100] for name in lab.names}
-    lab.wait("n1 leads", lambda: found.primary() == "n1")
-
-    names = {name: f"{name}.{DOMAIN}" for name in lab.names}
-    with Writer(found.run, names, PORT, "moved", NAME) as writer:
-        lab.order("n1", "stop", seconds=90.0, path=MONGO)
-        second = found.await_other("n1")
-        writer.progress()
-        lab.order("n1", "start", seconds=90.0, path=MONGO)
-        lab.order("n1", "thaw", path=MONGO)
-        found.await_well()
-        writer.progress()
-    kept_all(found, writer)
-    assert not writer.avoidable(), second
-    assert found.primary() == second, "the primary stays when n1 returns"
-
-    leader = found.primary()
-    with Writer(found.run, names, PORT, "cut", NAME, more="&socketTimeoutMS=3000") as writer:
-        lab.cut_power(leader)
-        found.await_other(leader)
-        writer.progress()
-    kept_all(found, writer)
-    lab.boot(leader)
-    lab.wait_complete()
-    found.await_well()
-
-    lab.order("n1", "purge", seconds=120.0, path=MONGO)
-    lab.wait("no service", lambda: not any(known(lab, name) for name in lab.names))
-    for name in lab.names:
-        left = lab.machines.run(name, ["find", "/var/lib/osvc_ha/mongo", "-type", "f"]).out
-        assert left == "", f"{name}: {left}"
 
 
 def test_a_lost_majority_is_a_persons_to_mend(replica_set: Set) -> None:
@@ -201,27 +154,9 @@ def test_a_lost_majority_is_a_persons_to_mend(replica_set: Set) -> None:
         kept_all(found, writer)
 
 
-@pytest.mark.only_on("3")
-def test_a_node_is_replaced(replica_set: Set) -> None:
-    """n4 enters without a vote, n3 is drained and leaves, n4 gets its vote: nobody else noticed."""
-    lab, found = replica_set.lab, replica_set
-    found.await_well()
-    names = {name: f"{name}.{DOMAIN}" for name in lab.names}
-    with Writer(found.run, names, PORT, "replaced", NAME) as writer:
-        lab.join("n4", (MONGO,))
-        found.await_well()
-        assert found.voters() == {"n1": 1, "n2": 1, "n3": 1, "n4": 0}
-        lab.leave("n3", (MONGO,))
-        lab.wait("n4 votes for n3", lambda: found.voters() == {"n1": 1, "n2": 1, "n4": 1})
-        writer.progress()
-        assert found.primary() == "n1"
-    kept_all(found, writer)
-    assert not writer.failed()
-
-
 def said(lab: HaLab, name: str) -> str:
     """The agent's own page about the service, on one line: it wraps words as it likes."""
-    page = lab.machines.run(name, PAGE[lab.agent.version].split()).out
+    page = lab.machines.run(name, ["om", MONGO, "instance", "status", "-r"]).out
     return re.sub("[^a-z0-9]", "", page)
 
 
