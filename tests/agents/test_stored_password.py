@@ -1,4 +1,4 @@
-"""A rotation ends only when each agent has the new password. The lab's test_operations.py shows that on the real agents."""
+"""A rotation ends only when each agent has the new password. The lab's test_config_dates.py shows that on the real agents."""
 
 from types import SimpleNamespace
 

@@ -1,12 +1,12 @@
 """Only one cluster runs at a time."""
 
 import pytest
-from agent_lab import Lab
+from agent_lab import Blueprint, Lab
 
 
 def test_a_cluster_whose_setup_fails_is_powered_off(agent, bench):
     """It would take the cores from every later test, and these would fail too."""
     made = []
     with pytest.raises(AssertionError, match="n1: false"):
-        bench.take("failing", lambda: Lab(agent), made.append, lambda lab: lab.machines.shell("n1", "false", 10))
+        bench.take("failing", lambda: Lab(agent, Blueprint(nodes=("n1",))), made.append, lambda lab: lab.machines.shell("n1", "false", 10))
     assert not made[0].machines.running("n1")

@@ -3,8 +3,10 @@
 import json
 import shlex
 import sys
+import time
 
 import pytest
+from agent_lab import OSVC_HA
 from ha_lab import HaLab
 
 from osvc_ha.cluster.agent_words import spelled
@@ -75,3 +77,14 @@ def test_an_import_replaces_a_service_on_all_nodes(nodes):
     date_ahead(nodes, file)
     call(nodes, "install('second')")
     assert all_have(nodes, file, "second")
+
+
+def test_a_new_password_reaches_all_agents(nodes):
+    """With the old password in one agent, no server would start again on its node."""
+    path = "prod/svc/ahead"
+    nodes.deploy(path, "redis", "")
+    ahead = int(time.time()) + 3600
+    for node in nodes.names:
+        nodes.shell(node, f"touch -c -d @{ahead} /etc/opensvc/namespaces/prod/sec/ahead-osvc-ha.conf")
+    nodes.shell("n1", f"umask 077; echo rotated >/run/new; {OSVC_HA} rotate-password {path} --new /run/new --finish --yes")
+    assert [nodes.shell(node, f"{OSVC_HA} password {path}") for node in nodes.names] == ["rotated\n"] * 3

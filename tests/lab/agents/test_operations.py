@@ -1,7 +1,5 @@
 """Settings, metrics, rotation and the backup task, on the real agents."""
 
-import time
-
 import pytest
 from agent_lab import OSVC_HA
 from ha_lab import REDIS, TEMPLATES
@@ -41,19 +39,3 @@ def test_a_generated_password_stays_rotated_after_a_restart(serving):
     serving.wait("an answer through the listener", lambda: "PONG" in serving.shell("n1", asked))
     serving.wait(f"{path} up", lambda: serving.placed(path))
     serving.order("n1", "purge", seconds=90.0, path=path)
-
-
-@pytest.mark.destructive
-def test_a_password_reaches_all_agents_after_a_clock_was_set_back(serving, bench, request):
-    """The agents keep the copy with the latest date. With the old password there, no server would start again."""
-    path, ports = "prod/svc/ahead", "--env port=7011 --env sentinel_port=7012 --env osvc.l4.port=7010"
-    serving.make(path, f"{TEMPLATES}/{serving.agent.version}/redis.conf", ports)
-    serving.wait(f"{path} up", lambda: serving.placed(path))
-    serving.open_ssh()
-    # Agent 2.1 evaluates such an object all the time, which would slow the later tests down.
-    request.addfinalizer(bench.clear)
-    ahead = int(time.time()) + 3600
-    for node in serving.names:
-        serving.shell(node, f"touch -c -d @{ahead} /etc/opensvc/namespaces/prod/sec/ahead-osvc-ha.conf")
-    serving.shell("n1", f"umask 077; echo rotated >/run/new; {OSVC_HA} rotate-password {path} --new /run/new --finish --yes")
-    assert [serving.shell(node, f"{OSVC_HA} password {path}") for node in serving.names] == ["rotated\n"] * 3
