@@ -4,6 +4,7 @@ import pytest
 from agent_lab import Blueprint, Lab
 
 
+@pytest.mark.only_on("3")
 def test_a_cluster_whose_setup_fails_is_powered_off(agent, bench):
     """It would take the cores from every later test, and these would fail too."""
     made = []

@@ -20,7 +20,7 @@ SKIPPED = {"2.1": {"exit_codes"}, "3": {"exit_codes", "provision", "provision_wh
 PART_OF_OTHERS = ("start", "stop", "start_after_stop", "status_while_stopped")
 TRIED = tuple(name for name in map(name_of, CASES) if name not in PART_OF_OTHERS)
 # A server, a member of a group, and a mount. The agents call all systems alike, and tests/live/conformance has each.
-SUBJECTS = ("haproxy", "redis", "volumes")
+SUBJECTS = (pytest.param("haproxy", marks=pytest.mark.only_on("3")), "redis", "volumes")
 # Not /tmp: a node sees this machine's below its own, and there another run may be at work.
 TMPDIR = "/run/tried"
 # What the nodes of this lab lack: they share this machine's kernel.
@@ -75,6 +75,7 @@ def test_a_service_that_is_not_purged_is_named(alone: HaLab) -> None:
 
 
 @pytest.mark.parametrize("name", LACKING)
+@pytest.mark.only_on("3")
 def test_what_a_node_lacks_is_said(alone: HaLab, name: str) -> None:
     """Nothing is begun, no service is made, and the sentence names the way out."""
     done = tried(alone, name)

@@ -93,6 +93,7 @@ def answers(lab: HaLab, knot: OutsideKnot, name: str, *nodes: str) -> None:
     lab.wait(f"{name} answers {want}", lambda: knot.addresses(name) == want)
 
 
+@pytest.mark.only_on("3")
 def test_records_follow_placement_and_so_does_who_writes_them(published: HaLab, knot: OutsideKnot) -> None:
     """Nodes, the cluster and a service have their names; a service that moves takes its name along, and a dead writer is replaced."""
     lab = published

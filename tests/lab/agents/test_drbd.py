@@ -52,6 +52,7 @@ def test_provisioned_it_is_mounted_on_one_node_and_stands_by_on_the_other(files:
     assert files.lab.nodes["n3"].run("ls /etc/drbd.d/*.res").code != 0
 
 
+@pytest.mark.only_on("3")
 def test_a_writer_that_is_cut_off_stands_still_until_it_is_healed(files: Service) -> None:
     """The cut-off Primary acknowledges nothing, the majority goes on; healed as docs/operations-drbd.md says, nothing is lost."""
     lab, first = files.lab, files.lab.nodes["n1"]

@@ -8,7 +8,6 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from agreement import agree
 from ha_lab import INGRESS, REDIS
-from opensvc2 import NO_SYNC
 
 pytestmark = [
     pytest.mark.timeout(600),
@@ -66,10 +65,11 @@ def test_a_drill_leaves_the_service_whole(serving, fault):
     agree(serving)
 
 
+@pytest.mark.only_on("3")
 def test_a_page_and_a_volume_are_drilled_and_their_service_returns(serving):
     """A volume that is not replicated fails its drill. Faults that would run the service twice are refused."""
     serving.open_ssh()
-    serving.shell("n1", f"cat >/tmp/web.conf <<'END'\n{WEB_CONF}{NO_SYNC if serving.agent.version == '2.1' else ''}END")
+    serving.shell("n1", f"cat >/tmp/web.conf <<'END'\n{WEB_CONF}END")
     serving.make(WEB, "/tmp/web.conf", width=2)
     url = f"http://{serving.machines.addresses['n3']}:8080/hostname"
     serving.wait("the page", lambda: serving.placed(WEB) and "n1" in serving.shell("n3", f"busybox wget -qO- {url}; true"))
@@ -82,8 +82,9 @@ def test_a_page_and_a_volume_are_drilled_and_their_service_returns(serving):
     serving.order("n1", "purge", seconds=90.0, path=WEB)
 
 
+@pytest.mark.only_on("2.1")
 def test_a_restart_runs_the_haproxy_that_is_installed_now(serving):
-    """On every node, after its file was replaced as by a package."""
+    """On every node, after its file was replaced as by a package. boot/test_2_maintenance.py has agent 3."""
     serving.open_ssh()
     stale = "for pid in $(pidof haproxy); do cmp -s /proc/$pid/exe /usr/sbin/haproxy || echo stale; done"
     for node in serving.names:

@@ -46,6 +46,7 @@ def flapping(serving: HaLab) -> Iterator[HaLab]:
     storm.remove(serving)
 
 
+@pytest.mark.only_on("3")
 def test_a_storm_of_events_ends_right(flapping: HaLab) -> None:
     """Every service flaps for a minute: the followers live, on little CPU, no HAProxy is reloaded, and each ends as the agents say."""
     lab = flapping

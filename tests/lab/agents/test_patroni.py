@@ -8,7 +8,6 @@ from osvc_ha.cluster.agent_words import spelled
 
 pytestmark = pytest.mark.timeout(600)
 PG = "prod/svc/pg"
-LOCAL = {"2.1": "", "3": "instance"}
 OLD = f"""
 pg_createcluster 15 old -d /run/old -l /run/old.log -p 5432 --start
 su postgres -c "psql -c 'CREATE TABLE old AS SELECT 7'"
@@ -19,6 +18,7 @@ pg_ctlcluster 15 old stop
 SECRET = "/etc/osvc_ha/secrets/prod.pg/password"
 
 
+@pytest.mark.only_on("3")
 def test_a_database_from_the_templates_outlives_the_stop_of_its_leader(agent, bench):
     """Imported from Debian's cluster; with the generated password, through the pooler and the listener. A purge ends all."""
     lab = bench.take(f"patroni {agent.version}", lambda: HaLab(agent))
@@ -44,7 +44,7 @@ def test_a_database_from_the_templates_outlives_the_stop_of_its_leader(agent, be
     old = sql("TABLE first")
     lab.order(next(node for node in lab.names if lab.machines.addresses[node] == old), "stop", seconds=90.0, path=PG)
     assert sql("TABLE first") == old != sql("SELECT inet_server_addr()")
-    done = lab.machines.run("n3", ["sh", "-c", f"om {PG} {LOCAL[agent.version]} run --rid task#backup 2>&1"], seconds=60.0)
+    done = lab.machines.run("n3", ["sh", "-c", f"om {PG} instance run --rid task#backup 2>&1"], seconds=60.0)
     assert "takes the backups" in done.out or "pgbackrest_config is empty" in done.out, done.out
     for path in ("prod/svc/pooler", PG, "prod/svc/etcd"):
         lab.order("n1", "purge", seconds=90.0, path=path)

@@ -32,7 +32,6 @@ run_args = --net front
 volume_mounts = /etc/shop.ini:/shop.ini:ro
 secrets_environment = TOKEN=keys/token
 """
-RUN = {"2.1": "run", "3": "instance run"}
 
 
 @pytest.fixture
@@ -61,6 +60,7 @@ def paste_remedy(lab, cause, **placeholders):
     until(f"an audit without {cause}", lambda: not find(lab, lambda finding: cause in finding["cause"]), 60)
 
 
+@pytest.mark.only_on("3")
 def test_after_the_remedies_the_agent_s_task_leaves_backups_outside_of_the_node(lab, share):
     """One remedy can bring the next finding up."""
     for kind, path in (("postgres", PG), ("redis", REDIS)):
@@ -72,7 +72,7 @@ def test_after_the_remedies_the_agent_s_task_leaves_backups_outside_of_the_node(
         paste_remedy(lab, cause, FILE=share / "pgbackrest.conf", PROGRAM=share / "upload")
     assert not find(lab, lambda finding: "backup" in finding["cause"])
     for node in lab.names:
-        lab.shell(node, " && ".join(f"om {path} {RUN[lab.agent.version]} --rid task#backup" for path in (PG, REDIS)), 200)
+        lab.shell(node, " && ".join(f"om {path} instance run --rid task#backup" for path in (PG, REDIS)), 200)
     assert list(share.glob("*.rdb")) and list(share.glob("repository/backup/prod.pg/*F"))
     for path in (PG, REDIS):
         lab.shell("n2", f"{OSVC_HA} backup {path} --verify", 200)

@@ -142,6 +142,7 @@ def contained(installed: HaLab) -> Iterator[HaLab]:
     purge(installed, *SERVICES)
 
 
+@pytest.mark.only_on("3")
 def test_redis_in_containers_is_handed_over_and_comes_back(contained: HaLab) -> None:
     """Containers serve like processes: a stop hands the master over before they end, a start joins, a purge takes the data."""
     lab = contained

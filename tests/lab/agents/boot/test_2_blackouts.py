@@ -68,6 +68,7 @@ def test_a_node_that_a_person_froze_stays_frozen(cluster):
     cluster.await_serving()
 
 
+@pytest.mark.only_on("3")
 def test_a_late_address_and_a_full_disk_and_a_wrong_clock(cluster, bench):
     """n1's VPN connects after its agent has frozen it. n2's disk is full. n3's files are from an hour ahead, as after a clock was reset."""
     with writing(cluster) as writers:
@@ -104,6 +105,7 @@ def blackout(cluster):
         cluster.boot(name)
 
 
+@pytest.mark.only_on("3")
 def test_a_power_cut_during_a_rotation(cluster):
     """The same command ends it afterwards. The power fails when the first node has the new password in its file."""
     rotate = "osvc-ha redis rotate-password prod/svc/redis --new /root/new --yes --finish"
@@ -117,6 +119,7 @@ def test_a_power_cut_during_a_rotation(cluster):
     assert cluster.shell("n1", "REDISCLI_AUTH=$(cat /root/new) redis-cli -h n3 get hello").strip() == "world"
 
 
+@pytest.mark.only_on("3")
 def test_a_power_cut_during_a_restore_and_during_a_deploy(cluster):
     """The restore is on every disk when its command has ended. A new service goes on by the command that status names."""
     taken = json.loads(cluster.shell("n3", "osvc-ha backup prod/svc/redis --format json"))

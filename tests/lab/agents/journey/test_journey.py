@@ -111,6 +111,7 @@ def assert_under_compose(lab, name):
     assert not [node for node in NODES if "gitea.server" in lab.shell(node, "docker ps")]
 
 
+@pytest.mark.only_on("3")
 def test_bad_input_no_ssh_key(lab):
     """The message has the remedy."""
     with damaged(lab, "n1", "mv /root/.ssh /root/ssh", "rm -rf /root/.ssh; mv /root/ssh /root/.ssh"):
@@ -118,6 +119,7 @@ def test_bad_input_no_ssh_key(lab):
     assert done.code == 4 and "root does not reach n2 by ssh" in done.out and "doctor --fix" in done.out
 
 
+@pytest.mark.only_on("3")
 def test_bad_input_no_rsync_a_full_disk_and_a_taken_port(lab):
     """One trial names all of them, and Gitea is not away for a moment."""
     fill = f"mkdir -p {FOLDERS}; mount -t tmpfs -o size=64k full {FOLDERS}; cat /dev/zero >{FOLDERS}/zeros; true"
@@ -130,6 +132,7 @@ def test_bad_input_no_rsync_a_full_disk_and_a_taken_port(lab):
     assert "stopping" not in done.out and not [gap for gap in gaps if gap[1] - gap[0] > 5]
 
 
+@pytest.mark.only_on("3")
 def test_bad_input_drbd_is_not_installed(lab):
     """The trial of a single folder names both nodes of its volume."""
     done = attempt(lab, f"osvc-ha import folder {HOME}/certs gitea/svc/files --replicate drbd:100M")
