@@ -199,13 +199,11 @@ class Lab:
                 shutil.copy2(self.file(first, file), self.file(name, file))
         self.order(name, "run")
 
-    def boot_spare(self) -> list[str]:
-        """Power on the spare machines that are off, and wait for their agents. Return their names."""
-        off = [name for name in self.blueprint.spare if not self.machines.running(name)]
-        for name in off:
+    def boot_spare(self) -> None:
+        """Power on the spare machines, and wait for their agents."""
+        for name in self.blueprint.spare:
             self.boot(name)
             self.wait(f"an agent on {name}", lambda name=name: self.serves(name))
-        return off
 
     def serves(self, name: str) -> bool:
         """Does the node's agent answer?"""

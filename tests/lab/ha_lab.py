@@ -42,11 +42,6 @@ class HaLab(Lab):
                 self.order(name, "thaw_node")
                 self.wait(f"{name} is not frozen", lambda name=name: not self.cluster("n1").node(name).frozen)
 
-    def ready_spare(self) -> None:
-        """Power on the machines beside the cluster, with osvc_ha. They are off at first, and a scenario may have used one up."""
-        for name in self.boot_spare():
-            self.install(name)
-
     def install(self, name: str) -> None:
         """What osvc_ha needs on a node."""
         done = self.osvc_ha(name, "install", seconds=90.0)
