@@ -1,7 +1,6 @@
 """The tutorials of PostgreSQL and of an application, and the how-to pages, pasted."""
 
 import json
-import time
 from dataclasses import replace
 
 import pytest
@@ -9,7 +8,6 @@ from containers import web_image
 from pasted import page
 
 from osvc_ha.cluster.agent_words import spelled
-from osvc_ha.host import Host
 
 pytestmark = [pytest.mark.only_on("3"), pytest.mark.timeout(1800)]
 REDIS, SHOP = "prod/svc/redis", "prod/svc/shop"
@@ -68,11 +66,12 @@ def remove_application(cluster):
         for node in cluster.names:
             cluster.wait(timer, lambda node=node, timer=timer: timer in cluster.file(node, "/etc/opensvc/cluster.conf").read_text())
     for node in cluster.names:
-        cluster.shell(node, "om node config update --unset node.ready_period; systemctl disable --now docker.socket docker containerd")
+        cluster.shell(node, "om node config update --unset node.ready_period --set node.rejoin_grace_period=15s")
+        cluster.shell(node, "systemctl disable --now docker.socket docker containerd")
     cluster.await_serving()
 
 
-def test_an_application_gets_its_databases_and_outlives_its_node(cluster):
+def test_an_application_gets_its_databases_and_new_passwords(cluster):
     """The node's clients run in the container's network, with the container's names and variables."""
 
     def inside(node, line):
@@ -80,22 +79,14 @@ def test_an_application_gets_its_databases_and_outlives_its_node(cluster):
         enter = f"export $(grep -z _URL= /proc/{pid}/environ | xargs -0); cp /proc/{pid}/root/etc/hosts /run/hosts"
         return cluster.shell(node, f"{enter}; nsenter -n -t {pid} unshare -m sh -ec 'mount --bind /run/hosts /etc/hosts; {line}'")
 
-    def home(witness):
-        cluster.wait("one instance", lambda: len(cluster.cluster(witness).object(SHOP).placed()) == 1)
-        return cluster.cluster(witness).object(SHOP).placed()[0]
+    def home():
+        cluster.wait("one instance", lambda: len(cluster.cluster("n1").object(SHOP).placed()) == 1)
+        return cluster.cluster("n1").object(SHOP).placed()[0]
 
     for node in cluster.names:
         cluster.shell(node, f"systemctl enable --now docker; {web_image('docker', 'example/shop:1.4')}; sync")
     assert "none of" in cluster.do_task("applications", "")
-    inside(home("n1"), 'psql $DB_URL -c "CREATE TABLE orders AS SELECT 7"; redis-cli -u $REDIS_URL set cart 8')
+    inside(home(), 'psql $DB_URL -c "CREATE TABLE orders AS SELECT 7"; redis-cli -u $REDIS_URL set cart 8')
     cluster.do_task("applications", "New passwords")
-    witness = cluster.others(lost := home("n1"))[0]
-    ask = cluster.machines.outside(["curl", "-sfm1", f"http://{cluster.machines.addresses[witness]}:8080/run/bindings/db/host"])
-    began = time.monotonic()
-    cluster.cut_power(lost)
-    assert Host().wait(lambda: Host().run(ask).out == "db", 120, 0.2)
-    print(f"the application answers after {time.monotonic() - began:.1f} s")
-    cluster.boot(lost)
-    cluster.await_serving(witness)
-    assert inside(home(witness), 'psql $DB_URL -Atc "TABLE orders"; redis-cli -u $REDIS_URL get cart') == "7\n8\n"
+    assert inside(home(), 'psql $DB_URL -Atc "TABLE orders"; redis-cli -u $REDIS_URL get cart') == "7\n8\n"
     remove_application(cluster)

@@ -8,6 +8,7 @@ from boot_writers import all_write, durable_losses, writing
 from osvc_ha.host import Host
 
 pytestmark = pytest.mark.timeout(1800)
+FILL = "for size in 1G 64M 1M 4k; do while fallocate -l $size $(mktemp /root/full.XXXXXX); do :; done; done; sync -f /root"
 CHILD = """[DEFAULT]
 nodes = n1 n2 n3
 orchestrate = ha
@@ -69,20 +70,14 @@ def test_a_node_that_a_person_froze_stays_frozen(cluster):
 
 
 @pytest.mark.only_on("3")
-def test_a_late_address_and_a_full_disk_and_a_wrong_clock(cluster, bench):
-    """n1's VPN connects after its agent has frozen it. n2's disk is full. n3's files are from an hour ahead, as after a clock was reset."""
+def test_a_late_address_and_a_full_disk_and_a_wrong_clock(cluster):
+    """n1's VPN connects after its agent has frozen it. n2's disk is full. n3's state is from an hour ahead, as after a clock was reset.
+
+    The configs keep their dates, which would undo the changes of later tests. test_config_dates.py has those.
+    """
     with writing(cluster) as writers:
-        cluster.shell(
-            "n3", "find /var/lib/opensvc /var/lib/osvc_ha /etc/opensvc -xdev -type f -exec touch -d '+1 hour' {} + ; sync -f /var"
-        )
-        cluster.machines.run(
-            "n2",
-            [
-                "sh",
-                "-c",
-                "for size in 1G 64M 1M 4k; do while fallocate -l $size $(mktemp /root/full.XXXXXX); do :; done; done; sync -f /root",
-            ],
-        )
+        cluster.shell("n3", "find /var/lib/opensvc /var/lib/osvc_ha -xdev -type f -exec touch -d '+1 hour' {} + ; sync -f /var")
+        cluster.machines.run("n2", ["sh", "-c", FILL])
         cluster.cut_power(*cluster.names)
         cluster.boot("n1", plugged=False)
         cluster.wait("n1 notes its freeze", lambda: cluster.has_noted_freeze("n1"))
@@ -95,8 +90,6 @@ def test_a_late_address_and_a_full_disk_and_a_wrong_clock(cluster, bench):
         cluster.shut_down("n2")
         cluster.boot("n2")
         cluster.await_serving()
-    # The dates stay, and a later test's change of the cluster's nodes would not reach n3.
-    bench.clear()
 
 
 def blackout(cluster):
