@@ -16,7 +16,7 @@ RFC2136 = "--env provider=rfc2136 --env server=192.0.2.53:53 --env tsig_key_file
 DISK = "--env nodes='n1 n2' --env disk=/dev/vg0/pg"
 # Agent 3 takes a node for one that has DRBD when this program finds the kernel's module, and validates no keyword of disk.drbd elsewhere.
 MODINFO = "/usr/local/sbin/modinfo"
-HAS_DRBD = f"printf '#!/bin/sh\\n' >{MODINFO}; chmod +x {MODINFO}; om node capabilities scan >/dev/null"
+HAS_DRBD = f"mkdir -p /var/lib/opensvc; printf '#!/bin/sh\\n' >{MODINFO}; chmod +x {MODINFO}; om node capabilities scan >/dev/null"
 # Template -> what is changed in it, and on how many nodes the service then is.
 FORMS = {
     "app": (("--env image=example/shop:1 --env engine=podman --kw container#1main.type=podman", 3),),
