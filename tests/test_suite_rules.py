@@ -12,7 +12,7 @@ import pytest
 from hypothesis import settings
 
 TESTS = Path(__file__).parent
-PLUGINS = ("levels", "node_logs", "resume", "slowest")
+PLUGINS = ("levels", "node_logs", "slowest", "resume")
 PASSES = "def test_it():\n    pass\n"
 ELAPSED = re.compile(r"(monotonic|perf_counter|process_time)\(\) -|outage|\btook\b|\bseconds\b")
 

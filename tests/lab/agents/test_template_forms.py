@@ -10,7 +10,7 @@ from namespaces import Machines
 
 pytestmark = pytest.mark.timeout(300)
 VALIDATE = {"2.1": "om {path} validate config", "3": "om {path} config validate"}
-EVALUATE = {"2.1": "om {path} eval --kw DEFAULT.{key}", "3": "om {path} config eval --kw DEFAULT.{key}"}
+EVALUATE = {"2.1": "om {path} eval --kw DEFAULT.{key}", "3": "om {path} config eval --local --kw DEFAULT.{key}"}
 DOCKER = "--env processes=false --kw container#1sentinel.type=docker --kw container#2server.type=docker"
 RFC2136 = "--env provider=rfc2136 --env server=192.0.2.53:53 --env tsig_key_file=/etc/osvc_ha/credentials/tsig --env vip=192.0.2.1"
 DISK = "--env nodes='n1 n2' --env disk=/dev/vg0/pg"
