@@ -18,9 +18,11 @@ pytestmark = pytest.mark.timeout(1500)
 SKIPPED = {"2.1": {"exit_codes"}, "3": {"exit_codes", "provision", "provision_while_it_runs", "unprovision"}}
 # Part of others, where each word costs seconds.
 PART_OF_OTHERS = ("start", "stop", "start_after_stop", "status_while_stopped")
-TRIED = tuple(name for name in map(name_of, CASES) if name not in PART_OF_OTHERS)
-# A server, a member of a group, and a mount. The agents call all systems alike, and tests/live/conformance has each.
-SUBJECTS = (pytest.param("haproxy", marks=pytest.mark.only_on("3")), "redis", "volumes")
+# Only the driver reads its files, and tests/live/conformance has these cases for each system.
+OF_THE_DRIVER = ("spoiled_files", "spoiled_files_while_running")
+# The agents call all systems alike. So a server has every case, and a member of a group and a mount have those of a resource's life.
+LIFE = ("start_twice", "stop_twice", "no_pipe_kept_open", "unprovision")
+TRIED = {"haproxy": [name for name in map(name_of, CASES) if name not in PART_OF_OTHERS + OF_THE_DRIVER], "redis": LIFE, "volumes": LIFE}
 # Not /tmp: a node sees this machine's below its own, and there another run may be at work.
 TMPDIR = "/run/tried"
 # What the nodes of this lab lack: they share this machine's kernel.
@@ -33,22 +35,22 @@ def is_gone(lab: HaLab, path: str) -> bool:
     return found is None or not (found.instances or found.scope)
 
 
-def tried(lab: HaLab, name: str) -> Completed:
+def tried(lab: HaLab, name: str, *cases: str) -> Completed:
     """The suite on a node of its own."""
     lab.machines.run(ALONE, ["mkdir", "-p", TMPDIR])
-    words = [OSVC_HA, "conformance", name, "--agent", "--kills", "1", "--format", "json", *(f"--case={case}" for case in TRIED)]
+    words = [OSVC_HA, "conformance", name, "--agent", "--kills", "1", "--format", "json", *(f"--case={case}" for case in cases)]
     return lab.machines.run(ALONE, words, seconds=1400.0, env={"TMPDIR": TMPDIR})
 
 
-@pytest.mark.parametrize("name", SUBJECTS)
+@pytest.mark.parametrize("name", TRIED)
 def test_the_contract_is_kept_inside_the_agent(alone: HaLab, name: str) -> None:
     """Every case passes that makes sense and that the agent has words for; then neither service, files, processes nor mounts are left."""
-    done = tried(alone, name)
+    done = tried(alone, name, *TRIED[name])
     assert done.code in (0, 1), f"{done.out}{done.err}"
     cases = json.loads(done.out)["cases"]
     assert {one["case"]: f"expected {one['expected']}; seen {one['seen']}" for one in cases if one["result"] == FAIL} == {}
     never, skipped = find_subject(name).never, SKIPPED[alone.agent.version]
-    wanted = {case: NEVER if case in never else SKIP if case in skipped else PASS for case in TRIED}
+    wanted = {case: NEVER if case in never else SKIP if case in skipped else PASS for case in TRIED[name]}
     assert {one["case"]: one["result"] for one in cases} == wanted
     path = f"osvc-ha/svc/conformance-{name}"
     alone.wait("the service is gone", lambda: is_gone(alone, path))
