@@ -17,7 +17,7 @@ from pathlib import Path
 from typing import Any, Tuple
 
 from far_machines import FarMachines
-from namespaces import Contents, Machines, address_of
+from namespaces import ROOT_KEY, Contents, Machines, address_of
 from node_reader import NodeReader
 
 from osvc_ha.agents.om import is_queued, reason_of
@@ -122,12 +122,14 @@ class Agent:
     """What one agent needs on a node, and its words for what the tests ask of it (``{path}`` and the like are filled in).
 
     contents: of a node with this name. joined: files that the first node makes, and that a join would bring to the others.
+    ssh_key: root's key, whose public half the agent gives to its peers.
     """
 
     version: str
     contents: Callable[[str, Blueprint], Contents]
     words: Mapping[str, str]
     joined: tuple[str, ...] = ()
+    ssh_key: Path = ROOT_KEY
 
 
 def cluster_files(name: str, blueprint: Blueprint, node_conf: str) -> dict[str, str]:

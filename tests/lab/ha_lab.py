@@ -49,7 +49,7 @@ class HaLab(Lab):
 
     def open_ssh(self) -> None:
         """Let root log in from each node to each other. A node that has lost its power needs this again."""
-        self.machines.open_ssh(self.names)
+        self.machines.open_ssh(self.names, self.agent.ssh_key)
 
     def shell(self, name: str, line: str, seconds: float = 400.0) -> str:
         """The output of a command that has to succeed on a node."""

@@ -136,10 +136,10 @@ class Machines:
         assert done.code == 0, f"{name}: {line}: {done.out[-1500:]}{done.err[-1500:]}"
         return done.out
 
-    def open_ssh(self, names: Sequence[str]) -> None:
-        """Let root log in from each of these nodes to each other, with the files that `doctor --fix` leaves on agent 3 and no others."""
+    def open_ssh(self, names: Sequence[str], key: Path = ROOT_KEY) -> None:
+        """Let root log in from each of these nodes to each other, with the files that `doctor --fix` leaves and no others."""
         make = "mkdir -p {0.parent}; test -e {0} || ssh-keygen -qt ed25519 -N '' -f {0}; cat {0}.pub"
-        keys = "".join(self.shell(name, make.format(ROOT_KEY)) for name in names)
+        keys = "".join(self.shell(name, make.format(key)) for name in names)
         hosts = "".join(f"{name} {self.shell(name, make.format(HOST_KEY))}" for name in names)
         for name in names:
             self.shell(name, f"cd /root/.ssh; echo '{keys}' >authorized_keys; echo '{hosts}' >known_hosts")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import subprocess
+from pathlib import Path
 
 from agent_lab import CRASH_FILE, Agent, Blueprint, cluster_files
 from namespaces import Contents
@@ -46,7 +47,7 @@ def agent(checkout: str) -> Agent:
         files.update({"/etc/default/opensvc": DEFAULTS, VERSION_FILE: VERSION})
         return Contents({"/usr/share/opensvc": checkout}, files, {"/usr/bin/om": "/usr/share/opensvc/bin/om"})
 
-    return Agent("2.1", contents, WORDS)
+    return Agent("2.1", contents, WORDS, ssh_key=Path("/root/.ssh/id_ed25519"))
 
 
 WORDS = {

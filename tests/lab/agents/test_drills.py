@@ -45,9 +45,8 @@ def test_a_drill_leaves_the_service_whole(serving, fault):
     serving.open_ssh()
     old = serving.master()
     # Else the reboot would be that of this machine.
-    assert serving.shell(serving.others(old)[0], f"ssh -i /root/.ssh/opensvc {old} readlink /proc/self/ns/pid").strip() != os.readlink(
-        "/proc/self/ns/pid"
-    )
+    reached = serving.shell(serving.others(old)[0], f"ssh -i {serving.agent.ssh_key} {old} readlink /proc/self/ns/pid")
+    assert reached.strip() != os.readlink("/proc/self/ns/pid")
     before = serving.shell(old, "cat /var/lib/opensvc/osvcd.pid; pidof haproxy")
     with ThreadPoolExecutor() as pool:
         job = pool.submit(drill, serving, serving.others(old)[0], f"{REDIS} --fault {fault}")

@@ -135,9 +135,6 @@ def test_after_the_remedies_the_stores_outlive_a_link_and_a_node(lab):
 @pytest.mark.skipif(bool(containers.why_not_docker()), reason="no dockerd")
 def test_after_the_remedies_a_container_has_all_it_needs_on_its_standby(lab):
     """An object without the key does not end its finding."""
-    if lab.agent.version == "2.1":
-        # That agent distributes a key with a usual name.
-        lab.shell("n1", "mv /root/.ssh/opensvc /root/.ssh/id_ed25519")
     of_each(lambda node: containers.run_docker(lab.machines, node), ("n1", "n2"))
     lab.shell("n1", f"{containers.web_image('docker', 'localhost/shop:1')}; docker tag localhost/shop:1 localhost/shop")
     lab.shell("n1", "docker network create front; echo own >/etc/shop.ini; printf hush >/root/token")
