@@ -16,8 +16,8 @@ from osvc_ha.lab.uml.drbd import stand_down
 pytestmark = pytest.mark.timeout(1800)
 
 SQL = "runuser -u postgres -- psql -qAtX -h /var/run/postgresql -c"
-# By hand all of them: a node of this lab takes seconds for each call of om.
-CONTRACT = ("start", "start_twice", "stop_twice", "status_while_stopped", "missing_program")
+# A node of this lab takes seconds for each call of om. tests/lab/drbd/long/test_conformance.py has more cases, without an agent.
+CONTRACT = ("start_twice",)
 INSERT = f'i=1; while {SQL} "insert into t values ($i)" >/dev/null; do echo $i >>/ctl/committed; i=$((i+1)); done'
 
 
