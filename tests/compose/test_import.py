@@ -217,7 +217,7 @@ def test_only_the_whole_path_of_a_folder_is_replaced():
 
 
 def test_any_word_outlives_the_parser_of_agent_2():
-    """tests/lab/agents/test_compose.py has both real agents."""
+    """tests/lab/agents/test_compose.py has the real agent."""
     words, parser = odd_texts(2000), configparser.RawConfigParser()
     parser.read_string(text := text_of({"a": {"command": joined(words, "\n    ")}}, "2.1"))
     assert shlex.split(parser["a"]["command"]) == words and not [trap for trap in ("{name}", "$(", " #", " ;", '"""') if trap in text]

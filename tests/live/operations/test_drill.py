@@ -1,4 +1,4 @@
-"""`osvc-ha drill` and `osvc-ha timeline` on real groups. Faults of a node need an agent: tests/lab/agents/test_operations.py."""
+"""`osvc-ha drill` and `osvc-ha timeline` on real groups. Faults of a node need an agent: tests/lab/agents/test_drills.py."""
 
 import html
 import json
