@@ -107,7 +107,12 @@ class Engines:
 
     def _get(self, socket: str, route: str) -> Tuple[int, str]:
         """Ask with HTTP/1.0, so that the answer is not chunked and ends with the connection."""
-        answer = self._host.exchange(socket, f"GET {route} HTTP/1.0\r\nHost: localhost\r\n\r\n", self._seconds)
+        try:
+            answer = self._host.exchange(socket, f"GET {route} HTTP/1.0\r\nHost: localhost\r\n\r\n", self._seconds)
+        except ObserveError as error:
+            # systemd leaves the socket of an engine that was stopped for good.
+            remedy = "restart the engine, or remove its socket if this node needs no containers"
+            raise ObserveError(f"container engine at {error}; {remedy}") from error
         head, _, body = answer.partition("\r\n\r\n")
         words = head.partition("\r\n")[0].split()
         if len(words) < 2 or not words[0].startswith("HTTP/") or not words[1].isdecimal():

@@ -120,7 +120,9 @@ def test_a_refusing_socket_is_a_problem(host: Host, tmp_path: Path) -> None:
         listener.bind(path)
     containers, problems = containers_on(host, [path])
     assert containers == ()
-    assert problems[0].message == f"{path}: Connection refused"
+    what, remedy = problems[0].message.split("; ")
+    assert what == f"container engine at {path}: Connection refused"
+    assert "restart the engine" in remedy and "remove its socket" in remedy
 
 
 @pytest.mark.parametrize("drip", [b"", b"HTTP/1.0 200 OK\r\n"])
