@@ -67,7 +67,7 @@ def remove_application(cluster):
             cluster.wait(timer, lambda node=node, timer=timer: timer in cluster.file(node, "/etc/opensvc/cluster.conf").read_text())
     for node in cluster.names:
         cluster.shell(node, "om node config update --unset node.ready_period --set node.rejoin_grace_period=15s")
-        # A socket that refuses is an engine that has failed, and the ingress warns of it.
+        # While a socket refuses, `osvc-ha status` reports a failed engine.
         cluster.shell(node, "systemctl disable --now docker.socket docker containerd; rm /run/docker.sock")
     cluster.await_serving()
 
