@@ -35,6 +35,8 @@ EMPTY_PID_FILE = 'on joined: start checker wait running failed: wait running: st
 # The pause of docs/start.md. A daemon of 2.1 keeps the order to purge for 3 s and until its next idle loop, 15 s later.
 # Its status leaves out objects without a config, so there is no condition to wait for.
 AFTER_A_PURGE = 30.0
+# The orders whose end `_await_queued_order` can tell.
+AWAITED = ("purge", "provision", "switch", "freeze", "unfreeze")
 OSVC_HA = str(Path(sys.executable).with_name("osvc-ha"))
 SECRET = "hunter2-in-a-sec-object"
 PASSWORD = "hunter2-in-an-env-key"
@@ -230,7 +232,7 @@ class Lab:
 
         self.wait(f"{name} takes the order {what}", answered)
         done = tries[-1]
-        if done.code and is_queued(reason_of(done)):
+        if done.code and what in AWAITED and is_queued(reason_of(done)):
             self._await_queued_order(name, what, values)
             return ""
         assert done.code == 0 or EMPTY_PID_FILE in done.words, f"{name}: {what}: {done.words}\n{done.out}"

@@ -47,7 +47,7 @@ def agent(checkout: str) -> Agent:
         files.update({"/etc/default/opensvc": DEFAULTS, VERSION_FILE: VERSION})
         return Contents({"/usr/share/opensvc": checkout}, files, {"/usr/bin/om": "/usr/share/opensvc/bin/om"})
 
-    return Agent("2.1", contents, WORDS, ssh_key=Path("/root/.ssh/id_ed25519"))
+    return Agent("2.1", contents, WORDS, ssh_key=Path("/root/.ssh/id_rsa"))
 
 
 WORDS = {

@@ -65,7 +65,8 @@ def node(agent):
     """n1 of three nodes, with osvc_ha installed. Its agent takes each driver for one that it can run."""
     with closing(Machines(1)) as machines:
         machines.boot("n1", agent.contents("n1", Blueprint()))
-        machines.run("n1", [OSVC_HA, "install"], seconds=90.0)
+        done = machines.run("n1", [OSVC_HA, "install"], seconds=90.0)
+        assert done.code == 0, done.words
         if agent.version == "3":
             machines.shell("n1", HAS_DRBD, 60.0)
         yield machines
