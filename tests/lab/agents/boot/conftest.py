@@ -1,4 +1,4 @@
-"""A cluster on nodes that boot, for each agent."""
+"""A cluster of agent 3 on nodes that boot. The journey boots agent 2.1."""
 
 import os
 

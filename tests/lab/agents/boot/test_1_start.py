@@ -5,7 +5,7 @@ import json
 import pytest
 from boot_lab import BEYOND
 
-pytestmark = pytest.mark.timeout(1800)
+pytestmark = [pytest.mark.only_on("3"), pytest.mark.timeout(1800)]
 
 
 def test_after_the_page_the_doctor_has_no_warning(cluster):
@@ -22,7 +22,6 @@ def test_after_the_page_the_doctor_has_no_warning(cluster):
     ] == []
 
 
-@pytest.mark.only_on("3")
 def test_status_has_a_row_for_each_data_service(cluster):
     """With the backup that another node has taken."""
     cluster.shell("n1", "osvc-ha backup prod/svc/redis")
@@ -37,7 +36,6 @@ def test_status_has_a_row_for_each_data_service(cluster):
     assert "prod/svc/redis" in cluster.osvc_ha("n2", "password", "prod/svc/reddis").err
 
 
-@pytest.mark.only_on("3")
 def test_a_second_redis_with_the_default_ports_harms_nothing(cluster):
     """Its name sorts first. Status names the free ports, and the listener's owner as HAProxy has it."""
     second = "prod/svc/cache"

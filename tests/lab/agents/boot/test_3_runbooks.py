@@ -7,7 +7,7 @@ import pytest
 from boot_writers import all_write, durable_losses, writing
 from pasted import blocks
 
-pytestmark = pytest.mark.timeout(1800)
+pytestmark = [pytest.mark.only_on("3"), pytest.mark.timeout(1800)]
 
 
 def test_patch_day(cluster):

@@ -139,6 +139,7 @@ def test_bad_input_drbd_is_not_installed(lab):
     assert done.code == 4 and all(re.search(f"{node}: [^(]*drbd", done.out) for node in ("n1", "n2"))
 
 
+@pytest.mark.only_on("3")
 def test_bad_input_a_sender_fails_after_the_trial(lab):
     """The wait ends at once, before Gitea is stopped. The status does not call the waiting service well."""
     with moving_until(lab, f"om {GITEA} freeze") as command, without_rsync(lab, "n3"):
@@ -148,7 +149,10 @@ def test_bad_input_a_sender_fails_after_the_trial(lab):
     assert (code, status["states"][GITEA]) == (1, "down") and "import has not ended" in str(status["reasons"])
 
 
-@pytest.mark.parametrize(("number", "words"), [(signal.SIGTERM, ": copying the data of db"), (signal.SIGHUP, f"n1: om {GITEA} ")])
+@pytest.mark.parametrize(
+    ("number", "words"),
+    [pytest.param(signal.SIGTERM, ": copying the data of db", marks=pytest.mark.only_on("3")), (signal.SIGHUP, f"n1: om {GITEA} ")],
+)
 def test_bad_input_a_signal_while_gitea_is_stopped(lab, number, words):
     """During the copy, and while the new container starts."""
     with moving_until(lab, words) as command:
@@ -243,4 +247,26 @@ def test_a_node_that_refuses_clients_is_not_called_well_and_retry_starts_it(lab)
     assert refusal.code == 4 and f"its clients are refused at {stuck}" in refusal.out and "none of" not in refusal.out
     lab.shell(home, f"osvc-ha retry {TRAEFIK}")
     lab.await_serving()
+    lab.user.assert_reads_all(*NODES)
+
+
+@pytest.mark.only_on("2.1")
+def test_gitea_s_node_is_patched_and_no_commit_is_lost(lab):
+    """The units of this agent stop its services before the node is off. boot/test_3_runbooks.py has agent 3."""
+    (home,) = lab.cluster("n1").object(GITEA).placed()
+    lab.user.commit(home, "before-the-reboot")
+    lab.follow("runbooks", "Patch day", home)
+    lab.wait("all nodes", lambda: all(map(lab.user.is_served, NODES)))
+    lab.user.assert_reads_all(*NODES)
+
+
+@pytest.mark.only_on("2.1")
+def test_gitea_is_back_after_a_blackout(lab):
+    """No command is typed. boot/test_2_blackouts.py has agent 3."""
+    await_copies(lab, lab.cluster("n1").object(GITEA).placed()[0])
+    lab.cut_power(*NODES)
+    for node in NODES:
+        lab.boot(node)
+    lab.wait("all nodes", lambda: all(map(lab.user.is_served, NODES)))
+    lab.follow("runbooks", "A blackout")
     lab.user.assert_reads_all(*NODES)
