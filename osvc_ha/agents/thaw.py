@@ -20,6 +20,7 @@ from osvc_ha.cluster.freezes import (
     Flag,
     Report,
     by_the_agent,
+    find_peer_ahead,
     find_safe_wait,
     hindrance,
     is_ordered,
@@ -33,6 +34,8 @@ from osvc_ha.planner.errors import HaError
 POLL = 0.3
 # A hook may run before its daemon answers, and the daemon reports a thaw a moment after `om` has ended.
 SILENT_SECONDS, REPORT_SECONDS = 60.0, 4.0
+# A peer may never thaw: its hook may be missing.
+TURN_SECONDS = 30.0
 JOINING = ("", "init", "rejoin")
 
 
@@ -72,6 +75,8 @@ class Thaw:
         self._agent, self._host, self._say = cache(agent), host, say
         self._feed = Feed(host)
         self._steady: Tuple[Tuple[str, ...], float] = ((), 0.0)
+        # The peer that thaws first, and since when this node waits for nothing else.
+        self._ahead = "", 0.0
         # The label as it should be. The agent reports it later, and a full disk may refuse it.
         self._label: Dict[str, str] = {}
         self._waits = ""
@@ -118,6 +123,8 @@ class Thaw:
 
     def _act(self, look: Look) -> str:
         why = self._why_wait(look)
+        ahead = find_peer_ahead(look.cluster, look.reports) if look.own and not why else ""
+        why = self._why_yield(ahead) or why
         due = [] if why else sorted(key for key in look.own if not is_ordered(look.cluster, look.reports, key))
         # The node comes last, because its thaw lets the agent start services.
         for key in reversed(due):
@@ -144,6 +151,14 @@ class Thaw:
             if now - self._steady[1] < (seconds := find_safe_wait(cluster, agent.timeout, agent.grace)):
                 return f"{missing} may be cut off, and needs up to {seconds:g} s to notice that"
         return why or ("the agent has not joined yet" if look.here.state in JOINING else "")
+
+    def _why_yield(self, peer: str) -> str:
+        now = self._host.monotonic()
+        if peer != self._ahead[0]:
+            self._ahead = peer, now
+        if peer and now - self._ahead[1] < TURN_SECONDS:
+            return f"{peer} unfreezes first, so that no service starts on both nodes"
+        return ""
 
     def _ask(self, node: str) -> Report:
         """Return a peer of agent 2.1. One that does not answer hears nobody."""

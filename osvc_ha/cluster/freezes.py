@@ -6,7 +6,7 @@ was frozen in its absence. It does the same with instances. A flag file has no a
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from typing import FrozenSet, NamedTuple, Optional, Tuple
 
 from osvc_ha.cluster.types import Cluster
@@ -99,12 +99,34 @@ def is_outvoted(cluster: Cluster, reports: Reports) -> bool:
 
 def list_movable(cluster: Cluster) -> Tuple[str, ...]:
     """Return the services that the agents could start both here and on a missing node, although only one of the two should run them."""
-    alive = set(cluster.alive())
+    named = {node for service in cluster.objects.values() for node in service.scope}
+    return _list_contested(cluster, named - set(cluster.alive()))
+
+
+def _list_contested(cluster: Cluster, peers: Collection[str]) -> Tuple[str, ...]:
+    """Return the services that the agents could start here and on one of these peers, and that do not run on all their nodes."""
     return tuple(
         path
         for path, service in sorted(cluster.objects_here().items())
-        if service.orchestrate not in ("", "no") and set(service.scope) - alive and service.count_wanted() < len(service.scope)
+        if service.orchestrate not in ("", "no") and set(service.scope) & set(peers) and service.count_wanted() < len(service.scope)
     )
+
+
+def find_peer_ahead(cluster: Cluster, reports: Reports) -> str:
+    """Return the peer whose thaw, and the starts that follow it, have to come before this node's thaw; "" without one.
+
+    Agent 2.1 tries a missing node before it sends a heartbeat to the next one, so a heartbeat can take longer than the ready period.
+    Two nodes that thaw together then each take the other for frozen, and both start a failover service.
+    """
+    if cluster.agent != "2.1" or len(cluster.alive()) == len(cluster.nodes):
+        return ""
+    for peer in sorted(set(cluster.alive()) - {cluster.local}):
+        contested = _list_contested(cluster, [peer])
+        thaws_first = peer < cluster.local and bool(by_the_agent(cluster, reports, peer) & {NODE, *contested})
+        instances = (cluster.object(path).instances.get(peer) for path in contested)
+        if contested and (thaws_first or any(instance and instance.state == "ready" for instance in instances)):
+            return peer
+    return ""
 
 
 def find_safe_wait(cluster: Cluster, timeout: float, grace: float) -> float:

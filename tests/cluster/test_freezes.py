@@ -5,7 +5,19 @@ from dataclasses import replace
 import pytest
 
 from osvc_ha.agents.monitors import reports_in
-from osvc_ha.cluster.freezes import LABEL, NODE, Flag, Report, by_the_agent, find_safe_wait, hindrance, is_ordered, is_outvoted, label_of
+from osvc_ha.cluster.freezes import (
+    LABEL,
+    NODE,
+    Flag,
+    Report,
+    by_the_agent,
+    find_peer_ahead,
+    find_safe_wait,
+    hindrance,
+    is_ordered,
+    is_outvoted,
+    label_of,
+)
 from osvc_ha.cluster.reasons import of_instances, of_nodes, state_of
 from osvc_ha.cluster.types import Cluster, Instance, Node, Object
 
@@ -76,6 +88,27 @@ def test_a_thaw_needs_quorum_and_a_majority_that_hears_nobody_else():
 def test_a_thaw_waits_until_a_missing_node_has_ended_what_would_run_twice(agent, topology, grace, seconds):
     """A database runs on all nodes anyway."""
     assert find_safe_wait(cluster_of(("n1", "n2"), topology=topology, agent=agent), 15, grace) == seconds
+
+
+@pytest.mark.parametrize(
+    ("local", "flags", "state", "more", "ahead"),
+    [
+        ("n3", {"n2": Flag(JOINED)}, "idle", {}, "n2"),
+        ("n3", {}, "ready", {}, "n2"),
+        ("n3", {}, "starting", {}, ""),
+        ("n2", {"n3": Flag(JOINED)}, "idle", {}, ""),
+        ("n3", {"n2": Flag(5.0)}, "idle", {}, ""),
+        ("n3", {"n2": Flag(JOINED)}, "ready", {"topology": "flex"}, ""),
+        ("n3", {"n2": Flag(JOINED)}, "idle", {"alive": NODES}, ""),
+        ("n3", {"n2": Flag(JOINED)}, "idle", {"agent": "3"}, ""),
+    ],
+    ids=["frozen", "about to start", "starts", "the first", "frozen by a person", "on all nodes", "no node is missing", "agent 3"],
+)
+def test_a_majority_of_agent_2_thaws_one_node_after_the_other(local, flags, state, more, ahead):
+    """Otherwise both nodes start a failover service."""
+    given = {"alive": ("n2", "n3"), "topology": "failover", "agent": "2.1", **more}
+    cluster = replace(cluster_of(instances={"n2": {"avail": "down", "state": state}}, **given), local=local)
+    assert find_peer_ahead(cluster, reports_of(given["alive"], **flags)) == ahead
 
 
 def test_a_node_gives_up_its_services_only_where_the_others_could_thaw():

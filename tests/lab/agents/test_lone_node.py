@@ -69,6 +69,8 @@ def test_the_majority_starts_a_service_only_after_the_lone_node_has_ended_it(lab
     for node in lab.others(home):
         lab.boot(node)
     until("a start by the majority", lambda: set(find_running(lab)) - {home}, 200)
+    # The other node of the majority must not start the service after its own thaw.
+    lab.wait("a majority that is not frozen", lambda: not any(lab.cluster(node).node(node).frozen for node in lab.others(home)))
     if (lab.agent.version, verb) == ("2.1", "shutdown"):
         assert lab.machines.running(home), "a stop of the service is enough"
     reunite(lab)
