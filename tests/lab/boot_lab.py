@@ -156,7 +156,18 @@ class BootLab(HaLab):
 
     def await_serving(self, name: str = "") -> None:
         """Until `osvc-ha status` ends with 0."""
-        self.wait("everything serves", lambda: self.status(name or self.alive()[0])[0] == 0)
+        name = name or self.alive()[0]
+        self.wait("everything serves", lambda: self._is_at_rest(name) and self.status(name)[0] == 0)
+
+    def _is_at_rest(self, name: str) -> bool:
+        """A status takes a second of CPU from the starts that it waits for. The node's reader takes far less."""
+        try:
+            services = self.cluster(name).objects.values()
+        except AssertionError as error:
+            self.seen = str(error)
+            return False
+        instances = (one for service in services for one in service.instances.values())
+        return not any(one.state in ("starting", "provisioning") for one in instances)
 
     def frozen(self, name: str) -> bool:
         """Has the node its agent's flag?"""
