@@ -79,6 +79,7 @@ def test_an_import_replaces_a_service_on_all_nodes(nodes):
     assert all_have(nodes, file, "second")
 
 
+@pytest.mark.only_on("3")
 def test_a_new_password_reaches_all_agents(nodes):
     """With the old password in one agent, no server would start again on its node."""
     path = "prod/svc/ahead"

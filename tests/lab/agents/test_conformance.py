@@ -42,7 +42,7 @@ def tried(lab: HaLab, name: str, *cases: str) -> Completed:
     return lab.machines.run(ALONE, words, seconds=1400.0, env={"TMPDIR": TMPDIR})
 
 
-@pytest.mark.parametrize("name", TRIED)
+@pytest.mark.parametrize("name", ["haproxy", *(pytest.param(name, marks=pytest.mark.only_on("3")) for name in ("redis", "volumes"))])
 def test_the_contract_is_kept_inside_the_agent(alone: HaLab, name: str) -> None:
     """Every case passes that makes sense and that the agent has words for; then neither service, files, processes nor mounts are left."""
     done = tried(alone, name, *TRIED[name])
@@ -61,6 +61,7 @@ def test_the_contract_is_kept_inside_the_agent(alone: HaLab, name: str) -> None:
     assert (left.code, left.out) == (0, "")
 
 
+@pytest.mark.only_on("3")
 def test_a_service_that_is_not_purged_is_named(alone: HaLab) -> None:
     """The purge fails: the verdicts are printed all the same, and the command in the error removes the service."""
     path = "osvc-ha/svc/conformance-traefik"

@@ -41,6 +41,7 @@ def files(cluster: AgentLab) -> Iterator[Service]:
     yield service
 
 
+@pytest.mark.only_on("3")
 def test_provisioned_it_is_mounted_on_one_node_and_stands_by_on_the_other(files: Service) -> None:
     """create and provision alone: Primary with a file system here, connected Secondary there, and all nodes are told the same."""
     files.await_good()
@@ -86,6 +87,7 @@ def test_a_writer_that_is_cut_off_stands_still_until_it_is_healed(files: Service
     assert (stuck | files.acknowledged("n2")) - files.held("n2") == frozenset()
 
 
+@pytest.mark.only_on("3")
 def test_the_contract_of_the_driver_is_kept_inside_the_agent(cluster: AgentLab) -> None:
     """`osvc-ha conformance drbd --agent` on a node: a throwaway service of the agent's, and nothing of it is left."""
     assert_kept(cluster.nodes["n1"], CONTRACT, 1200, "--agent")

@@ -47,6 +47,7 @@ def purge(lab):
     assert not lab.nodes["n1"].must("losetup -a")
 
 
+@pytest.mark.only_on("3")
 def test_one_command_puts_a_folder_on_drbd_and_no_flushed_write_is_lost(agent, bench):
     """Nobody writes a .res. The node that has lost its power attaches its file again."""
     bench.clear()

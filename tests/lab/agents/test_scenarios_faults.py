@@ -51,6 +51,7 @@ def test_a_cut_without_quorum_leaves_one_writable_side(serving: HaLab) -> None:
     unhurt(writers)
 
 
+@pytest.mark.only_on("3")
 def test_a_cut_with_quorum_ends_the_side_without_it(serving: HaLab) -> None:
     """The agent there crashes its node; it comes back as a member like after any power cut."""
     serving.order("n1", "quorum", value="true")

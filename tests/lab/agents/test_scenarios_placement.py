@@ -9,10 +9,9 @@ from agreement import agree
 from ha_lab import SERVICES, HaLab
 from writers import Writers, undisturbed
 
-pytestmark = pytest.mark.timeout(300)
+pytestmark = [pytest.mark.only_on("3"), pytest.mark.timeout(300)]
 
 
-@pytest.mark.only_on("3")
 def test_a_frozen_service_goes_on(serving: HaLab) -> None:
     """Frozen by an operator, its instances are left alone, and its clients notice nothing."""
     with Writers(serving.machines, "n1") as writers:
