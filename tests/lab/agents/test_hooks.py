@@ -136,11 +136,11 @@ def hooks(lab: Lab) -> Iterator[Hooks]:
 
 @pytest.fixture
 def sections(hooks: Hooks) -> Iterator[Hooks]:
-    """For a test that makes the hook section, which is gone afterwards."""
+    """For a test that makes the hook section, which is gone afterwards. An uninstall on 2.1 has left other, empty sections."""
     yield hooks
     hooks.order("n1", NO_SECTION[hooks.version])
     for name in hooks.lab.names:
-        hooks.lab.wait(f"no section on {name}", lambda name=name: "hook#" not in hooks.sh(name, f"cat {CLUSTER_CONF}"))
+        hooks.lab.wait(f"no section on {name}", lambda name=name: "[hook#osvc_ha]" not in hooks.sh(name, f"cat {CLUSTER_CONF}"))
 
 
 @pytest.fixture
