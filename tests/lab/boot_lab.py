@@ -139,6 +139,9 @@ class BootLab(HaLab):
 
     def shut_down(self, name: str, line: str = "reboot") -> None:
         """Until the node is off. A container ends at a reboot too, so the caller boots it again."""
+        # systemd sends SIGSTOP to all processes. The reader's nsenter would stop too, and keep the node's last process from ending.
+        if name in self._readers:
+            self._readers[name].close()
         self.machines.run(name, ["sh", "-c", line])
         self.wait(f"{name} is off", lambda: not self.machines.running(name))
 

@@ -102,10 +102,11 @@ class Writer:
 
 @contextlib.contextmanager
 def writing(lab: BootLab) -> Iterator[dict[str, Writer]]:
-    """System -> its writer. Each has written when the body begins."""
+    """System -> its writer, for each service that the cluster has. Each has written when the body begins."""
     with tempfile.TemporaryDirectory() as folder, contextlib.ExitStack() as ends:
         writers = {}
-        for system in SERVICES:
+        deployed = lab.cluster(lab.alive()[0]).objects
+        for system in (system for system, (name, _, _) in SERVICES.items() if f"prod/svc/{name}" in deployed):
             writers[system] = Writer(lab, system, Path(folder))
             ends.callback(writers[system].end)
             writers[system].first_after(0.0)

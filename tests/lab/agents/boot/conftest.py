@@ -1,4 +1,4 @@
-"""A cluster of agent 3 on nodes that boot. The journey boots agent 2.1."""
+"""A cluster on nodes that boot, for each agent."""
 
 import os
 
@@ -25,8 +25,12 @@ def all_serve(lab):
 
 @pytest.fixture
 def cluster(agent, debian, bench):
-    """docs/start.md with Redis, MongoDB and PostgreSQL, all serving. A test that leaves it otherwise costs the next one a new cluster."""
-    lab = bench.take(f"boot {agent.version} {debian}", lambda: BootLab(agent, debian), BootLab.start, BootLab.add_databases)
+    """docs/start.md with its databases, all serving. A test that leaves it otherwise costs the next one a new cluster.
+
+    Agent 2.1 has Redis alone: an agent boots and stops all services alike.
+    """
+    databases = BootLab.add_databases if agent.version == "3" else BootLab.await_serving
+    lab = bench.take(f"boot {agent.version} {debian}", lambda: BootLab(agent, debian), BootLab.start, databases)
     yield lab
     if lab.alive() != ("n1", "n2", "n3") or any(map(lab.frozen, lab.alive())) or not all_serve(lab):
         bench.clear()

@@ -7,7 +7,7 @@ from boot_writers import all_write, durable_losses, writing
 
 from osvc_ha.host import Host
 
-pytestmark = [pytest.mark.only_on("3"), pytest.mark.timeout(1800)]
+pytestmark = pytest.mark.timeout(1800)
 FILL = "for size in 1G 64M 1M 4k; do while fallocate -l $size $(mktemp /root/full.XXXXXX); do :; done; done; sync -f /root"
 CHILD = """[DEFAULT]
 nodes = n1 n2 n3
@@ -17,12 +17,15 @@ parents = prod/svc/redis
 [app#1]
 type = simple
 start = /bin/sleep 1000000
+
+[sync#i0]
+disable = true
 """
 
 
 def test_a_majority_comes_back_without_the_third_node(cluster):
     """The first node boots alone, and loses power again while it is frozen. A child of Redis starts, too."""
-    cluster.file("n1", "/root/child.conf").write_text(CHILD)
+    cluster.file("n1", "/root/child.conf").write_text(CHILD if cluster.agent.version == "2.1" else CHILD.partition("[sync")[0])
     cluster.make("prod/svc/child", "/root/child.conf")
     cluster.await_serving()
     with writing(cluster) as writers:
@@ -43,6 +46,7 @@ def test_a_majority_comes_back_without_the_third_node(cluster):
     cluster.order("n1", "purge", seconds=90.0, path="prod/svc/child")
 
 
+@pytest.mark.only_on("3")
 def test_a_node_that_a_person_froze_stays_frozen(cluster):
     """It boots first, and its freeze spreads to no other node. Then one of the others reboots while the third is dead."""
     cluster.order("n3", "freeze_node")
@@ -66,6 +70,7 @@ def test_a_node_that_a_person_froze_stays_frozen(cluster):
     cluster.await_serving()
 
 
+@pytest.mark.only_on("3")
 def test_a_late_address_and_a_full_disk_and_a_wrong_clock(cluster):
     """n1's VPN connects after its agent has frozen it. n2's disk is full. n3's state is from an hour ahead, as after a clock was reset.
 
@@ -94,6 +99,7 @@ def blackout(cluster):
         cluster.boot(name)
 
 
+@pytest.mark.only_on("3")
 def test_a_power_cut_during_a_rotation(cluster):
     """The same command ends it afterwards. The power fails when the first node has the new password in its file."""
     rotate = "osvc-ha redis rotate-password prod/svc/redis --new /root/new --yes --finish"
@@ -107,6 +113,7 @@ def test_a_power_cut_during_a_rotation(cluster):
     assert cluster.shell("n1", "REDISCLI_AUTH=$(cat /root/new) redis-cli -h n3 get hello").strip() == "world"
 
 
+@pytest.mark.only_on("3")
 def test_a_power_cut_during_a_restore_and_during_a_deploy(cluster):
     """The restore is on every disk when its command has ended. A new service goes on by the command that status names."""
     taken = json.loads(cluster.shell("n3", "osvc-ha backup prod/svc/redis --format json"))

@@ -7,7 +7,7 @@ import pytest
 from boot_writers import all_write, durable_losses, writing
 from pasted import blocks
 
-pytestmark = [pytest.mark.only_on("3"), pytest.mark.timeout(1800)]
+pytestmark = pytest.mark.timeout(1800)
 
 
 def test_patch_day(cluster):
@@ -21,6 +21,7 @@ def test_patch_day(cluster):
         assert {system: one.lost() for system, one in writers.items()} == {system: [] for system in writers}
 
 
+@pytest.mark.only_on("3")
 def test_a_failed_start(cluster):
     """Debian's own Sentinel comes first at a boot. The other nodes' status says so."""
     cluster.shell("n1", "sed -i 's/^protected-mode.*/protected-mode no/' /etc/redis/sentinel.conf; systemctl enable redis-sentinel")
@@ -33,6 +34,7 @@ def test_a_failed_start(cluster):
     cluster.follow("runbooks", "A failed start")
 
 
+@pytest.mark.only_on("3")
 def test_replacing_the_first_node_and_then_a_lost_majority(cluster):
     """n4 takes the place of n1. Then n2 and n4 are lost for good, and n3 goes on with all that it had."""
     with writing(cluster) as writers:

@@ -248,25 +248,3 @@ def test_a_node_that_refuses_clients_is_not_called_well_and_retry_starts_it(lab)
     lab.shell(home, f"osvc-ha retry {TRAEFIK}")
     lab.await_serving()
     lab.user.assert_reads_all(*NODES)
-
-
-@pytest.mark.only_on("2.1")
-def test_gitea_s_node_is_patched_and_no_commit_is_lost(lab):
-    """The units of this agent stop its services before the node is off. boot/test_3_runbooks.py has agent 3."""
-    (home,) = lab.cluster("n1").object(GITEA).placed()
-    lab.user.commit(home, "before-the-reboot")
-    lab.follow("runbooks", "Patch day", home)
-    lab.wait("all nodes", lambda: all(map(lab.user.is_served, NODES)))
-    lab.user.assert_reads_all(*NODES)
-
-
-@pytest.mark.only_on("2.1")
-def test_gitea_is_back_after_a_blackout(lab):
-    """No command is typed. boot/test_2_blackouts.py has agent 3."""
-    await_copies(lab, lab.cluster("n1").object(GITEA).placed()[0])
-    lab.cut_power(*NODES)
-    for node in NODES:
-        lab.boot(node)
-    lab.wait("all nodes", lambda: all(map(lab.user.is_served, NODES)))
-    lab.follow("runbooks", "A blackout")
-    lab.user.assert_reads_all(*NODES)
