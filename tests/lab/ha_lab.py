@@ -136,6 +136,10 @@ class HaLab(Lab):
         self.install(name)
         for path in services:
             self.wait(f"{path} on {name}", lambda path=path: all(self._told(node, path) for node in ("n1", name)))
+            if self.agent.version == "2.1":
+                # As docs/runbooks.md says.
+                self.order(name, "look", path=path)
+                self.wait(f"{path} is not provisioned", lambda path=path: not self.cluster("n1").object(path).instances[name].provisioned)
             self.order(name, "provision", seconds=120.0, path=path)
 
     def leave(self, name: str, services: Iterable[str] = tuple(SERVICES)) -> None:

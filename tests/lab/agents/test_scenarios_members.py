@@ -32,7 +32,7 @@ def test_the_survivor_of_a_lost_majority_goes_on_with_its_data(serving: HaLab, b
     """The survivor was a replica. boot/test_3_runbooks.py has agent 3, and the other databases."""
     request.addfinalizer(bench.clear)
     survivor = serving.others(serving.master())[0]
-    client = f"redis-cli -h {serving.machines.addresses[survivor]}"
+    client = f"redis-cli -h {serving.machines.addresses[survivor]} -p 16379"
     assert serving.shell(survivor, f"printf 'set kept 7\\nwait 2 0\\n' | {client}").split() == ["OK", "2"]
     for node in serving.others(survivor):
         serving.cut_power(node)
