@@ -66,7 +66,8 @@ def node(agent):
     with closing(Machines(1)) as machines:
         machines.boot("n1", agent.contents("n1", Blueprint()))
         done = machines.run("n1", [OSVC_HA, "install"], seconds=90.0)
-        assert done.code == 0, done.words
+        # Agent 3 does not answer without its daemon.
+        assert done.code == (0 if agent.version == "2.1" else 6), done.words
         if agent.version == "3":
             machines.shell("n1", HAS_DRBD, 60.0)
         yield machines
