@@ -202,7 +202,8 @@ class Machines:
 
     def kill(self, name: str) -> None:
         """Cut the power: process 1 is killed, and with it every process of the node. Its disk stays."""
-        self._end(self._parents.pop(name), self._inits.pop(name))
+        # A node whose boot has failed has no process 1.
+        self._end(self._parents.pop(name), self._inits.pop(name, None))
 
     def wipe(self, name: str) -> None:
         """A new disk for a node without power."""
@@ -228,10 +229,10 @@ class Machines:
                 with contextlib.suppress(OSError):
                     os.rmdir(folder)
 
-    def _end(self, parent: subprocess.Popen[str], init: int) -> None:
+    def _end(self, parent: subprocess.Popen[str], init: Optional[int]) -> None:
         parent.kill()
         parent.wait(timeout=10)
-        assert self._host.wait(lambda: not self._host.alive(init), 20), f"process {init} outlived its parent"
+        assert init is None or self._host.wait(lambda: not self._host.alive(init), 20), f"process {init} outlived its parent"
 
     def _await_ready(self, name: str, parent: subprocess.Popen[str]) -> None:
         assert parent.stdout is not None
