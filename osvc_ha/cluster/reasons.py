@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 from typing import NamedTuple, Optional, Tuple
 
 from osvc_ha.cluster.agent_words import FAILED_START, spelled
 from osvc_ha.cluster.containers import RESOURCE_PREFIX, lasting_containers
-from osvc_ha.cluster.freezes import NODE, Report, Reports, by_the_agent, hindrance
+from osvc_ha.cluster.freezes import NODE, Report, Reports, by_the_agent, find_peer_ahead, hindrance
 from osvc_ha.cluster.imported import PROJECT
 from osvc_ha.cluster.types import Cluster, Instance, Object, Sections
 
@@ -80,7 +81,8 @@ def of_nodes(cluster: Cluster, reports: Reports) -> Iterator[Reason]:
         if reports.get(name, Report()).joining:
             yield Reason("", name, JUST_STARTED)
         elif NODE in by_the_agent(cluster, reports, name):
-            why = hindrance(cluster, reports)
+            ahead = find_peer_ahead(replace(cluster, local=name), reports)
+            why = hindrance(cluster, reports) or (ahead and f"the hook undoes that after {ahead} has started its services")
             then = "start the missing nodes; if they are lost for good: osvc-ha recover SERVICE" if not cluster.has_majority() else ""
             yield Reason("", name, f"frozen by its agent at the start; {why or 'the hook undoes that'}", then or _on(name, "osvc-ha thaw"))
         elif cluster.node(name).frozen:

@@ -196,3 +196,11 @@ def test_a_frozen_node_says_who_froze_it():
     own, other = of_nodes(cluster, reports_of(n1=Flag(JOINED), n2=Flag(5.0)))
     assert own.why.startswith("frozen by its agent at the start; cluster.quorum is off")
     assert other.why.startswith("frozen by a person") and other.command == "om node unfreeze  # on n2"
+
+
+def test_a_node_that_thaws_second_names_the_first():
+    """Any node can tell that."""
+    cluster = cluster_of(("n1", "n2"), frozen=("n1", "n2"), topology="failover", agent="2.1")
+    first, second = of_nodes(cluster, reports_of(("n1", "n2"), n1=Flag(JOINED), n2=Flag(JOINED)))
+    assert first.why.endswith("the hook undoes that")
+    assert second.why.endswith("the hook undoes that after n1 has started its services")
