@@ -68,6 +68,9 @@ def find_om(host: Host, root: Path) -> Optional[Om]:
     program = shutil.which("om")
     if program is None:
         return None
+    if holds_agent_2(root) and Path(program).resolve() == (root / "bin" / "om").resolve():
+        # Agent 2.1 needs half a second of CPU to refuse the question below.
+        return Om("2.1", program, host)
     try:
         done = host.run([program, "--version"], READ_SECONDS)
         is_3 = bool(VERSION_3.match(done.out)) or (NO_VERSION in done.err and HELP_3 in host.run([program, "--help"], READ_SECONDS).out)
@@ -101,8 +104,15 @@ class Om:
 
     def cluster_config(self) -> Dict[str, Dict[str, str]]:
         """Map section -> keyword -> value as written, without the cluster's secrets."""
-        text = self._ask("cluster_config")
-        found = sections_in(text, "agent 3 cluster config") if self.version == "3" else _from_json(text)
+        return self._read_config("cluster")
+
+    def read_node_config(self) -> Dict[str, Dict[str, str]]:
+        """Return this node's own config in the same form."""
+        return self._read_config("node")
+
+    def _read_config(self, owner: str) -> Dict[str, Dict[str, str]]:
+        text, what = self._ask(f"{owner}_config"), f"agent {self.version} {owner} config"
+        found = sections_in(text, what) if self.version == "3" else _from_json(text, what)
         return {section: {key: value for key, value in keys.items() if not SECRET.search(key)} for section, keys in found.items()}
 
     def node_value(self, keyword: str, evaluated: bool = False) -> str:
@@ -110,6 +120,16 @@ class Om:
         # 2.1 prints None for a missing keyword, and exits with 0.
         value = self._ask("node_eval" if evaluated else "node_get", keyword).strip()
         return "" if value == "None" else value
+
+    def evaluate_node_keyword(self, name: str, written: Mapping[str, str]) -> str:
+        """Return the value of a keyword of [node] on this node; "" if it is not set. written: that section, as the configs have it.
+
+        Only a scope or a reference needs the agent.
+        """
+        value = written.get(name, "")
+        if "{" in value or any(key.startswith(f"{name}@") for key in written):
+            return self.node_value(f"node.{name}", evaluated=True)
+        return value
 
     def set_cluster(self, values: Mapping[str, str]) -> None:
         """Set keywords (``section.keyword``) of the cluster's config. The agent copies them to every node."""
@@ -146,6 +166,10 @@ class Om:
         """Stop this node's instance of a service."""
         self._do("stop_instance", [], path.removeprefix("root/"))
 
+    def refresh_status(self, path: str) -> None:
+        """Have the agent check this node's instance of a service."""
+        self._do("instance_status", [], path.removeprefix("root/"))
+
     def _write(self, what: str, values: Mapping[str, str]) -> None:
         option = "--set" if self.version == "3" else "--kw"
         self._do(what, [word for key, value in values.items() for word in (option, f"{key}={value}")])
@@ -168,9 +192,9 @@ class Om:
             raise ApplyError(f"{' '.join(argv)}: {done.words}")
 
 
-def _from_json(text: str) -> Dict[str, Dict[str, str]]:
+def _from_json(text: str, what: str) -> Dict[str, Dict[str, str]]:
     # "metadata" describes the object and is not a section of its config.
-    found = parse_json(text, "agent 2.1 cluster config")
+    found = parse_json(text, what)
     return {str(name): strings(keys) for name, keys in found.items() if isinstance(keys, Mapping) and name != "metadata"}
 
 

@@ -50,7 +50,7 @@ KERNEL = {
 }
 LISTENER = "listener"
 TYPES = frozenset(f"ha{name}" for name in SYSTEMS)
-# Agent 2.1 evaluates no default while the config has no [node] section (core/node/nodedict.py has these).
+# The defaults of agent 2.1 (core/node/nodedict.py).
 DEFAULTS_2 = {"ready_period": "5", "rejoin_grace_period": "90", "split_action": "crash"}
 
 
@@ -116,19 +116,19 @@ def _of_used(facts: Facts, used: Used, host: Host) -> Facts:
 
 def _agent(facts: Facts, om: Om, settings: Settings, host: Host) -> Tuple[Facts, Used]:
     """Add the agent's information, and how its services look from outside."""
-    status = om.status()
     feed = Feed(host)
     cluster = feed.read()
     config = om.cluster_config()
     listeners = discover(cluster, ())
     agent = parsing.from_cluster(cluster, config, listeners, TYPES)
     if om.version == "3":
-        agent = parsing.from_v3(agent, status, config)
+        agent = parsing.from_v3(agent, feed.status, config)
     else:
-        ready, grace, split = (om.node_value(f"node.{name}", True) or default for name, default in DEFAULTS_2.items())
-        agent = parsing.from_v2(agent, status, NodeFacts(ready=parsing.seconds(ready), grace=parsing.seconds(grace), split=split))
+        written = {**config.get("node", {}), **om.read_node_config().get("node", {})}
+        ready, grace, split = (om.evaluate_node_keyword(name, written) or default for name, default in DEFAULTS_2.items())
+        agent = parsing.from_v2(agent, feed.status, NodeFacts(ready=parsing.seconds(ready), grace=parsing.seconds(grace), split=split))
         # Not evaluated: om shows a default of 10, but the daemon takes half the number of CPUs, and at least 2.
-        parallel = om.node_value("node.max_parallel") or config.get("node", {}).get("max_parallel", "")
+        parallel = written.get("max_parallel", "")
         agent = replace(agent, parallel=int(parallel) if parallel.isdecimal() else 0)
     used = used_here(cluster, feed.evaluated, settings)
     # The firewall's rules also have the last known addresses of silent nodes.

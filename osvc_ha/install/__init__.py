@@ -152,12 +152,12 @@ def _old_daemon(node: Node) -> Tuple[str, ...]:
     if node.om is None or node.places.agent_root is None or node.places.site is None:
         return ()
     try:
-        users = drivers.users_of(Feed(node.host).read(), node.places.drivers)
+        feed = Feed(node.host)
+        users = drivers.users_of(feed.read(), node.places.drivers)
         if not users:
             return ()
-        status = node.om.status()
-        started = float(status["listener"]["created"])
-        reported = status["monitor"]["nodes"][local_name()]["services"]["config"]
+        started = float(feed.status["listener"]["created"])
+        reported = feed.status["monitor"]["nodes"][local_name()]["services"]["config"]
         edited = {full_path(path): float(about["updated"]) for path, about in reported.items()}
     except (HaError, KeyError, TypeError, ValueError):
         # Without a running daemon there is no old driver in memory.

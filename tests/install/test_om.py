@@ -117,3 +117,27 @@ def test_a_fix_can_be_pasted_into_a_shell() -> None:
     assert spelled("2.1", "cluster_set", "cluster.quorum=true") == "om cluster set --kw cluster.quorum=true"
     assert spelled("3", "node_set", "node.x=a b") == "om node config update --set 'node.x=a b'"
     assert spelled("3", "thaw_node") == "om node unfreeze"
+
+
+def test_the_script_of_agent_2_1_is_known_without_a_call(put: Put, tmp_path: Path, host: Host) -> None:
+    """Its package links /usr/bin/om to the agent's directory."""
+    (tmp_path / "opensvc" / "core").mkdir(parents=True)
+    (tmp_path / "bin").mkdir()
+    put.path.symlink_to(Put(tmp_path / "bin" / "om")(f"touch {tmp_path}/called"))
+    assert find_om(host, tmp_path).version == "2.1"
+    assert not (tmp_path / "called").exists()
+
+
+@pytest.mark.parametrize(
+    ("written", "value"),
+    [
+        ({}, ""),
+        ({"ready_period": "3s", "split_action@n2": "reboot"}, "3s"),
+        ({"ready_period": "3s", "ready_period@n1": "7s"}, "evaluated"),
+        ({"ready_period": "{env.pause}"}, "evaluated"),
+    ],
+)
+def test_only_a_scope_or_a_reference_needs_the_agent(put: Put, host: Host, written: dict[str, str], value: str) -> None:
+    """Each call of agent 2.1 costs half a second of CPU."""
+    om = Om("2.1", put('[ "$*" = "node eval --kw node.ready_period" ] && echo evaluated'), host)
+    assert om.evaluate_node_keyword("ready_period", written) == value
