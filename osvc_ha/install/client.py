@@ -4,13 +4,15 @@ from __future__ import annotations
 
 import os
 import stat
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import Any, Dict, Optional, Tuple
 
 from osvc_ha.agents.feed import Feed, local_name
 from osvc_ha.agents.om import Om
 from osvc_ha.host import Host
+from osvc_ha.install.drivers import users_of
 from osvc_ha.install.plan import wanted_links
 from osvc_ha.install.state import HOOK, LABEL, REJOIN, Actual, Agent, Found, Places
 from osvc_ha.planner.errors import ApplyError, HaError, ObserveError
@@ -23,8 +25,9 @@ def observe(places: Places, om: Optional[Om], host: Host) -> Actual:
     entries = {str(path): look(path) for path in sorted(paths)}
     files = [places.share / name for name in places.files]
     dull = tuple(str(file) for file in files if not os.access(file, os.X_OK))
+    unlinked = [name for name in places.drivers if places.site and not os.path.lexists(places.site / name)]
     try:
-        return Actual(entries, dull, _agent(om, host) if om else None)
+        return Actual(entries, dull, _read_agent(om, unlinked, host) if om else None)
     except ObserveError as error:
         return Actual(entries, dull, None, str(error))
 
@@ -60,18 +63,16 @@ def _entries(folder: Path) -> Tuple[Path, ...]:
         raise ObserveError(f"{folder}: cannot be read: {error.strerror}") from error
 
 
-def _agent(om: Om, host: Host) -> Agent:
+def _read_agent(om: Om, unlinked: Sequence[str], host: Host) -> Agent:
     config = om.cluster_config()
-    return Agent(om.version, config.get(HOOK, {}), om.node_value(f"labels.{LABEL}"), _others(host), config.get(REJOIN, {}))
-
-
-def _others(host: Host) -> Optional[Tuple[str, ...]]:
+    agent = Agent(om.version, config.get(HOOK, {}), om.node_value(f"labels.{LABEL}"), None, config.get(REJOIN, {}))
     try:
         cluster = Feed(host).read()
     except HaError:
-        # A stopped daemon does not know the other nodes.
-        return None
-    return tuple(sorted(name for name, node in cluster.nodes.items() if name != local_name() and node.labels.get(LABEL)))
+        # A stopped daemon does not know the other nodes, and checks every service when it starts.
+        return agent
+    others = tuple(sorted(name for name, node in cluster.nodes.items() if name != local_name() and node.labels.get(LABEL)))
+    return replace(agent, others=others, driverless=users_of(cluster, unlinked))
 
 
 def apply(step: Step, places: Places, om: Optional[Om]) -> None:
@@ -95,6 +96,8 @@ def _tell(om: Om, step: Step) -> None:
         om.set_node({f"labels.{LABEL}": step.arg("value")})
     elif step.do == "unlabel":
         om.unset_node(f"labels.{LABEL}")
+    elif step.do == "recheck":
+        om.refresh_status(step.on)
     else:
         raise ApplyError(f"{step.do}: unknown step; this is a bug in osvc_ha")
 

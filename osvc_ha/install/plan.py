@@ -60,7 +60,7 @@ def plan(actual: Actual, wanted: Desired, places: Places) -> Plan:
     """Return the steps in order. Files come first, so that the agent is never pointed to a missing one."""
     links = (*_make(actual, wanted, places), *_executable(actual, wanted), *_unmake(actual, wanted, places))
     reported = tuple(_tell(actual, wanted))
-    return (*reported, *links) if wanted.gone else (*links, *reported)
+    return (*reported, *links) if wanted.gone else (*links, *reported, *_recheck_services(actual))
 
 
 def foreign(actual: Actual, wanted: Desired, places: Places) -> Tuple[str, ...]:
@@ -113,6 +113,11 @@ def _unmake(actual: Actual, wanted: Desired, places: Places) -> Iterator[Step]:
             yield Step("unlink", path, "created by osvc-ha install" if wanted.gone else "no longer part of osvc_ha")
 
 
+def _recheck_services(actual: Actual) -> Iterator[Step]:
+    for path in actual.agent.driverless if actual.agent else ():
+        yield Step("recheck", path, "the agent has checked it without our drivers, so `provision` would succeed and start nothing")
+
+
 def _tell(actual: Actual, wanted: Desired) -> Iterator[Step]:
     agent = actual.agent
     if agent is None:
@@ -157,6 +162,7 @@ TOLD: Dict[str, str] = {
     "label": "set {on}={value}, which tells the other nodes the version here",
     "unlabel": "removed {on}",
     "executable": "made {on} executable",
+    "recheck": "had the agent check {on} again, now with our drivers",
 }
 
 

@@ -75,6 +75,7 @@ class Agent:
     """The agent's configuration. version: 2.1 or 3. hook: our section, {} if missing. label: this node's label, "" if missing.
 
     others: the other nodes with the label; None if unknown. rejoin: the section of that hook, {} if missing.
+    driverless: the services on this node that use a driver whose link is missing.
     """
 
     version: str
@@ -82,6 +83,7 @@ class Agent:
     label: str = ""
     others: Optional[Tuple[str, ...]] = ()
     rejoin: Mapping[str, str] = field(default_factory=dict)
+    driverless: Tuple[str, ...] = ()
 
 
 @dataclass(frozen=True)

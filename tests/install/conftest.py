@@ -33,6 +33,7 @@ case "$*" in
 "cluster config update --set hook#osvc_ha_rejoin.events="*)
     printf '[hook#osvc_ha_rejoin]\\nevents = %s\\ncommand = %s\\n' "${5#*=}" "${7#*=}" >"$store/rejoin" ;;
 "cluster config update --delete hook#osvc_ha_rejoin") : >"$store/rejoin" ;;
+*" instance status --refresh") ;;
 *) echo "unknown: $*" >&2; exit 2 ;;
 esac
 """

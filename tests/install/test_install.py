@@ -8,7 +8,9 @@ from pathlib import Path
 import pytest
 
 from osvc_ha import __version__
+from osvc_ha.agents.feed import Feed
 from osvc_ha.agents.om import Om
+from osvc_ha.cluster.types import Cluster, Object
 from osvc_ha.install import Answer
 from osvc_ha.install.client import apply
 from osvc_ha.install.state import Places
@@ -201,3 +203,15 @@ def test_only_a_new_cluster_gets_the_hook_that_thaws(run: Run, store: Path, plac
     assert f"command = {places.stable}/hooks/rejoin" in (store / "rejoin").read_text()
     (store / "rejoin").write_text("")
     assert run().steps == ()
+
+
+def test_a_service_from_before_its_driver_is_checked_again(run: Run, store: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """A node that has joined a cluster has its services first. Other services are left alone, and a second run asks for nothing."""
+    types = {"root/svc/cache": "haredis", "root/svc/web": "simple"}
+    services = {path: Object(path, ("n1",), {}, config={"app#1": {"type": driver}}) for path, driver in types.items()}
+    monkeypatch.setattr(Feed, "read", lambda _: Cluster("1", "c", "n1", {}, services))
+    assert run(check=True).steps[-1].line.startswith("recheck root/svc/cache")
+    run()
+    run()
+    run(gone=True)
+    assert [call for call in (store / "calls").read_text().splitlines() if "--refresh" in call] == ["svc/cache instance status --refresh"]

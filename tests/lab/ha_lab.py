@@ -137,8 +137,7 @@ class HaLab(Lab):
         for path in services:
             self.wait(f"{path} on {name}", lambda path=path: all(self._told(node, path) for node in ("n1", name)))
             if self.agent.version == "2.1":
-                # As docs/runbooks.md says.
-                self.order(name, "look", path=path)
+                # The install has had the agent check it again.
                 self.wait(f"{path} is not provisioned", lambda path=path: not self.cluster("n1").object(path).instances[name].provisioned)
             self.order(name, "provision", seconds=120.0, path=path)
 
