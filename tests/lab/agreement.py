@@ -117,6 +117,10 @@ class Agreement:
         told = {}
         for name in self._living:
             cluster = self._lab.cluster(name)
+            if not cluster.objects.keys() >= {INGRESS, REDIS}:
+                # A daemon answers before it has read its configs.
+                yield f"{name}: its agent knows only {sorted(cluster.objects)}"
+                return
             for path, wanted in ((INGRESS, self._living), (REDIS, self._known)):
                 found = cluster.object(path).instances
                 up = [one.node for one in found.values() if one.avail == "up"]
