@@ -42,6 +42,13 @@ class Completed(NamedTuple):
 class Host:
     """Run, read, replace, exchange, request, now, monotonic, sleep. ``FakeHost`` in osvc_ha.testing stands in for it."""
 
+    environ: Mapping[str, str] = os.environ
+    """The variables of the command that this host works for. The node process works for many."""
+
+    def find_parent(self) -> int:
+        """Return the pid of the process that has run this command."""
+        return os.getppid()
+
     def run(
         self,
         argv: Sequence[str],

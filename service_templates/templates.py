@@ -48,7 +48,7 @@ AGENT = (
     "# Where the agent is: its own OSVC_ROOT_PATH.",
     "agent = /usr/share/opensvc",
 )
-EVERY_MINUTE = "status_schedule = @1m"
+SCHEDULE = re.compile(r"^status_schedule = @\d+m$", re.MULTILINE)
 VACATE = "for engine in docker podman; do $engine ps -qf label=com.opensvc.path={path} 2>/dev/null | xargs -rn1 $engine stop || exit; done"
 BACKUP = f"""\
 [task#backup]
@@ -104,7 +104,7 @@ def template(source: str, tree: str) -> str:
             paragraph = "\n".join(line for line in known.values(paragraph, tree) if not line.startswith("#:"))
         found.append("\n".join(known.lines(paragraph, tree)))
     text = "\n\n".join(found).replace("@vacate", VACATE).replace("@here/", f"{HERE}/{tree}/") + "\n"
-    return text.replace(EVERY_MINUTE, EVERY_MINUTE + ALL_WEEKS) if tree == "3" else DEPLOY.sub(r"\1 create \2\n\1 provision", text)
+    return SCHEDULE.sub(rf"\g<0>{ALL_WEEKS}", text) if tree == "3" else DEPLOY.sub(r"\1 create \2\n\1 provision", text)
 
 
 def rows(source: str) -> str:

@@ -42,15 +42,15 @@ FIVE_PARTS = {"__init__", "config", "state", "plan", "client"}
 FOR_COMMANDS = {
     **dict.fromkeys(("backup", "recover", "operations"), "operations"),
     **dict.fromkeys(("doctor", "strangers"), "doctor"),
-    "certificates": "systems",
+    **dict.fromkeys(("certificates", "node"), "systems"),
     "drill": "drill",
     "commands": "cli",
     "conformance": "conformance",
 }
 # From the bottom up. A module imports only from its own layer and from those before it. No node needs the last three.
 LAYERS = (
-    "__init__+version+former_names planner cluster registry machine+host sentinel backups agents site_opensvc sources systems follower "
-    "operations install doctor audit compose drill cli testing lab conformance"
+    "__init__+version+former_names planner cluster registry machine+host jobs sentinel backups agents site_opensvc sources systems "
+    "follower node operations install doctor audit compose drill cli testing lab conformance"
 )
 # What a pure file may import beside its own kind: no clock, no chance, no file, no network.
 PURE_MODULES = """
@@ -65,7 +65,7 @@ DOORS_IN_PATHS = """
     owner read_bytes read_text readlink resolve rglob rmdir samefile stat symlink_to touch unlink write_bytes write_text
 """
 PRINTING = {"cli", "drill", "lab", "cli.py"}
-CATCHING = {"agents"}
+CATCHING = {"agents", "node"}
 FORBIDDEN_NAMES = {"utils", "util", "helpers", "helper", "manager", "data", "info"}
 
 

@@ -254,6 +254,7 @@ def _both(first: HaError, second: HaError) -> HaError:
 # Seconds from the daemon's start. Until LEAST, a service that only this node has may be missing without any sign.
 # MOST is longer than both agents' default heartbeat time-out, so a node that is still silent then is dead.
 LEAST, MOST = 3.0, 20.0
+JUST_STARTED = f"OpenSVC's daemon has just started and may not know all nodes and services; that takes {MOST:g} s at most"
 
 
 class SettledFeed(Feed):
@@ -265,7 +266,7 @@ class SettledFeed(Feed):
         asked = self._host.now()
         cluster = super().read()
         if is_unsettled(self.status, cluster, asked, self._host.now()):
-            raise ObserveError(f"OpenSVC's daemon has just started and may not know all nodes and services; that takes {MOST:g} s at most")
+            raise ObserveError(JUST_STARTED)
         return cluster
 
 

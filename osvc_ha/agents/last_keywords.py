@@ -6,7 +6,7 @@ There is one file per resource, on this node only. It is written at a status and
 from __future__ import annotations
 
 import json
-from collections.abc import Container, Mapping
+from collections.abc import Collection, Container, Iterator, Mapping
 from pathlib import Path
 from typing import Any, Dict, NamedTuple, Optional, Tuple
 from urllib.parse import quote, unquote
@@ -15,6 +15,7 @@ from osvc_ha.host import Host
 from osvc_ha.machine.lazy_log import LazyLog
 from osvc_ha.planner.errors import ApplyError, ConfigError, ObserveError
 from osvc_ha.planner.types import System
+from osvc_ha.registry import load_system
 
 LOG = LazyLog("osvc_ha.last_keywords")
 DIRECTORY = Path("/var/lib/osvc_ha/keywords")
@@ -40,14 +41,14 @@ class Memory(NamedTuple):
             self.system.parse(given)
             return given, ""
         except ConfigError as error:
-            last = self._read()
+            last = self.read()
             if last is None:
                 raise
             return last, f"{error}; the previous keywords stay in use"
 
     def has(self, given: Mapping[str, str]) -> bool:
         """Are these the remembered keywords?"""
-        return bool(self.rid) and self._read() == given
+        return bool(self.rid) and self.read() == given
 
     def keep(self, given: Mapping[str, str], services: Optional[Container[str]] = None) -> None:
         """Remember valid keywords. A full disk is no error. services: the existing ones; the memory of any other is removed."""
@@ -72,7 +73,8 @@ class Memory(NamedTuple):
     def _file(self) -> Path:
         return self.folder / f"{self.system.name}@{quote(self.rid, safe='')}.json"
 
-    def _read(self) -> Optional[Dict[str, str]]:
+    def read(self) -> Optional[Dict[str, str]]:
+        """Return the remembered keywords; None without valid ones."""
         try:
             found = json.loads(self.host.read(self._file) or "null")
         except (ObserveError, ValueError):
@@ -86,6 +88,17 @@ class Memory(NamedTuple):
             # Written by another version, for which it was valid.
             return None
         return last
+
+
+def list_remembered(systems: Collection[str], host: Host) -> Iterator[Tuple[AnySystem, Any]]:
+    """Yield the system and the config of each resource of these systems that has run on this node."""
+    for service in host.names(DIRECTORY):
+        for file in host.names(DIRECTORY / service):
+            name, _, rid = file.removesuffix(".json").partition("@")
+            if name in systems:
+                system = load_system(name)
+                if (given := Memory(system, unquote(service), unquote(rid), host).read()) is not None:
+                    yield system, system.parse(given)
 
 
 def forget_service(service: str, host: Host) -> None:

@@ -21,6 +21,7 @@ from osvc_ha.agents.sockets import AgentSocket, find_agent, is_time_out, local_n
 from osvc_ha.cluster.reading import some
 from osvc_ha.cluster.types import full_path
 from osvc_ha.host import Host
+from osvc_ha.machine.threads import Thread
 from osvc_ha.planner.errors import ApplyError, HaError, ObserveError
 from osvc_ha.planner.reconcile import Health
 
@@ -125,7 +126,7 @@ def pushing(host: Host) -> Iterator[Push]:
     A new report replaces one that still waits. A failure is logged once.
     """
     pusher = _Pusher(host)
-    thread = threading.Thread(target=pusher.run, name="push status", daemon=True)
+    thread = Thread(target=pusher.run, name="push status", daemon=True)
     thread.start()
     try:
         yield pusher.tell

@@ -6,7 +6,6 @@ Keywords in and messages out differ between the agents, and are handled in v2_pr
 from __future__ import annotations
 
 import contextlib
-import os
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -68,7 +67,8 @@ class LastStart(NamedTuple):
         return ""
 
     def _caller(self) -> str:
-        return f"{os.getppid()} {identity(os.getppid(), self.host)}"
+        parent = self.host.find_parent()
+        return f"{parent} {identity(parent, self.host)}"
 
 
 # How long another node may take to report that it has an order, and to stop its instance.
@@ -267,7 +267,12 @@ class Resource:
         except ObserveError as error:
             return add_certificates(Health(Status.UNDEF, (str(error),)), self.system, config, cluster, self.host)
         servers.keep(self.system, self.path, self.rid, actual, self.host)
-        return report_health(self.system, config, cluster, actual, self.host)
+        health = report_health(self.system, config, cluster, actual, self.host)
+        if health.status is Status.WARN and self.rid:
+            from osvc_ha.agents.catching_up import excuse_difference
+
+            return excuse_difference(self.system, config, self.path, cluster, actual, self.host) or health
+        return health
 
 
 def noting(service: str, report: Report, host: Host) -> Report:
@@ -277,7 +282,7 @@ def noting(service: str, report: Report, host: Host) -> Report:
         report(step)
         steps.note_step(service, step.line, host)
 
-    return report_and_note if steps.is_for_agent() else report
+    return report_and_note if steps.is_for_agent(host) else report
 
 
 def _alone() -> Cluster:

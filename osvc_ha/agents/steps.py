@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
@@ -30,9 +29,9 @@ def note_step(service: str, text: str, host: Host) -> None:
             sink.write(f"{host.now():.3f} {' '.join(clean(text).split())}\n")
 
 
-def is_for_agent() -> bool:
-    """Has an agent started this process, also as a trigger?"""
-    return "OPENSVC_SVCPATH" in os.environ
+def is_for_agent(host: Host) -> bool:
+    """Has an agent run this command, also as a trigger?"""
+    return "OPENSVC_SVCPATH" in host.environ
 
 
 def read_steps(service: str, host: Host) -> Iterator[Tuple[float, str]]:

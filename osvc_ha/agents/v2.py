@@ -1,4 +1,4 @@
-"""The resource drivers of agent 2.1. They declare a system's keywords, and run the installed program for everything else (v2_program.py).
+"""The resource drivers of agent 2.1. They declare a system's keywords, and leave the rest to the node process or the installed program.
 
 This module runs in the agent's own Python, which may have nothing but the standard library. The agent's daemon makes driver objects, too,
 so making one reads nothing and cannot fail. The agent silently drops a driver that raises an error at its import (core/objects/builder.py,
@@ -25,6 +25,7 @@ from core.objects.svcdict import KEYS
 from core.resource import Resource as AgentResource
 
 from osvc_ha import PROGRAM
+from osvc_ha.jobs.calls import call_node
 
 GROUP = "app"
 # System -> why it cannot be imported.
@@ -124,15 +125,24 @@ class HaDriver(AgentResource):  # type: ignore[misc]
             raise ex.Error(BROKEN[self.system_name])
         path = f"{self.svc.namespace or 'root'}/{self.svc.kind}/{self.svc.name}"
         request = {"path": path, "rid": str(self.rid), "keywords": self.given, **options}
-        with contextlib.closing(run_program(self.system_name, word, request)) as events:
-            for event in events:
-                if "log" in event:
-                    self.log.log(event.get("level", logging.INFO), "%s", event["log"])
-                if "was_down" in event:
-                    self.can_rollback = event["was_down"]
-        if "error" in event:
-            raise ex.Error(event["error"])
-        return event["result"]
+        heard: list[dict[str, Any]] = []
+
+        def hear(event: dict[str, Any]) -> None:
+            heard.append(event)
+            if "log" in event:
+                self.log.log(event.get("level", logging.INFO), "%s", event["log"])
+            if "was_down" in event:
+                self.can_rollback = event["was_down"]
+
+        words = ("resource", self.system_name, word, "--driver")
+        if call_node(words, json.dumps(request), lambda _, line: hear(json.loads(line)["osvc_ha"])) is None:
+            with contextlib.closing(run_program(self.system_name, word, request)) as events:
+                for event in events:
+                    hear(event)
+        last = next(event for event in reversed(heard) if event.keys() & {"result", "error"})
+        if "error" in last:
+            raise ex.Error(last["error"])
+        return last["result"]
 
     def abort_start(self) -> bool:
         """Keep a start that would be refused from beginning at all."""

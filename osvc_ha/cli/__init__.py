@@ -1,10 +1,7 @@
 """The command line. tree.py has the commands, and docs/cli.md the exit codes and all JSON output."""
 
-import atexit
-import gc
+import os
 import sys
-
-from osvc_ha.machine.output import filter_streams
 
 # More objects than the imports of one system make.
 OBJECTS = 100_000
@@ -12,10 +9,27 @@ OBJECTS = 100_000
 
 def main() -> None:
     """Run the program."""
+    words = sys.argv[1:]
+    # The drivers of agent 2.1 have asked the node process already.
+    if words[:1] in (["resource"], ["prepare"]) and "OPENSVC_SVCPATH" in os.environ and "--driver" not in words:
+        from osvc_ha.jobs.calls import call_node, print_line
+
+        code = call_node(words, "", print_line)
+        if code is not None:
+            # Python's orderly end would be a tenth of this command's cost, and all output is written.
+            os._exit(code)
+    _run_here(words)
+
+
+def _run_here(words: list[str]) -> None:
+    import atexit
+    import gc
+
+    from osvc_ha.machine.output import filter_streams
+
     filter_streams()
     # A process that ends need not search its imported code for garbage.
     atexit.register(gc.freeze)
-    words = sys.argv[1:]
     if words[:1] == ["resource"]:
         # Nearly all objects of a driver are imported code, in which the collector finds nothing to free.
         gc.set_threshold(OBJECTS)

@@ -10,7 +10,7 @@ from collections.abc import Callable, Mapping
 from contextlib import nullcontext, suppress
 from functools import cache
 from pathlib import Path
-from typing import Optional
+from typing import Optional, Protocol
 
 from osvc_ha.agents import v3
 from osvc_ha.agents.resource import Resource
@@ -31,6 +31,28 @@ GRACE = 5.0
 QUESTION_SECONDS = 60.0
 
 
+class Printer:
+    """Prints a driver's output. The node process has another one, which sends it to the caller."""
+
+    def print_out(self, text: str) -> None:
+        """Print to standard output, at once."""
+        print(text, flush=True)
+
+    def print_error(self, text: str) -> None:
+        """Print to standard error."""
+        print(text, file=sys.stderr)
+
+
+class Printing(Protocol):
+    """What a driver needs for its output."""
+
+    def print_out(self, text: str) -> None:
+        """Print to standard output."""
+
+    def print_error(self, text: str) -> None:
+        """Print to standard error."""
+
+
 def run(
     system_name: str,
     word: str,
@@ -41,26 +63,54 @@ def run(
     overrides: Callable[[], Mapping[str, str]] = dict,
 ) -> int:
     """Run one verb, and return the exit code. overrides: returns the keywords that win over those of the environment."""
-    seconds = within or WITHIN[word]
-    late = f"{system_name} {word}: timed out after {seconds + GRACE:g} s"
+    seconds, printer = within or WITHIN[word], Printer()
     try:
-        with alarm(seconds + GRACE, late, v3.EXIT[Status.UNDEF]):
-            host, system = TimedHost(seconds), load_system(system_name)
-            given, warnings = v3.keywords_from(os.environ, system)
-            service = full_path(path) if path else v3.path_from(os.environ)
-            if not service:
-                raise ConfigError("--path: which service? The agent says it in OPENSVC_SVCPATH; by hand, name it")
-            rid = os.environ.get("OPENSVC_RID", "")
-            return _answer(Resource(system, {**given, **overrides()}, service, _reader(snapshot, node, host), host, rid), word, warnings)
+        with alarm(seconds + GRACE, _word_time_out(system_name, word, seconds), v3.EXIT[Status.UNDEF]):
+            host = TimedHost(seconds)
+            return answer(system_name, word, path, overrides, _reader(snapshot, node, host), host, printer)
     except TooLate:
+        return report_time_out(system_name, word, seconds, os.environ, printer)
+    except HaError as error:
         if word == "status":
-            return _undef(late)
-        raise ApplyError(f"{late}; completed steps are kept, and the next run continues") from None
+            return _report_undef(str(error), os.environ, printer)
+        raise
+
+
+def answer(
+    system_name: str,
+    word: str,
+    path: str,
+    overrides: Callable[[], Mapping[str, str]],
+    read: Callable[[], Cluster],
+    host: Host,
+    printer: Printing,
+) -> int:
+    """Run one verb with the keywords in the host's variables, and return the exit code. HaError for any verb but the status."""
+    try:
+        system = load_system(system_name)
+        given, warnings = v3.keywords_from(host.environ, system)
+        service = full_path(path) if path else v3.path_from(host.environ)
+        if not service:
+            raise ConfigError("--path: which service? The agent says it in OPENSVC_SVCPATH; by hand, name it")
+        resource = Resource(system, {**given, **overrides()}, service, read, host, host.environ.get("OPENSVC_RID", ""))
+        return _run_verb(resource, word, warnings, printer)
     except (HaError, ImportError, OSError) as error:
         # No other exit code would do: 1 is down, and 2, a mistake in what was written, is warn.
         if word == "status":
-            return _undef(str(error))
+            return _report_undef(str(error), host.environ, printer)
         raise
+
+
+def report_time_out(system_name: str, word: str, seconds: float, environ: Mapping[str, str], printer: Printing) -> int:
+    """Answer for a verb that has not ended in time: undef for the status, else an ApplyError."""
+    late = _word_time_out(system_name, word, seconds)
+    if word == "status":
+        return _report_undef(late, environ, printer)
+    raise ApplyError(f"{late}; completed steps are kept, and the next run continues") from None
+
+
+def _word_time_out(system_name: str, word: str, seconds: float) -> str:
+    return f"{system_name} {word}: timed out after {seconds + GRACE:g} s"
 
 
 def serve_agent_2(system_name: str, word: str) -> int:
@@ -104,37 +154,38 @@ def _reader(snapshot: Optional[Path], node: str, host: Host) -> Callable[[], Clu
     return source() if node else lambda: source()()
 
 
-def _answer(resource: Resource, word: str, warnings: tuple[str, ...]) -> int:
+def _run_verb(resource: Resource, word: str, warnings: tuple[str, ...], printer: Printing) -> int:
+    environ = resource.host.environ
     if word == "status":
-        return _status(resource, warnings)
+        return _report_status(resource, warnings, printer)
     if word == "info":
         for name, value in v3.health(resource).facts:
-            print(v3.fact(name, value, os.environ))
+            printer.print_out(v3.fact(name, value, environ))
     elif word == "check":
         if refusal := resource.refusal():
             raise UnsafePlan(refusal)
     else:
         for warning in warnings:
-            print(warning, file=sys.stderr)
-        if word == "stop" and os.environ.get("OPENSVC_ACTION") == "shutdown":
+            printer.print_error(warning)
+        if word == "stop" and environ.get("OPENSVC_ACTION") == "shutdown":
             from osvc_ha.agents import drained
 
             drained.launch(resource.host)
-        resource.do(Verb(word), lambda step: print(step.line, flush=True))
+        resource.do(Verb(word), lambda step: printer.print_out(step.line))
     return 0
 
 
-def _undef(words: str) -> int:
-    print(v3.line(words, os.environ), file=sys.stderr)
+def _report_undef(words: str, environ: Mapping[str, str], printer: Printing) -> int:
+    printer.print_error(v3.line(words, environ))
     return v3.EXIT[Status.UNDEF]
 
 
-def _status(resource: Resource, warnings: tuple[str, ...]) -> int:
-    health = v3.health(resource)
+def _report_status(resource: Resource, warnings: tuple[str, ...], printer: Printing) -> int:
+    health, environ = v3.health(resource), resource.host.environ
     for name, value in health.facts:
-        print(v3.line(f"{name}: {value}", os.environ), flush=True)
+        printer.print_out(v3.line(f"{name}: {value}", environ))
     for sentence in (*warnings, *health.lines):
-        print(v3.line(sentence, os.environ), file=sys.stderr)
+        printer.print_error(v3.line(sentence, environ))
     # Agent 3 calls a start failed unless it ends as up. A START that has ended well has done its part, and the warnings say what is left.
-    started = health.status is Status.WARN and "OPENSVC_RID" in os.environ and resource.last_start.is_of_this_action()
+    started = health.status is Status.WARN and "OPENSVC_RID" in environ and resource.last_start.is_of_this_action()
     return v3.EXIT[Status.UP if started else health.status]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import importlib.util
 import os
+from dataclasses import replace
 from typing import Any
 
 import click
@@ -12,6 +13,7 @@ from osvc_ha import __version__, install
 from osvc_ha.agents.feed import local_name
 from osvc_ha.cli import shape
 from osvc_ha.host import Host
+from osvc_ha.install import node_process
 from osvc_ha.install.plan import summary
 from osvc_ha.machine import extras
 from osvc_ha.planner.errors import ConfigError, NotConverged
@@ -47,6 +49,10 @@ def command(ctx: click.Context, check: bool, gone: bool, form: str) -> None:
         raise ConfigError("only root can read the agent's config and write to /usr/share; use sudo")
     node = install.find_node(Host())
     answer = install.look(node, gone) if check else install.carry_out(node, gone, lambda _: None)
+    of_process = tuple(node_process.plan_steps(gone, node.host)) if node.agent else ()
+    for step in () if check else of_process:
+        node_process.take_step(step, node.host)
+    answer = replace(answer, steps=(*answer.steps, *of_process))
     code = NotConverged.exit_code if answer.silent or answer.broken or (answer.foreign and not gone) or (check and answer.steps) else 0
     steps = [step.line for step in answer.steps] if check else summary(answer.steps, node.places)
     lines = (*steps, *_lines(node, answer, check, gone))

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import os
+from collections.abc import Callable
 from pathlib import Path
 from typing import Optional, Tuple
 
@@ -10,6 +10,8 @@ import click
 
 from osvc_ha.agents.resource import noting
 from osvc_ha.cli import options
+from osvc_ha.cli.driver import Printer, Printing
+from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.machine.parallel import run_together
 from osvc_ha.operations.folders import data_of
@@ -35,10 +37,23 @@ HEALTH_SECONDS = 600.0
 @options.source
 def command(service: str, healthy: Tuple[str, ...], stores: Tuple[str, ...], provision: bool, snapshot: Optional[Path], node: str) -> None:
     """Make the network, logins and files of SERVICE, and wait for what one container needs. Only OpenSVC calls this."""
-    if provision and os.environ.get("OPENSVC_LEADER") != "1":
-        return
     host = Host()
-    cluster = options.Source(snapshot, node, host).read()
+    prepare_container(service, healthy, stores, provision, lambda: options.Source(snapshot, node, host).read(), host, Printer())
+
+
+def prepare_container(
+    service: str,
+    healthy: Tuple[str, ...],
+    stores: Tuple[str, ...],
+    provision: bool,
+    read: Callable[[], Cluster],
+    host: Host,
+    printer: Printing,
+) -> None:
+    """Do the work of the command."""
+    if provision and host.environ.get("OPENSVC_LEADER") != "1":
+        return
+    cluster = read()
     config = config_in(cluster.object(service))
     desired = SYSTEM.desired(config, cluster, Verb.START)
 
@@ -48,9 +63,9 @@ def command(service: str, healthy: Tuple[str, ...], stores: Tuple[str, ...], pro
     def await_stores() -> None:
         # A failed start would wait for a person, while the store may come back by itself.
         if stores and not host.wait(stores_answer, config.ready_timeout, EVERY):
-            click.echo(f"one of the stores {', '.join(stores)} does not answer; the container starts without it", err=True)
+            printer.print_error(f"one of the stores {', '.join(stores)} does not answer; the container starts without it")
 
-    report = noting(config.path, lambda step: click.echo(step.line), host)
+    report = noting(config.path, lambda step: printer.print_out(step.line), host)
     # A login that has yet to be made is not waited for, because making it tries it.
     run_together(lambda: reconcile(SYSTEM, config, cluster, Verb.PROVISION, host, report), await_stores)
     for name in healthy:

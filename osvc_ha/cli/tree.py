@@ -55,6 +55,7 @@ TASKS = {
         "apply": "Take the steps that plan shows.",
         "resource": "Run a resource for OpenSVC, or by hand: start, stop, status, info, provision, unprovision, check.",
         "watch": "Follow placement changes until stopped.",
+        "node": "Run the node process: all followers, watchers and checks of this node. The first resource that needs it starts it.",
     },
 }
 # These have commands of their own, in their folder.

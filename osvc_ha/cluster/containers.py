@@ -150,6 +150,13 @@ def lasting_containers(service: Object) -> Dict[str, str]:
     }
 
 
+def list_images(service: Object, node: str) -> Tuple[str, ...]:
+    """Return the images of a service's containers on a node. One that only the agent can evaluate is left out."""
+    sections = (keys for rid, keys in service.config.items() if rid.startswith(RESOURCE_PREFIX) and not is_on(service, keys, "disable"))
+    images = (filled(keys.get(f"image@{node}", keys.get("image", "")), service, node) for keys in sections)
+    return tuple(dict.fromkeys(image for image in images if image and "{" not in image and not image.startswith("-")))
+
+
 def find_retried_containers(service: Object) -> Tuple[Dict[str, Tuple[str, Optional[int]]], Tuple[str, ...]]:
     """Map each resource with the label ON_FAILURE to its container's name and its most restarts. Also return the wrong labels."""
     found, mistakes = {}, []

@@ -31,10 +31,14 @@ class Companion(Protocol):
 
 
 class Companions:
-    """All companions of one follower, as one. wake: makes the follower check."""
+    """All companions of one follower, as one. wake: makes the follower check.
 
-    def __init__(self, host: Host, wake: Callable[[], None] = lambda: None) -> None:
-        self._all: Tuple[Companion, ...] = (Surveyor(wake), Grants(host), OldWorkers(host), Masters(host), Unfollowed(host), Firewall(host))
+    alone: the follower is a process of its own. Otherwise the node process probes the nodes and watches other servers, once for all.
+    """
+
+    def __init__(self, host: Host, wake: Callable[[], None] = lambda: None, alone: bool = True) -> None:
+        of_node: Tuple[Companion, ...] = (Surveyor(wake), Unfollowed(host)) if alone else ()
+        self._all: Tuple[Companion, ...] = (*of_node, Grants(host), OldWorkers(host), Masters(host), Firewall(host))
 
     def follow(self, cluster: Cluster, followed: Sequence[Followed]) -> None:
         """Every companion follows, and the first HaError is raised afterwards."""

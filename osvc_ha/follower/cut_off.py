@@ -25,6 +25,7 @@ from osvc_ha.follower.loop import Followed
 from osvc_ha.follower.probes import Probe
 from osvc_ha.follower.silence import CALM_SECONDS, Hearing, hear
 from osvc_ha.host import Host
+from osvc_ha.machine.threads import Thread
 from osvc_ha.planner.errors import HaError
 from osvc_ha.planner.types import Verb
 from osvc_ha.sentinel.connections import links
@@ -57,7 +58,7 @@ def holds(replication: Mapping[str, str], needed: int, cut_off: bool) -> bool:
     return accepts and (cut_off or in_sync(replication, FRESH_LAG) < needed)
 
 
-class _Guard(threading.Thread):
+class _Guard(Thread):
     """Of one group. It probes only while this node's server is the master."""
 
     def __init__(self, wanted: Desired, host: Host) -> None:

@@ -13,6 +13,7 @@ from typing import Any, Dict, Tuple
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.follower.loop import Followed
 from osvc_ha.host import Host
+from osvc_ha.machine.threads import Thread
 from osvc_ha.planner.errors import HaError
 
 # For a member that does not run, or is too old to wait.
@@ -44,7 +45,7 @@ class Elections:
         known = name in self._seen
         self._seen[name] = resource, cluster
         if not known:
-            threading.Thread(target=self._wait, args=(name, neighbours.elections), name=f"elections {name}", daemon=True).start()
+            Thread(target=self._wait, args=(name, neighbours.elections), name=f"elections {name}", daemon=True).start()
 
     def _wait(self, name: str, after: Callable[[Any, Cluster, Host, str], str]) -> None:
         heard = ""

@@ -9,7 +9,7 @@ import zlib
 from collections.abc import Callable
 from contextlib import suppress
 from datetime import datetime
-from typing import Any, Dict, Optional, Tuple
+from typing import Any, Dict, List, Optional, TextIO, Tuple
 
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.machine.output import filter_log
@@ -70,12 +70,18 @@ class _Journal(logging.Handler):
             journal.sendto(text.encode(errors="replace"), JOURNAL)
 
 
-def begin_log(form: str, verbose: bool, service: str) -> Fields:
-    """Log to standard error. form: text, json, or journald for text there and fields in the journal."""
-    filter_log()
-    fields, handler = Fields(service), logging.StreamHandler()
+def make_handlers(form: str, fields: Fields, sink: Optional[TextIO] = None) -> List[logging.Handler]:
+    """Return the handlers of a log. form: text, json, or journald for text and fields in the journal. sink: not standard error."""
+    handler = logging.StreamHandler(sink)
     handler.setFormatter(fields if form == "json" else logging.Formatter(TEXT))
-    logging.basicConfig(level=logging.INFO, handlers=[handler, *([_Journal(fields)] if form == "journald" else [])])
+    return [handler, *([_Journal(fields)] if form == "journald" else [])]
+
+
+def begin_log(form: str, verbose: bool, service: str) -> Fields:
+    """Log to standard error."""
+    filter_log()
+    fields = Fields(service)
+    logging.basicConfig(level=logging.INFO, handlers=make_handlers(form, fields))
     # --verbose is for our own messages, not for those of libraries.
     logging.getLogger("osvc_ha").setLevel(logging.DEBUG if verbose else logging.INFO)
     return fields

@@ -22,7 +22,7 @@ from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError, HaError
 from osvc_ha.planner.reconcile import Health, Report, reconcile
-from osvc_ha.planner.types import Status, Step, System, Verb
+from osvc_ha.planner.types import Follows, Status, Step, System, Verb
 
 LOG = logging.getLogger("osvc_ha.follower.loop")
 FIRST_BACK_OFF = 1.0
@@ -135,6 +135,15 @@ class Watch:
         """End after the current reconcile. May be called where ``wake`` may."""
         self._stopping = True
         self.wake()
+
+    def select_inputs(self, cluster: Cluster) -> object:
+        """Return the part of the cluster whose change needs a check. The members of a group do not care where applications run."""
+        followed = (*self._followed, *self._more)
+        if not followed or any(resource.system.follows is not Follows.MEMBERSHIP for resource in followed):
+            return cluster
+        own = {getattr(resource.config, "path", "") for resource in followed}
+        services = {path: found if path in own or found.topology == "flex" else found.config for path, found in cluster.objects.items()}
+        return cluster.nodes, cluster.resolved, services
 
     def run(self) -> None:
         """Follow until stopped. The first reconcile starts at once, for changes that happened before."""

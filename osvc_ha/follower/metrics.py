@@ -17,6 +17,7 @@ from osvc_ha.backups import history
 from osvc_ha.cluster.types import Cluster, short_name
 from osvc_ha.follower.loop import Followed
 from osvc_ha.host import Host
+from osvc_ha.machine.threads import Thread
 from osvc_ha.planner.errors import HaError
 from osvc_ha.planner.expiry import Certificate, measure_expiry
 from osvc_ha.planner.measures import Measure, Measures, render
@@ -97,7 +98,7 @@ class Meter:
                 _serve(self._port, self.page, stack)
             if self._directory:
                 ended, name = threading.Event(), short_name(self._service or "watch")
-                thread = threading.Thread(target=self._write, args=(self._directory / f"osvc_ha.{name}.prom", ended), name="metrics file")
+                thread = Thread(target=self._write, args=(self._directory / f"osvc_ha.{name}.prom", ended), name="metrics file")
                 thread.start()
                 stack.callback(thread.join)
                 stack.callback(ended.set)
@@ -154,5 +155,5 @@ def _serve(port: int, page: Callable[[], str], stack: ExitStack) -> None:
     except OSError as error:
         LOG.warning("metrics_port=%d: %s; give each follower a port of its own", port, error.strerror)
         return
-    threading.Thread(target=server.serve_forever, name="metrics port").start()
+    Thread(target=server.serve_forever, name="metrics port").start()
     stack.callback(server.shutdown)

@@ -13,6 +13,7 @@ from typing import FrozenSet, Optional, Tuple
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.follower.loop import Followed
 from osvc_ha.host import Host
+from osvc_ha.machine.threads import Thread
 from osvc_ha.planner.errors import HaError
 from osvc_ha.sentinel.haproxy_push import cut_sessions, old_workers
 from osvc_ha.systems.haproxy.client.process import LOOK, PROCESSES
@@ -33,7 +34,7 @@ class OldWorkers:
         self._host = host
         self._config: Optional[Config] = None
         self._woken, self._ended = threading.Event(), threading.Event()
-        self._thread = threading.Thread(target=self._run, name="old workers", daemon=True)
+        self._thread = Thread(target=self._run, name="old workers", daemon=True)
         # (pid, backend, server) of the last check. An old worker gets no new sessions, and listing its sessions is slow.
         self._cut: FrozenSet[Tuple[int, str, str]] = frozenset()
 

@@ -16,6 +16,7 @@ from osvc_ha.cluster.addresses import address_of, is_loopback
 from osvc_ha.cluster.links import Link
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.machine import distance
+from osvc_ha.machine.threads import Thread
 from osvc_ha.planner.errors import ConfigError
 from osvc_ha.planner.round_trips import FARTHEST
 from osvc_ha.sentinel.endpoints import Address, resolve
@@ -153,13 +154,13 @@ class Surveyor:
         self._wake = wake
         self._places: Places = {}
         self._ended = threading.Event()
-        self._thread: Optional[threading.Thread] = None
+        self._thread: Optional[Thread] = None
 
     def follow(self, cluster: Cluster, followed: Sequence[Followed]) -> None:
         """The thread begins when there is a node on another machine."""
         self._places = places_of(cluster)
         if self._places and self._thread is None:
-            self._thread = threading.Thread(target=self._run, name="survey", daemon=True)
+            self._thread = Thread(target=self._run, name="survey", daemon=True)
             self._thread.start()
 
     def look(self) -> None:

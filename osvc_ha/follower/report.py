@@ -28,9 +28,11 @@ class Teller:
 
     directory: contains ``watch.json``. service: the service whose resource the follower is, or "".
     Enter the context only when no other follower uses the directory.
+    alone: the follower is a process of its own, whose death the agent has to hear of. The node process is started again by its keeper.
     """
 
-    def __init__(self, directory: Path, service: str, host: Host) -> None:
+    def __init__(self, directory: Path, service: str, host: Host, alone: bool = True) -> None:
+        self._alone = alone
         self._file = directory / "watch.json"
         self._service = service
         self._host = host
@@ -39,8 +41,9 @@ class Teller:
 
     def __enter__(self) -> Teller:
         self._write(Seen(pid=os.getpid()))
-        if self._service:
+        if self._service and self._alone:
             self._open.enter_context(heard(self._service))
+        if self._service:
             self._push = self._open.enter_context(pushing(self._host))
         return self
 

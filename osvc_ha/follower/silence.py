@@ -45,6 +45,7 @@ from osvc_ha.follower.loop import Followed
 from osvc_ha.follower.probes import Probe
 from osvc_ha.host import Host
 from osvc_ha.machine.hang_up import hang_up
+from osvc_ha.machine.threads import Thread
 from osvc_ha.planner.errors import HaError
 from osvc_ha.planner.types import Neighbours
 from osvc_ha.sentinel.endpoints import resolve
@@ -169,7 +170,7 @@ class Listener:
         self._ended = threading.Event()
         # Wakes the thread while it listens to nobody.
         self._needed = threading.Event()
-        self._thread = threading.Thread(target=self._listen, name="silence", daemon=True)
+        self._thread = Thread(target=self._listen, name="silence", daemon=True)
 
     def __enter__(self) -> Listener:
         self._thread.start()
@@ -241,7 +242,7 @@ class Listener:
                 node.beat(now)
                 if node.is_lost and not node.replacing:
                     node.replacing = True
-                    threading.Thread(target=self._replace, args=(node,), name=f"replace {node.name}").start()
+                    Thread(target=self._replace, args=(node,), name=f"replace {node.name}").start()
 
     def _hang_up(self, node: _Node) -> None:
         while node.is_lost and not self._ended.is_set():
@@ -263,7 +264,7 @@ class Listener:
             if shared and node.is_lost and not node.shared:
                 node.shared = True
                 if node.neighbours.hangs_up:
-                    threading.Thread(target=self._hang_up, args=(node,), name=f"hang up on {node.name}").start()
+                    Thread(target=self._hang_up, args=(node,), name=f"hang up on {node.name}").start()
             if shared and node.is_lost and acts:
                 self._take_over(
                     resource, f"{node.name} has been silent for {silence:.1f} s, also for a majority of the members", (node.name,)

@@ -15,6 +15,7 @@ from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import dataclass
 from typing import Dict, Generic, List, Mapping, Optional, Tuple, TypeVar
 
+from osvc_ha.machine.threads import Thread
 from osvc_ha.planner.errors import HaError
 from osvc_ha.sentinel.connections import Answer, Peer, Silence, links
 from osvc_ha.sentinel.events import Subscription
@@ -48,7 +49,7 @@ class Heard:
     stalled: bool = False
 
 
-class Attendant(threading.Thread):
+class Attendant(Thread):
     """Attends to one group until ``stop``. looks: how often it checked. ended: set when it has to end."""
 
     def __init__(self, group: Group, events: Sequence[str]) -> None:

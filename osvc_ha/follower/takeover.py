@@ -29,6 +29,7 @@ from osvc_ha.cluster.types import Cluster
 from osvc_ha.follower.loop import Followed
 from osvc_ha.host import Host
 from osvc_ha.machine.deaths import Deaths
+from osvc_ha.machine.threads import Thread
 from osvc_ha.planner.errors import HaError
 from osvc_ha.planner.reconcile import reconcile
 from osvc_ha.planner.types import Step, Verb
@@ -107,7 +108,7 @@ class Takeovers:
 
     def _begin(self, resource: Followed, why: str) -> None:
         # No daemon thread: the process ends after it.
-        threading.Thread(target=self._replace, args=(resource, why), name=f"takeover {resource.system.name}").start()
+        Thread(target=self._replace, args=(resource, why), name=f"takeover {resource.system.name}").start()
 
     def _replace(self, resource: Followed, why: str) -> None:
         soon = threading.Timer(WAKE_AFTER, self._wake)

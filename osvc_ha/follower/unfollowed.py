@@ -6,7 +6,6 @@ OpenSVC then starts it again, and does not wait for its next evaluation.
 from __future__ import annotations
 
 import logging
-import threading
 import time
 from collections.abc import Sequence
 from typing import Dict, Optional, Set
@@ -19,6 +18,7 @@ from osvc_ha.follower.loop import Followed
 from osvc_ha.host import Host
 from osvc_ha.machine.deaths import Deaths
 from osvc_ha.machine.processes import identity
+from osvc_ha.machine.threads import Thread
 from osvc_ha.planner.errors import HaError
 from osvc_ha.planner.reconcile import Health
 from osvc_ha.planner.types import Status
@@ -60,7 +60,7 @@ class Unfollowed:
 
     def _died(self, server: Server) -> None:
         self._reported.add(server)
-        threading.Thread(target=self._tell, args=(server,), name="tell a death", daemon=True).start()
+        Thread(target=self._tell, args=(server,), name="tell a death", daemon=True).start()
 
     def _tell(self, server: Server) -> None:
         """Not down but a warning: for a resource that is down, an agent would skip the stop, and children of the server may still live."""

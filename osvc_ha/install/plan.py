@@ -163,6 +163,9 @@ TOLD: Dict[str, str] = {
     "unlabel": "removed {on}",
     "executable": "made {on} executable",
     "recheck": "had the agent check {on} again, now with our drivers",
+    "restart": "restarted {on}",
+    "end": "ended {on}",
+    "adopt": "moved the followers and watchers of an earlier version into the node process",
 }
 
 

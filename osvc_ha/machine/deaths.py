@@ -18,6 +18,7 @@ from typing import Dict, Optional, Set, Tuple
 
 from osvc_ha.host import Host
 from osvc_ha.machine.processes import age_of, has_ended, identity, started
+from osvc_ha.machine.threads import Thread
 
 # Waits for one process and signals it, although the kernel uses pids again.
 #
@@ -101,7 +102,7 @@ class Deaths:
         # Reported already. A check that began before the death still names them.
         self._ended: Set[Named] = set()
         self._woken, self._waker = os.pipe()
-        self._thread = threading.Thread(target=self._run, name="deaths", daemon=True)
+        self._thread = Thread(target=self._run, name="deaths", daemon=True)
 
     def __enter__(self) -> Deaths:
         self._thread.start()

@@ -13,10 +13,12 @@ def of_each(ask: Callable[[KeyT], ResultT], nodes: Iterable[KeyT]) -> Dict[KeyT,
     """Return each node's answer, in the given order. ``ask`` needs a deadline of its own."""
     # Not at the top: the status of a system on one node does not need it.
     from concurrent.futures import ThreadPoolExecutor
+    from contextvars import copy_context
 
     asked = tuple(nodes)
     with ThreadPoolExecutor(len(asked) or 1) as pool:
-        return dict(zip(asked, pool.map(ask, asked)))
+        answers = [pool.submit(copy_context().run, ask, node) for node in asked]
+        return {node: answer.result() for node, answer in zip(asked, answers)}
 
 
 def run_together(*steps: Callable[[], object]) -> None:

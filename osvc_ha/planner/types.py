@@ -210,12 +210,15 @@ class Execution(NamedTuple):
     apply_all: does a whole plan in one transaction, in place of ``apply``.
     stepwise: a plan has only the next steps, because the later ones depend on other members. It is made anew until it is empty.
     stops_alone: STOP asks nothing of the cluster, so it works while no agent answers. local: the same holds for the status.
+    checked_in_node: the node process may read the state in one of its threads. run_in_node: it may run the verbs, too.
     """
 
     apply_all: Optional[Callable[[Any, Plan, Host], None]] = None
     stepwise: bool = False
     stops_alone: bool = False
     local: bool = False
+    checked_in_node: bool = False
+    run_in_node: bool = False
 
 
 class Reporting(NamedTuple):

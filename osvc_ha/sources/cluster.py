@@ -35,7 +35,9 @@ class Source:
     shared_status: reads the agent's status, also for the thread that follows the agent. feed: reads the agent, if no plain Feed will do.
     """
 
-    def __init__(self, snapshot: Optional[Path], node: str, host: Host, feed: Optional[Feed] = None) -> None:
+    def __init__(
+        self, snapshot: Optional[Path], node: str, host: Host, feed: Optional[Feed] = None, engines: Optional[Engines] = None
+    ) -> None:
         if node and snapshot is None:
             raise ConfigError(f"--node {node}: requires --snapshot; without it, this node's view is used")
         self.problems: Tuple[Problem, ...] = ()
@@ -46,7 +48,7 @@ class Source:
         self._host = host
         self._feed = feed or Feed(host)
         self.shared_status = self._feed.shared_status
-        self._engines = Engines(host)
+        self._engines = engines or Engines(host)
         self._resolved: Mapping[str, str] = {}
         self._resolved_for: Tuple[str, ...] = ()
         self._resolve_at = 0.0
@@ -67,9 +69,13 @@ class Source:
             self._host.sleep(1.0)
         return cluster
 
+    def is_settled(self, cluster: Cluster) -> bool:
+        """Had the daemon learnt the cluster at the last reading?"""
+        return not (self.status and is_unsettled(self.status, cluster, self._asked, self._host.now()))
+
     def is_joining(self, cluster: Cluster) -> bool:
         """Had this node's agent just started at the last reading?"""
-        if self.status and is_unsettled(self.status, cluster, self._asked, self._host.now()):
+        if not self.is_settled(cluster):
             return True
         # After a boot, a busy agent 2.1 may need longer than a follower waits.
         return reports_in(cluster.agent, self.status, cluster.local).get(cluster.local, Report()).joining

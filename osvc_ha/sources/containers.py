@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 import json
+import os
 import re
-from collections.abc import Mapping, Sequence
+import stat
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Any, Dict, List, Optional, Tuple
+from urllib.parse import quote
 
 from osvc_ha.agents.om import node_section
 from osvc_ha.agents.sockets import find_agent
@@ -19,7 +22,8 @@ from osvc_ha.cluster.reading import parse_json
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError, ConfigError, ObserveError
 
-SOCKETS = ("/var/run/docker.sock", "/run/podman/podman.sock")
+DOCKER_SOCKET = "/var/run/docker.sock"
+SOCKETS = (DOCKER_SOCKET, "/run/podman/podman.sock")
 # Agent -> the default of its keyword cni.config.
 NETWORKS = {"2.1": "/opt/cni/net.d", "3": "/var/lib/opensvc/cni/net.d"}
 SECONDS, COMMAND_SECONDS = 2.0, 15.0
@@ -29,12 +33,20 @@ REFUSED = frozenset({400, 404})
 _VERSION = re.compile(r"(\d+)\.(\d+)\Z")
 
 Containers = Tuple[Mapping[str, Any], ...]
+Listed = List[Mapping[str, Any]]
+Recall = Callable[[Tuple[str, str], Callable[[], Listed], Callable[[Listed], bool]], Listed]
+# The kind of an object -> where Docker's API describes it.
+ROUTES = {"container": "/containers/{}/json", "network": "/networks/{}", "image": "/images/{}/json"}
 
 
 class Engines:
-    """This node's container engines. Remembers each one's API version, and the ports of stopped containers."""
+    """This node's container engines. Remembers each one's API version, and the ports of stopped containers.
 
-    def __init__(self, host: Host, sockets: Sequence[str] = SOCKETS, seconds: float = SECONDS) -> None:
+    recall: keeps Docker's list until an event outdates it (engine_events.py).
+    """
+
+    def __init__(self, host: Host, sockets: Sequence[str] = SOCKETS, seconds: float = SECONDS, recall: Optional[Recall] = None) -> None:
+        self._recall = recall
         self._host = host
         self._sockets = tuple(sockets)
         self._seconds = seconds
@@ -53,7 +65,7 @@ class Engines:
             if not Path(socket).exists():
                 continue
             try:
-                entries = self._listed(socket)
+                entries = self._list_containers(socket)
             except ObserveError as error:
                 problems.append(Problem(socket, "containers", str(error)))
                 continue
@@ -62,6 +74,15 @@ class Engines:
                 found.setdefault(str(entry["Id"]), entry)
         self._bound = {key: ports for key, ports in self._bound.items() if key in found}
         return tuple(found[key] for key in sorted(found)), tuple(problems)
+
+    def inspect(self, kind: str, name: str) -> Any:
+        """Return what Docker knows of a container, network or image. ObserveError if there is none, or Docker does not answer."""
+        return self._asked(DOCKER_SOCKET, ROUTES[kind].format(quote(name, safe="/:@")))
+
+    def _list_containers(self, socket: str) -> Listed:
+        if self._recall and socket == DOCKER_SOCKET:
+            return self._recall(("container", ""), lambda: self._listed(socket), lambda _: True)
+        return self._listed(socket)
 
     def _listed(self, socket: str) -> List[Mapping[str, Any]]:
         entries = self._asked(socket, "/containers/json?all=true")
@@ -142,8 +163,19 @@ def command_of(engine: str, host: Host) -> Tuple[str, ...]:
     return (engine,)
 
 
+def has_docker_socket(host: Host) -> bool:
+    """Would the command `docker` talk to Docker at its usual socket? podman-docker makes that a link, and answers in other shapes."""
+    is_redirected = "DOCKER_HOST" in host.environ or "DOCKER_CONTEXT" in host.environ
+    with suppress(ObserveError):
+        return not is_redirected and stat.S_ISSOCK(host.mode(Path(DOCKER_SOCKET))) and not os.path.islink(DOCKER_SOCKET)
+    return False
+
+
 def inspect(engine: str, kind: str, name: str, host: Host) -> Any:
     """Return what the engine knows of a container, network or image; nothing if there is none, or the engine does not answer."""
-    with suppress(ApplyError, ValueError, LookupError, TypeError):
+    with suppress(ApplyError, ObserveError, ValueError, LookupError, TypeError):
+        # The command `docker` takes twenty times the CPU of its question.
+        if engine == "docker" and kind in ROUTES and has_docker_socket(host):
+            return Engines(host, seconds=COMMAND_SECONDS).inspect(kind, name)
         return json.loads(host.run([*command_of(engine, host), kind, "inspect", name], COMMAND_SECONDS).out)[0]
     return {}

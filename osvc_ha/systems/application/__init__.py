@@ -16,7 +16,7 @@ SYSTEM = System(
     plan=plan,
     apply=apply,
     guard=guard,
-    execution=Execution(stepwise=True, stops_alone=True),
+    execution=Execution(stepwise=True, stops_alone=True, checked_in_node=True, run_in_node=True),
     reporting=Reporting(notes=notes, facts=facts),
-    failover=Failover(servers=lambda actual: tuple(filter(None, (actual.proxy, actual.watcher))) if actual.started else ()),
+    failover=Failover(servers=lambda actual: tuple(filter(None, (actual.proxy, actual.old_watcher))) if actual.started else ()),
 )

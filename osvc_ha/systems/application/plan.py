@@ -80,7 +80,8 @@ def _is_dropped(access: Access, cluster: Cluster) -> bool:
 def plan(actual: Actual, desired: Desired) -> Plan:
     """Return the next steps."""
     if desired.verb in (Verb.STOP, Verb.UNPROVISION):
-        stop = (Step("stop", "watcher", "OpenSVC stops the application on this node"),) if actual.started or actual.watcher else ()
+        is_begun = actual.started or actual.watcher or actual.job
+        stop = (Step("stop", "watcher", "OpenSVC stops the application on this node"),) if is_begun else ()
         return (*stop, *(_remove(actual, desired) if desired.verb is Verb.UNPROVISION else ()))
     return _prepare(actual, desired) or tuple(_start(actual, desired) if desired.verb is Verb.START else ())
 

@@ -23,7 +23,7 @@ SYSTEM = System(
         ),
         ports=(PortKeyword("port", "etcd", "password_file"),),
     ),
-    execution=Execution(stepwise=True, stops_alone=True),
+    execution=Execution(stepwise=True, stops_alone=True, checked_in_node=True),
     reporting=Reporting(notes=notes, facts=facts, measures=measures, group=group),
     failover=Failover(servers=lambda actual: (actual.pid,) if actual.pid else ()),
 )

@@ -16,7 +16,7 @@ SYSTEM = System(
     plan=plan,
     apply=apply,
     requires=Requirements(programs=(ProgramKeyword("rsync", "rsync", "rsync", "rsync", (3, 2)),)),
-    execution=Execution(stops_alone=True),
+    execution=Execution(stops_alone=True, checked_in_node=True),
     reporting=Reporting(notes=notes, facts=facts),
     failover=Failover(servers=lambda actual: tuple(actual.senders)),
 )

@@ -18,6 +18,6 @@ SYSTEM: System[Config, Actual, Desired] = System(
     desired=desired,
     plan=plan,
     apply=apply,
-    execution=Execution(stops_alone=True, local=True),
+    execution=Execution(stops_alone=True, local=True, checked_in_node=True),
     reporting=Reporting(notes=notes, facts=facts),
 )

@@ -63,7 +63,9 @@ class Config:
         "Its socket, its log and what it saw last live here.", _place, "/run/osvc_ha/<namespace>.<service>", type="file", derived=True
     )
     resync: int = keyword.number("Seconds after which to check even if nothing woke it.", 60, 1, 86_400, unit="s")
-    program: str = keyword.value("The osvc-ha program.", str, PROGRAM, type="program")
+    program: str = keyword.value(
+        "The osvc-ha program. With another one than the default, the follower is a process of its own.", str, PROGRAM, type="program"
+    )
     start_timeout: int = keyword.number("Seconds it may take until its first check is done.", 30, 1, 86_400, unit="s")
     metrics_port: int = keyword.number("The port of 127.0.0.1 with the follower's metrics, another for each service. 0: none.", 0, 0, 65535)
     metrics_dir: str = keyword.folder("The node exporter's directory, for a file with the follower's metrics. Empty: none.")
@@ -83,6 +85,11 @@ class Config:
         words += ["--metrics-dir", self.metrics_dir] if self.metrics_dir else []
         words += ["--log-format", self.log_format] if self.log_format != "text" else []
         return tuple(words)
+
+    @property
+    def is_job(self) -> bool:
+        """Does it run in the node process?"""
+        return self.program == PROGRAM
 
     @property
     def seen_file(self) -> Path:

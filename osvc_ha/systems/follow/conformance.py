@@ -7,7 +7,6 @@ import sys
 import time
 from pathlib import Path
 
-from osvc_ha import PROGRAM
 from osvc_ha.conformance.bodies import Processes
 from osvc_ha.conformance.held import unready
 from osvc_ha.conformance.subject import Keywords, Place, Subject
@@ -30,9 +29,8 @@ def _keywords(place: Place) -> Keywords:
 
 
 def _program(place: Place) -> str:
-    if place.snapshot:
-        return str(place.home / "osvc-ha")
-    return PROGRAM if Path(PROGRAM).exists() else str(Path(sys.executable).with_name("osvc-ha"))
+    """Not the default program: the cases kill the follower, and the node process runs the followers of real services too."""
+    return str(place.home / "osvc-ha" if place.snapshot else Path(sys.executable).with_name("osvc-ha"))
 
 
 def _prepare(place: Place, keywords: Keywords) -> None:

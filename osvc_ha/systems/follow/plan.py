@@ -5,7 +5,7 @@ Theory.
 1. *OpenSVC keeps it alive.* It is a resource like any other, so a follower that was killed is started again, on a node
    that leaves the service it is stopped, and what it has to say is in the resource's status.
 2. *It runs when it has checked*, not when there is a process: start waits for the first check, and a follower that has not
-   checked for two resyncs hangs, and is replaced.
+   checked for two resyncs hangs, and is replaced. A new node process has ``start_timeout`` to catch up, without a warning.
 3. *Another command is another follower.* New keywords reach it by ending the old one and starting anew, which costs
    nothing: all it knows is in the world, and what it does is cut short nowhere (see watch.py).
 4. *Its problems are warnings*, never a reason to be down: it does its work for all that is well.
@@ -35,7 +35,7 @@ def plan(actual: Actual, desired: Desired) -> Plan:
     if desired.running is None:
         return ()
     if not desired.running:
-        end = (Step("end", "watch", "OpenSVC stops the follower on this node"),) if actual.pid else ()
+        end = (Step("end", "watch", "OpenSVC stops the follower on this node"),) if actual.pid or actual.job else ()
         if not (desired.gone and actual.files):
             return end
         return (*end, Step("tidy", "watch", "the service is unprovisioned, and its follower's log with it"))
@@ -46,7 +46,7 @@ def plan(actual: Actual, desired: Desired) -> Plan:
         return (Step("end", "watch", f"the follower runs as: {' '.join(actual.argv)}"), launch)
     if actual.looked and actual.age > desired.stale:
         return (Step("end", "watch", f"the follower has not checked for {actual.age:.0f} s: it hangs"), launch)
-    return () if actual.looked else (Step("await", "watch", "wait for the follower's first check"),)
+    return () if actual.looked or actual.begins else (Step("await", "watch", "wait for the follower's first check"),)
 
 
 def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:

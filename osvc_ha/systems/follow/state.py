@@ -12,7 +12,8 @@ from osvc_ha.planner.last_check import Seen
 class Actual:
     """The process and what it saw last. pid: 0 when it does not run. argv: the command that runs. age: seconds since its last check.
 
-    files: there is something in its directory.
+    files: there is something in its directory. job: the node process has the order to run it, and pid is that of the node process.
+    begins: that job, or that process, is so new that its first check may still come.
     """
 
     pid: int = 0
@@ -20,6 +21,8 @@ class Actual:
     age: float = 0.0
     seen: Seen = field(default_factory=Seen)
     files: bool = False
+    job: bool = False
+    begins: bool = False
 
     @property
     def looked(self) -> bool:

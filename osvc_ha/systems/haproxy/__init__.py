@@ -20,7 +20,7 @@ SYSTEM = System(
         # `add server` and the checks' `connect addr` are stable from 2.6 on.
         programs=(ProgramKeyword("haproxy", "haproxy", "haproxy", "haproxy", (2, 6), "-v"),)
     ),
-    execution=Execution(stops_alone=True),
+    execution=Execution(stops_alone=True, checked_in_node=True),
     reporting=Reporting(notes=notes, measures=measures),
     failover=Failover(servers=lambda actual: (actual.master,) if actual.master else (), takes_over=True),
 )

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from osvc_ha.planner.types import Failover, Follows, PortKeyword, ProgramKeyword, Reporting, Requirements, System
+from osvc_ha.planner.types import Execution, Failover, Follows, PortKeyword, ProgramKeyword, Reporting, Requirements, System
 
 from .client import apply, observe
 from .client.witness import NEIGHBOURS
@@ -26,6 +26,7 @@ SYSTEM: System[Config, Actual, Desired] = System(
         programs=(ProgramKeyword("mongod", "mongod"),),
         ports=(PortKeyword("port", "mongod", "keyfile, username and password_file"),),
     ),
+    execution=Execution(checked_in_node=True),
     reporting=Reporting(notes=notes, facts=facts, measures=measures, group=group),
     failover=Failover(neighbours=NEIGHBOURS, servers=lambda actual: (actual.pid,) if actual.pid else (), takes_over=True),
 )

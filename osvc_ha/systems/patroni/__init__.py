@@ -19,7 +19,7 @@ SYSTEM = System(
     apply=apply,
     guard=guard,
     requires=Requirements(packages=("yaml",), ports=(PortKeyword("port", "PostgreSQL"), PortKeyword("rest_port", "Patroni"))),
-    execution=Execution(stepwise=True),
+    execution=Execution(stepwise=True, checked_in_node=True),
     reporting=Reporting(notes=notes, facts=facts, measures=measures, group=group),
     failover=Failover(
         servers=lambda actual: (actual.pid, actual.postmaster),

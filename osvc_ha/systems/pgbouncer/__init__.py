@@ -17,7 +17,7 @@ SYSTEM = System(
     apply=apply,
     guard=guard,
     requires=Requirements(programs=(ProgramKeyword("pgbouncer", "pgbouncer", "pgbouncer"),), ports=(PortKeyword("port", "PgBouncer"),)),
-    execution=Execution(stops_alone=True),
+    execution=Execution(stops_alone=True, checked_in_node=True),
     reporting=Reporting(notes=notes),
     failover=Failover(servers=lambda actual: (actual.pid,)),
 )

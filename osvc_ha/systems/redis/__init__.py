@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from osvc_ha.planner.types import Failover, Follows, PortKeyword, ProgramKeyword, Reporting, Requirements, System
+from osvc_ha.planner.types import Execution, Failover, Follows, PortKeyword, ProgramKeyword, Reporting, Requirements, System
 
 from .client import apply, observe
 from .client.witness import NEIGHBOURS
@@ -29,6 +29,7 @@ SYSTEM: System[Config, Actual, Desired] = System(
         ),
         ports=(PortKeyword("port", "redis-server", "password_file"), PortKeyword("sentinel_port", "Sentinel", "sentinel_password_file")),
     ),
+    execution=Execution(checked_in_node=True),
     reporting=Reporting(notes=notes, facts=facts, measures=measures, group=group),
     failover=Failover(
         servers=servers, takes_over=True, takeover_pause=lambda config: config.failover_timeout / 1000, neighbours=NEIGHBOURS

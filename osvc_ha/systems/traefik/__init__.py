@@ -16,6 +16,6 @@ SYSTEM = System(
     plan=plan,
     apply=apply,
     guard=guard,
-    execution=Execution(stops_alone=True),
+    execution=Execution(stops_alone=True, checked_in_node=True),
     reporting=Reporting(notes=notes, facts=facts),
 )

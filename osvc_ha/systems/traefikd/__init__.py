@@ -17,7 +17,7 @@ SYSTEM = System(
     apply=apply,
     guard=guard,
     requires=Requirements(programs=(ProgramKeyword("traefik", "traefik", option="version"),)),
-    execution=Execution(stops_alone=True),
+    execution=Execution(stops_alone=True, checked_in_node=True),
     reporting=Reporting(notes=notes, facts=facts),
     failover=Failover(servers=lambda actual: (actual.pid,) if actual.pid else ()),
 )

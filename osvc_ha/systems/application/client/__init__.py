@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import os
 import signal
-import sys
 from collections.abc import Callable, Mapping
 from dataclasses import replace
 from typing import Dict, List
@@ -14,9 +13,10 @@ from osvc_ha.agents import servers
 from osvc_ha.cluster.node_ports import Restriction
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
+from osvc_ha.jobs import files as jobs
+from osvc_ha.jobs.process import find_node_process
 from osvc_ha.machine import firewall, processes
-from osvc_ha.machine.accounts import account, own_folder, plain_environment
-from osvc_ha.machine.daemon import Start, after
+from osvc_ha.machine.accounts import account, own_folder
 from osvc_ha.machine.logs import Logs
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.planner.types import Step, Verb
@@ -63,7 +63,21 @@ def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
     if config.engine == NONE:
         return found
     proxy = processes.confirm(processes.pid_in(config.file(PID), host), lambda process: _is_proxy(process, config), host)
-    return replace(found, network=network.observe(config, host), proxy=proxy, watcher=next(iter(_watchers(config, host)), 0))
+    found = replace(found, network=network.observe(config, host), proxy=proxy)
+    if jobs.read_job(name_job(config), host):
+        return replace(found, job=True, watcher=find_node_process(host))
+    # The search reads every process, and a standby has no watcher.
+    return replace(found, watcher=next(iter(find_old_watchers(config, host)), 0)) if files.keys() & {STARTED, HEALTH} else found
+
+
+def name_job(config: Config) -> str:
+    """Return the name of the watcher's job in the node process."""
+    return jobs.name_job("application", config.file(""))
+
+
+def describe_job(config: Config, watched: str) -> jobs.Job:
+    """Return the watcher's job. watched: the text of the file WATCHED."""
+    return jobs.Job("application", str(config.file(LOG)), json.loads(watched))
 
 
 def _read(config: Config, host: Host) -> Dict[str, str]:
@@ -95,7 +109,8 @@ def _proxies(config: Config, host: Host) -> List[int]:
     return [process.pid for process in processes.search(lambda process: _is_proxy(process, config), host)]
 
 
-def _watchers(config: Config, host: Host) -> List[int]:
+def find_old_watchers(config: Config, host: Host) -> List[int]:
+    """Return the watchers that an earlier version has started as processes of their own."""
     return [process.pid for process in processes.search(lambda process: _is_watcher(process, config), host)]
 
 
@@ -154,20 +169,26 @@ def _open_ports(config: Config, step: Step, host: Host) -> None:
     host.remove(config.file(CLOSED))
 
 
+def end_old_watchers(config: Config, host: Host) -> None:
+    """End the watchers of an earlier version."""
+    servers.retire("watcher", lambda: find_old_watchers(config, host), host, (signal.SIGTERM, END_SECONDS))
+
+
 def _end_watcher(config: Config, host: Host) -> None:
-    servers.retire("watcher", lambda: _watchers(config, host), host, (signal.SIGTERM, END_SECONDS))
+    if jobs.read_job(name_job(config), host):
+        jobs.end_job(name_job(config), host)
+    elif host.read(config.file(HEALTH), lossy=True) is not None:
+        end_old_watchers(config, host)
     host.remove(config.file(HEALTH))
 
 
 def _watch(config: Config, step: Step, host: Host) -> None:
     _end_watcher(config, host)
     host.replace(config.file(WATCHED), step.payload, 0o600)
-    # With the variables of the agent's action, `om` would take the watcher's order for the daemon's own.
-    variables = {**plain_environment("root"), **{name: os.environ[name] for name in ("OSVC_ROOT_PATH", "PATH") if name in os.environ}}
-    start = Start("the watcher", host, Logs(host, config.file(LOG)))
-    start.launch((sys.executable, "-I", "-m", WATCHER, str(config.file(WATCHED))), config.file(LOG), variables)
-    if not start.wait(lambda: host.read(config.file(HEALTH)) is not None, after(START_SECONDS, host)):
-        raise ApplyError(f"the watcher has not begun within {START_SECONDS:g} s: {start.logs.last_words()}")
+    logs = Logs(host, config.file(LOG))
+    jobs.begin_job(name_job(config), describe_job(config, step.payload), host)
+    if not host.wait(lambda: host.read(config.file(HEALTH)) is not None, START_SECONDS):
+        raise ApplyError(f"the watcher has not begun within {START_SECONDS:g} s: {logs.last_words()}")
 
 
 def _stop(config: Config, step: Step, host: Host) -> None:

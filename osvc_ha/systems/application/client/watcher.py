@@ -1,4 +1,4 @@
-"""Watches an application's containers, as a process of its own. It tells OpenSVC of a failure, which restarts or moves.
+"""Watches an application's containers, as a job of the node process. It tells OpenSVC of a failure, which restarts or moves.
 
 An agent takes an unhealthy container for up, and sees a dead one only at its next evaluation. It also forgets its restarts after each
 one that works, so it would never move a container that dies again and again.
@@ -8,27 +8,24 @@ An agent cannot tell a container that has finished from one that has failed. So 
 
 from __future__ import annotations
 
-import json
 import logging
-import sys
 import threading
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
-from pathlib import Path
-from typing import List, Optional
+from typing import Any, List, Optional
 
-from osvc_ha.agents.feed import Feed
 from osvc_ha.agents.om import is_queued, reason_of
 from osvc_ha.agents.push import push
 from osvc_ha.agents.raw import short
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
+from osvc_ha.jobs.hosting import Hosting
 from osvc_ha.machine.connect import reach
 from osvc_ha.machine.deaths import Deaths
 from osvc_ha.planner.errors import HaError, ObserveError
 from osvc_ha.planner.reconcile import Health
 from osvc_ha.planner.types import Status
-from osvc_ha.sources.containers import command_of, inspect
+from osvc_ha.sources.containers import command_of
 from osvc_ha.systems.application.config import HEALTH, NONE, Config
 from osvc_ha.systems.application.state import HEALTHY, STARTING
 
@@ -41,6 +38,8 @@ COMMAND_SECONDS = 60.0
 # The longest pause between two restarts of a container that may end, and between two checks of one that has ended.
 LONGEST_PAUSE = 60.0
 GONE = "does not run"
+# A container's name -> what the engine knows of it.
+Inspect = Callable[[str], Any]
 
 
 @dataclass
@@ -58,10 +57,10 @@ class Container:
     misses: int = 0
     excused: float = 0.0
 
-    def check(self, config: Config, host: Host) -> str:
+    def check(self, config: Config, host: Host, inspect: Inspect) -> str:
         """Return HEALTHY, STARTING, or why the container has failed."""
         if self.own_health or not self._runs(host):
-            self._inspect(config, host)
+            self._note_state(inspect(self.name), config, host)
         if not self._runs(host):
             return GONE
         if self.own_health == "unhealthy":
@@ -77,8 +76,7 @@ class Container:
     def _runs(self, host: Host) -> bool:
         return bool(self.pid) and host.alive(self.pid)
 
-    def _inspect(self, config: Config, host: Host) -> None:
-        found = inspect(config.engine, "container", self.name, host)
+    def _note_state(self, found: Any, config: Config, host: Host) -> None:
         if not found:
             return
         state, networks = found["State"], found["NetworkSettings"].get("Networks") or {}
@@ -113,11 +111,11 @@ class Retried:
     due: float = 0.0
     verdict: str = HEALTHY
 
-    def needs_restart(self, config: Config, host: Host) -> bool:
+    def needs_restart(self, config: Config, host: Host, inspect: Inspect) -> bool:
         """Update the verdict, and return whether the container has failed and has restarts left."""
         if host.monotonic() < self.due or (self.pid and host.alive(self.pid)):
             return False
-        found = inspect(config.engine, "container", self.name, host)
+        found = inspect(self.name)
         if not found:
             # The agents ignore the failed start of an optional container.
             self.verdict = f"{self.rid} has no container; see `om {short(config.path)} logs`"
@@ -148,26 +146,36 @@ class Retried:
 class Watcher:
     """Checks the containers of one application, and acts on their failures."""
 
-    def __init__(self, config: Config, names: Mapping[str, str], host: Host, retried: Sequence[Retried] = ()) -> None:
-        self._config, self._host, self._retried = config, host, retried
+    def __init__(self, config: Config, names: Mapping[str, str], hosting: Hosting, retried: Sequence[Retried] = ()) -> None:
+        self._config, self._host, self._retried = config, hosting.host, retried
+        self._feed, self._ended = hosting.feed, hosting.ended
         self._containers = [Container(rid, name, rid == min(names) and config.health != NONE) for rid, name in names.items()]
         self._failures: List[float] = []
         self._said = ""
 
-    def run(self) -> None:
-        """Check after each interval and at each death, until the process is ended."""
+    def run(self, warned: Callable[[], None]) -> None:
+        """Check after each interval and at each death, until the job is ended. warned: is called when a warning comes or goes."""
         woken = threading.Event()
-        self._say(STARTING)
+        self._ended.then(woken.set)
+        # A new node process goes on with the verdict of the last one.
+        if self._host.read(self._config.file(HEALTH), lossy=True) is None:
+            self._say(STARTING)
         with Deaths(lambda *_: woken.set(), self._host) as deaths:
-            while True:
-                woken.clear()
+            while not self._ended.is_set():
                 began = self._host.monotonic()
                 verdicts = [*map(self._attend, self._containers), *map(self._retry, self._retried)]
+                before = self._said
                 self._say(max(verdicts, key=lambda verdict: (verdict != HEALTHY, verdict != STARTING)))
+                if before != self._said and {before, self._said} - {"", HEALTHY, STARTING}:
+                    warned()
                 deaths.watch(
                     "", [container.pid for container in self._containers if container.pid and self._host.alive(container.pid)], began
                 )
                 woken.wait(began + self._config.health_interval - self._host.monotonic())
+                woken.clear()
+
+    def _inspect(self, name: str) -> Any:
+        return self._feed.engine.inspect(self._config.engine, "container", name)
 
     def _say(self, health: str) -> None:
         if health != self._said:
@@ -176,12 +184,12 @@ class Watcher:
         self._said = health
 
     def _attend(self, container: Container) -> str:
-        verdict = container.check(self._config, self._host)
+        verdict = container.check(self._config, self._host, self._inspect)
         if verdict in (HEALTHY, STARTING):
             return verdict
         why = f"{container.rid} {verdict}"
         try:
-            if self._host.monotonic() >= container.excused and self._may_act(cluster := Feed(self._host).read()):
+            if self._host.monotonic() >= container.excused and self._may_act(cluster := self._feed.read()):
                 self._replace(container, why, cluster)
         except HaError as error:
             return f"{why}, and the agent cannot be told: {error}"
@@ -189,7 +197,7 @@ class Watcher:
 
     def _retry(self, container: Retried) -> str:
         try:
-            if container.needs_restart(self._config, self._host) and self._may_act(Feed(self._host).read()):
+            if container.needs_restart(self._config, self._host, self._inspect) and self._may_act(self._feed.read()):
                 container.restart(self._config, self._host)
         except HaError as error:
             return f"{container.verdict}, and is not restarted: {error}"
@@ -214,10 +222,3 @@ class Watcher:
         LOG.warning("%s; the agent restarts it", why)
         host.run([*command_of(config.engine, host), "stop", container.name], COMMAND_SECONDS)
         push(host, config.path, {container.rid: Health(Status.DOWN, (why,))})
-
-
-if __name__ == "__main__":
-    logging.basicConfig(level=logging.INFO, format="%(asctime)s %(message)s")
-    watched = json.loads(Path(sys.argv[1]).read_text(encoding="utf-8"))
-    may_end = [Retried(rid, name, limit) for rid, (name, limit) in watched.get("retried", {}).items()]
-    Watcher(Config(**watched["config"]), watched["containers"], Host(), may_end).run()

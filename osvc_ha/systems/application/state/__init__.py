@@ -65,6 +65,13 @@ class Actual:
     sources: Mapping[str, str] = field(default_factory=dict, repr=False)
     """The text of each given file in its object."""
     installed: Mapping[str, Installed] = field(default_factory=dict, repr=False)
+    job: bool = False
+    """The node process has the order to watch the containers. ``watcher`` is its pid then."""
+
+    @property
+    def old_watcher(self) -> int:
+        """The pid of a watcher that an earlier version has started as a process of its own."""
+        return 0 if self.job else self.watcher
 
     @property
     def started(self) -> bool:

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import functools
 import json
-import os
 import random
 import re
 import time
@@ -240,7 +239,7 @@ class Calls:
         if self.config.token_file:
             text = read_secret("token_file", Path(self.config.token_file), self.host, "write the API token into it")
         else:
-            text = os.environ.get(self.config.token_env, "")
+            text = self.host.environ.get(self.config.token_env, "")
         found = [line for line in map(str.strip, text.splitlines()) if line and not line.startswith("#")]
         note(*found)
         if not found:

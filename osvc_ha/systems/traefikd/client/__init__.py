@@ -138,7 +138,7 @@ def _remove(config: Config, step: Step, host: Host) -> None:
 def _start(config: Config, step: Step, host: Host) -> None:
     start = Start(config.traefik, host, Logs(host, config.file(LOG), port=config.port))
     if step.do == "launch":
-        variables = {**os.environ, **variables_in(host.read(config.file(ENVIRONMENT)) or "")}
+        variables = {**host.environ, **variables_in(host.read(config.file(ENVIRONMENT)) or "")}
         start.launch((config.traefik, f"--configFile={config.file(SETTINGS)}"), config.file(LOG), variables)
     elif config.launch:
         start.adopt(_find(config, host))

@@ -1,0 +1,64 @@
+"""osvc-ha node: the node process, with the jobs of the followers."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterator
+from functools import partial
+from pathlib import Path
+from typing import Optional
+
+import click
+
+from osvc_ha.agents.feed import SettledFeed
+from osvc_ha.cli import watch
+from osvc_ha.cli.node_calls import plan_task
+from osvc_ha.follower.assembly import Follower, Sight
+from osvc_ha.follower.log_lines import Fields, make_handlers
+from osvc_ha.follower.loop import Watch
+from osvc_ha.jobs.files import Job
+from osvc_ha.jobs.hosting import PART, Hosting, Wake
+from osvc_ha.node.logs import begin_log, logging_to, open_log
+from osvc_ha.node.process import NodeProcess
+from osvc_ha.registry import load_part
+
+
+@click.command()
+@click.option("--snapshot", type=click.Path(path_type=Path), help="Read the cluster from this file, not from the agent.")
+def command(snapshot: Optional[Path]) -> None:
+    """Run this node's followers and application watchers, and answer the agent's status checks, until SIGTERM.
+
+    \b
+    osvc-ha node
+
+    The first resource that needs this process starts it, as the unit osvc-ha-node where there is systemd. A second one ends
+    at once. SIGHUP causes a check of all followers. docs/node.md describes it.
+    """
+    begin_log()
+    NodeProcess(snapshot, partial(_run_job, snapshot), plan_task).run()
+
+
+def _run_job(snapshot: Optional[Path], job: Job, hosting: Hosting) -> None:
+    if job.system == "follow":
+        _run_follower(job, hosting, snapshot)
+    else:
+        load_part(job.system, PART).run_job(job, hosting)
+
+
+def _run_follower(job: Job, hosting: Hosting, snapshot: Optional[Path]) -> None:
+    """The job has the command line of `osvc-ha watch`, so a follower does the same here as in a process of its own."""
+    given = watch.command.make_context("watch", list(job.order["argv"][2:])).params
+    order, feed = watch.read_order(given, hosting.host), hosting.feed
+
+    @contextlib.contextmanager
+    def waking(loop: Watch) -> Iterator[Wake]:
+        with feed.waking(loop.wake, loop.select_inputs):
+            yield feed.look_closely
+
+    # A takeover must not wait behind a reading that waits for the container engine.
+    read_apart = feed.read if snapshot else SettledFeed(hosting.host).read
+    sight, fields = Sight(feed.read_settled, read_apart, feed.evaluated, waking, alone=False), Fields(order.service)
+    with open_log(Path(job.log)) as sink, logging_to(make_handlers(given["log_format"] or "text", fields, sink), sharing=True):
+        follower = Follower(order, sight, fields, hosting.host)
+        hosting.ended.then(follower.watch.stop)
+        follower.run()

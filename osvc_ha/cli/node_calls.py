@@ -1,0 +1,162 @@
+"""The commands that the node process runs for their callers. For any other, and after a mistake in the options, the caller runs it."""
+
+from __future__ import annotations
+
+import json
+import logging
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager
+from typing import Any, Optional
+
+import click
+
+from osvc_ha.agents import v2_program, v3
+from osvc_ha.cli import driver, options, prepare, resource
+from osvc_ha.cluster.agent_words import without_secrets
+from osvc_ha.cluster.types import Cluster, full_path
+from osvc_ha.host import Host
+from osvc_ha.jobs import calls
+from osvc_ha.node.feed import NodeFeed
+from osvc_ha.node.hosts import CallHost
+from osvc_ha.node.logs import logging_to
+from osvc_ha.node.server import Call, Output, Task
+from osvc_ha.node.workers import Locks
+from osvc_ha.planner.errors import ApplyError, HaError
+from osvc_ha.registry import SYSTEMS, load_system
+
+# For a command whose only time limits are those of its keywords.
+UNLIMITED_SECONDS = 86400.0
+TURN_POLL = 0.2
+
+
+def plan_task(call: Call, feed: NodeFeed, turns: Locks) -> Optional[Task]:
+    """Return how a call is answered; None if its caller has to run it."""
+    command, *words = call.words
+    if command == "prepare":
+        return _plan_prepare(call, feed, turns)
+    if command != "resource" or len(words) < 2 or not _may_run_here(words[0], words[1]):
+        return None
+    return _plan_for_agent_2(call, feed, turns) if words[2:] == ["--driver"] else _plan_resource(call, feed, turns)
+
+
+def _may_run_here(system: str, word: str) -> bool:
+    if system not in SYSTEMS:
+        return False
+    try:
+        execution = load_system(system).execution
+    except ImportError:
+        return False
+    return execution.checked_in_node if word in calls.QUESTIONS else execution.run_in_node
+
+
+def _parse_options(command: click.Command, call: Call) -> Optional[Mapping[str, Any]]:
+    """Return the options of a command about this node's own cluster."""
+    if {"--help", "-h"} & set(call.words):
+        return None
+    try:
+        given = command.make_context(call.words[0], list(call.words[1:])).params
+    except click.ClickException:
+        return None
+    is_plain = not (given["snapshot"] or given["node"] or any(word.startswith("--format") for word in call.words))
+    return given if is_plain else None
+
+
+def _plan_resource(call: Call, feed: NodeFeed, turns: Locks) -> Optional[Task]:
+    given = _parse_options(resource.command, call)
+    if given is None:
+        return None
+    system, word, path = given["system_name"], given["word"], given["path"]
+    seconds = given["within"] or driver.WITHIN[word]
+
+    def run(host: CallHost, output: Output) -> int:
+        def read_overrides() -> Mapping[str, str]:
+            return options.pairs_of((system,), given["pairs"])[system]
+
+        with _taking_turn(word, path or v3.path_from(call.environ), turns, host):
+            return driver.answer(system, word, path, read_overrides, _choose_reader(word, feed), host, output)
+
+    def answer_late(output: Output) -> int:
+        return _print_errors(lambda: driver.report_time_out(system, word, seconds, call.environ, output), output)
+
+    return Task(lambda host, output: _print_errors(lambda: run(host, output), output), seconds, driver.GRACE, answer_late)
+
+
+def _plan_prepare(call: Call, feed: NodeFeed, turns: Locks) -> Optional[Task]:
+    given = _parse_options(prepare.command, call)
+    if given is None:
+        return None
+
+    def run(host: CallHost, output: Output) -> int:
+        # The turn is not kept, because this may wait for a container whose own trigger has yet to run.
+        with _taking_turn("provision", given["service"], turns, host):
+            pass
+        prepare.prepare_container(given["service"], given["healthy"], given["stores"], given["provision"], feed.read, host, output)
+        return 0
+
+    return Task(
+        lambda host, output: _print_errors(lambda: run(host, output), output), UNLIMITED_SECONDS, 0.0, lambda _: ApplyError.exit_code
+    )
+
+
+def _plan_for_agent_2(call: Call, feed: NodeFeed, turns: Locks) -> Task:
+    _, system, word, _ = call.words
+    seconds = driver.QUESTION_SECONDS if word in calls.QUESTIONS else UNLIMITED_SECONDS
+
+    def send_event(event: Mapping[str, object], output: Output) -> int:
+        output.send(calls.OUTPUT, json.dumps({"osvc_ha": event}))
+        return 0
+
+    def run(host: CallHost, output: Output) -> int:
+        def emit(event: Mapping[str, object]) -> None:
+            send_event(event, output)
+
+        request, handler = json.loads(call.text), v2_program.LogEvents(emit)
+        handler.setLevel(logging.WARNING)
+        with logging_to([] if word == "status" else [handler]), _taking_turn(word, request["path"], turns, host):
+            v2_program.serve(system, word, request, _choose_reader(word, feed), host, emit)
+        return 0
+
+    return Task(run, seconds, driver.GRACE, lambda output: send_event({"error": f"{system} {word}: timed out after {seconds:g} s"}, output))
+
+
+def _choose_reader(word: str, feed: NodeFeed) -> Callable[[], Cluster]:
+    """The state of the resource itself is always read anew. Only the agent's view of the cluster may be a moment old."""
+    return feed.read_recent if word == "status" else feed.read
+
+
+@contextmanager
+def _taking_turn(word: str, service: str, turns: Locks, host: Host) -> Iterator[None]:
+    """Let one change of a service end before the next begins. A question waits for nothing."""
+    if word in calls.QUESTIONS:
+        yield
+        return
+    lock = turns.find_lock(full_path(service))
+    while not lock.acquire(timeout=TURN_POLL):
+        host.sleep(0)
+    try:
+        host.sleep(0)
+        yield
+    finally:
+        lock.release()
+
+
+class _Warnings(logging.Handler):
+    """Prints warnings, as Python does in a process that has set up no log."""
+
+    def __init__(self, output: Output) -> None:
+        super().__init__(logging.WARNING)
+        self._output = output
+
+    def emit(self, record: logging.LogRecord) -> None:
+        """Print one record."""
+        self._output.print_error(record.getMessage())
+
+
+def _print_errors(run: Callable[[], int], output: Output) -> int:
+    """Return the exit code of a command. An error is one line, as in tree.py."""
+    try:
+        with logging_to([_Warnings(output)]):
+            return run()
+    except HaError as error:
+        output.print_error(f"osvc-ha: {' '.join(without_secrets(str(error)).split())}")
+        return error.exit_code

@@ -1,0 +1,150 @@
+"""The one feed of a node: from the agent and the container engine to all jobs and calls."""
+
+from __future__ import annotations
+
+import threading
+import time
+from collections.abc import Iterator, Mapping
+from contextlib import ExitStack, contextmanager
+from dataclasses import dataclass
+from pathlib import Path
+from typing import List, NamedTuple, Optional
+
+from osvc_ha.agents.feed import JUST_STARTED
+from osvc_ha.agents.follow import follow_agent
+from osvc_ha.cluster.types import Cluster
+from osvc_ha.host import Host
+from osvc_ha.jobs.hosting import Inputs, Wake
+from osvc_ha.machine.wakeups import follow_file
+from osvc_ha.planner.errors import HaError, ObserveError
+from osvc_ha.sources.cluster import Source
+from osvc_ha.sources.containers import Engines
+from osvc_ha.sources.engine_events import EngineEvents
+
+RECENT_SECONDS = 0.5
+SNAPSHOT_POLL = 0.1
+
+
+class Reading(NamedTuple):
+    """Holds one reading, or why it has failed. began, ended: by time.monotonic."""
+
+    began: float
+    ended: float
+    cluster: Optional[Cluster] = None
+    is_settled: bool = False
+    error: Optional[HaError] = None
+
+
+@dataclass(eq=False)
+class Subscriber:
+    """Holds one job's wish to be woken. seen: its inputs at the last change."""
+
+    wake: Wake
+    inputs: Inputs
+    seen: object = None
+
+
+class NodeFeed:
+    """Reads the cluster for all threads, so that questions which come together cost one reading. See ``hosting.Feed``."""
+
+    def __init__(self, snapshot: Optional[Path], host: Host) -> None:
+        self.engine = EngineEvents(host, self._note_change)
+        self._snapshot, self._host = snapshot, host
+        self._source = Source(snapshot, "", host, engines=Engines(host, recall=self.engine.recall))
+        self._reading = Reading(-1.0, -1.0)
+        self._lock = threading.Lock()
+        self._changed_at = 0.0
+        self._changed = threading.Event()
+        self._subscribers: List[Subscriber] = []
+        self._ring: Wake = lambda: None
+
+    @contextmanager
+    def following(self) -> Iterator[None]:
+        """Follow the agent and the engine for as long as the context lasts."""
+        with ExitStack() as stack:
+            if self._snapshot is None:
+                self._ring = stack.enter_context(follow_agent(self._host, self._note_change, self._source.shared_status))
+            stack.enter_context(follow_file(self._snapshot, self._note_change, SNAPSHOT_POLL))
+            stack.enter_context(self.engine.following())
+            threading.Thread(target=self._wake_subscribers, name="changes", daemon=True).start()
+            yield
+
+    def read(self) -> Cluster:
+        """Return a reading that has begun after this call."""
+        return _unpack(self._read_since(time.monotonic()))
+
+    def read_recent(self) -> Cluster:
+        """Return a reading that has begun after the last known change, and is a moment old at most."""
+        return _unpack(self._read_recent())
+
+    def read_settled(self) -> Cluster:
+        """Return a recent reading, unless the daemon is still learning the cluster."""
+        reading = self._read_recent()
+        if reading.cluster and not reading.is_settled:
+            raise ObserveError(JUST_STARTED)
+        return _unpack(reading)
+
+    def evaluated(self, path: str, section: str) -> Mapping[str, str]:
+        """Return the keywords of a service's section for this node."""
+        return self._source.evaluated(path, section)
+
+    @contextmanager
+    def waking(self, wake: Wake, inputs: Optional[Inputs] = None) -> Iterator[None]:
+        """Call ``wake`` whenever the cluster changes; or only when this function of it does."""
+        subscriber = Subscriber(wake, inputs or (lambda cluster: cluster))
+        self._subscribers.append(subscriber)
+        try:
+            yield
+        finally:
+            self._subscribers.remove(subscriber)
+
+    def look_closely(self) -> None:
+        """Expect a change that the agent may not report yet."""
+        self._changed_at = time.monotonic()
+        self._ring()
+
+    def wake_all(self) -> None:
+        """Wake every job, whatever its inputs are."""
+        self.look_closely()
+        for subscriber in tuple(self._subscribers):
+            subscriber.wake()
+
+    def _note_change(self) -> None:
+        self._changed_at = time.monotonic()
+        self._changed.set()
+
+    def _read_recent(self) -> Reading:
+        return self._read_since(max(self._changed_at, time.monotonic() - RECENT_SECONDS))
+
+    def _read_since(self, moment: float) -> Reading:
+        asked = time.monotonic()
+        with self._lock:
+            last = self._reading
+            # Those who have waited for a reading that failed share its error, or their time-outs would add up.
+            if last.ended >= asked if last.error else last.began >= moment:
+                return last
+            began = time.monotonic()
+            try:
+                cluster = self._source.read()
+                self._reading = Reading(began, time.monotonic(), cluster, self._source.is_settled(cluster))
+            except HaError as error:
+                self._reading = Reading(began, time.monotonic(), error=error)
+            return self._reading
+
+    def _wake_subscribers(self) -> None:
+        while self._changed.wait():
+            self._changed.clear()
+            cluster = self._read_recent().cluster
+            for subscriber in tuple(self._subscribers):
+                inputs = cluster and subscriber.inputs(cluster)
+                if cluster is None or inputs != subscriber.seen:
+                    subscriber.seen = inputs
+                    subscriber.wake()
+
+
+def _unpack(reading: Reading) -> Cluster:
+    if reading.cluster is None:
+        assert reading.error is not None
+        # A new error, because several threads raise it.
+        raise type(reading.error)(*reading.error.args) from reading.error.__cause__
+    return reading.cluster

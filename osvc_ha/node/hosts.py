@@ -1,0 +1,65 @@
+"""The machine as one job or one call sees it: with the variables that its own process would have had."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import ContextManager, Optional
+
+from osvc_ha.follower.loop import StoppableHost
+from osvc_ha.host import Host
+from osvc_ha.machine.deadline import TimedHost
+
+
+class _Inheriting(Host):
+    """Gives its programs its own variables."""
+
+    def _command(self, argv: Sequence[str], env: Optional[Mapping[str, str]]) -> ContextManager[subprocess.Popen[str]]:
+        return super()._command(argv, self.environ if env is None else env)
+
+    def launch(self, argv: Sequence[str], log: Path, env: Optional[Mapping[str, str]] = None, user: str = "") -> int:
+        """Start a program that outlives us."""
+        return super().launch(argv, log, self.environ if env is None else env, user)
+
+
+class JobHost(_Inheriting, StoppableHost):
+    """The machine of a job."""
+
+    def __init__(self, environ: Optional[Mapping[str, str]]) -> None:
+        super().__init__()
+        self.environ = os.environ if environ is None else environ
+
+
+class CallHost(_Inheriting, TimedHost):
+    """The machine of a call. After ``abandon`` it starts no program and ends each wait, as if the caller's process had been killed."""
+
+    def __init__(self, seconds: float, environ: Mapping[str, str], parent: int) -> None:
+        super().__init__(seconds)
+        self.environ, self._parent, self._is_abandoned = environ, parent, False
+
+    def abandon(self) -> None:
+        """Note that nobody waits for the result any more."""
+        self._is_abandoned = True
+
+    def find_parent(self) -> int:
+        """Return the pid of the caller's parent."""
+        return self._parent
+
+    def sleep(self, seconds: float) -> None:
+        """Wait."""
+        self._refuse_abandoned()
+        super().sleep(seconds)
+
+    def _command(self, argv: Sequence[str], env: Optional[Mapping[str, str]]) -> ContextManager[subprocess.Popen[str]]:
+        self._refuse_abandoned()
+        return super()._command(argv, env)
+
+    def _refuse_abandoned(self) -> None:
+        if self._is_abandoned:
+            raise Abandoned
+
+
+class Abandoned(BaseException):
+    """The caller is gone. Not an Exception, so that no handler on the way takes it for a failed step and tries again."""

@@ -1,0 +1,129 @@
+"""The life of the node process: it takes its lock, goes on with the jobs, and answers calls until a signal ends it."""
+
+from __future__ import annotations
+
+import fcntl
+import gc
+import logging
+import os
+import select
+import signal
+import socket
+import sys
+import threading
+from collections.abc import Callable
+from contextlib import suppress
+from pathlib import Path
+from typing import Optional
+
+from osvc_ha.follower.probes import Surveyor
+from osvc_ha.follower.unfollowed import Unfollowed
+from osvc_ha.host import Host
+from osvc_ha.jobs.files import SYNC, Job
+from osvc_ha.jobs.hosting import PART, Hosting
+from osvc_ha.jobs.process import DIRECTORY, PID_FILE
+from osvc_ha.machine.accounts import own_folder
+from osvc_ha.node.feed import NodeFeed
+from osvc_ha.node.server import Call, Server, Task, listen
+from osvc_ha.node.workers import END_SECONDS, Locks, Workers
+from osvc_ha.planner.errors import HaError
+from osvc_ha.registry import find_systems, load_part
+
+LOG = logging.getLogger("osvc_ha.node")
+WATCHDOG_EVERY = 5.0
+LAST_SECONDS = 5.0
+NEIGHBOURS_PAUSE, NEIGHBOURS_RESYNC = 0.5, 60.0
+# A thread that acts on a death waits this long for each other thread that computes. Python's default is five times as long.
+SWITCH_SECONDS = 0.001
+# Each reading of the cluster makes thousands of objects, and frees them without the collector.
+YOUNG_OBJECTS = 50_000
+PlanTask = Callable[[Call, NodeFeed, Locks], Optional[Task]]
+RunJob = Callable[[Job, Hosting], None]
+
+
+class NodeProcess:
+    """Holds the parts of the process. run_job: does a job of any system. plan_task: says how a driver's command is run here."""
+
+    def __init__(self, snapshot: Optional[Path], run_job: RunJob, plan_task: PlanTask) -> None:
+        self._host = Host()
+        self._feed = NodeFeed(snapshot, self._host)
+        self._workers = Workers(run_job, self._feed, self._host)
+        self._plan_driver_task = plan_task
+        # The programs that this process starts must not answer systemd in its name.
+        self._systemd = os.environ.pop("NOTIFY_SOCKET", "")
+
+    def run(self) -> None:
+        """Run until SIGTERM or SIGINT. Returns at once if another node process runs."""
+        own_folder(DIRECTORY, "")
+        with open(DIRECTORY / "running.lock", "a") as lock:
+            try:
+                fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            except BlockingIOError:
+                LOG.info("another node process runs")
+                return
+            sys.setswitchinterval(SWITCH_SECONDS)
+            gc.set_threshold(YOUNG_OBJECTS)
+            self._host.replace(PID_FILE, f"{os.getpid()}\n")
+            with listen() as listener, self._feed.following():
+                self._begin_work()
+                LOG.info("process %d has begun", os.getpid())
+                self._serve_calls(listener)
+                listener.close()
+                self._workers.end_all(LAST_SECONDS)
+            # The lock goes with the process, because a thread that has not ended may work until then.
+            logging.shutdown()
+            os._exit(0)
+
+    def _begin_work(self) -> None:
+        self._workers.sync_jobs()
+        self._workers.add_work("neighbours", self._watch_neighbours)
+        for name in find_systems(PART):
+            if attend := getattr(load_part(name, PART), "attend_node", None):
+                self._workers.add_work(name, attend)
+
+    def _watch_neighbours(self, hosting: Hosting) -> None:
+        """Probe the other nodes, and watch the servers that no follower follows."""
+        changed = threading.Event()
+        companions = Surveyor(self._feed.wake_all), Unfollowed(hosting.host)
+        hosting.ended.then(changed.set)
+        try:
+            with hosting.feed.waking(changed.set):
+                while not hosting.ended.is_set():
+                    changed.clear()
+                    with suppress(HaError):
+                        cluster = hosting.feed.read_recent()
+                        for companion in companions:
+                            companion.follow(cluster, ())
+                    hosting.ended.wait(NEIGHBOURS_PAUSE)
+                    changed.wait(NEIGHBOURS_RESYNC)
+        finally:
+            for companion in companions:
+                companion.stop()
+
+    def _serve_calls(self, listener: socket.socket) -> None:
+        server = Server(self._plan_task)
+        signals, sink = socket.socketpair()
+        sink.setblocking(False)
+        # Python runs a handler in this thread, which does not wake when another thread has got the signal.
+        signal.set_wakeup_fd(sink.fileno())
+        for number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
+            signal.signal(number, lambda *_: None)
+        while True:
+            self._tell_systemd()
+            ready, _, _ = select.select([listener, signals], [], [], WATCHDOG_EVERY)
+            if signals in ready:
+                if signals.recv(1)[0] != signal.SIGHUP:
+                    return
+                self._feed.wake_all()
+            if listener in ready:
+                server.accept_call(listener)
+
+    def _plan_task(self, call: Call) -> Optional[Task]:
+        if call.words[0] != SYNC:
+            return self._plan_driver_task(call, self._feed, self._workers.turns)
+        return Task(lambda *_: 0 if self._workers.sync_job(call.words[-1]) else 1, END_SECONDS, END_SECONDS, lambda _: 1)
+
+    def _tell_systemd(self) -> None:
+        if self._systemd:
+            with suppress(OSError), socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM | socket.SOCK_NONBLOCK) as sender:
+                sender.sendto(b"WATCHDOG=1", self._systemd.replace("@", "\0", 1))

@@ -1,0 +1,42 @@
+"""What the node process does for applications. jobs/hosting.py describes this file."""
+
+from __future__ import annotations
+
+from osvc_ha.host import Host
+from osvc_ha.jobs import files as jobs
+from osvc_ha.jobs.hosting import Hosting
+from osvc_ha.machine.threads import Thread
+from osvc_ha.systems.application import SYSTEM, client
+from osvc_ha.systems.application.client.review import Review
+from osvc_ha.systems.application.client.standby import Standbys
+from osvc_ha.systems.application.client.watcher import Retried, Watcher
+from osvc_ha.systems.application.config import WATCHED, Config
+
+
+def run_job(job: jobs.Job, hosting: Hosting) -> None:
+    """Watch the containers of one application."""
+    may_end = [Retried(rid, name, limit) for rid, (name, limit) in job.order.get("retried", {}).items()]
+    config = Config(**job.order["config"])
+    review = Review(SYSTEM, config, hosting)
+    Thread(target=review.run, name=f"review {config.path}", daemon=True).start()
+    try:
+        Watcher(config, job.order["containers"], hosting, may_end).run(review.wake)
+    finally:
+        review.end()
+
+
+def attend_node(hosting: Hosting) -> None:
+    """Keep this node ready for the applications that run elsewhere."""
+    Standbys(SYSTEM, hosting).run()
+
+
+def find_old_process(config: Config, host: Host) -> int:
+    """Return the pid of a watcher that is a process of its own."""
+    return next(iter(client.find_old_watchers(config, host)), 0)
+
+
+def adopt_process(config: Config, host: Host) -> None:
+    """Replace the process by a job. The job begins first, so that no check finds the containers unwatched."""
+    if watched := host.read(config.file(WATCHED)):
+        jobs.begin_job(client.name_job(config), client.describe_job(config, watched), host)
+        client.end_old_watchers(config, host)
