@@ -7,6 +7,7 @@ irrelevant events has no effect, and an event that arrives before the status has
 from __future__ import annotations
 
 import contextlib
+import json
 import logging
 import random
 import threading
@@ -64,10 +65,11 @@ class ChangeDetector:
     """Remembers the last check of the cluster, and wakes the follower when the next one differs.
 
     cost: seconds that the last check took. ours: did it find a new status of an instance on this node?
-    peers: the other nodes that were alive.
+    peers: the other nodes that were alive. lost: is called after each check that has failed.
     """
 
-    def __init__(self, reader: StatusReader, wake: Wake) -> None:
+    def __init__(self, reader: StatusReader, wake: Wake, lost: Wake = lambda: None) -> None:
+        self._lost = lost
         self._reader = reader
         self._wake = wake
         self._last: Optional[Reading] = None
@@ -100,6 +102,7 @@ class ChangeDetector:
             LOG.warning("%s; the last known state stays in use until the agent answers", words)
         self.failures += 1
         self._last = None
+        self._lost()
 
 
 def _instances_here(cluster: Cluster) -> Dict[str, Optional[Instance]]:
@@ -187,7 +190,7 @@ def pause(cost: float, close: bool) -> float:
     return min(SLOWEST, max(least, cost / share))
 
 
-# Follows agent 3 through server-sent events on its unix socket. Events only cause a check of the cluster; their content is ignored.
+# Follows agent 3 through server-sent events on its unix socket. Events only cause a check of the cluster; nothing acts on their content.
 
 ROUTE = "/api/node/name/localhost/daemon/event"
 # The events about parts of a Cluster. An agent that does not know one of them refuses the request, and is then asked for all events.
@@ -222,14 +225,22 @@ SHARE = 0.05
 # A placement change is a few events in a row, and the last one counts. So looks at events may be this many seconds ahead of their share.
 CREDIT = 20.0
 GRACE = 1.0
+# The share of time for the checks without an event.
+BACKSTOP_SHARE, LONGEST_BACKSTOP = 0.002, 30.0
+# Each evaluation of an instance causes these events on all nodes. Kind -> its part, and the fields of that part which a Cluster has.
+ROUTINE = {
+    b"InstanceStatusUpdated": ("instance_status", ("avail", "overall", "frozen_at", "provisioned")),
+    b"ObjectStatusUpdated": ("object_status", ("scope", "topology", "orchestrate")),
+}
 
 
 class Events:
-    """Splits the stream into events and counts them. The events' data is not parsed."""
+    """Splits the stream into events and counts those that may be news."""
 
     def __init__(self) -> None:
         self._rest = b""
         self._id: Optional[int] = None
+        self._routine: Dict[Tuple[bytes, str, str], List[object]] = {}
 
     @property
     def cut(self) -> bool:
@@ -237,7 +248,7 @@ class Events:
         return bool(self._rest.strip())
 
     def take(self, chunk: bytes) -> int:
-        """Return the number of events that end in this chunk.
+        """Return the number of events that end in this chunk, without those that repeat the last one about their instance.
 
         ObserveError when an event before them is missing, or an event is too large.
         """
@@ -253,7 +264,22 @@ class Events:
             before, self._id = self._id, int(number)
             if before is not None and self._id != before + 1:
                 raise ObserveError(f"agent 3 events: events between {before} and {self._id} are missing")
-        return bool(fields)
+        return bool(fields) and not self._is_repeated(fields.get(b"event", b"").strip(), fields.get(b"data", b""))
+
+    def _is_repeated(self, kind: bytes, data: bytes) -> bool:
+        """An event of another shape than we know counts as news."""
+        if kind.endswith(b"Deleted") or kind == b"ForgetPeer":
+            self._routine.clear()
+        if kind not in ROUTINE:
+            return False
+        part, names = ROUTINE[kind]
+        try:
+            said = json.loads(data)
+            subject, values = (kind, str(said["path"]), str(said["node"])), [said[part].get(name) for name in names]
+        except (ValueError, KeyError, TypeError, AttributeError, RecursionError):
+            return False
+        before, self._routine[subject] = self._routine.get(subject), values
+        return before == values
 
 
 class Pace:
@@ -283,7 +309,8 @@ class Pace:
         self._last, self._least = now, max(CLOSEST, min(self._costs) / SHARE if len(self._costs) > 1 else 0.0)
         self._paid = min(max(self._paid, now), now + CREDIT) + self._least
         close = now - cost < self._close_until
-        self.at = now + (max(self._gap, self._least) if close else BACKSTOP)
+        calm = min(LONGEST_BACKSTOP, max(BACKSTOP, self._least * SHARE / BACKSTOP_SHARE))
+        self.at = now + (max(self._gap, self._least) if close else calm)
         self._gap *= 2
 
 
@@ -376,17 +403,16 @@ END_SECONDS = 5.0
 
 
 @contextlib.contextmanager
-def follow_agent(host: Host, wake: Wake, shared_status: Optional[SharedStatus] = None) -> Iterator[Wake]:
+def follow_agent(host: Host, wake: Wake, shared_status: Optional[SharedStatus] = None, lost: Wake = lambda: None) -> Iterator[Wake]:
     """While the context lasts, call ``wake`` soon after the agent reports a change of placement.
 
     Yields a function that causes closer looks for one second. Call it when a change is known from elsewhere (a hook, a driver), because
     the agent may report it a moment later. It may be called from any thread.
-    shared_status: the one of the feed that is read after a wake-up.
+    shared_status: the one of the feed that is read after a wake-up. lost: is called while changes could be missed.
     """
     bell = Bell()
-    follower = _Follower(
-        host, ChangeDetector(StatusReader(shared_status or SharedStatus(host)), wake), bell, {"2.1": follow_polls, "3": follow_stream}
-    )
+    detector = ChangeDetector(StatusReader(shared_status or SharedStatus(host)), wake, lost)
+    follower = _Follower(host, detector, bell, {"2.1": follow_polls, "3": follow_stream})
     thread = threading.Thread(target=follower.run, name="follow agent", daemon=True)
     thread.start()
     try:

@@ -4,13 +4,15 @@ from __future__ import annotations
 
 import json
 import logging
+import time
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from typing import Any, Optional
 
 import click
 
 from osvc_ha.agents import v2_program, v3
+from osvc_ha.agents.config_files import config_file
 from osvc_ha.cli import driver, options, prepare, resource
 from osvc_ha.cluster.agent_words import without_secrets
 from osvc_ha.cluster.types import Cluster, full_path
@@ -27,6 +29,7 @@ from osvc_ha.registry import SYSTEMS, load_system
 # For a command whose only time limits are those of its keywords.
 UNLIMITED_SECONDS = 86400.0
 TURN_POLL = 0.2
+NEW_CONFIG_SECONDS = 3.0
 
 
 def plan_task(call: Call, feed: NodeFeed, turns: Locks) -> Optional[Task]:
@@ -72,8 +75,9 @@ def _plan_resource(call: Call, feed: NodeFeed, turns: Locks) -> Optional[Task]:
         def read_overrides() -> Mapping[str, str]:
             return options.pairs_of((system,), given["pairs"])[system]
 
-        with _taking_turn(word, path or v3.path_from(call.environ), turns, host):
-            return driver.answer(system, word, path, read_overrides, _choose_reader(word, feed), host, output)
+        service = path or v3.path_from(call.environ)
+        with _taking_turn(word, service, turns, host):
+            return driver.answer(system, word, path, read_overrides, _choose_reader(word, service, feed), host, output)
 
     def answer_late(output: Output) -> int:
         return _print_errors(lambda: driver.report_time_out(system, word, seconds, call.environ, output), output)
@@ -90,7 +94,8 @@ def _plan_prepare(call: Call, feed: NodeFeed, turns: Locks) -> Optional[Task]:
         # The turn is not kept, because this may wait for a container whose own trigger has yet to run.
         with _taking_turn("provision", given["service"], turns, host):
             pass
-        prepare.prepare_container(given["service"], given["healthy"], given["stores"], given["provision"], feed.read, host, output)
+        read = _choose_reader("provision", given["service"], feed)
+        prepare.prepare_container(given["service"], given["healthy"], given["stores"], given["provision"], read, host, output)
         return 0
 
     return Task(
@@ -113,15 +118,18 @@ def _plan_for_agent_2(call: Call, feed: NodeFeed, turns: Locks) -> Task:
         request, handler = json.loads(call.text), v2_program.LogEvents(emit)
         handler.setLevel(logging.WARNING)
         with logging_to([] if word == "status" else [handler]), _taking_turn(word, request["path"], turns, host):
-            v2_program.serve(system, word, request, _choose_reader(word, feed), host, emit)
+            v2_program.serve(system, word, request, _choose_reader(word, request["path"], feed), host, emit)
         return 0
 
     return Task(run, seconds, driver.GRACE, lambda output: send_event({"error": f"{system} {word}: timed out after {seconds:g} s"}, output))
 
 
-def _choose_reader(word: str, feed: NodeFeed) -> Callable[[], Cluster]:
-    """The state of the resource itself is always read anew. Only the agent's view of the cluster may be a moment old."""
-    return feed.read_recent if word == "status" else feed.read
+def _choose_reader(word: str, service: str, feed: NodeFeed) -> Callable[[], Cluster]:
+    """The resource's own state is always read anew. The cluster is read anew only where the feed may not have heard of a change yet."""
+    with suppress(OSError):
+        if word != "unprovision" and time.time() - config_file(service).stat().st_ctime > NEW_CONFIG_SECONDS:
+            return feed.read_recent
+    return feed.read
 
 
 @contextmanager

@@ -12,7 +12,7 @@ from osvc_ha.cluster.containers import RESOURCE_PREFIX, Container, arguments
 from osvc_ha.cluster.label_options import DNS_OPTIONS, DNS_PREFIX, OPTIONS, PREFIX
 from osvc_ha.cluster.listeners import Problem
 from osvc_ha.cluster.references import MOST_ADDED_IN_ALL
-from osvc_ha.cluster.types import Object, filled
+from osvc_ha.cluster.types import Object, Sections, filled
 from osvc_ha.planner.errors import ConfigError
 
 # Misspelt labels: ``osvc.L4.check``, ``osvc-l4.port``, ``osvc.14.port``.
@@ -151,9 +151,24 @@ def is_ours(text: str) -> bool:
     return text.startswith(FAMILY) or any(family.may_be_in(text) for family in FAMILIES.values())
 
 
+MOST_REMEMBERED = 2048
+# (path, prefix) -> a copy of the config that was read last, and its sources and problems.
+_LAST_SOURCES: Dict[Tuple[str, str], Tuple[Sections, Tuple[List[Labelled], List[Problem]]]] = {}
+
+
 def sources_of(owner: Object, prefix: str = PREFIX) -> Tuple[List[Labelled], List[Problem]]:
     """Return every source of one object with a label of that prefix, or a misspelt one: [env] first, then resources by name."""
-    family = FAMILIES[prefix]
+    # Most configs are the same from one reading of the cluster to the next, and comparing one takes a fiftieth of reading its labels.
+    config, found = _LAST_SOURCES.get((owner.path, prefix), (None, ([], [])))
+    if config != owner.config:
+        if len(_LAST_SOURCES) >= MOST_REMEMBERED:
+            _LAST_SOURCES.clear()
+        found = _read_sources(owner, FAMILIES[prefix])
+        _LAST_SOURCES[owner.path, prefix] = {name: dict(keys) for name, keys in owner.config.items()}, found
+    return list(found[0]), list(found[1])
+
+
+def _read_sources(owner: Object, family: Family) -> Tuple[List[Labelled], List[Problem]]:
     sources: List[Labelled] = []
     problems: List[Problem] = []
     if not family.may_be_in(owner.label_text):

@@ -34,7 +34,7 @@ class Feed(Protocol):
         """Return a reading that has begun after this call."""
 
     def read_recent(self) -> Cluster:
-        """Return a reading that is a moment old at most."""
+        """Return a reading that has begun after the last known change."""
 
     def read_settled(self) -> Cluster:
         """Return a recent reading, unless the daemon is still learning the cluster."""

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+import math
 import threading
 import time
 from collections.abc import Iterator, Mapping
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import List, NamedTuple, Optional
@@ -21,7 +22,12 @@ from osvc_ha.sources.cluster import Source
 from osvc_ha.sources.containers import Engines
 from osvc_ha.sources.engine_events import EngineEvents
 
-RECENT_SECONDS = 0.5
+# While the agent is followed, a change outdates a reading long before this. Addresses and Podman's containers have no events.
+RECENT_SECONDS = 30.0
+# For a reading of a daemon that has just started, which has no event when it has settled.
+UNSETTLED_SECONDS = 0.5
+# Sixty containers that start cause a few listings.
+ENGINE_PAUSE = 1.0
 SNAPSHOT_POLL = 0.1
 
 
@@ -48,13 +54,13 @@ class NodeFeed:
     """Reads the cluster for all threads, so that questions which come together cost one reading. See ``hosting.Feed``."""
 
     def __init__(self, snapshot: Optional[Path], host: Host) -> None:
-        self.engine = EngineEvents(host, self._note_change)
+        self.engine = EngineEvents(host, lambda: self._engine_changed.set())
         self._snapshot, self._host = snapshot, host
         self._source = Source(snapshot, "", host, engines=Engines(host, recall=self.engine.recall))
-        self._reading = Reading(-1.0, -1.0)
+        self._reading = Reading(-math.inf, -math.inf)
         self._lock = threading.Lock()
         self._changed_at = 0.0
-        self._changed = threading.Event()
+        self._changed, self._engine_changed = threading.Event(), threading.Event()
         self._subscribers: List[Subscriber] = []
         self._ring: Wake = lambda: None
 
@@ -63,7 +69,9 @@ class NodeFeed:
         """Follow the agent and the engine for as long as the context lasts."""
         with ExitStack() as stack:
             if self._snapshot is None:
-                self._ring = stack.enter_context(follow_agent(self._host, self._note_change, self._source.shared_status))
+                agent = follow_agent(self._host, self._note_change, self._source.shared_status, self._outdate_reading)
+                self._ring = stack.enter_context(agent)
+                threading.Thread(target=self._follow_containers, name="containers", daemon=True).start()
             stack.enter_context(follow_file(self._snapshot, self._note_change, SNAPSHOT_POLL))
             stack.enter_context(self.engine.following())
             threading.Thread(target=self._wake_subscribers, name="changes", daemon=True).start()
@@ -74,7 +82,7 @@ class NodeFeed:
         return _unpack(self._read_since(time.monotonic()))
 
     def read_recent(self) -> Cluster:
-        """Return a reading that has begun after the last known change, and is a moment old at most."""
+        """Return a reading that has begun after the last known change."""
         return _unpack(self._read_recent())
 
     def read_settled(self) -> Cluster:
@@ -100,7 +108,7 @@ class NodeFeed:
 
     def look_closely(self) -> None:
         """Expect a change that the agent may not report yet."""
-        self._changed_at = time.monotonic()
+        self._outdate_reading()
         self._ring()
 
     def wake_all(self) -> None:
@@ -109,12 +117,16 @@ class NodeFeed:
         for subscriber in tuple(self._subscribers):
             subscriber.wake()
 
-    def _note_change(self) -> None:
+    def _outdate_reading(self) -> None:
         self._changed_at = time.monotonic()
+
+    def _note_change(self) -> None:
+        self._outdate_reading()
         self._changed.set()
 
     def _read_recent(self) -> Reading:
-        return self._read_since(max(self._changed_at, time.monotonic() - RECENT_SECONDS))
+        oldest = RECENT_SECONDS if self._reading.is_settled else UNSETTLED_SECONDS
+        return self._read_since(max(self._changed_at, time.monotonic() - oldest))
 
     def _read_since(self, moment: float) -> Reading:
         asked = time.monotonic()
@@ -130,6 +142,15 @@ class NodeFeed:
             except HaError as error:
                 self._reading = Reading(began, time.monotonic(), error=error)
             return self._reading
+
+    def _follow_containers(self) -> None:
+        while self._engine_changed.wait():
+            self._engine_changed.clear()
+            with self._lock, suppress(HaError):
+                if self._reading.cluster:
+                    self._reading = self._reading._replace(cluster=self._source.add_containers(self._reading.cluster))
+            self._changed.set()
+            time.sleep(ENGINE_PAUSE)
 
     def _wake_subscribers(self) -> None:
         while self._changed.wait():

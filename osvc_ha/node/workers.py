@@ -6,13 +6,14 @@ import logging
 import threading
 import time
 from collections.abc import Callable
-from contextlib import ExitStack, nullcontext, suppress
+from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import Dict, Optional
 
 from osvc_ha.host import Host
 from osvc_ha.jobs.files import Job, list_jobs, read_job
 from osvc_ha.jobs.hosting import Ended, Feed, Hosting
+from osvc_ha.jobs.process import LOG_FILE
 from osvc_ha.node.hosts import JobHost
 from osvc_ha.node.logs import logging_to_file
 from osvc_ha.planner.errors import HaError
@@ -58,7 +59,7 @@ class Worker:
         with ExitStack() as stack:
             # A job without its log is better than none.
             with suppress(OSError):
-                stack.enter_context(logging_to_file(Path(self.job.log)) if self.job else nullcontext())
+                stack.enter_context(logging_to_file(Path(self.job.log) if self.job else LOG_FILE))
             self._work_until_ended()
 
     def _work_until_ended(self) -> None:

@@ -84,16 +84,18 @@ class Source:
         if self._snapshot is not None:
             return self._piped or self._load(self._snapshot)
         self._asked = self._host.now()
-        cluster = self._feed.read()
+        cluster = recalled(self._feed.read(), self._host)
+        return self.add_containers(replace(cluster, resolved=self._addresses(cluster)))
+
+    def add_containers(self, cluster: Cluster) -> Cluster:
+        """Return a reading of the agent with the containers that this node has now."""
         containers, problems = self._engines.containers()
         for problem in problems:
             if problem not in self.problems:
                 LOG.warning("%s", problem.message)
         self.problems = problems
         # If an engine does not answer, its containers may still run, so the last known ones are used.
-        containers = containers_recalled(cluster, containers, not problems, self._host)
-        cluster = recalled(cluster, self._host)
-        return replace(cluster, containers=containers, resolved=self._addresses(cluster))
+        return replace(cluster, containers=containers_recalled(cluster, containers, not problems, self._host))
 
     def _load(self, snapshot: Path) -> Cluster:
         """A snapshot is used unchanged, so that the same file gives the same plan on every machine."""
