@@ -212,9 +212,18 @@ def sections_in(text: str, what: str) -> Dict[str, Dict[str, str]]:
     return {section: dict(parser.items(section)) for section in parser.sections()}
 
 
+def read_node_files(host: Host) -> Dict[str, Dict[str, str]]:
+    """Return the cluster's config with this node's keywords above its own. Unevaluated."""
+    found: Dict[str, Dict[str, str]] = {}
+    for file in NODE_FILES:
+        for name, keys in sections_in(host.read(Path(file)) or "", file).items():
+            found.setdefault(name, {}).update(keys)
+    return found
+
+
 def node_section(name: str, host: Host) -> Dict[str, str]:
     """Return a section of this node's config, with the cluster's keywords where the node has none. Unevaluated."""
-    return {key: value for file in NODE_FILES for key, value in sections_in(host.read(Path(file)) or "", file).get(name, {}).items()}
+    return read_node_files(host).get(name, {})
 
 
 # Reads the cluster with ``om``, for nodes where the agent's socket cannot be used.

@@ -17,8 +17,9 @@ from osvc_ha.agents.om import node_section
 from osvc_ha.agents.service_login import CLUSTER, Sec
 from osvc_ha.cluster.freezes import Reports
 from osvc_ha.cluster.reasons import DOWN, state_of
+from osvc_ha.cluster.timers import parse_seconds
 from osvc_ha.cluster.types import Cluster, full_path
-from osvc_ha.doctor.parsing import longest_timeout, seconds
+from osvc_ha.doctor.parsing import longest_timeout
 from osvc_ha.host import Host
 from osvc_ha.operations.asking import ask_services
 from osvc_ha.planner.errors import HaError, ObserveError
@@ -94,7 +95,7 @@ def _timers(cluster: Cluster, host: Host) -> Mapping[str, Any]:
         config = Sec("", host).config_of(CLUSTER[cluster.agent])
         own = node_section("node", host)
         return {
-            "takeover": math.ceil(longest_timeout(config, cluster.local) + (seconds(own.get("ready_period", "")) or READY_SECONDS)),
+            "takeover": math.ceil(longest_timeout(config, cluster.local) + (parse_seconds(own.get("ready_period", "")) or READY_SECONDS)),
             "relay": any(name.startswith("hb#") and keys.get("type") in ("relay", "disk") for name, keys in config.items()),
         }
     return {}

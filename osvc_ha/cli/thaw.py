@@ -15,7 +15,8 @@ from osvc_ha.agents.om import Om, find_om, holds_agent_2, node_section
 from osvc_ha.agents.sockets import local_name
 from osvc_ha.agents.thaw import Agent, Thaw
 from osvc_ha.cluster.freezes import PEER_LOST
-from osvc_ha.doctor.parsing import longest_timeout, seconds
+from osvc_ha.cluster.timers import parse_seconds
+from osvc_ha.doctor.parsing import longest_timeout
 from osvc_ha.host import Host
 from osvc_ha.install.places import agent_python
 from osvc_ha.install.state import REJOIN
@@ -66,7 +67,7 @@ def _read_agent(om: Om, host: Host) -> Agent:
     shared = config.get("node", {})
     # The missing node's own period counts, and that node cannot be asked. So this takes the longest that is known here.
     written = (*shared.items(), *node_section("node", host).items(), (GRACE, shared.get(GRACE, "")))
-    grace = max(seconds(value) or DEFAULT_GRACE for key, value in written if key.partition("@")[0] == GRACE)
+    grace = max(parse_seconds(value) or DEFAULT_GRACE for key, value in written if key.partition("@")[0] == GRACE)
     ends_alone = om.version == "3" or PEER_LOST in config.get(REJOIN, {}).get("events", "").split()
     return Agent(om, longest_timeout(config, local_name()), grace, ends_alone)
 

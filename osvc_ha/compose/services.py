@@ -11,6 +11,7 @@ from typing import Dict, List, NamedTuple, Optional
 from osvc_ha.cluster import bindings
 from osvc_ha.cluster.config_text import text_of
 from osvc_ha.cluster.databases import SQLITE_WAL
+from osvc_ha.cluster.fencing import STOP_WITHOUT_AGENT
 from osvc_ha.cluster.imported import DIGEST, FOLDERS, ORIGINALS, PROJECT
 from osvc_ha.cluster.types import Cluster, Object, Sections
 from osvc_ha.operations.creation import claimed_ports
@@ -201,6 +202,7 @@ def _service(draft: Draft, folder: Sections, app: Sections, known: set[str], rep
     ours = {name: keys for name, keys in app.items() if not name.startswith(("container#", "env"))}
     needed = set(re.findall(r"\{env\.(\w+)\}", " ".join(_strings(ours))))
     env = {**{key: value for key, value in app["env"].items() if key in needed}, "health": "none", **draft.env, PROJECT: draft.project.name}
+    env[STOP_WITHOUT_AGENT] = app["env"][STOP_WITHOUT_AGENT]
     env.update({"nodes": draft.choices.home} if group.pinned else {FOLDERS: " ".join(group.folders.values())} if group.way else {})
     objects = {f"{draft.choices.namespace}/{kind}/{draft.object_name}": values for kind, values in draft.objects.items()}
     config, shown = (merged({"DEFAULT": {}, **containers, **ours, "env": env}, folder) for containers in (whole, public))

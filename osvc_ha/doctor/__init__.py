@@ -55,6 +55,7 @@ LAST: Tuple[Check, ...] = (
     Check("podman", services.podman),
     Check("strangers", services.strangers),
     Check("node ports", services.node_ports),
+    Check("second start", services.check_fencing),
     Check("secrets", machine.secrets),
     Check("env values", services.env),
     Check("kernel", machine.kernel),

@@ -13,6 +13,7 @@ from typing import FrozenSet, Optional, Tuple
 
 from osvc_ha.backups import verdict
 from osvc_ha.cluster.links import Link
+from osvc_ha.cluster.timers import Heartbeat
 from osvc_ha.planner.expiry import Certificate
 
 # The least and the greatest possible lead of a clock over ours.
@@ -59,14 +60,6 @@ class Finding:
     found: str
     fix: str = ""
     changes: Tuple[Change, ...] = ()
-
-
-@dataclass(frozen=True)
-class Heartbeat:
-    """One ``hb#`` section. timeout: after this silence a peer counts as dead. interval: between two beats."""
-
-    timeout: float = 15.0
-    interval: float = 5.0
 
 
 @dataclass(frozen=True)
@@ -253,6 +246,7 @@ class Facts:
     own: the findings of the systems' own doctor.py.
     open_ports, unused, labels: sentences about servers without a login, unused values in [env], and labels.
     shared_ports: sentences about listeners on a port that their own service needs. backups: of the services that run here.
+    unfenced: the applications that would run twice without the daemon, and have no label about that.
     rowless: the usual names of the programs that have no check of their own.
     postdated: the agent's config files whose date is in the future, each with that date. runs: None if the agent does not tell them.
     """
@@ -293,6 +287,7 @@ class Facts:
     runs: Optional[Tuple[Run, ...]] = ()
     certificates: Tuple[Certificate, ...] = ()
     node_ports: NodePorts = field(default_factory=NodePorts)
+    unfenced: Tuple[str, ...] = ()
 
 
 @dataclass(frozen=True)

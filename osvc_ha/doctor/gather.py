@@ -16,9 +16,11 @@ from osvc_ha.agents.config_files import dated_after
 from osvc_ha.agents.feed import Feed
 from osvc_ha.agents.om import Om, daemon_pid
 from osvc_ha.agents.sockets import find_agent
+from osvc_ha.cluster.fencing import lacks_fencing
 from osvc_ha.cluster.labels import discover
 from osvc_ha.cluster.needed_ports import clashes
 from osvc_ha.cluster.node_ports import NODES_ONLY
+from osvc_ha.cluster.timers import parse_seconds
 from osvc_ha.doctor import PART, network, node, parsing
 from osvc_ha.doctor.backups import verdicts
 from osvc_ha.doctor.certificates import gather_certificates
@@ -126,7 +128,7 @@ def _agent(facts: Facts, om: Om, settings: Settings, host: Host) -> Tuple[Facts,
     else:
         written = {**config.get("node", {}), **om.read_node_config().get("node", {})}
         ready, grace, split = (om.evaluate_node_keyword(name, written) or default for name, default in DEFAULTS_2.items())
-        agent = parsing.from_v2(agent, feed.status, NodeFacts(ready=parsing.seconds(ready), grace=parsing.seconds(grace), split=split))
+        agent = parsing.from_v2(agent, feed.status, NodeFacts(ready=parse_seconds(ready), grace=parse_seconds(grace), split=split))
         # Not evaluated: om shows a default of 10, but the daemon takes half the number of CPUs, and at least 2.
         parallel = written.get("max_parallel", "")
         agent = replace(agent, parallel=int(parallel) if parallel.isdecimal() else 0)
@@ -141,6 +143,7 @@ def _agent(facts: Facts, om: Om, settings: Settings, host: Host) -> Tuple[Facts,
         boot=read_boot(agent, host),
         open_ports=open_to_strangers(cluster, used.services, host),
         node_ports=read_node_ports(addressed, host),
+        unfenced=tuple(path for path, service in sorted(cluster.objects.items()) if lacks_fencing(service)),
         backups=tuple(verdicts(cluster, used.services, host)),
         certificates=tuple(gather_certificates(cluster, used.services, host)),
         unused=unused_values(cluster),

@@ -10,12 +10,11 @@ from typing import Any, Dict, FrozenSet, Iterator, Optional, Tuple
 from osvc_ha.cluster.containers import is_on
 from osvc_ha.cluster.listeners import Discovery
 from osvc_ha.cluster.reading import actor_path, some
+from osvc_ha.cluster.timers import Heartbeat, parse_seconds, read_heartbeat
 from osvc_ha.cluster.types import Cluster, Object, Sections
-from osvc_ha.doctor.facts import AgentFacts, Bounds, Heartbeat, NodeFacts
+from osvc_ha.doctor.facts import AgentFacts, Bounds, NodeFacts
 from osvc_ha.install.state import HOOK, LABEL, REJOIN
 
-DURATION = re.compile(r"(\d+(?:\.\d+)?)(ms|[smhdw]?)")
-UNITS = {"ms": 0.001, "": 1.0, "s": 1.0, "m": 60.0, "h": 3600.0, "d": 86400.0, "w": 604800.0}
 RESOURCE = re.compile(r"osvc-ha (?:resource (\w+)|(watch))\b")
 SECRET_KEYS = ("password_file", "tls_key", "token_file", "key_file", "keyfile")
 NANOSECOND = 1e-9
@@ -26,21 +25,13 @@ GROUPS = ("app", "disk", "fs")
 ARBITRATOR_SECONDS = 5.0
 
 
-def seconds(text: str) -> Optional[float]:
-    """Parse ``15``, ``6s``, ``1m30s`` in seconds; None for anything else."""
-    parts = DURATION.findall(text)
-    if not parts or "".join(number + unit for number, unit in parts) != text.strip():
-        return None
-    return sum(float(number) * UNITS[unit] for number, unit in parts)
-
-
 def from_cluster(cluster: Cluster, config: Sections, found: Discovery, types: Collection[str]) -> AgentFacts:
     """Return the part that is the same for both agents.
 
     config: the cluster's. found: the L4 listeners. types: those of our drivers for 2.1.
     """
     nodes = {name: NodeFacts(label=node.labels.get(LABEL, ""), frozen=node.frozen) for name, node in cluster.nodes.items() if node.alive}
-    beats = {name: _beat(keys, cluster.local) for name, keys in config.items() if name.startswith("hb#")}
+    beats = {name: read_heartbeat(keys, cluster.local) for name, keys in config.items() if name.startswith("hb#")}
     votes = {name.partition("#")[2]: keys for name, keys in config.items() if name.startswith("arbitrator#")}
     return AgentFacts(
         kind=cluster.agent,
@@ -49,7 +40,7 @@ def from_cluster(cluster: Cluster, config: Sections, found: Discovery, types: Co
         nodes=nodes,
         quorum=cluster.quorum_enabled,
         heartbeats=beats,
-        arbitrators={name: seconds(keys.get("timeout", "")) or ARBITRATOR_SECONDS for name, keys in votes.items()},
+        arbitrators={name: parse_seconds(keys.get("timeout", "")) or ARBITRATOR_SECONDS for name, keys in votes.items()},
         stonith=tuple(sorted(name.partition("#")[2] for name in config if name.startswith("stonith#"))),
         fenced=tuple(
             path for path, service in sorted(cluster.objects_here().items()) if service.config.get("DEFAULT", {}).get("stonith") == "true"
@@ -75,7 +66,9 @@ def from_cluster(cluster: Cluster, config: Sections, found: Discovery, types: Co
 
 def longest_timeout(config: Sections, local: str) -> float:
     """Return the seconds after which a silent peer counts as dead. config: the cluster's."""
-    return max((_beat(keys, local).timeout for name, keys in config.items() if name.startswith("hb#")), default=Heartbeat().timeout)
+    return max(
+        (read_heartbeat(keys, local).timeout for name, keys in config.items() if name.startswith("hb#")), default=Heartbeat().timeout
+    )
 
 
 def _other_flex_min(service: Object) -> int:
@@ -124,12 +117,6 @@ def _secret_files(cluster: Cluster) -> Iterator[str]:
     for service in cluster.objects_here().values():
         for keys in service.config.values():
             yield from (value for key, value in keys.items() if key.partition("@")[0].endswith(SECRET_KEYS) and value.startswith("/"))
-
-
-def _beat(keys: Mapping[str, str], local: str) -> Heartbeat:
-    default = Heartbeat()
-    reported = {key: seconds(keys.get(f"{key}@{local}", keys.get(key, ""))) for key in ("timeout", "interval")}
-    return Heartbeat(reported["timeout"] or default.timeout, reported["interval"] or default.interval)
 
 
 def _systems(cluster: Cluster) -> Iterator[str]:

@@ -1,11 +1,11 @@
 """What the node process gives to a job, and what it asks of a system.
 
-A system with jobs has a file ``node.py``, with any of these functions:
+A system with jobs has a file ``node.py``, with these parts:
 
     run_job(job: Job, hosting: Hosting) -> None         does one job, until hosting.ended is set
     find_old_process(config, host: Host) -> int         returns the pid of a process that an earlier version runs in place of a job
     adopt_process(config, host: Host) -> None           turns that process into a job
-    attend_node(hosting: Hosting) -> None               works for all services of the node, until hosting.ended is set
+    TASKS: name -> function of a Hosting                each works for all services of the node, until hosting.ended is set
 """
 
 from __future__ import annotations
@@ -29,6 +29,8 @@ class Feed(Protocol):
     """The cluster as all jobs of a node see it. Any thread may use it. A reading raises an HaError when it fails."""
 
     engine: EngineEvents
+    last_settled: Optional[Cluster]
+    """The last reading of a daemon that knew the cluster."""
 
     def read(self) -> Cluster:
         """Return a reading that has begun after this call."""

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 ValueT = TypeVar("ValueT")
 PROC = Path("/proc")
 # In /proc/<pid>/stat, counted from the state on: proc_pid_stat(5).
-STATE, FLAGS, BEGUN = 0, 6, 19
+STATE, FLAGS, USER_TICKS, KERNEL_TICKS, BEGUN = 0, 6, 11, 12, 19
 # Among the flags: PF_EXITING, PF_KTHREAD.
 WITHOUT_PROGRAM = 0x4 | 0x200000
 EXEC_SECONDS, EXEC_POLL = 1.0, 0.001
@@ -90,6 +90,12 @@ def identity(pid: int, host: Host) -> str:
     """Return what tells a process from a later one with the same pid; "" when it has ended, reaped or not."""
     fields = _stat(pid, host)
     return fields[BEGUN] if fields and fields[STATE] not in ("Z", "X") else ""
+
+
+def read_ticks(pid: int, host: Host) -> Tuple[str, ...]:
+    """Return a process's ``identity`` and the CPU that its threads have taken, for comparison; nothing when it has ended."""
+    fields = _stat(pid, host)
+    return (fields[BEGUN], fields[USER_TICKS], fields[KERNEL_TICKS]) if fields else ()
 
 
 def started(pid: int, host: Host) -> str:

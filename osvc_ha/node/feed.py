@@ -55,6 +55,7 @@ class NodeFeed:
 
     def __init__(self, snapshot: Optional[Path], host: Host) -> None:
         self.engine = EngineEvents(host, lambda: self._engine_changed.set())
+        self.last_settled: Optional[Cluster] = None
         self._snapshot, self._host = snapshot, host
         self._source = Source(snapshot, "", host, engines=Engines(host, recall=self.engine.recall))
         self._reading = Reading(-math.inf, -math.inf)
@@ -139,6 +140,7 @@ class NodeFeed:
             try:
                 cluster = self._source.read()
                 self._reading = Reading(began, time.monotonic(), cluster, self._source.is_settled(cluster))
+                self.last_settled = cluster if self._reading.is_settled else self.last_settled
             except HaError as error:
                 self._reading = Reading(began, time.monotonic(), error=error)
             return self._reading

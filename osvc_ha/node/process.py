@@ -78,8 +78,8 @@ class NodeProcess:
         self._workers.sync_jobs()
         self._workers.add_work("neighbours", self._watch_neighbours)
         for name in find_systems(PART):
-            if attend := getattr(load_part(name, PART), "attend_node", None):
-                self._workers.add_work(name, attend)
+            for task, work in getattr(load_part(name, PART), "TASKS", {}).items():
+                self._workers.add_work(f"{name} {task}", work)
 
     def _watch_neighbours(self, hosting: Hosting) -> None:
         """Probe the other nodes, and watch the servers that no follower follows."""

@@ -3,7 +3,8 @@
 import pytest
 
 from osvc_ha.cluster.links import Link
-from osvc_ha.doctor.facts import Heartbeat, Links, Verdict
+from osvc_ha.cluster.timers import Heartbeat
+from osvc_ha.doctor.facts import Links, Verdict
 
 
 def links(round_trip, **too_large):

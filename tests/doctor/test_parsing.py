@@ -9,11 +9,12 @@ from typing import Any
 import pytest
 
 from osvc_ha.cluster.labels import discover
+from osvc_ha.cluster.timers import Heartbeat, parse_seconds
 from osvc_ha.cluster.types import Cluster, Instance, Node, Object
 from osvc_ha.cluster.v2 import cluster_from_v2
 from osvc_ha.cluster.v3 import cluster_from_v3
 from osvc_ha.doctor import parsing
-from osvc_ha.doctor.facts import AgentFacts, Heartbeat, NodeFacts
+from osvc_ha.doctor.facts import AgentFacts, NodeFacts
 
 TYPES = ("haredis", "hadrbd", "havolumes")
 SAMPLES = Path(__file__).parent.parent / "cluster" / "samples"
@@ -53,7 +54,7 @@ def v3() -> AgentFacts:
 )
 def test_durations_are_read_in_both_agents_spelling(text: str, value: float) -> None:
     """A number alone is seconds; what is no duration is not guessed at."""
-    assert parsing.seconds(text) == value
+    assert parse_seconds(text) == value
 
 
 def test_the_clusters_config_is_understood(v2: AgentFacts) -> None:

@@ -6,6 +6,7 @@ import math
 
 from osvc_ha import PROGRAM
 from osvc_ha.cluster.agent_words import spelled
+from osvc_ha.cluster.fencing import STOP_WITHOUT_AGENT
 from osvc_ha.cluster.schedules import add_all_weeks, find_longest_pause
 from osvc_ha.doctor.facts import Change, Facts, Finding, advise, fail, ok, unknown, warn
 from osvc_ha.planner.measures import spoken
@@ -66,6 +67,17 @@ def node_ports(facts: Facts) -> Finding:
         said.append(f"this node's firewall rules for {path} are missing or outdated")
         changes.append(Change(f"{PROGRAM} close-ports {path}"))
     return advise("; ".join(said), *changes) if said else ok("each is closed to all but the nodes, or open on purpose")
+
+
+def check_fencing(facts: Facts) -> Finding:
+    """Check that no application would run twice when only its node's daemon ends."""
+    if facts.agent is None:
+        return unknown(facts.silence)
+    if not facts.unfenced:
+        return ok("each application that could run twice has the label " + STOP_WITHOUT_AGENT)
+    commands = (spelled(facts.agent.kind, "service_set", f"env.{STOP_WITHOUT_AGENT}=true", path=path) for path in facts.unfenced)
+    said = f"{', '.join(facts.unfenced)} would run twice if only the agent's daemon of its node died"
+    return advise(said, *(Change(command, shared=True) for command in commands))
 
 
 def labels(facts: Facts) -> Finding:

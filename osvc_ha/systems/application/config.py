@@ -18,6 +18,8 @@ ENV, HOSTS, BINDINGS, FILES = "env", "hosts", "bindings", "files"
 STARTED, PROXY, LUA, LOADED, WATCHED, HEALTH, LOG = "started", "proxy.cfg", "login.lua", "proxy.loaded", "watched.json", "health", "log"
 # What the last start has had the firewall close.
 CLOSED = "closed.json"
+# The node process has ended the containers, because the agent's daemon was silent.
+FENCED = "stopped-without-agent"
 BYTE = r"(25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)"
 
 

@@ -7,6 +7,7 @@ from osvc_ha.jobs import files as jobs
 from osvc_ha.jobs.hosting import Hosting
 from osvc_ha.machine.threads import Thread
 from osvc_ha.systems.application import SYSTEM, client
+from osvc_ha.systems.application.client.fence import Fence
 from osvc_ha.systems.application.client.review import Review
 from osvc_ha.systems.application.client.standby import Standbys
 from osvc_ha.systems.application.client.watcher import Retried, Watcher
@@ -25,9 +26,8 @@ def run_job(job: jobs.Job, hosting: Hosting) -> None:
         review.end()
 
 
-def attend_node(hosting: Hosting) -> None:
-    """Keep this node ready for the applications that run elsewhere."""
-    Standbys(SYSTEM, hosting).run()
+# What it does for all applications of the node.
+TASKS = {"standbys": lambda hosting: Standbys(SYSTEM, hosting).run(), "fence": lambda hosting: Fence(hosting).run()}
 
 
 def find_old_process(config: Config, host: Host) -> int:

@@ -15,6 +15,7 @@ from typing import Tuple
 
 from osvc_ha.cluster.bindings import Access, access_of, bindings_of, others_of
 from osvc_ha.cluster.containers import find_retried_containers, has_alias, lasting_containers
+from osvc_ha.cluster.fencing import find_wrong_label
 from osvc_ha.cluster.given_files import GivenFile, given_files_of
 from osvc_ha.cluster.labels import discover
 from osvc_ha.cluster.node_ports import NODES_ONLY, read_restriction
@@ -25,7 +26,7 @@ from osvc_ha.planner.errors import ConfigError
 from osvc_ha.planner.guard import refuse_unresolved
 from osvc_ha.planner.types import Facts, Plan, Step, Verb
 
-from .config import BINDINGS, CLOSED, ENV, HEALTH, HOSTS, KEYWORDS, LOADED, NONE, PROXY, WATCHED, Config, parse
+from .config import BINDINGS, CLOSED, ENV, FENCED, HEALTH, HOSTS, KEYWORDS, LOADED, NONE, PROXY, WATCHED, Config, parse
 from .state import HEALTHY, STARTING, Actual, Desired, rendering
 
 CLOSE_SECONDS = 10.0
@@ -65,7 +66,7 @@ def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
     found = Desired(verb, config, bindings, accesses, mistakes + wrong, containers, last, dropped, identity_of(service), given)
     if config.engine != NONE:
         retried, ignored = find_retried_containers(service)
-        found = replace(found, retried=retried, ignored=ignored, aliased=has_alias(service, service.name))
+        found = replace(found, retried=retried, ignored=ignored + find_wrong_label(service), aliased=has_alias(service, service.name))
     try:
         return replace(found, restriction=read_restriction(service, cluster, discovered))
     except ConfigError as error:
@@ -80,9 +81,12 @@ def _is_dropped(access: Access, cluster: Cluster) -> bool:
 def plan(actual: Actual, desired: Desired) -> Plan:
     """Return the next steps."""
     if desired.verb in (Verb.STOP, Verb.UNPROVISION):
-        is_begun = actual.started or actual.watcher or actual.job
+        is_begun = actual.started or actual.watcher or actual.job or FENCED in actual.files
         stop = (Step("stop", "watcher", "OpenSVC stops the application on this node"),) if is_begun else ()
         return (*stop, *(_remove(actual, desired) if desired.verb is Verb.UNPROVISION else ()))
+    if FENCED in actual.files:
+        why = "the containers were ended while the agent's daemon was silent, and may run on another node; stop this instance first"
+        return (Step("resolve", "containers", why),)
     return _prepare(actual, desired) or tuple(_start(actual, desired) if desired.verb is Verb.START else ())
 
 

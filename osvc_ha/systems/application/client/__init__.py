@@ -24,6 +24,7 @@ from osvc_ha.systems.application.config import (
     BINDINGS,
     CLOSED,
     ENV,
+    FENCED,
     FILES,
     HEALTH,
     HOSTS,
@@ -83,7 +84,7 @@ def describe_job(config: Config, watched: str) -> jobs.Job:
 def _read(config: Config, host: Host) -> Dict[str, str]:
     keys = (f"{BINDINGS}/{name}/{key}" for name in host.names(config.file(BINDINGS)) for key in KEYS)
     found = {name: file[0] for name in (*keys, HOSTS) if (file := mounted.read_file(config, name, LONGEST_FILE))}
-    names = (ENV, STARTED, PROXY, LUA, LOADED, WATCHED, HEALTH, CLOSED)
+    names = (ENV, STARTED, PROXY, LUA, LOADED, WATCHED, HEALTH, CLOSED, FENCED)
     return {**found, **{name: text for name in names if (text := host.read(config.file(name), lossy=True)) is not None}}
 
 
@@ -194,6 +195,7 @@ def _watch(config: Config, step: Step, host: Host) -> None:
 def _stop(config: Config, step: Step, host: Host) -> None:
     _end_watcher(config, host)
     host.remove(config.file(STARTED))
+    host.remove(config.file(FENCED))
 
 
 def _remove(config: Config, step: Step, host: Host) -> None:

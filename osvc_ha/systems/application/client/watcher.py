@@ -26,7 +26,7 @@ from osvc_ha.planner.errors import HaError, ObserveError
 from osvc_ha.planner.reconcile import Health
 from osvc_ha.planner.types import Status
 from osvc_ha.sources.containers import command_of
-from osvc_ha.systems.application.config import HEALTH, NONE, Config
+from osvc_ha.systems.application.config import FENCED, HEALTH, NONE, Config
 from osvc_ha.systems.application.state import HEALTHY, STARTING
 
 LOG = logging.getLogger("osvc_ha.application")
@@ -204,8 +204,10 @@ class Watcher:
         return container.verdict
 
     def _may_act(self, cluster: Cluster) -> bool:
-        """A frozen instance, and one that the agent works on, are left alone."""
+        """A frozen instance, a fenced one, and one that the agent works on, are left alone."""
         path = self._config.path
+        if self._host.read(self._config.file(FENCED)) is not None:
+            return False
         return cluster.restarts(path) and not cluster.object(path).instances[cluster.local].state.endswith("ing")
 
     def _replace(self, container: Container, why: str, cluster: Cluster) -> None:

@@ -1,0 +1,56 @@
+"""The agents' timers, from their configs. Pure."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Optional
+
+from osvc_ha.cluster.types import Sections
+
+DURATION = re.compile(r"(\d+(?:\.\d+)?)(ms|[smhdw]?)")
+UNITS = {"ms": 0.001, "": 1.0, "s": 1.0, "m": 60.0, "h": 3600.0, "d": 86400.0, "w": 604800.0}
+# The defaults of both agents.
+READY_SECONDS, MAINTENANCE_SECONDS = 5.0, 60.0
+
+
+@dataclass(frozen=True)
+class Heartbeat:
+    """One ``hb#`` section. timeout: after this silence a peer counts as dead. interval: between two beats."""
+
+    timeout: float = 15.0
+    interval: float = 5.0
+
+
+def parse_seconds(text: str) -> Optional[float]:
+    """Parse ``15``, ``6s``, ``1m30s`` in seconds; None for anything else."""
+    parts = DURATION.findall(text)
+    if not parts or "".join(number + unit for number, unit in parts) != text.strip():
+        return None
+    return sum(float(number) * UNITS[unit] for number, unit in parts)
+
+
+def read_heartbeat(keys: Mapping[str, str], local: str) -> Heartbeat:
+    """Return the timers of one ``hb#`` section on a node."""
+    default = Heartbeat()
+    reported = {key: parse_seconds(keys.get(f"{key}@{local}", keys.get(key, ""))) for key in ("timeout", "interval")}
+    return Heartbeat(reported["timeout"] or default.timeout, reported["interval"] or default.interval)
+
+
+def find_earliest_takeover(config: Sections, local: str, announced: bool) -> float:
+    """Return the seconds from a daemon's end until another node may start its services. The last beat may be one interval old by then.
+
+    config: the cluster's, with the node's own keywords in [node]. announced: the daemon has told its peers of a maintenance.
+    """
+    beats = [read_heartbeat(keys, local) for name, keys in config.items() if name.startswith("hb#")] or [Heartbeat()]
+    silence = max(beat.timeout - beat.interval for beat in beats)
+    grace = _find_shortest(config, "maintenance_grace_period", MAINTENANCE_SECONDS)
+    # Agent 2.1 counts the grace period from the announcement, and agent 3 from the time-out.
+    return max(silence, grace if announced else 0.0) + _find_shortest(config, "ready_period", READY_SECONDS)
+
+
+def _find_shortest(config: Sections, keyword: str, default: float) -> float:
+    """The other nodes' values count, so this takes the shortest that is known here."""
+    written = {key: parse_seconds(value) for key, value in config.get("node", {}).items() if key.partition("@")[0] == keyword}
+    return min(seconds for seconds in {keyword: default, **written}.values() if seconds is not None) if any(written.values()) else default

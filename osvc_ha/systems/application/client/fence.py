@@ -1,0 +1,137 @@
+"""Stops this node's failover applications while its daemon is silent, before another node starts them.
+
+The peers cannot tell a dead daemon from a dead node. The containers are ended by signals, so this needs neither the agent nor the engine's
+work. The file FENCED then refuses each start, because a daemon that wakes up would restart what it has last seen running. When the daemon
+is back, it is told to stop the instance. That removes the file, and the agents place the service as after any failure.
+"""
+
+from __future__ import annotations
+
+import logging
+import signal
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from typing import NamedTuple, Optional, Tuple
+
+from osvc_ha.agents.om import read_node_files, reason_of
+from osvc_ha.agents.pulse import Pulse
+from osvc_ha.agents.raw import short
+from osvc_ha.cluster.agent_words import WORDS
+from osvc_ha.cluster.fencing import is_fenced
+from osvc_ha.cluster.timers import find_earliest_takeover
+from osvc_ha.cluster.types import Cluster
+from osvc_ha.jobs import files as jobs
+from osvc_ha.jobs.hosting import Hosting
+from osvc_ha.machine.daemon import end
+from osvc_ha.machine.parallel import of_each
+from osvc_ha.machine.threads import Thread
+from osvc_ha.planner.errors import HaError
+from osvc_ha.systems.application.config import FENCED, Config
+
+LOG = logging.getLogger("osvc_ha.application.fence")
+CALM_SECONDS, SILENT_SECONDS = 1.0, 0.2
+TERM_SECONDS = 1.0
+# For one more question to the daemon, and for the end of the containers.
+MARGIN_SECONDS = 2.5
+# No silence is too short to be a stall of this machine.
+LEAST_SECONDS = 2.0
+STOP_SECONDS, AGAIN_SECONDS = 240.0, 5.0
+AT_ONCE = 4
+JOB_PREFIX = "application@"
+
+
+class Running(NamedTuple):
+    """Holds an application that has a watcher here. containers: their names."""
+
+    config: Config
+    containers: Tuple[str, ...]
+
+
+def list_running(hosting: Hosting) -> Iterator[Running]:
+    """Yield the applications that the agent has started on this node."""
+    for name in jobs.list_jobs(hosting.host):
+        job = jobs.read_job(name, hosting.host)
+        if job and job.system == "application":
+            retried: Mapping[str, Tuple[str, object]] = job.order.get("retried", {})
+            yield Running(Config(**job.order["config"]), (*job.order["containers"].values(), *(name for name, _ in retried.values())))
+
+
+class Fence:
+    """Watches the daemon for all applications of this node."""
+
+    def __init__(self, hosting: Hosting) -> None:
+        self._hosting, self._host = hosting, hosting.host
+        self._pulse = Pulse(hosting.host)
+        # An earlier node process may have stopped applications.
+        self._may_have_fenced = True
+        self._releasing = Thread()
+
+    def run(self) -> None:
+        """Work until the node process ends."""
+        pause = 0.0
+        while not self._hosting.ended.wait(pause):
+            pause = CALM_SECONDS
+            if not any(name.startswith(JOB_PREFIX) for name in jobs.list_jobs(self._host)):
+                self._pulse.alive_at = self._host.monotonic()
+                continue
+            is_alive = self._pulse.check()
+            cluster = self._hosting.feed.last_settled
+            with suppress(HaError):
+                if is_alive:
+                    self._begin_release(cluster)
+                elif cluster and self._is_overdue(cluster):
+                    self._stop_applications(cluster)
+            pause = CALM_SECONDS if is_alive else SILENT_SECONDS
+
+    def _is_overdue(self, cluster: Cluster) -> bool:
+        takeover = find_earliest_takeover(read_node_files(self._host), cluster.local, self._pulse.announced)
+        return self._host.monotonic() - self._pulse.alive_at >= max(LEAST_SECONDS, takeover - MARGIN_SECONDS)
+
+    def _stop_applications(self, cluster: Cluster) -> None:
+        """This is repeated while the daemon is silent, because a start that it has begun goes on without it."""
+        doomed = [found for found in list_running(self._hosting) if self._is_to_stop(found.config, cluster)]
+        if not doomed:
+            return
+        self._may_have_fenced = True
+        silence = self._host.monotonic() - self._pulse.alive_at
+        pids = of_each(self._find_pids, doomed)
+        for found in doomed:
+            # A full disk must not keep a container running.
+            with suppress(HaError):
+                self._host.replace(found.config.file(FENCED), "")
+        living = [pid for own in pids.values() for pid in own]
+        end("the containers", lambda: [pid for pid in living if self._host.alive(pid)], self._host, (signal.SIGTERM, TERM_SECONDS))
+        paths = ", ".join(found.config.path for found in doomed)
+        LOG.warning("the agent's daemon has been silent for %.1f s, so another node will start these; they are stopped: %s", silence, paths)
+
+    def _is_to_stop(self, config: Config, cluster: Cluster) -> bool:
+        service = cluster.objects.get(config.path)
+        return service is not None and is_fenced(service, cluster) and not self._has_mark(config)
+
+    def _has_mark(self, config: Config) -> bool:
+        return self._host.read(config.file(FENCED)) is not None
+
+    def _find_pids(self, found: Running) -> Tuple[int, ...]:
+        states = (self._hosting.feed.engine.inspect(found.config.engine, "container", name).get("State", {}) for name in found.containers)
+        return tuple(state["Pid"] for state in states if state.get("Pid"))
+
+    def _begin_release(self, cluster: Optional[Cluster]) -> None:
+        """The stops take long, and the daemon is watched meanwhile."""
+        if self._may_have_fenced and cluster and not self._releasing.is_alive():
+            self._may_have_fenced = False
+            self._releasing = Thread(target=self._release_all, args=(cluster.agent,), name="release", daemon=True)
+            self._releasing.start()
+
+    def _release_all(self, agent: str) -> None:
+        while paths := [found.config.path for found in list_running(self._hosting) if self._has_mark(found.config)]:
+            of_each(lambda path: self._stop_instance(path, agent), paths, AT_ONCE)
+            if self._hosting.ended.wait(AGAIN_SECONDS):
+                return
+
+    def _stop_instance(self, path: str, agent: str) -> None:
+        try:
+            done = self._host.run(["om", short(path), *WORDS[agent]["stop_instance"]], STOP_SECONDS)
+            trouble = reason_of(done) if done.code else ""
+        except HaError as error:
+            trouble = str(error)
+        LOG.info("%s: the daemon is back; %s", path, f"it does not stop the instance: {trouble}" if trouble else "the instance is stopped")
