@@ -9,6 +9,7 @@ from __future__ import annotations
 import contextlib
 import json
 import logging
+import math
 import random
 import threading
 import time
@@ -227,6 +228,8 @@ CREDIT = 20.0
 GRACE = 1.0
 # The share of time for the checks without an event.
 BACKSTOP_SHARE, LONGEST_BACKSTOP = 0.002, 30.0
+# For this long after news every event counts, because a busy daemon shows a change in its status long after the event.
+BUSY_SECONDS = 10.0
 # Each evaluation of an instance causes these events on all nodes. Kind -> its part, and the fields of that part which a Cluster has.
 ROUTINE = {
     b"InstanceStatusUpdated": ("instance_status", ("avail", "overall", "frozen_at", "provisioned")),
@@ -240,6 +243,7 @@ class Events:
     def __init__(self) -> None:
         self._rest = b""
         self._id: Optional[int] = None
+        self._news_at = -math.inf
         self._routine: Dict[Tuple[bytes, str, str], List[object]] = {}
 
     @property
@@ -264,7 +268,9 @@ class Events:
             before, self._id = self._id, int(number)
             if before is not None and self._id != before + 1:
                 raise ObserveError(f"agent 3 events: events between {before} and {self._id} are missing")
-        return bool(fields) and not self._is_repeated(fields.get(b"event", b"").strip(), fields.get(b"data", b""))
+        if fields and not self._is_repeated(fields.get(b"event", b"").strip(), fields.get(b"data", b"")):
+            self._news_at = time.monotonic()
+        return bool(fields) and time.monotonic() - self._news_at < BUSY_SECONDS
 
     def _is_repeated(self, kind: bytes, data: bytes) -> bool:
         """An event of another shape than we know counts as news."""

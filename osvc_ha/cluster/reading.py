@@ -126,7 +126,8 @@ def preferred(scope: Iterable[str], config: Sections, cluster_nodes: Tuple[str, 
     config names in another way (a selector, drpnodes) follow in the agent's order.
     """
     reported = tuple(scope)
-    wanted = config.get("DEFAULT", {}).get("nodes", "").replace("{clusternodes}", " ".join(cluster_nodes)).split()
+    written = config.get("DEFAULT", {}).get("nodes", "").replace("{env.nodes}", config.get("env", {}).get("nodes", ""))
+    wanted = written.replace("{clusternodes}", " ".join(cluster_nodes)).split()
     members = set(reported)
     return tuple(dict.fromkeys([*(name for name in wanted if name in members), *reported]))
 

@@ -18,13 +18,14 @@ from osvc_ha.operations.creation import claimed_ports
 from osvc_ha.operations.folders import Folders, merged, way_of
 from osvc_ha.planner.errors import ConfigError, UnsafePlan
 
-from .containers import Container
+from .containers import SYSTEM, Container
 from .groups import Group, choose_containers, groups_of
 from .placement import find_databases, place
 from .project import CHANGED, KEPT, Choices, Entry, Keys, Project, allowed, digest
 from .proxy import TEMPLATE, Proxy, take_over
 from .resource import Draft, Resource
 from .secrets import Secrets, hide_secrets, list_secrets, secrets_among
+from .spreading import ALL_NODES, Spreader
 from .stores import Kept, Store
 
 # Between the stores' usual ports.
@@ -110,14 +111,28 @@ def imported(project: Project, choices: Choices, cluster: Cluster, templates: Ma
         for store in group.stores:
             users.setdefault(store.name, []).append(group.name)
     services, folders, known = [], Folders(cluster, templates), list_secrets(project)
+    spreader = Spreader(cluster, choices.home, choices.agent, deployed(project, choices, cluster))
     for group in groups:
         draft = Draft(project, choices, group, node_port, _bindings(group, users))
         folder = folders.config(group.path, group.way, choices.home) if group.way else {}
-        services.append(_service(draft, folder, templates["app"], known, report))
+        nodes = choices.home if group.pinned else folder["env"]["nodes"] if folder else ALL_NODES
+        if nodes == ALL_NODES:
+            nodes = spreader.choose_nodes(group.path, _needs_home(group))
+        folder = {**folder, "env": {**folder["env"], "nodes": nodes}} if folder else {}
+        services.append(_service(draft, folder, {**templates["app"], "env": {**templates["app"]["env"], "nodes": nodes}}, known, report))
     stores = {f"{choices.namespace}/svc/{store.name}": store for group in groups for store in group.stores}
     names = tuple(dict.fromkeys((*choices.services, *(group.name for group in groups))))
     choices = choices._replace(services=names, proxy=proxy.container.name if proxy else "")
     return Import(project, choices, services, stores, sorted({entry.key: entry for entry in report}.values()), proxy)
+
+
+def _needs_home(group: Group) -> bool:
+    """Has a container a mount that only the importing node is sure to have?"""
+    mounts = ((container, mount) for container in group.containers for mount in container.mounts)
+    return bool(group.way) or any(
+        mount.kind in ("bind", "volume") and mount.target not in container.files and not SYSTEM.match(mount.source)
+        for container, mount in mounts
+    )
 
 
 def _take_proxy(
@@ -203,7 +218,7 @@ def _service(draft: Draft, folder: Sections, app: Sections, known: set[str], rep
     needed = set(re.findall(r"\{env\.(\w+)\}", " ".join(_strings(ours))))
     env = {**{key: value for key, value in app["env"].items() if key in needed}, "health": "none", **draft.env, PROJECT: draft.project.name}
     env[STOP_WITHOUT_AGENT] = app["env"][STOP_WITHOUT_AGENT]
-    env.update({"nodes": draft.choices.home} if group.pinned else {FOLDERS: " ".join(group.folders.values())} if group.way else {})
+    env.update({FOLDERS: " ".join(group.folders.values())} if group.way and not group.pinned else {})
     objects = {f"{draft.choices.namespace}/{kind}/{draft.object_name}": values for kind, values in draft.objects.items()}
     config, shown = (merged({"DEFAULT": {}, **containers, **ours, "env": env}, folder) for containers in (whole, public))
     files = draft.project.files

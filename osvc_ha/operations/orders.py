@@ -8,6 +8,7 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from copy import copy
 from functools import partial
+from itertools import count
 from typing import Dict
 
 from osvc_ha.agents.config_files import config_file, superseding
@@ -24,6 +25,7 @@ from osvc_ha.machine.parallel import of_each
 from osvc_ha.machine.ssh import ssh_to
 from osvc_ha.planner.errors import ApplyError, NotConverged, UnsafePlan
 from osvc_ha.sources.cluster import Source
+from osvc_ha.sources.shared import SharedSource
 
 EVERY = 0.5
 AT_ONCE = 4
@@ -53,16 +55,29 @@ class Orders:
     """Runs `om` on this node. seconds: the time limit for each step. say: shows progress. given: the commands of ``act`` and ``give``."""
 
     def __init__(self, seconds: float, say: Callable[[str], None], host: Host) -> None:
-        reader = Source(None, "", host)
-        self.read, self.seconds, self.say, self.host = reader.read, seconds, say, host
-        cluster = reader.read_joined()
-        self._reader, self._shown, self.local, self.agent = reader, "", cluster.local, cluster.agent
+        self._reader, self._shown = SharedSource(Source(None, "", host), host), ""
+        self.read, self.seconds, self.say, self.host = self._reader.read, seconds, say, host
+        cluster = self._reader.source.read_joined()
+        self.local, self.agent = cluster.local, cluster.agent
         self.given: list[str] = []
 
-    def for_each(self, order: Callable[[Orders, str], None], paths: Iterable[str]) -> None:
-        """Give one order for several services, a few at a time. One failure does not hold up the others."""
+    def for_each(self, order: Callable[[Orders, str], None], paths: Iterable[str], what: str = "working") -> None:
+        """Give one order for several services, a few at a time. One failure does not hold up the others.
+
+        what: for more services than are handled at a time, one line with this word and a count stands for all their steps.
+        """
+        todo, ended = tuple(paths), count(1)
+        is_many = len(todo) > AT_ONCE
+
+        def give(path: str) -> None:
+            own = copy(self)
+            own.given, own.say = [], (lambda line: None) if is_many else self.say
+            order(own, path)
+            if is_many:
+                self.say(f"{what}: {next(ended)} of {len(todo)} services")
+
         with ThreadPoolExecutor(AT_ONCE) as pool:
-            given = [pool.submit(order, Orders(self.seconds, self.say, self.host), path) for path in paths]
+            given = [pool.submit(give, path) for path in todo]
         for result in given:
             result.result()
 
@@ -120,7 +135,7 @@ class Orders:
             states = set(self._states(path).values())
             if any(state.endswith("failed") for state in states):
                 cluster = self.read()
-                reasons = of_instances(cluster.object(path), cluster, reports_in(cluster.agent, self._reader.status, cluster.local))
+                reasons = of_instances(cluster.object(path), cluster, reports_in(cluster.agent, self._reader.source.status, cluster.local))
                 said = (f"{reason.node}: {reason.why}{reason.command and f' (`{reason.command}`)'}" for reason in reasons)
                 raise ApplyError(f"{path}: {'; '.join(said)}")
             return reached(states)

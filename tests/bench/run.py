@@ -41,6 +41,7 @@ import headline
 import http_door
 import importing
 import killed_master
+import many_services
 import mongo_killed
 import mongo_l4
 import mongo_moved
@@ -115,6 +116,7 @@ MODULES = (
     dns_knot,
     agent_cost,
     agent_services,
+    many_services,
     auditing,
     importing,
     start_up,

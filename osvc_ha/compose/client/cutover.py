@@ -17,9 +17,10 @@ from osvc_ha.cluster.addresses import address_of
 from osvc_ha.cluster.bindings import PREFIX
 from osvc_ha.cluster.imported import DIGEST, FOLDERS, PROJECT
 from osvc_ha.cluster.reasons import has_containers
-from osvc_ha.cluster.types import Sections
+from osvc_ha.cluster.types import Cluster, Sections
 from osvc_ha.compose.proxy import CONTAINER
 from osvc_ha.compose.resource import mounts_any
+from osvc_ha.compose.spreading import ALL_NODES
 from osvc_ha.machine.parallel import of_each, run_together
 from osvc_ha.operations.asking import Answer, ask_all
 from osvc_ha.operations.filling import Mark, mark_begun
@@ -61,7 +62,7 @@ class Cutover:
             self._stop_earlier_services()
             self._replace_containers()
             self._await_serving()
-        orders.for_each(self._open_listeners, sorted(self._held))
+        orders.for_each(self._open_listeners, sorted(self._held), "opening the listeners")
         self._release()
         self._stop_containers(deployment.running(True))
         for filling in deployment.fillings:
@@ -73,12 +74,11 @@ class Cutover:
         for filling in deployment.fillings:
             self._changed.setdefault(filling.path, deployment.result.configs[filling.path])
         new = [path for path in self._changed if path in self._services and not self._has_containers(path)]
-        run_together(partial(orders.for_each, self._hold, new), self._prepare_proxy)
+        run_together(partial(orders.for_each, self._hold, new, "creating"), self._prepare_proxy)
         self._moves = moving.plan_moves(deployment)
         for move in self._moves:
             move.clear()
-        for path in new:
-            moving.make_logins(deployment, path)
+        moving.make_logins(deployment, new)
         # Last, so that little changes between this copy and the stop.
         for filling in deployment.fillings:
             filling.copy_ahead()
@@ -146,13 +146,13 @@ class Cutover:
         paths = sorted(filter(self._has_containers, {*self._gone, *self._changed, *mounting}))
         for path in paths:
             self._undoing.note(partial(Orders.restore, path=path, config=deployment.earlier[path].config, start=path in self._ran))
-        self._orders.for_each(Orders.stop, paths)
+        self._orders.for_each(Orders.stop, paths, "stopping")
 
     def _move_data(self) -> None:
         deployment, orders = self._deployment, self._orders
         self._stop_containers(deployment.running(False))
         waiting = [filling.path for filling in deployment.fillings if filling.path not in self._held]
-        orders.for_each(self._hold, waiting)
+        orders.for_each(self._hold, waiting, "creating")
         run_together(*(move.copy for move in self._moves), *(filling.copy_rest for filling in deployment.fillings))
         for mark in self._list_marks():
             mark.write(MOVED)
@@ -165,7 +165,7 @@ class Cutover:
         """Traefik finds this node's containers by itself. Unless one starts elsewhere, the other resources would only slow their start."""
         if path := self._new_proxy:
             orders, cluster = self._orders, self._orders.read()
-            elsewhere = any(set(cluster.object(service).placed()) - {orders.local} for service in held)
+            elsewhere = any(_choose_node(cluster, service) != orders.local for service in held)
             self._undoing.note(lambda orders: orders.act(path, "stop_instance"))
             alone = not elsewhere and held == self._services.keys()
             orders.act(path, "provision_leader", "", *(["--rid", CONTAINER] if alone else []))
@@ -199,14 +199,14 @@ class Cutover:
             if not self._has_containers(path):
                 self._undoing.note(partial(Orders.restore, path=path, config=self._write_waiting_config(path), start=False))
             self._undoing.note(partial(Orders.halt, path=path))
-        orders.for_each(self._install, self._changed)
-        orders.for_each(self._start, deployment.result.configs.keys() - {self._new_proxy})
+        orders.for_each(self._install, self._changed, "configuring")
+        orders.for_each(self._start, deployment.result.configs.keys() - {self._new_proxy}, "starting")
 
     def _start(self, orders: Orders, path: str) -> None:
-        """The agents need seconds to agree on a node. So a new service starts at once, where its folder is or else here."""
+        """The agents need seconds to agree on a node. So a new service starts at once, where its folder is or else on its first node."""
         if path not in self._held:
             return orders.start(path)
-        self._launched[path] = next(iter(orders.read().object(path).placed()), orders.local)
+        self._launched[path] = _choose_node(orders.read(), path)
         return orders.act(path, "provision_leader", self._launched[path])
 
     def _release(self) -> None:
@@ -222,7 +222,7 @@ class Cutover:
 
         if not self._released:
             self._released = True
-            self._orders.for_each(release, (*self._launched, *([self._proxy.path] if self._proxy else ())))
+            self._orders.for_each(release, (*self._launched, *([self._proxy.path] if self._proxy else ())), "preparing the standbys")
 
     def _install(self, orders: Orders, path: str) -> None:
         config = self._changed[path]
@@ -265,6 +265,13 @@ class Cutover:
     def _open_listeners(self, orders: Orders, path: str) -> None:
         env = self._changed[path]["env"]
         orders.set_values(path, {key: env[key] for key in (LISTENS, DIGEST) if key in env})
+
+
+def _choose_node(cluster: Cluster, path: str) -> str:
+    """The order of all nodes says nothing about this service, so it starts where its containers have run."""
+    service = cluster.object(path)
+    is_ordered = service.env.get("nodes", ALL_NODES) != ALL_NODES
+    return next(iter(service.placed() or service.scope[: int(is_ordered)]), cluster.local)
 
 
 def _describe(state: Any) -> str:

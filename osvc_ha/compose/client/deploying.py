@@ -115,13 +115,17 @@ class Deployment:
     def supply_images(self) -> None:
         """Give each node the images of this one."""
         others = [node for node in self.orders.read().alive() if node != self.orders.local]
+        supplied = set()
         for group in (service.group for service in self.result.services):
             for container in group.containers:
-                self._supply(container, [] if group.pinned else others)
+                self._supply(container, [] if group.pinned or container.image in supplied else others)
+                supplied.update(() if group.pinned else [container.image])
         if self.result.proxy:
             self._supply(self.result.proxy.container, others)
 
     def _image_id(self, image: str, node: str = "") -> str:
+        if not node:
+            return str(inspect(DOCKER, "image", image, self._host).get("Id", ""))
         return self.orders.attempt([DOCKER, "image", "inspect", "--format={{.Id}}", image], node).out.strip()
 
     def _supply(self, container: Container, nodes: List[str]) -> None:
@@ -148,9 +152,8 @@ class Deployment:
 
     def store_objects(self) -> None:
         """Write the cfg and sec objects."""
-        for service in self.result.services:
-            for path, values in service.objects.items():
-                self.orders.store(path, values)
+        objects = {path: values for service in self.result.services for path, values in service.objects.items()}
+        self.orders.for_each(lambda orders, path: orders.store(path, objects[path]), objects, "storing files and secrets")
 
     def find_changed_configs(self) -> Dict[str, Sections]:
         """Return the configs of the services that are new or have changed."""

@@ -131,8 +131,15 @@ def plan_cluster(deployment: Deployment) -> Cluster:
     return replace(cluster, objects={**cluster.objects, **planned})
 
 
-def make_logins(deployment: Deployment, path: str) -> None:
-    """Do now what a service's first start would do while its clients wait: make its logins, its network and its files."""
+def make_logins(deployment: Deployment, paths: Sequence[str]) -> None:
+    """Do now what each service's first start would do while its clients wait: make its logins, its network and its files."""
     cluster = plan_cluster(deployment)
-    deployment.orders.say(f"{path}: making its logins and its network")
-    reconcile(APPLICATION, config_in(cluster.object(path)), cluster, Verb.PROVISION, deployment.orders.host)
+
+    def provision(orders: Orders, path: str) -> None:
+        orders.say(f"{path}: making its logins and its network")
+        reconcile(APPLICATION, config_in(cluster.object(path)), cluster, Verb.PROVISION, orders.host)
+
+    # The owner of a shared database has to make it before another service gets a login there.
+    sharing = [path for path in paths if any(binding.share for binding in bindings_of(cluster.object(path))[0])]
+    for batch in (sharing, [path for path in paths if path not in sharing]):
+        deployment.orders.for_each(provision, batch, "making logins and networks")

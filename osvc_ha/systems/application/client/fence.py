@@ -25,7 +25,7 @@ from osvc_ha.jobs.hosting import Hosting
 from osvc_ha.machine.daemon import end
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.machine.threads import Thread
-from osvc_ha.planner.errors import HaError
+from osvc_ha.planner.errors import ApplyError, HaError
 from osvc_ha.systems.application.config import FENCED, Config
 
 LOG = logging.getLogger("osvc_ha.application.fence")
@@ -38,6 +38,8 @@ LEAST_SECONDS = 2.0
 STOP_SECONDS, AGAIN_SECONDS = 240.0, 5.0
 AT_ONCE = 4
 JOB_PREFIX = "application@"
+# In the file FENCED: a person had frozen the instance.
+FROZEN = "frozen"
 
 
 class Running(NamedTuple):
@@ -54,6 +56,11 @@ def list_running(hosting: Hosting) -> Iterator[Running]:
         if job and job.system == "application":
             retried: Mapping[str, Tuple[str, object]] = job.order.get("retried", {})
             yield Running(Config(**job.order["config"]), (*job.order["containers"].values(), *(name for name, _ in retried.values())))
+
+
+def _is_frozen(path: str, cluster: Cluster) -> bool:
+    instance = cluster.object(path).instances.get(cluster.local)
+    return instance is not None and instance.frozen
 
 
 class Fence:
@@ -98,7 +105,7 @@ class Fence:
         for found in doomed:
             # A full disk must not keep a container running.
             with suppress(HaError):
-                self._host.replace(found.config.file(FENCED), "")
+                self._host.replace(found.config.file(FENCED), FROZEN if _is_frozen(found.config.path, cluster) else "")
         living = [pid for own in pids.values() for pid in own]
         end("the containers", lambda: [pid for pid in living if self._host.alive(pid)], self._host, (signal.SIGTERM, TERM_SECONDS))
         paths = ", ".join(found.config.path for found in doomed)
@@ -123,15 +130,20 @@ class Fence:
             self._releasing.start()
 
     def _release_all(self, agent: str) -> None:
-        while paths := [found.config.path for found in list_running(self._hosting) if self._has_mark(found.config)]:
-            of_each(lambda path: self._stop_instance(path, agent), paths, AT_ONCE)
+        while fenced := [found.config for found in list_running(self._hosting) if self._has_mark(found.config)]:
+            of_each(lambda config: self._release_instance(config, agent), fenced, AT_ONCE)
             if self._hosting.ended.wait(AGAIN_SECONDS):
                 return
 
-    def _stop_instance(self, path: str, agent: str) -> None:
+    def _release_instance(self, config: Config, agent: str) -> None:
+        """A stop by hand freezes the instance, which would keep the service from this node for good."""
         try:
-            done = self._host.run(["om", short(path), *WORDS[agent]["stop_instance"]], STOP_SECONDS)
-            trouble = reason_of(done) if done.code else ""
+            orders = ["stop_instance"] if self._host.read(config.file(FENCED)) == FROZEN else ["stop_instance", "thaw_instance"]
+            for order in orders:
+                done = self._host.run(["om", short(config.path), *WORDS[agent][order]], STOP_SECONDS)
+                if done.code:
+                    raise ApplyError(reason_of(done))
         except HaError as error:
-            trouble = str(error)
-        LOG.info("%s: the daemon is back; %s", path, f"it does not stop the instance: {trouble}" if trouble else "the instance is stopped")
+            LOG.warning("%s: the daemon is back, and does not release the instance: %s", config.path, error)
+        else:
+            LOG.info("%s: the daemon is back, and has stopped the instance", config.path)

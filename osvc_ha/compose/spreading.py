@@ -1,0 +1,48 @@
+"""Chooses the order of each new service's nodes, so that the services spread, and those of a lost node spread over the others. Pure.
+
+The order is written into the service, because `placement = spread` of agent 3 gives every service the same order.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Mapping
+from typing import Tuple
+
+from osvc_ha.cluster.containers import lasting_containers
+from osvc_ha.cluster.types import Cluster, Object
+
+ALL_NODES = "{clusternodes}"
+
+
+class Spreader:
+    """Counts the failover services by their first node, and by their first two. earlier: the services of this project, by path."""
+
+    def __init__(self, cluster: Cluster, home: str, agent: str, earlier: Mapping[str, Object]) -> None:
+        # A cluster without an id is made up, for an import on a machine without an agent.
+        self._nodes, self._home, self._agent, self._earlier = tuple(cluster.nodes) if cluster.id else (), home, agent, earlier
+        self._firsts: Counter[str] = Counter()
+        self._pairs: Counter[Tuple[str, ...]] = Counter()
+        for service in cluster.objects.values():
+            if service.topology != "flex" and lasting_containers(service):
+                self._count(tuple(dict.fromkeys((*service.placed(), *service.scope))))
+
+    def choose_nodes(self, path: str, begins_at_home: bool) -> str:
+        """Return the value of `nodes` for a service that may run on every node. A service keeps the order that it has."""
+        if path in self._earlier:
+            written = self._earlier[path].env.get("nodes", ALL_NODES)
+            return written if set(self._earlier[path].scope) >= set(self._nodes) else ALL_NODES
+        if len(self._nodes) < 2 or self._home not in self._nodes:
+            return ALL_NODES
+        first = self._home if begins_at_home else min(self._nodes, key=lambda node: (self._firsts[node], node != self._home))
+        second = min((node for node in self._nodes if node != first), key=lambda node: self._pairs[first, node])
+        order = tuple(dict.fromkeys((first, second, *self._nodes)))
+        self._count(order)
+        if order == self._nodes:
+            return ALL_NODES
+        # Agent 3 drops repeated and unknown names, so there a node that joins later is included.
+        return f"{first} {second} {ALL_NODES}" if self._agent == "3" else " ".join(order)
+
+    def _count(self, order: Tuple[str, ...]) -> None:
+        self._firsts.update(order[:1])
+        self._pairs[order[:2]] += 1
