@@ -197,6 +197,12 @@ def test_no_import_runs_upwards() -> None:
     assert [pair for pair in pairs if not is_ours(pair[1])] == [], "nothing of the project uses a former name"
 
 
+def test_the_follower_and_the_node_process_know_systems_only_by_their_records() -> None:
+    """A new system brings its own threads and jobs, and no change of these folders."""
+    pairs = [(module, other) for module, others in graph().items() for other in others if other.startswith("osvc_ha.systems.")]
+    assert [pair for pair in pairs if pair[0].startswith(("osvc_ha.follower", "osvc_ha.node", "osvc_ha.jobs"))] == []
+
+
 def test_no_import_runs_in_a_circle() -> None:
     """Imports inside functions count too. The sorter's error names the circle."""
     order = list(TopologicalSorter(graph()).static_order())

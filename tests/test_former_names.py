@@ -10,7 +10,7 @@ from osvc_ha.former_names import MOVED
 
 FORMER = {
     "authority": ("osvc_ha.sentinel.authority", "authority"),
-    "fast_path": ("osvc_ha.follower.fast_path", "FastPaths"),
+    "fast_path": ("osvc_ha.systems.haproxy.client.fast_path", "FastPaths"),
     "frontdoor": ("osvc_ha.sentinel.haproxy_push", "grant"),
     "http_unix": ("osvc_ha.machine.http_client", "ask"),
     "redis_dial": ("osvc_ha.sentinel.endpoints", "resolve"),

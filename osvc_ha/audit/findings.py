@@ -13,6 +13,7 @@ from osvc_ha.cluster.schedules import add_all_weeks
 from osvc_ha.doctor.checks.cluster import SLOW_TAKEOVER
 
 from .forecast import COPY_MIDDLEWARE, DOWN, OUTCOMES, Effect, Forecast, relay, supply
+from .memory import find_shortages
 from .profiles import Names
 
 LINK = "a link"
@@ -123,7 +124,16 @@ def report_of(forecast: Forecast, without: str = "") -> Report:
         named = {(finding.services[0], finding.cause) for finding in found}
         found += (Finding(RISK, (path,), (), *risk) for path in paths for risk in _risks(forecast, path) if (path, risk[0]) not in named)
         found += _of_cluster(forecast)
+    found += _of_memory(forecast, faults)
     return Report(faults, forecast.running, effects, (*_merged(found), *_unchecked(forecast, without)))
+
+
+def _of_memory(forecast: Forecast, faults: Names) -> Iterator[Finding]:
+    for short in find_shortages(forecast.cluster, forecast.known.memory):
+        if short.lost in faults:
+            cause = f"their containers use {short.needed} MB now, and {short.heir} has {short.available} MB available"
+            remedy = f"give {short.heir} more memory, or name another node before it in `nodes` of some of these services"
+            yield Finding(RISK, short.services, (short.lost,), cause, remedy)
 
 
 def _of_present(forecast: Forecast, path: str, without: str) -> Iterator[Finding]:

@@ -15,12 +15,14 @@ from typing import Any, Dict, Optional, Set, Tuple
 from osvc_ha.agents.monitors import at, reports_in
 from osvc_ha.agents.om import node_section
 from osvc_ha.agents.service_login import CLUSTER, Sec
+from osvc_ha.cluster.containers import lasting_containers
 from osvc_ha.cluster.freezes import Reports
 from osvc_ha.cluster.reasons import DOWN, state_of
 from osvc_ha.cluster.timers import parse_seconds
 from osvc_ha.cluster.types import Cluster, full_path
 from osvc_ha.doctor.parsing import longest_timeout
 from osvc_ha.host import Host
+from osvc_ha.machine.processes import measure_tree
 from osvc_ha.operations.asking import ask_services
 from osvc_ha.planner.errors import HaError, ObserveError
 from osvc_ha.sources.cluster import Source
@@ -28,6 +30,7 @@ from osvc_ha.sources.containers import inspect
 from osvc_ha.sources.surroundings import snapshot_file
 
 from .knowledge import Knowledge, from_configs, from_snapshot
+from .memory import AVAILABLE
 from .profiles import Names
 
 READY_SECONDS = 5.0
@@ -128,3 +131,17 @@ def lacking_here(needs: Names, host: Host) -> Iterator[str]:
             yield need
         elif isinstance(found, dict) and kind == "image" and not found.get("RepoDigests"):
             yield f"origin {need}"
+
+
+def measure_memory(cluster: Cluster, host: Host) -> Dict[str, int]:
+    """Return this node's available megabytes, and those of the containers of each failover service that runs here."""
+    import psutil
+
+    found = {AVAILABLE: psutil.virtual_memory().available >> 20}
+    for path, service in cluster.objects.items():
+        if service.topology != "flex" and cluster.is_placed(path):
+            engines = {name: service.config[rid].get("type", "docker") for rid, name in lasting_containers(service).items()}
+            named = ((engine, name) for name, engine in engines.items() if engine in ("docker", "podman"))
+            pids = (inspect(engine, "container", name, host).get("State", {}).get("Pid") for engine, name in named)
+            found[path] = math.ceil(sum(map(measure_tree, filter(None, pids))) / 2**20)
+    return found

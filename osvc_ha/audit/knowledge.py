@@ -9,6 +9,7 @@ from osvc_ha.cluster.reading import names_at, some, strings
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.planner.errors import ObserveError
 
+from .memory import Memory
 from .profiles import Names, Profile, profile_of
 
 FIELD = "audit"
@@ -23,6 +24,7 @@ class Knowledge(NamedTuple):
     lacks: examined node -> the ``Profile.needs`` that it does not have. whole: the profiles come from whole configs.
     behind: service -> the nodes without a current copy of its folder. down: the services that have an instance, and serve nobody.
     refusing: service -> the nodes that refuse its clients now. lacking_keys: the ``Profile.keys`` that an existing object lacks.
+    memory: of the examined nodes. It changes by the minute, so no snapshot has it.
     """
 
     profiles: Mapping[str, Profile]
@@ -38,11 +40,12 @@ class Knowledge(NamedTuple):
     down: Names = ()
     refusing: Mapping[str, Names] = {}
     lacking_keys: Names = ()
+    memory: Memory = {}
 
     def document(self) -> Dict[str, Any]:
         """Return the field of a snapshot."""
         traits = {path: {name: found for name, found in profile._asdict().items() if found} for path, profile in self.profiles.items()}
-        return {**self._asdict(), "profiles": traits}
+        return {**{name: value for name, value in self._asdict().items() if name != "memory"}, "profiles": traits}
 
 
 def from_configs(cluster: Cluster) -> Knowledge:

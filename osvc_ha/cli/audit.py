@@ -5,16 +5,15 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 from contextlib import suppress
 from pathlib import Path
-from typing import Dict, Optional
+from typing import Any, Dict, Optional
 
 import click
 
 from osvc_ha.audit.findings import UNCHECKED, Report, condense, report_of
 from osvc_ha.audit.forecast import Forecast
-from osvc_ha.audit.gather import find_refusing, gather, lacking_here, needs_of
+from osvc_ha.audit.gather import find_refusing, gather, lacking_here, measure_memory, needs_of
 from osvc_ha.audit.knowledge import Knowledge
 from osvc_ha.audit.page import page_of
-from osvc_ha.audit.profiles import Names
 from osvc_ha.cli import options, shape, targets
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
@@ -48,7 +47,7 @@ def command(without: str, html: Optional[Path], here: bool, seconds: int, via: s
         raise ConfigError(f"--html {html}: exists, and is not overwritten; name a new file")
     cluster, known = gather(snapshot, node, host)
     if here:
-        return shape.show("json", {"node": cluster.local, "lacks": list(lacking_here(needs_of(cluster, known, cluster.local), host))}, ())
+        return shape.show("json", _describe_node(cluster, known, host), ())
     without = without and cluster.node(without).name
     known = known if snapshot else _add_present(cluster, known, via, seconds, host)
     report = report_of(Forecast(cluster, known, planned=bool(without)), without)
@@ -67,23 +66,33 @@ def audit_now(host: Host, awaited: Collection[str] = ()) -> Report:
     return report_of(Forecast(cluster, _add_present(cluster, known, "", SECONDS, host)))
 
 
+def _describe_node(cluster: Cluster, known: Knowledge, host: Host) -> Dict[str, Any]:
+    lacks = list(lacking_here(needs_of(cluster, known, cluster.local), host))
+    return {"node": cluster.local, "lacks": lacks, "memory": measure_memory(cluster, host)}
+
+
 def _add_present(cluster: Cluster, known: Knowledge, via: str, seconds: int, host: Host) -> Knowledge:
-    return known._replace(lacks=_examine(cluster, known, via, seconds, host), refusing=find_refusing(cluster, host))
+    nodes = _examine_nodes(cluster, known, via, seconds, host)
+    lacks = {node: tuple(found["lacks"]) for node, found in nodes.items()}
+    # A node with an earlier version tells no memory.
+    memory = {node: found["memory"] for node, found in nodes.items() if "memory" in found}
+    return known._replace(lacks=lacks, memory=memory, refusing=find_refusing(cluster, host))
 
 
-def _examine(cluster: Cluster, known: Knowledge, via: str, seconds: int, host: Host) -> Dict[str, Names]:
+def _examine_nodes(cluster: Cluster, known: Knowledge, via: str, seconds: int, host: Host) -> Dict[str, Dict[str, Any]]:
     """A node that is not reached is left out, and the report says so."""
     command_on = targets.reaching(via)
 
-    def lacks(node: str) -> Optional[Names]:
-        needs = needs_of(cluster, known, node)
-        if node == cluster.local or not needs:
-            return tuple(lacking_here(needs, host))
+    def examine(node: str) -> Optional[Dict[str, Any]]:
+        if node == cluster.local:
+            return _describe_node(cluster, known, host)
+        if not needs_of(cluster, known, node):
+            return {"lacks": ()}
         with suppress(HaError):
-            return tuple(targets.examine(node, command_on(node, ("audit", "--here", "--format=json")), seconds, host)["lacks"])
+            return targets.examine(node, command_on(node, ("audit", "--here", "--format=json")), seconds, host)
         return None
 
-    return {node: found for node, found in of_each(lacks, cluster.alive()).items() if found is not None}
+    return {node: found for node, found in of_each(examine, cluster.alive()).items() if found is not None}
 
 
 def lines_of(report: Report) -> Iterator[str]:

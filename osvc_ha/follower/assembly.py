@@ -11,7 +11,7 @@ from osvc_ha.cluster.types import Cluster
 from osvc_ha.follower.companions import Companions
 from osvc_ha.follower.elections import Elections
 from osvc_ha.follower.log_lines import Fields
-from osvc_ha.follower.loop import Followed, Watch
+from osvc_ha.follower.loop import Watch
 from osvc_ha.follower.metrics import Meter
 from osvc_ha.follower.report import Teller
 from osvc_ha.follower.siblings import Evaluated, Siblings
@@ -19,6 +19,7 @@ from osvc_ha.follower.silence import Listener
 from osvc_ha.follower.takeover import Takeovers
 from osvc_ha.host import Host
 from osvc_ha.machine.wakeups import Wake, follow_wakeups
+from osvc_ha.planner.types import Followed
 
 
 class Order(NamedTuple):

@@ -11,10 +11,10 @@ from collections.abc import Callable
 from typing import Any, Dict, Tuple
 
 from osvc_ha.cluster.types import Cluster
-from osvc_ha.follower.loop import Followed
 from osvc_ha.host import Host
 from osvc_ha.machine.threads import Thread
 from osvc_ha.planner.errors import HaError
+from osvc_ha.planner.types import Followed
 
 # For a member that does not run, or is too old to wait.
 AGAIN_SECONDS = 10.0

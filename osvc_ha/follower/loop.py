@@ -13,7 +13,7 @@ import select
 import socket
 import time
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import Any, Optional, Tuple
 
 from osvc_ha.agents.health import add_certificates, report_health
@@ -22,7 +22,7 @@ from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError, HaError
 from osvc_ha.planner.reconcile import Health, Report, reconcile
-from osvc_ha.planner.types import Follows, Status, Step, System, Verb
+from osvc_ha.planner.types import Followed, Follows, Status, Step, Verb
 
 LOG = logging.getLogger("osvc_ha.follower.loop")
 FIRST_BACK_OFF = 1.0
@@ -32,14 +32,6 @@ LONG_SLEEP = 0.5
 UNWELL = 5.0
 # After a step, check again for this long: another step may become due (Sentinel forgets one member every 30 s).
 ACTIVE_SECONDS = 60.0
-
-
-@dataclass(frozen=True)
-class Followed:
-    """A system with its parsed config."""
-
-    system: System[Any, Any, Any]
-    config: Any
 
 
 class StoppableHost(Host):

@@ -11,22 +11,24 @@ import time
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
-from typing import Any, Dict, Optional, Tuple
+from typing import Any, Dict, List, Optional, Tuple
 
 from osvc_ha.backups import history
 from osvc_ha.cluster.types import Cluster, short_name
-from osvc_ha.follower.loop import Followed
 from osvc_ha.host import Host
 from osvc_ha.machine.threads import Thread
 from osvc_ha.planner.errors import HaError
 from osvc_ha.planner.expiry import Certificate, measure_expiry
 from osvc_ha.planner.measures import Measure, Measures, render
 from osvc_ha.planner.reconcile import Health
-from osvc_ha.planner.types import Status, Verb
+from osvc_ha.planner.types import Followed, Status, Verb
 
 LOG = logging.getLogger("osvc_ha.follower.metrics")
 WRITE_EVERY = 5.0
 CLIENT_SECONDS = 2.0
+# Where each port has the metrics of all followers of its process.
+ALL_ROUTE = "/all"
+_EXPORTED: List[Meter] = []
 
 
 class Meter:
@@ -50,7 +52,7 @@ class Meter:
 
     def look(self, resource: Followed, cluster: Cluster, actual: Any, began: float) -> None:
         """Keep a system's state."""
-        if not (self._port or self._directory):
+        if not (self._directory or self._port or any(meter._port for meter in tuple(_EXPORTED))):
             return
         name = resource.system.name
         self._looks[name] = resource, cluster, actual
@@ -75,7 +77,14 @@ class Meter:
             self.lost(name, time.monotonic() - seconds)
 
     def page(self) -> str:
-        """Return all metrics, as text."""
+        """Return this follower's metrics, as text."""
+        return render(self._list_measures())
+
+    def _choose_page(self, route: str) -> str:
+        meters = tuple(_EXPORTED) if route == ALL_ROUTE else (self,)
+        return render(measure for meter in meters for measure in meter._list_measures())
+
+    def _list_measures(self) -> List[Measure]:
         found = {name: [Measure(*pair) for pair in counts.items()] for name, counts in self._counts.copy().items()}
         for name, seen in self._looks.copy().items():
             found.setdefault(name, []).extend(_measures(*seen))
@@ -86,16 +95,16 @@ class Meter:
             found.setdefault(name, []).extend(measure_expiry(certificates))
         for name, seconds in self._outages.copy().items():
             found.setdefault(name, []).append(Measure("last_outage_seconds", seconds))
-        return render(
-            each._replace(labels={"path": self._service, "system": name, **each.labels}) for name in found for each in found[name]
-        )
+        return [each._replace(labels={"path": self._service, "system": name, **each.labels}) for name in found for each in found[name]]
 
     @contextmanager
     def exported(self) -> Iterator[None]:
         """Export the metrics for as long as the context lasts."""
         with ExitStack() as stack:
+            _EXPORTED.append(self)
+            stack.callback(_EXPORTED.remove, self)
             if self._port:
-                _serve(self._port, self.page, stack)
+                _serve(self._port, self._choose_page, stack)
             if self._directory:
                 ended, name = threading.Event(), short_name(self._service or "watch")
                 thread = Thread(target=self._write, args=(self._directory / f"osvc_ha.{name}.prom", ended), name="metrics file")
@@ -126,7 +135,7 @@ def _measures(resource: Followed, cluster: Cluster, actual: Any) -> Measures:
     return ()
 
 
-def _serve(port: int, page: Callable[[], str], stack: ExitStack) -> None:
+def _serve(port: int, page: Callable[[str], str], stack: ExitStack) -> None:
     # Not at the top: most followers would carry it for nothing.
     from http.server import BaseHTTPRequestHandler
     from socketserver import TCPServer
@@ -138,7 +147,7 @@ def _serve(port: int, page: Callable[[], str], stack: ExitStack) -> None:
             self.send_response(200)
             self.send_header("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
             self.end_headers()
-            self.wfile.write(page().encode())
+            self.wfile.write(page(self.path).encode())
 
         def handle(self) -> None:
             with suppress(ConnectionError):

@@ -10,10 +10,9 @@ from typing import Any, Optional, Tuple
 from osvc_ha.agents.last_keywords import Memory
 from osvc_ha.agents.v3 import keywords_from
 from osvc_ha.cluster.types import Cluster, Sections
-from osvc_ha.follower.loop import Followed
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ConfigError
-from osvc_ha.planner.types import System
+from osvc_ha.planner.types import Followed, System
 from osvc_ha.registry import SYSTEMS, load_system
 
 LOG = logging.getLogger("osvc_ha.follower.siblings")

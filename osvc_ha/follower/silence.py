@@ -1,7 +1,7 @@
 """A node that loses its power: its silence is a guess, so a majority of the group has to share it.
 
 The thread of ``Listener`` probes, ten times a second, the node that has a followed group's role (master, primary), if that is another
-one (probes.py). When it has been silent for the group's ``node_silence``, the members that are left are asked when they last heard from it.
+one (machine/probes.py). When it has been silent for the group's ``node_silence``, the other members are asked when they last heard it.
 If a majority of all members, the silent one counted, has heard nothing either, the system's TAKEOVER runs, as for a server that has died
 (takeover.py). It only asks: Sentinel, or the replica set, decides.
 
@@ -37,24 +37,20 @@ import logging
 import threading
 import time
 from collections.abc import Callable, Collection, Mapping
-from dataclasses import dataclass, replace
-from typing import Any, Dict, Optional, Tuple
+from dataclasses import replace
+from typing import Any, Dict, Tuple
 
 from osvc_ha.cluster.types import Cluster
-from osvc_ha.follower.loop import Followed
-from osvc_ha.follower.probes import Probe
 from osvc_ha.host import Host
 from osvc_ha.machine.hang_up import hang_up
+from osvc_ha.machine.probes import CALM_SECONDS, Hearing, Probe, hear
 from osvc_ha.machine.threads import Thread
 from osvc_ha.planner.errors import HaError
-from osvc_ha.planner.types import Neighbours
+from osvc_ha.planner.types import Followed, Neighbours
 from osvc_ha.sentinel.endpoints import resolve
 
 LOG = logging.getLogger("osvc_ha.follower.silence")
-# At most the 0.2 s after which the kernel confirms a connection.
-CALM_SECONDS = 0.1
 ANSWER_SECONDS = 0.03
-LONGEST_GAP = 0.5
 TURN_SECONDS = 2.0
 AGAIN_SECONDS = 0.2
 HANG_UP_SECONDS = 0.05
@@ -63,30 +59,6 @@ AGREE_SECONDS = 10.0
 
 # A system, why, and the nodes that are lost. Returns whether anything was asked.
 TakeOver = Callable[[Followed, str, Collection[str]], bool]
-
-
-@dataclass(frozen=True)
-class Hearing:
-    """What this node has heard of another one.
-
-    since: when the first question was asked to which there is no answer, nor to a later one. asked: when the last one was asked. silence:
-    seconds between the first and the last that has had the time for an answer. known: it has answered once.
-    """
-
-    since: float = 0.0
-    asked: float = 0.0
-    silence: float = 0.0
-    known: bool = False
-
-
-def hear(before: Hearing, answered: Optional[float], now: float) -> Hearing:
-    """The next question is asked ``now``. answered: when the latest question was asked that has an answer by now, None for none."""
-    known = before.known or answered is not None
-    if now - before.asked > LONGEST_GAP or answered == before.asked:
-        return Hearing(now, now, known=known)
-    # After a late answer only the last question is surely open.
-    since = before.since if answered is None else before.asked
-    return Hearing(since, now, before.asked - since if known else 0.0, known)
 
 
 def is_shared(witnesses: int, members: int) -> bool:

@@ -26,13 +26,12 @@ from typing import Any, Dict, List, Optional, Tuple
 
 from osvc_ha.cluster.addresses import remembering
 from osvc_ha.cluster.types import Cluster
-from osvc_ha.follower.loop import Followed
 from osvc_ha.host import Host
 from osvc_ha.machine.deaths import Deaths
 from osvc_ha.machine.threads import Thread
 from osvc_ha.planner.errors import HaError
 from osvc_ha.planner.reconcile import reconcile
-from osvc_ha.planner.types import Step, Verb
+from osvc_ha.planner.types import Followed, Step, Verb
 
 LOG = logging.getLogger("osvc_ha.follower.takeover")
 WAKE_AFTER = 0.5

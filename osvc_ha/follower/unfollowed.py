@@ -14,14 +14,13 @@ from osvc_ha.agents import servers
 from osvc_ha.agents.push import push
 from osvc_ha.agents.servers import Server
 from osvc_ha.cluster.types import Cluster
-from osvc_ha.follower.loop import Followed
 from osvc_ha.host import Host
 from osvc_ha.machine.deaths import Deaths
 from osvc_ha.machine.processes import identity
 from osvc_ha.machine.threads import Thread
 from osvc_ha.planner.errors import HaError
 from osvc_ha.planner.reconcile import Health
-from osvc_ha.planner.types import Status
+from osvc_ha.planner.types import Followed, Status
 
 LOG = logging.getLogger("osvc_ha.follower.unfollowed")
 

@@ -27,6 +27,7 @@ SILENCE_SECONDS = 10.0
 GREETING_SECONDS = 3.0
 # What changes nothing, and so may still run in the node process after its caller has given up.
 QUESTIONS = frozenset(("status", "info", "check", "provisioned"))
+BUSY_WAITS = 3
 SIGKILL = 9
 
 
@@ -80,9 +81,31 @@ class Connection:
 
     def _read_lines(self) -> "Iterator[str]":
         rest = b""
-        while chunk := self._socket.recv(65536):
+        while chunk := self._receive():
             *lines, rest = (rest + chunk).split(b"\n")
             yield from map(os.fsdecode, lines)
+
+    def _receive(self) -> bytes:
+        """A process that takes CPU is busy, and gets more time. To replace it, or to do its work again, would add to that load."""
+        work = None
+        for _ in range(BUSY_WAITS):
+            try:
+                return self._socket.recv(65536)
+            except _socket.timeout:
+                before, work = work, _read_work(self.read_pid())
+                if work is None or work == before:
+                    raise
+        return self._socket.recv(65536)
+
+
+def _read_work(pid: int) -> "Optional[list[bytes]]":
+    """Return the ticks of CPU that a process has taken; None for one that is stopped, or has ended."""
+    try:
+        with open(f"/proc/{pid}/stat", "rb") as source:
+            fields = source.read().rpartition(b")")[2].split()
+    except OSError:
+        return None
+    return None if fields[0] in b"TtZ" else fields[11:13]
 
 
 def call_node(words: "Sequence[str]", text: str, write: "Callable[[str, str], object]") -> "Optional[int]":

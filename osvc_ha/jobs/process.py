@@ -5,6 +5,7 @@ from __future__ import annotations
 import signal
 import socket
 import sys
+from collections.abc import Mapping, Sequence
 from contextlib import closing, suppress
 from pathlib import Path
 from typing import Optional
@@ -30,7 +31,10 @@ PROPERTIES = (
     "RestartSec=1",
     "StartLimitIntervalSec=0",
     "KillMode=process",
+    "OOMPolicy=continue",
     "TasksMax=infinity",
+    # Sixty starts compete with it for the CPU, and each of them waits for it.
+    "CPUWeight=500",
     f"WatchdogSec={WATCHDOG_SECONDS}",
     "WatchdogSignal=SIGKILL",
     f"StandardError=append:{LOG_FILE}",
@@ -91,10 +95,17 @@ def _launch(host: Host) -> None:
     # With the variables of the agent's action, `om` would take each order of the node process for the daemon's own.
     inherited = {name: host.environ[name] for name in ("OSVC_ROOT_PATH", "PATH") if name in host.environ}
     variables = {**plain_environment("root"), **inherited}
-    if SYSTEMD.is_dir():
-        settings = [f"--setenv={name}={value}" for name, value in variables.items()] + [f"--property={line}" for line in PROPERTIES]
-        # systemd refuses a new unit during a shutdown, and may not answer at all.
-        with suppress(ApplyError):
-            if host.run(["systemd-run", "--quiet", "--collect", f"--unit={UNIT}", *settings, *argv], START_SECONDS).code == 0:
-                return
-    host.launch((*KEEPER, *argv), LOG_FILE, variables)
+    if not (SYSTEMD.is_dir() and _start_unit(argv, variables, host)):
+        host.launch((*KEEPER, *argv), LOG_FILE, variables)
+
+
+def _start_unit(argv: Sequence[str], variables: Mapping[str, str], host: Host) -> bool:
+    """systemd refuses a new unit during a shutdown, and may not answer at all."""
+    settings = [f"--setenv={name}={value}" for name, value in variables.items()] + [f"--property={line}" for line in PROPERTIES]
+    with suppress(ApplyError):
+        if host.run(["systemd-run", "--quiet", "--collect", f"--unit={UNIT}", *settings, *argv], START_SECONDS).code == 0:
+            return True
+        # A stopped unit stays as long as a server runs that it has started.
+        if " ".join(argv) in host.run(["systemctl", "show", "--property=ExecStart", UNIT], START_SECONDS).out:
+            return host.run(["systemctl", "start", UNIT], START_SECONDS).code == 0
+    return False

@@ -148,6 +148,12 @@ def switches(pid: int) -> Tuple[int, ...]:
     return read(pid, lambda process: tuple(process.num_ctx_switches()), ())
 
 
+def measure_tree(pid: int) -> int:
+    """Return the bytes of memory of a process and its descendants. A page that processes share is divided among them."""
+    pids = (pid, *read(pid, lambda process: [child.pid for child in process.children(recursive=True)], []))
+    return sum(read(member, lambda process: int(process.memory_full_info().pss), 0) for member in pids)
+
+
 def shares(pid: int, namespace: str) -> bool:
     """Is it in the same namespace as this process? ``mnt``: it sees the same files. ``net``: the same addresses and ports."""
     with contextlib.suppress(OSError):

@@ -72,9 +72,9 @@ class NodeFeed:
             if self._snapshot is None:
                 agent = follow_agent(self._host, self._note_change, self._source.shared_status, self._outdate_reading)
                 self._ring = stack.enter_context(agent)
-                threading.Thread(target=self._follow_containers, name="containers", daemon=True).start()
             stack.enter_context(follow_file(self._snapshot, self._note_change, SNAPSHOT_POLL))
             stack.enter_context(self.engine.following())
+            threading.Thread(target=self._follow_containers, name="containers", daemon=True).start()
             threading.Thread(target=self._wake_subscribers, name="changes", daemon=True).start()
             yield
 
@@ -149,7 +149,7 @@ class NodeFeed:
         while self._engine_changed.wait():
             self._engine_changed.clear()
             with self._lock, suppress(HaError):
-                if self._reading.cluster:
+                if self._reading.cluster and self._snapshot is None:
                     self._reading = self._reading._replace(cluster=self._source.add_containers(self._reading.cluster))
             self._changed.set()
             time.sleep(ENGINE_PAUSE)

@@ -6,10 +6,10 @@ grows without limit, and each slice stays readable alone.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import Enum, IntEnum
-from typing import TYPE_CHECKING, Any, Generic, NamedTuple, Optional, Tuple, TypeVar
+from typing import TYPE_CHECKING, Any, Generic, NamedTuple, Optional, Protocol, Tuple, TypeVar
 
 from .flat_fields import accepts_flat_fields
 
@@ -240,12 +240,14 @@ class Failover(NamedTuple):
     servers: the pids in an Actual, 0 for a server that does not run. The follower tells OpenSVC at once when one of them ends.
     takes_over: the follower then runs the plan for TAKEOVER. neighbours: it also does so when a node loses its power.
     takeover_pause: for so many seconds after a takeover, the next death counts as a crash loop, and is left to the servers' own rules.
+    companions: makes the threads that act within milliseconds of an event, where the follower's loop would be too late.
     """
 
     servers: Optional[Callable[[Any], Tuple[int, ...]]] = None
     takes_over: bool = False
     takeover_pause: Callable[[Any], float] = ten_seconds
     neighbours: Optional[Neighbours[Any, Any]] = None
+    companions: Optional[Callable[[Host], Sequence[Companion]]] = None
 
 
 @accepts_flat_fields
@@ -272,3 +274,24 @@ class System(Generic[ConfigT, ActualT, DesiredT]):
     execution: Execution = field(default_factory=Execution)
     reporting: Reporting = field(default_factory=Reporting)
     failover: Failover = field(default_factory=Failover)
+
+
+@dataclass(frozen=True)
+class Followed:
+    """A system with its parsed config."""
+
+    system: System[Any, Any, Any]
+    config: Any
+
+
+class Companion(Protocol):
+    """Some threads, with what they need to know from the follower's checks."""
+
+    def follow(self, cluster: Cluster, followed: Sequence[Followed]) -> None:
+        """Take over the new state. This is called after each check of the follower, which logs an HaError."""
+
+    def look(self) -> None:
+        """Make the threads check now. Any thread may call it."""
+
+    def stop(self) -> None:
+        """End the threads."""

@@ -8,6 +8,7 @@ import pytest
 from osvc_ha.cli import retry
 from osvc_ha.cluster.types import Cluster, Instance, Node, Object
 from osvc_ha.host import Completed
+from osvc_ha.jobs.hosting import Ended, Hosting
 from osvc_ha.operations import orders
 from osvc_ha.operations.switchover import carry_out, switch
 from osvc_ha.operations.target import Target
@@ -123,6 +124,8 @@ def test_a_failing_container_is_restarted_only_if_its_service_stays(monkeypatch,
     """A restart would delay the queued move."""
     host, config = rejecting(reason), SYSTEM.parse({"path": SHOP, "engine": "docker", "restarts": "0"})
     monkeypatch.setattr(watcher, "push", lambda *_: None)
-    watcher.Watcher(config, {}, host)._replace(watcher.Container("container#1", "shop", False), watcher.GONE, running_on("n1"))
+    watcher.Watcher(config, {}, Hosting(None, host, Ended(), None))._replace(
+        watcher.Container("container#1", "shop", False), watcher.GONE, running_on("n1")
+    )
     assert host.ran[0][2] == "switch"
     assert any("stop" in argv for argv in host.ran) == restarted

@@ -327,3 +327,15 @@ def test_a_browser_shows_the_page_with_names_as_text(world, audit, tmp_path):
     shown = subprocess.run(browser, capture_output=True, text=True, check=True).stdout
     assert "loses data → n2" in shown and shown.count('class="node"') == 3 and "&lt;i&gt;up" in shown
     assert not [word for word in ("<i>", "src=", "href=", "<script") if word in shown]
+
+
+@pytest.mark.parametrize(("available", "warned"), [(899, True), (900, False)])
+def test_a_standby_without_the_memory_for_what_it_would_start_is_a_risk(available, warned):
+    """Only the services that would go to that node count, and a store has its members already."""
+    world = World("3")
+    world.add("wiki", "app", image="example/wiki:1")
+    world.add("blog", "app", ("n1", "n3", "n2"), image="example/blog:1")
+    used = {SHOP: 500, "prod/svc/wiki": 400, "prod/svc/blog": 300, PG: 700}
+    world.known["memory"] = {"n1": {"available": 1, **used}, "n2": {"available": available}, "n3": {"available": 300}}
+    said = f"{SHOP}, prod/svc/wiki without n1: their containers use 900 MB now, and n2 has 899 MB available"
+    assert [finding.sentence for finding in world.report().findings if " MB " in finding.cause] == [said] * warned

@@ -8,8 +8,8 @@ from collections.abc import Iterator
 
 import pytest
 
-from osvc_ha.follower.probes import MOST, Probe
 from osvc_ha.lab.processes import wait_until
+from osvc_ha.machine.probes import MOST, Probe
 
 ADDRESS = "127.0.1.79"
 

@@ -7,7 +7,8 @@ from dataclasses import dataclass, field
 from hypothesis import given
 from hypothesis import strategies as st
 
-from osvc_ha.follower.silence import ANSWER_SECONDS, CALM_SECONDS, LONGEST_GAP, Hearing, hear, is_shared
+from osvc_ha.follower.silence import ANSWER_SECONDS, is_shared
+from osvc_ha.machine.probes import CALM_SECONDS, LONGEST_GAP, Hearing, hear
 
 PATIENCE = 2.0
 # Between two stalls a machine runs for so long that a question gets through.

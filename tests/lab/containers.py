@@ -151,6 +151,11 @@ def web_image(engine: str, name: str) -> str:
 def run_docker(machines: Machines, name: str) -> None:
     """Docker's daemon, as a node has it that runs Docker."""
     configure(machines, name)
+    start_docker(machines, name)
+
+
+def start_docker(machines: Machines, name: str) -> None:
+    """The daemon alone, on a node that is configured."""
     _run(machines, name, ["sh", "-c", DOCKERD])
     ready = Host().wait(lambda: machines.run(name, ["docker", "version"]).code == 0, 60.0, every=0.5)
     assert ready, machines.run(name, ["tail", "/var/log/dockerd.log"]).out

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from agent_lab import Lab
-from ha_lab import PID_FILE
+from ha_lab import INGRESS, PID_FILE
 
 from osvc_ha.agents import raw, rest
 from osvc_ha.host import Host
@@ -41,13 +41,12 @@ def runtime_dir(service: str) -> str:
     return f"/run/osvc_ha/{namespace}.{name}"
 
 
-def follower_of(lab: Lab, name: str, service: str = "") -> int:
-    """The pid of a node's follower, as the node counts. service: whose, where there are several."""
-    of = f" --runtime-dir {runtime_dir(service)} " if service else ""
-    done = lab.machines.run(name, ["pgrep", "-f", f"osvc-ha watch{of}"])
-    if done.code:
+def follower_of(lab: Lab, name: str, service: str = INGRESS) -> int:
+    """The pid of the process that runs a service's follower, as the node counts."""
+    pid = seen_by(lab, name, service).pid if inside(lab, name, f"{runtime_dir(service)}/watch.json").exists() else 0
+    if not pid or not inside(lab, name, f"/proc/{pid}").exists():
         raise ApplyError(f"{name}: no follower runs")
-    return int(done.out.split()[0])
+    return pid
 
 
 def seen_by(lab: Lab, name: str, service: str) -> Seen:

@@ -6,12 +6,12 @@ from pathlib import Path
 
 import pytest
 
-from osvc_ha.follower.subscriber import is_about
 from osvc_ha.host import Host
 from osvc_ha.sentinel.authority import Claim, Vote, authority
 from osvc_ha.sentinel.connections import Peer, Silence
 from osvc_ha.sentinel.groups import Group, login, view_of
 from osvc_ha.sentinel.protocol import Refusal
+from osvc_ha.sentinel.subscriber import is_about
 
 SERVERS = tuple((f"n{number}", Peer(f"10.0.0.{number}", 6379)) for number in (1, 2, 3))
 SENTINELS = tuple((f"n{number}", Peer(f"10.0.0.{number}", 26379)) for number in (1, 2, 3))

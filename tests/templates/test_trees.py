@@ -206,11 +206,13 @@ def test_a_missing_or_broken_driver_is_said_on_agent_21(template: Any) -> None:
 
 
 def test_what_dies_is_missed_within_a_minute(template: Any) -> None:
-    """The agents restart what they look at, by themselves every ten minutes; and `monitor` would have agent 3 give up the instance."""
+    """The agents restart what they look at, by themselves every ten minutes; and `monitor` would have agent 3 give up the instance.
+
+    The node process tells the agent of an application's deaths at once.
+    """
     restarted = [rid for rid, section in template.sections.items() if section.get("restart", "0") != "0"]
-    assert template.sections["DEFAULT"].get("status_schedule") == (
-        {"2.1": "@1m", "3": "@1m * 1-53"}[template.version] if restarted else None
-    )
+    schedule = ("@10m" if template.name == "app" else "@1m") + {"2.1": "", "3": " * 1-53"}[template.version]
+    assert template.sections["DEFAULT"].get("status_schedule") == (schedule if restarted else None)
     assert not [rid for rid, section in template.sections.items() if "monitor" in section and not rid.startswith("ip#")]
 
 

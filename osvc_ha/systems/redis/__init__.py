@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
-from osvc_ha.planner.types import Execution, Failover, Follows, PortKeyword, ProgramKeyword, Reporting, Requirements, System
+from collections.abc import Sequence
+
+from osvc_ha.host import Host
+from osvc_ha.planner.types import Companion, Execution, Failover, Follows, PortKeyword, ProgramKeyword, Reporting, Requirements, System
 
 from .client import apply, observe
 from .client.witness import NEIGHBOURS
@@ -10,6 +13,15 @@ from .config import KEYWORDS, Config, parse
 from .plan import desired, facts, guard, notes, plan
 from .plan.status import group, measures
 from .state import Actual, Desired, servers
+
+
+def _make_companions(host: Host) -> Sequence[Companion]:
+    """They are imported here, because only a follower needs them."""
+    from .client.cut_off import CutOffMasters
+    from .client.old_master import OldMasters
+
+    return OldMasters(host), CutOffMasters(host)
+
 
 SYSTEM: System[Config, Actual, Desired] = System(
     name="redis",
@@ -32,6 +44,10 @@ SYSTEM: System[Config, Actual, Desired] = System(
     execution=Execution(checked_in_node=True),
     reporting=Reporting(notes=notes, facts=facts, measures=measures, group=group),
     failover=Failover(
-        servers=servers, takes_over=True, takeover_pause=lambda config: config.failover_timeout / 1000, neighbours=NEIGHBOURS
+        companions=_make_companions,
+        servers=servers,
+        takes_over=True,
+        takeover_pause=lambda config: config.failover_timeout / 1000,
+        neighbours=NEIGHBOURS,
     ),
 )

@@ -89,7 +89,7 @@ def test_purged_services_leave_nothing_on_disk(serving: HaLab) -> None:
     for name in serving.names:
         left = serving.machines.run(name, ["find", "/var/lib/osvc_ha/redis", "/etc/osvc_ha", "-type", "f"]).out
         assert left == "", f"{name}: {left}"
-        running = serving.machines.run(name, ["pgrep", "-fa", "^redis-|^haproxy|osvc-ha watch"]).out
+        running = serving.machines.run(name, ["sh", "-c", "pgrep -fa '^redis-|^haproxy'; ls /run/osvc_ha/node/jobs"]).out
         assert running == "", f"{name}: {running}"
 
 

@@ -18,15 +18,7 @@ CLI = containers.Image("localhost/redis-cli:lab", lambda: shutil.which("redis-cl
 WEB = containers.Image("localhost/web:lab", lambda: shutil.which("busybox"), ("httpd", "sh", "cat"))
 # The first has the port that the containers use, on all addresses.
 STORES = {"first": 6379, "second": 7000}
-# The watcher asks the agent whether the instance is frozen. Here the snapshot answers.
-WATCHER = """
-import pathlib, runpy
-from osvc_ha.agents.feed import Feed
-from osvc_ha.host import Host
-from osvc_ha.sources.surroundings import load_cluster
-Feed.read = lambda self: load_cluster(pathlib.Path("/root/cluster.json"), Host())[0]
-runpy.run_module("osvc_ha.systems.application.client.watcher", run_name="__main__")
-"""
+JOBS = "ls /run/osvc_ha/node/jobs"
 
 
 class Node:
@@ -54,6 +46,11 @@ class Node:
         words = f"resource application {verb} --service prod/svc/{name} --snapshot /root/cluster.json --set engine={self.engine} {more}"
         variables = f"OPENSVC_RID={rid}" if rid else ""
         return self.sh(f"{variables} {sys.executable} {applications.__file__} /root/secs {words}", verb != "status")
+
+    def run_node_process(self):
+        """The watcher asks the agent whether the instance is frozen. Here the snapshot answers."""
+        self.sh(f"setsid {sys.executable} -m osvc_ha.cli node --snapshot /root/cluster.json >/root/node.log 2>&1 </dev/null &")
+        wait_until("the node process", lambda: "has begun" in self.sh("cat /root/node.log", False), 60, 0.1)
 
     def run(self, name, command, image=CLI, options="--rm --user 4711"):
         own = f"/run/osvc_ha/applications/prod.{name}"
@@ -116,8 +113,6 @@ def test_the_status_names_a_container_that_fails_its_check_or_dies(node):
     node.do("provision", "shop")
     node.sh("mkdir /root/pages; touch /root/pages/ready")
     node.run("shop", "httpd -f -h /pages", WEB, "-d --name shop -v /root/pages:/pages")
-    posing = "osvc_ha.systems.application.client.watcher /run/osvc_ha/applications/prod.shop/watched.json"
-    node.run("shop", f"sh -c 'httpd -f; true' {posing}", WEB, "-d --name poser")
     keywords = "--set health=http:/ready --set health_interval=1"
     node.do("start", "shop", keywords)
     for change, said in (
@@ -128,9 +123,7 @@ def test_the_status_names_a_container_that_fails_its_check_or_dies(node):
         node.sh(change)
         wait_until(said, lambda said=said: said in node.do("status", "shop", keywords), 60, 0.5)
     node.do("stop", "shop")
-    assert node.sh(f"{node.engine} kill poser"), "a container with the watcher's command line was taken for the watcher"
-    node.sh(f"{node.engine} wait poser")
-    assert node.sh("pgrep -f '[c]lient.watcher'", False) == ""
+    assert node.sh(JOBS) == ""
 
 
 @pytest.mark.parametrize("node", ["docker"], indirect=True)
@@ -140,33 +133,64 @@ def test_a_container_that_may_end_is_restarted_only_after_a_failure(node):
     labels = {f"osvc.on_failure.{name}": limit for name, (limit, _) in scripts.items()}
     node.declare("shop", labels, {f"container#{name}": {"name": name, "optional": "true"} for name in scripts})
     own = "/run/osvc_ha/applications/prod.shop"
+    node.run_node_process()
     node.do("start", "shop", "--set health_interval=1")
     wait_until("a warning", lambda: "1bad has no container" in node.sh(f"cat {own}/health"), 60, 0.2)
     node.do("stop", "shop")
     node.sh("mkdir /root/runs")
     for name, (_, script) in scripts.items():
         node.run("shop", f"sh -c 'echo {name} >>/runs/all; {script}'", WEB, f"--name {name} -v /root/runs:/runs")
-    node.sh(f"{sys.executable} -c '{WATCHER}' {own}/watched.json >/root/log 2>&1 &")
+    node.do("start", "shop", "--set health_interval=1")
     wait_until("the last failure", lambda: "1bad has ended with exit code 3, and is not" in node.sh(f"cat {own}/health", False), 90, 0.2)
     wait_until("five runs", lambda: node.sh("sort /root/runs/all").split() == ["1bad", "1bad", "2good", "3late", "3late"], 60, 0.2)
 
 
-def test_a_proxy_or_watcher_that_is_replaced_or_removed_has_not_died(node):
-    """The follower reports the end of each named process, and the agent would then restart the resource."""
-
-    def named():
-        return set(node.sh("cut -d' ' -f1 /run/osvc_ha/servers/*").split())
-
+def test_a_proxy_that_is_replaced_or_removed_has_not_died(node):
+    """The node process reports the end of each named process, and the agent would then restart the resource."""
     node.declare("shop", labels_of("redis", "second"))
     for labels in (labels_of("queue", "first"), {}):
         node.do("start", "shop", rid="app#1")
-        watcher, proxy = node.sh("pgrep -f '[c]lient.watcher'; cat /run/osvc_ha/applications/prod.shop/proxy.pid").split()
-        assert named() == {watcher, proxy}
+        assert node.sh("cut -d' ' -f1 /run/osvc_ha/servers/*") == node.sh("cat /run/osvc_ha/applications/prod.shop/proxy.pid")
         node.declare("shop", labels)
         node.do("provision", "shop")
-        assert named() == {watcher}
-    node.do("start", "shop", "--set health_interval=7")
-    assert node.sh("ls /run/osvc_ha/servers") == ""
+        assert node.sh("ls /run/osvc_ha/servers") == ""
+
+
+@pytest.mark.parametrize("node", ["docker"], indirect=True)
+def test_the_watcher_follows_a_container_through_a_restart_of_the_engine(node):
+    """What it has kept of the engine's answers ends with the stream of events."""
+    node.declare("shop", {})
+    node.do("provision", "shop")
+    node.run("shop", "httpd -f", WEB, "-d --name shop --stop-signal KILL")
+    keywords = "--set health=tcp --set health_interval=1"
+    node.do("start", "shop", keywords)
+
+    def await_status(said):
+        wait_until(said, lambda: said in node.sh("cat /run/osvc_ha/applications/prod.shop/health"), 60, 0.2)
+
+    await_status("healthy")
+    node.sh("kill $(cat /run/docker.pid); while test -e /run/docker.pid; do sleep 0.1; done")
+    await_status("does not run")
+    containers.start_docker(node.machines, "n1")
+    node.sh("docker start shop")
+    await_status("healthy")
+
+
+@pytest.mark.parametrize("node", ["docker"], indirect=True)
+def test_a_standby_has_its_network_and_files_before_the_failover(node):
+    """A prune removes the network, and it is made again. A missing image is named."""
+    sections = {"container#1": {"name": "shop", "image": "localhost:1/none:1"}, "app#1": {"type": "haapplication", "engine": "docker"}}
+    node.declare("shop", {}, sections)
+    snapshot = json.loads(node.sh("cat /root/cluster.json"))
+    snapshot["nodes"]["n2"] = {"alive": True, "labels": {"osvc_ha_address": "10.77.0.2"}}
+    snapshot["objects"]["prod/svc/shop"].update(scope=["n2", "n1"], instances={"n1": {"avail": "down"}, "n2": {"avail": "up"}})
+    node.sh(f"echo '{json.dumps(snapshot)}' >/root/cluster.json")
+    node.run_node_process()
+    for _ in range(2):
+        wait_until("the network", lambda: "osvc-ha.prod.shop" in node.sh("docker network ls"), 60, 0.5)
+        wait_until("the files", lambda: "hosts" in node.sh("ls /run/osvc_ha/applications/prod.shop", False), 60, 0.2)
+        wait_until("a warning", lambda: "it lacks the image localhost:1/none:1" in node.sh("cat /run/osvc_ha/node/node.log"), 60, 0.2)
+        node.sh("docker network prune --force")
 
 
 def test_a_container_gets_its_files_and_waits_for_the_health_of_another(node):

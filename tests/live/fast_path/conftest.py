@@ -12,7 +12,6 @@ import pytest
 
 from osvc_ha.cluster.snapshot import snapshot_of
 from osvc_ha.cluster.types import Cluster, Instance, Node, Object
-from osvc_ha.follower.fast_path import FastPath, FastPaths
 from osvc_ha.host import Host
 from osvc_ha.lab.process import Process
 from osvc_ha.lab.processes import Reserved, Run, reserve, wait_until
@@ -20,6 +19,7 @@ from osvc_ha.planner.reconcile import reconcile
 from osvc_ha.planner.types import Verb
 from osvc_ha.sentinel.connections import Peer, links
 from osvc_ha.systems.haproxy import SYSTEM
+from osvc_ha.systems.haproxy.client.fast_path import FastPath, FastPaths
 from osvc_ha.systems.haproxy.plan import redis_groups
 
 GROUP = "grp"

@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from osvc_ha.follower.fast_path import FastPath, FastPaths
 from osvc_ha.lab.processes import wait_until
+from osvc_ha.systems.haproxy.client.fast_path import FastPath, FastPaths
 
 if TYPE_CHECKING:
     from conftest import Three

@@ -9,12 +9,12 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from osvc_ha.follower.fast_path import FastPath, FastPaths
 from osvc_ha.host import Host
 from osvc_ha.lab.processes import Reserved, Run, listening, reserve, wait_until
 from osvc_ha.sentinel.connections import Peer, links
 from osvc_ha.sentinel.events import Subscription
 from osvc_ha.sentinel.groups import Group
+from osvc_ha.systems.haproxy.client.fast_path import FastPath, FastPaths
 from osvc_ha.systems.haproxy.plan import redis_groups
 
 if TYPE_CHECKING:

@@ -10,7 +10,7 @@ from osvc_ha.lab.processes import wait_until
 if TYPE_CHECKING:
     from conftest import Three
 
-    from osvc_ha.follower.fast_path import FastPaths
+    from osvc_ha.systems.haproxy.client.fast_path import FastPaths
 
 STORM = 2.0
 

@@ -11,14 +11,14 @@ import time
 
 import pytest
 
-from osvc_ha.follower import old_master
 from osvc_ha.follower.loop import Followed
-from osvc_ha.follower.old_master import OldMasters
 from osvc_ha.follower.takeover import Takeovers
 from osvc_ha.lab.processes import wait_until
 from osvc_ha.planner.types import Verb
 from osvc_ha.sentinel.connections import links
 from osvc_ha.systems.redis import SYSTEM
+from osvc_ha.systems.redis.client import old_master
+from osvc_ha.systems.redis.client.old_master import OldMasters
 from osvc_ha.systems.redis.client.peers import sentinel_peer
 from osvc_ha.systems.redis.state.replies import parse_pairs
 

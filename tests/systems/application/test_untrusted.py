@@ -76,4 +76,4 @@ def test_an_impossible_answer_is_a_failed_check_and_does_not_end_the_watcher(res
         threading.Thread(target=answer, daemon=True).start()
         config = SYSTEM.parse({"path": SHOP, "health": "http:/", "health_port": str(server.getsockname()[1])})
         container = Container("container#1", "shop", True, os.getpid(), "127.0.0.1", passed=True, misses=2)
-        assert "fails health=http:/" in container.check(config, Host())
+        assert "fails health=http:/" in container.check(config, Host(), lambda name: {})

@@ -9,9 +9,9 @@ from typing import Dict, List
 from osvc_ha.cluster.labels import discover
 from osvc_ha.cluster.node_ports import NODES_ONLY, Restriction, read_restrictions
 from osvc_ha.cluster.types import Cluster
-from osvc_ha.follower.loop import Followed
 from osvc_ha.host import Host
 from osvc_ha.machine import firewall
+from osvc_ha.planner.types import Followed
 
 LOG = logging.getLogger("osvc_ha.follower.firewall")
 # While nothing changes, the kernel is asked at most this often.

@@ -21,16 +21,13 @@ from collections.abc import Collection, Mapping, Sequence
 from typing import Dict, Tuple
 
 from osvc_ha.cluster.types import Cluster
-from osvc_ha.follower.loop import Followed
-from osvc_ha.follower.probes import Probe
-from osvc_ha.follower.silence import CALM_SECONDS, Hearing, hear
 from osvc_ha.host import Host
+from osvc_ha.machine.probes import CALM_SECONDS, Hearing, Probe, hear
 from osvc_ha.machine.threads import Thread
 from osvc_ha.planner.errors import HaError
-from osvc_ha.planner.types import Verb
+from osvc_ha.planner.types import Followed, Verb
 from osvc_ha.sentinel.connections import links
 from osvc_ha.sentinel.endpoints import resolve
-from osvc_ha.systems.redis import SYSTEM
 from osvc_ha.systems.redis.client.peers import server_peer, tell
 from osvc_ha.systems.redis.plan import desired
 from osvc_ha.systems.redis.state import Desired
@@ -125,7 +122,7 @@ class CutOffMasters:
 
     def follow(self, cluster: Cluster, followed: Sequence[Followed]) -> None:
         """Watch this node's masters. Not for a master that may write alone, nor with node_silence = 0."""
-        groups = (desired(resource.config, cluster, Verb.FOLLOW) for resource in followed if resource.system.name == SYSTEM.name)
+        groups = (desired(resource.config, cluster, Verb.FOLLOW) for resource in followed if resource.system.name == "redis")
         wanted = {
             (desired.config, *desired.addresses.items()): desired
             for desired in groups

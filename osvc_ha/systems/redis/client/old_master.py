@@ -12,15 +12,15 @@ from functools import partial
 from typing import TYPE_CHECKING, Dict, Set, Tuple
 
 from osvc_ha.cluster.types import Cluster
-from osvc_ha.follower.subscriber import Attendant, Attendants, Heard
 from osvc_ha.host import Host
 from osvc_ha.machine import distance
 from osvc_ha.planner.reconcile import one_by_one
 from osvc_ha.planner.types import Step, Verb
+from osvc_ha.registry import load_system
 from osvc_ha.sentinel.connections import Peer, Silence
 from osvc_ha.sentinel.groups import Group, view_of
 from osvc_ha.sentinel.haproxy_push import group_id
-from osvc_ha.systems.redis import SYSTEM
+from osvc_ha.sentinel.subscriber import Attendant, Attendants, Heard
 from osvc_ha.systems.redis.client import proxies
 from osvc_ha.systems.redis.client.peers import sentinel_peer, server_peer
 from osvc_ha.systems.redis.client.reading import channel
@@ -29,7 +29,7 @@ from osvc_ha.systems.redis.plan.replaced import leaders, next_steps
 from osvc_ha.systems.redis.state import Desired, Proxy
 
 if TYPE_CHECKING:
-    from osvc_ha.follower.loop import Followed
+    from osvc_ha.planner.types import Followed
 
 LOG = logging.getLogger("osvc_ha.sentinel.old_master")
 # -sdown: a server is back that hung, and may have been replaced meanwhile.
@@ -86,7 +86,7 @@ class OldMaster(Attendant):
             return False
         self._led.update(led)
         found = next_steps(view, self.wanted, self._begun, self._led, front)
-        failure = one_by_one(SYSTEM, self.wanted.config, found.steps, self._host, self._report)
+        failure = one_by_one(load_system("redis"), self.wanted.config, found.steps, self._host, self._report)
         self.say("the writes of the old master could not be held", str(failure or ""))
         return found.over
 
@@ -111,7 +111,7 @@ class OldMasters(Attendants[OldMaster]):
 
     def follow(self, cluster: Cluster, followed: Sequence[Followed]) -> None:
         """Have one thread for each group. HaError when the addresses of one cannot be told; all threads then go on as before."""
-        configs = [resource.config for resource in followed if resource.system.name == SYSTEM.name]
+        configs = [resource.config for resource in followed if resource.system.name == "redis"]
         self._wanted = {group_id(config.path, config.group): desired(config, cluster, Verb.FOLLOW) for config in configs}
         self.keep((key, partial(_group, key, wanted, self._host)) for key, wanted in self._wanted.items())
         for key, wanted in self._wanted.items():

@@ -2,8 +2,8 @@
 
 import pytest
 
-from osvc_ha.follower.cut_off import holds, is_cut_off
 from osvc_ha.follower.silence import Hearing
+from osvc_ha.systems.redis.client.cut_off import holds, is_cut_off
 
 HEARD, SILENT, NEVER = Hearing(known=True), Hearing(silence=0.2, known=True), Hearing()
 

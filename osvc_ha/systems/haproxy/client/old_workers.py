@@ -11,10 +11,10 @@ from collections.abc import Sequence
 from typing import FrozenSet, Optional, Tuple
 
 from osvc_ha.cluster.types import Cluster
-from osvc_ha.follower.loop import Followed
 from osvc_ha.host import Host
 from osvc_ha.machine.threads import Thread
 from osvc_ha.planner.errors import HaError
+from osvc_ha.planner.types import Followed
 from osvc_ha.sentinel.haproxy_push import cut_sessions, old_workers
 from osvc_ha.systems.haproxy.client.process import LOOK, PROCESSES
 from osvc_ha.systems.haproxy.config import Config

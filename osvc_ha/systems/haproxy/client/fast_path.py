@@ -11,14 +11,16 @@ import time
 from collections.abc import Sequence
 from functools import partial
 from pathlib import Path
+from typing import Optional, Tuple
 
 from osvc_ha.cluster.types import Cluster
-from osvc_ha.follower.subscriber import Attendant, Attendants, Heard
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import HaError
+from osvc_ha.planner.types import Followed
 from osvc_ha.sentinel import haproxy_push
 from osvc_ha.sentinel.authority import Grant, View, authority, named
 from osvc_ha.sentinel.groups import Group, group_of, view_of
+from osvc_ha.sentinel.subscriber import Attendant, Attendants, Heard
 from osvc_ha.systems.haproxy.plan import redis_groups
 
 LOG = logging.getLogger("osvc_ha.sentinel.fast_path")
@@ -112,3 +114,35 @@ class FastPaths(Attendants[FastPath]):
     def follow(self, cluster: Cluster) -> None:
         """Have one thread for each group of the cluster. ObserveError when a group's credentials cannot be read; its thread goes on."""
         self.keep((found.id, partial(group_of, found, self._credentials, self._host)) for found in redis_groups(cluster))
+
+
+class Grants:
+    """Tells the followed HAProxy at once which Redis server may take writes. Restarts when its sockets or credentials move."""
+
+    def __init__(self, host: Host) -> None:
+        self._host = host
+        self._where: Tuple[str, Path] = ("", Path())
+        self._paths: Optional[FastPaths] = None
+
+    def follow(self, cluster: Cluster, followed: Sequence[Followed]) -> None:
+        """Run one fast path for each group of this cluster. ObserveError when a group's credentials cannot be read."""
+        config = next((resource.config for resource in followed if resource.system.name == "haproxy"), None)
+        where = (str(config.runtime_socket), config.credentials_dir) if config is not None else ("", Path())
+        if where != self._where:
+            self.stop()
+            self._paths = FastPaths(where[0], where[1], self._host) if where[0] else None
+            self._where = where
+        if self._paths is not None:
+            self._paths.follow(cluster)
+
+    def look(self) -> None:
+        """Make all fast paths check now."""
+        paths = self._paths
+        if paths is not None:
+            paths.look()
+
+    def stop(self) -> None:
+        """Stop all fast paths."""
+        if self._paths is not None:
+            self._paths.stop()
+        self._paths = None

@@ -1,0 +1,37 @@
+"""Whether the nodes that take over have the memory for it. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from typing import Dict, List, NamedTuple, Tuple
+
+from osvc_ha.cluster.types import Cluster
+
+# In a node's figures, beside the paths of the services.
+AVAILABLE = "available"
+# Node -> the megabytes that are available there, and those that each service's containers use there.
+Memory = Mapping[str, Mapping[str, int]]
+
+
+class Shortage(NamedTuple):
+    """Says that ``heir`` would start these services after the loss of ``lost``, and has too few megabytes for them."""
+
+    lost: str
+    heir: str
+    services: Tuple[str, ...]
+    needed: int
+    available: int
+
+
+def find_shortages(cluster: Cluster, memory: Memory) -> Iterator[Shortage]:
+    """Yield each shortage among the nodes that have told their figures. A service goes to its first standby."""
+    for lost, used in sorted(memory.items()):
+        moving: Dict[str, List[str]] = {}
+        for path in sorted(used.keys() & cluster.objects.keys()):
+            service = cluster.object(path)
+            if service.topology != "flex" and service.orchestrate == "ha" and (standbys := cluster.standbys(path)):
+                moving.setdefault(standbys[0], []).append(path)
+        for heir, paths in sorted(moving.items()):
+            needed, available = sum(used[path] for path in paths), memory.get(heir, {}).get(AVAILABLE)
+            if available is not None and needed > available:
+                yield Shortage(lost, heir, tuple(paths), needed, available)

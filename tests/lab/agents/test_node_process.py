@@ -1,0 +1,114 @@
+"""The node process under real agents, with an application in Docker that writes its node's name ten times a second."""
+
+import json
+import time
+
+import containers
+import pytest
+from ha_lab import PID_FILE, TEMPLATES, HaLab
+from planted import until
+
+from osvc_ha.host import Host
+from osvc_ha.machine.parallel import of_each
+
+pytestmark = [pytest.mark.timeout(900), pytest.mark.skipif(bool(containers.why_not_docker()), reason=containers.why_not_docker())]
+APP, NODE_PID = "prod/svc/writer", "$(cat /run/osvc_ha/node/node.pid)"
+IMAGE = """mkdir -p /root/image /var/written; cd /root/image; cp /bin/busybox .
+echo 'trap exit TERM; while :; do echo >>/written/beats; /busybox sleep 0.1; done' >write
+tar -c . | docker import --change 'CMD ["/busybox", "sh", "/write"]' - writer:1"""
+
+
+def deploy(lab):
+    of_each(lambda name: containers.run_docker(lab.machines, name) or lab.shell(name, IMAGE), lab.names)
+    lab.deploy("prod/svc/ingress", "l4-ingress", "")
+    lab.make(
+        APP,
+        f"{TEMPLATES}/{lab.agent.version}/app.conf",
+        "--env image=writer:1 --env health=none --env container_mounts=/var/written:/written:rw",
+    )
+
+
+@pytest.fixture
+def lab(agent, bench):
+    return bench.take(f"writer {agent.version}", lambda: HaLab(agent), deploy)
+
+
+def await_rest(lab):
+    """Return the application's node, once no instance is frozen or busy."""
+
+    def is_at_rest():
+        try:
+            instances = lab.cluster("n3").object(APP).instances.values()
+        except AssertionError:
+            return False
+        return sorted((one.avail, one.state, one.frozen) for one in instances) == [("down", "idle", False)] * 2 + [("up", "idle", False)]
+
+    until("one instance, and two standbys", is_at_rest)
+    return lab.placed(APP)[0]
+
+
+def read_last_write(lab, name):
+    file = lab.file(name, "/var/written/beats")
+    return file.stat().st_mtime if file.exists() else 0.0
+
+
+def await_heir(lab, home, since):
+    """Return the node that takes over, and a time before its first write."""
+    quiet_at = [since]
+
+    def has_begun():
+        now = time.time()
+        if any(read_last_write(lab, name) > since for name in lab.others(home)):
+            return True
+        quiet_at[0] = now
+        return False
+
+    assert Host().wait(has_begun, 180, 0.1), "no write on another node"
+    return max(lab.others(home), key=lambda name: read_last_write(lab, name)), quiet_at[0]
+
+
+def test_the_audit_knows_the_memory_of_a_running_application(lab):
+    """The other nodes ask for this by ssh."""
+    memory = json.loads(lab.osvc_ha(await_rest(lab), "audit", "--here", "--format=json", seconds=120).out)["memory"]
+    assert 0 < memory[APP] < 50 < memory["available"]
+
+
+def test_an_announced_restart_of_the_daemon_leaves_the_application_alone(lab):
+    """The daemon is away for longer than a killed one may be."""
+    home = await_rest(lab)
+    container = lab.shell(home, "docker ps -q")
+    lab.order(home, "daemon_stop")
+    until("the peers miss it", lambda: not lab.cluster(lab.others(home)[0]).node(home).alive)
+    missed = time.time()
+    until("five more seconds of writes", lambda: read_last_write(lab, home) > missed + 5)
+    lab.order(home, "run")
+    lab.wait("its agent", lambda: lab.serves(home))
+    assert await_rest(lab) == home and lab.shell(home, "docker ps -q") == container
+
+
+@pytest.mark.parametrize("signal", ["KILL", "STOP"])
+def test_an_application_never_writes_on_two_nodes_when_only_the_daemon_ends(lab, signal):
+    """Its old node is a standby again afterwards, without a command."""
+    home, began = await_rest(lab), time.time()
+    lab.shell(home, f"kill -{signal} $(cat {PID_FILE})")
+    heir, quiet_at = await_heir(lab, home, began)
+    lab.order(home, "run") if signal == "KILL" else lab.shell(home, f"kill -CONT $(cat {PID_FILE})")
+    lab.wait("its agent", lambda: lab.serves(home))
+    assert await_rest(lab) == heir
+    assert read_last_write(lab, home) < quiet_at
+
+
+@pytest.mark.parametrize("signal", ["KILL", "STOP"])
+def test_a_move_works_while_the_node_processes_are_killed_or_stopped(lab, signal):
+    """The signal comes when the old node has begun to stop. A crashed container is restarted afterwards."""
+    home = await_rest(lab)
+    heir = lab.others(home)[0]
+    lab.shell(home, f"om {APP} switch --to {heir}")
+    until("the move", lambda: lab.cluster(heir).object(APP).instances[home].state != "idle" or lab.placed(APP) != (home,))
+    for name in (home, heir):
+        lab.shell(name, f"kill -{signal} {NODE_PID}")
+    until("the end of the move", lambda: lab.placed(APP) == (heir,))
+    assert await_rest(lab) == heir
+    lab.shell(heir, "docker kill $(docker ps -q)")
+    killed = time.time()
+    until("a restart", lambda: read_last_write(lab, heir) > killed)
