@@ -143,6 +143,8 @@ MODULES = {
     "systems.volumes.state.mounts": ".touched",
     "systems.volumes.state.servers": ".ceph .gluster",
 }
+TRIED = "application dns drbd etcd folder follow haproxy mongo patroni pgbouncer postgres redis traefik traefikd volumes"
+MODULES.update({f"conformance.systems.{system}": f"systems.{system}.conformance" for system in TRIED.split()})
 MOVED = {(new.rpartition(".")[0] if old[0] == "." else "") + old: new for new, names in MODULES.items() for old in names.split()}
 
 

@@ -45,7 +45,6 @@ FOR_COMMANDS = {
     **dict.fromkeys(("certificates", "node"), "systems"),
     "drill": "drill",
     "commands": "cli",
-    "conformance": "conformance",
 }
 # From the bottom up. A module imports only from its own layer and from those before it. No node needs the last three.
 LAYERS = (

@@ -17,6 +17,7 @@ FORMER = {
     "redis_groups": ("osvc_ha.sentinel.groups", "read_answers"),
     "redis_link": ("osvc_ha.sentinel.connections", "Links"),
     "redis_resp": ("osvc_ha.sentinel.protocol", "parse"),
+    "systems.redis.conformance": ("osvc_ha.conformance.systems.redis", "SUBJECTS"),
     "drill.uml.node": ("osvc_ha.lab.uml.node", "Node"),
     "drill.live.faults": ("osvc_ha.drill.faults", "Order"),
     "drill.processes": ("osvc_ha.lab.processes", "Run"),

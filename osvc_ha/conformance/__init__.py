@@ -1,7 +1,7 @@
 """Test whether a driver keeps its contract, with the real programs of this machine, in a private directory.
 
 cases/ holds the tests, executed.py and inside.py the two ways to reach a driver. What differs between systems is in
-the file ``conformance.py`` of each system's folder, as a Subject (subject.py).
+systems/, as a Subject (subject.py).
 """
 
 from __future__ import annotations

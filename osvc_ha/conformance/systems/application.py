@@ -4,8 +4,7 @@ from __future__ import annotations
 
 from osvc_ha.conformance.bodies import Mark
 from osvc_ha.conformance.subject import Subject
-
-from .config import ENV, STARTED
+from osvc_ha.systems.application.config import ENV, STARTED
 
 NO_PROGRAM = "without containers the driver starts no program"
 APPLICATION = Subject(

@@ -4,8 +4,7 @@ from __future__ import annotations
 
 from osvc_ha.conformance.bodies import Mark
 from osvc_ha.conformance.subject import Subject
-
-from .config import ORDERS
+from osvc_ha.systems.folder.config import ORDERS
 
 NO_PROGRAM = "without another node the driver starts no program"
 FOLDER = Subject(
