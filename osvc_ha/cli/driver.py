@@ -170,7 +170,7 @@ def _run_verb(resource: Resource, word: str, warnings: tuple[str, ...], printer:
         if word == "stop" and environ.get("OPENSVC_ACTION") == "shutdown":
             from osvc_ha.agents import drained
 
-            drained.launch(resource.host)
+            drained.begin_telling(resource.host)
         resource.do(Verb(word), lambda step: printer.print_out(step.line))
     return 0
 

@@ -10,6 +10,7 @@ from typing import Optional
 
 import click
 
+from osvc_ha.agents import drained
 from osvc_ha.agents.feed import SettledFeed
 from osvc_ha.cli import watch
 from osvc_ha.cli.node_calls import plan_task
@@ -41,6 +42,8 @@ def command(snapshot: Optional[Path]) -> None:
 def _run_job(snapshot: Optional[Path], job: Job, hosting: Hosting) -> None:
     if job.system == "follow":
         _run_follower(job, hosting, snapshot)
+    elif job.system == drained.JOB:
+        drained.run_job(job, hosting)
     else:
         load_part(job.system, PART).run_job(job, hosting)
 
