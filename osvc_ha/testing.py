@@ -130,6 +130,10 @@ class FakeHost(Host):
         """Return what ``sockets`` says to ``GET /route``, always with HTTP 200; ObserveError when nobody listens, or answers nothing."""
         return 200, self.exchange(path, f"{method} {route}", seconds)
 
+    def find_parent(self) -> int:
+        """Return 1: no process has run this command."""
+        return 1
+
     def alive(self, pid: int) -> bool:
         """Is it in ``pids``?"""
         return pid in self.pids

@@ -238,9 +238,10 @@ ROUTINE = {
 
 
 class Events:
-    """Splits the stream into events and counts those that may be news."""
+    """Splits the stream into events and counts those that may be news. last_at: when the last event of any kind ended."""
 
     def __init__(self) -> None:
+        self.last_at = 0.0
         self._rest = b""
         self._id: Optional[int] = None
         self._news_at = -math.inf
@@ -268,9 +269,12 @@ class Events:
             before, self._id = self._id, int(number)
             if before is not None and self._id != before + 1:
                 raise ObserveError(f"agent 3 events: events between {before} and {self._id} are missing")
-        if fields and not self._is_repeated(fields.get(b"event", b"").strip(), fields.get(b"data", b"")):
-            self._news_at = time.monotonic()
-        return bool(fields) and time.monotonic() - self._news_at < BUSY_SECONDS
+        if not fields:
+            return False
+        self.last_at = time.monotonic()
+        if not self._is_repeated(fields.get(b"event", b"").strip(), fields.get(b"data", b"")):
+            self._news_at = self.last_at
+        return self.last_at - self._news_at < BUSY_SECONDS
 
     def _is_repeated(self, kind: bytes, data: bytes) -> bool:
         """An event of another shape than we know counts as news."""
@@ -363,22 +367,21 @@ class _Ear:
     def __init__(self, stream: Stream, bell: Bell) -> None:
         self._stream = stream
         self._bell = bell
-        self._heard = 0.0
+        self._events = Events()
         self._trouble: Optional[Exception] = None
 
     def heard(self) -> float:
         """Return when the last event ended (time.monotonic). Raises the error that ended the listening."""
         if self._trouble is not None:
             raise self._trouble
-        return self._heard
+        return self._events.last_at
 
     def listen(self) -> None:
         """Read events until the stream ends."""
-        events = Events()
+        events = self._events
         try:
             for chunk in iter(self._stream.read, b""):
                 if events.take(chunk):
-                    self._heard = time.monotonic()
                     self._bell.ring()
             raise ObserveError(f"agent 3 events: the stream has ended{' in the middle of an event' if events.cut else ''}")
         except Exception as error:

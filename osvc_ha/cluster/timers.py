@@ -52,5 +52,5 @@ def find_earliest_takeover(config: Sections, local: str, announced: bool) -> flo
 
 def _find_shortest(config: Sections, keyword: str, default: float) -> float:
     """The other nodes' values count, so this takes the shortest that is known here."""
-    written = {key: parse_seconds(value) for key, value in config.get("node", {}).items() if key.partition("@")[0] == keyword}
-    return min(seconds for seconds in {keyword: default, **written}.values() if seconds is not None) if any(written.values()) else default
+    written = {keyword: "", **{key: value for key, value in config.get("node", {}).items() if key.partition("@")[0] == keyword}}
+    return min(default if seconds is None else seconds for seconds in map(parse_seconds, written.values()))

@@ -150,8 +150,8 @@ def switches(pid: int) -> Tuple[int, ...]:
 
 def measure_tree(pid: int) -> int:
     """Return the bytes of memory of a process and its descendants. A page that processes share is divided among them."""
-    pids = (pid, *read(pid, lambda process: [child.pid for child in process.children(recursive=True)], []))
-    return sum(read(member, lambda process: int(process.memory_full_info().pss), 0) for member in pids)
+    descendants: list[int] = read(pid, lambda process: [child.pid for child in process.children(recursive=True)], [])
+    return sum(read(member, lambda process: int(process.memory_full_info().pss), 0) for member in (pid, *descendants))
 
 
 def shares(pid: int, namespace: str) -> bool:

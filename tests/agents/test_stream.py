@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import logging
 import subprocess
 import sys
@@ -43,6 +44,20 @@ def test_an_event_and_a_change_wake(followed: Agent3, woken: Woken, kind: str) -
     followed.change("n2", "web", avail="down")
     followed.say(event(0, kind))
     assert woken.more_than(1)
+
+
+def test_an_evaluation_that_finds_the_same_status_is_no_news(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Each node hears of each evaluation on any node. Without this, sixty services would have the cluster read all the time."""
+    monkeypatch.setattr(follow, "BUSY_SECONDS", 1e-9)
+    events = follow.Events()
+
+    def evaluate(node: str, avail: str, at: int) -> int:
+        said = json.dumps({"path": "web", "node": node, "instance_status": {"avail": avail, "updated_at": at}})
+        return events.take(f"event: InstanceStatusUpdated\ndata: {said}\n\n".encode())
+
+    assert [evaluate("n1", "up", 1), evaluate("n2", "up", 2), evaluate("n1", "up", 3), evaluate("n1", "down", 4)] == [1, 1, 0, 1]
+    events.take(b"event: InstanceStatusDeleted\ndata: {}\n\n")
+    assert evaluate("n1", "down", 5) == 1
 
 
 def test_an_event_that_comes_with_the_head_is_heard(agent3: Agent3, woken: Woken, host: Host) -> None:
@@ -176,6 +191,7 @@ def test_a_stream_that_stalls_is_noticed(
 ) -> None:
     """A change that no event announced is found by the look every few seconds, and the stream is opened anew."""
     monkeypatch.setattr(follow, "BACKSTOP", 0.3)
+    monkeypatch.setattr(follow, "LONGEST_BACKSTOP", 0.3)
     monkeypatch.setattr(follow, "GRACE", 0.2)
     monkeypatch.setattr(follow, "CLOSE_FOR", 0.1)
     with caplog.at_level(logging.INFO, "osvc_ha.follow"), follow_agent(host, woken.wake):

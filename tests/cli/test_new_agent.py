@@ -34,9 +34,10 @@ def test_status_does_not_let_the_next_node_reboot(osvc_ha, states, state, code):
 
 
 @pytest.mark.parametrize("line", ["audit", "audit --without n1", "create redis prod/svc/redis --yes", "import folder . prod/svc/shop"])
-def test_nothing_is_concluded_from_an_absent_service(osvc_ha, states, monkeypatch, line):
+def test_nothing_is_concluded_from_an_absent_service(osvc_ha, states, monkeypatch, tmp_path, line):
     """The audit would find no harm, and the other commands would create a service that exists."""
     monkeypatch.setattr(cluster, "JOIN_SECONDS", 0)
+    monkeypatch.chdir(tmp_path)
     states.append("init")
     done = osvc_ha(*line.split())
     assert done.code == 3 and "the agent of n1 has just started" in done.err

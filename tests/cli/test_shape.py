@@ -31,8 +31,8 @@ SYNONYMS = {
     "--json",
     "--path",
 }
-# Their output is a file for another program.
-NO_JSON = {"completion", "man"}
+# Their output is a file for another program. The node process prints no result, and each follower's log has its own format.
+NO_JSON = {"completion", "man", "node"}
 # Prints the commands of the package in the current directory, with their options.
 WALK = """
 import click, json

@@ -10,7 +10,7 @@ from collections.abc import Callable
 from hypothesis import given
 from hypothesis import strategies as st
 
-from osvc_ha.cluster import label_reader
+from osvc_ha.cluster import label_reader, label_sources
 from osvc_ha.cluster.labels import Listener, discover
 from osvc_ha.cluster.types import Cluster, Instance, Node, Object
 
@@ -113,6 +113,7 @@ def lines_run_for(listeners: int) -> int:
 
     # Otherwise the labels of an earlier run would not be read again.
     label_reader._remembered.cache_clear()
+    label_sources._LAST_SOURCES.clear()
     before = sys.gettrace()
     sys.settrace(count)
     try:

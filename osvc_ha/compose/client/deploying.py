@@ -115,7 +115,7 @@ class Deployment:
     def supply_images(self) -> None:
         """Give each node the images of this one."""
         others = [node for node in self.orders.read().alive() if node != self.orders.local]
-        supplied = set()
+        supplied: set[str] = set()
         for group in (service.group for service in self.result.services):
             for container in group.containers:
                 self._supply(container, [] if group.pinned or container.image in supplied else others)
