@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from typing import Tuple
+from collections.abc import Sequence
+from typing import NamedTuple, Tuple
 
 from osvc_ha.cluster.alphabets import shown
 from osvc_ha.cluster.containers import is_on, lasting_containers
@@ -10,6 +11,15 @@ from osvc_ha.cluster.our_resources import is_of
 from osvc_ha.cluster.types import Cluster, Object
 
 STOP_WITHOUT_AGENT = "osvc.stop_without_agent"
+
+
+class Duty(NamedTuple):
+    """Holds what a node has to do while its daemon is silent. paths: the services to stop. frozen: those that a person has frozen here."""
+
+    local: str = ""
+    agent: str = ""
+    paths: Sequence[str] = ()
+    frozen: Sequence[str] = ()
 
 
 def could_run_twice(service: Object) -> bool:
@@ -27,6 +37,15 @@ def is_fenced(service: Object, cluster: Cluster) -> bool:
         return False
     others = (instance for instance in cluster.other_instances(service.path) if instance.node in cluster.nodes)
     return any(not instance.frozen and not cluster.node(instance.node).frozen for instance in others)
+
+
+def find_duty(cluster: Cluster, earlier: Duty) -> Duty:
+    """Return the duty of the node that has read this cluster. Agent 3 forgets its own instances as it ends, so those keep their duty."""
+    known = {path: service for path, service in cluster.objects.items() if cluster.local in service.instances and service.config}
+    kept = [path for path in earlier.paths if path not in known]
+    paths = [path for path, service in known.items() if is_fenced(service, cluster)]
+    frozen = [path for path in paths if known[path].instances[cluster.local].frozen] + [path for path in kept if path in earlier.frozen]
+    return Duty(cluster.local, cluster.agent, sorted(paths + kept), sorted(frozen))
 
 
 def find_wrong_label(service: Object) -> Tuple[str, ...]:

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from osvc_ha.cluster.fencing import STOP_WITHOUT_AGENT, find_wrong_label, is_fenced, lacks_fencing
+from osvc_ha.cluster.fencing import STOP_WITHOUT_AGENT, Duty, find_duty, find_wrong_label, is_fenced, lacks_fencing
 from osvc_ha.cluster.timers import find_earliest_takeover
 from osvc_ha.cluster.types import Cluster, Instance, Node, Object
 
@@ -35,6 +35,14 @@ def test_an_application_that_no_other_node_would_start_goes_on(changes):
     """So does one of an earlier release, which has no label."""
     service = replace(SHOP, **changes)
     assert is_fenced(SHOP, cluster_of(SHOP)) and not is_fenced(service, cluster_of(service))
+
+
+def test_a_daemon_that_ends_does_not_take_the_duty_with_it():
+    """Agent 3 goes on answering for a moment, without its own instances. The freeze of the others still counts."""
+    duty = find_duty(cluster_of(SHOP), Duty())
+    ending = replace(SHOP, instances={node: one for node, one in SHOP.instances.items() if node != "n1"}, config={})
+    assert duty.paths == [SHOP.path] and find_duty(cluster_of(ending), duty) == duty
+    assert find_duty(cluster_of(SHOP, ("n2", "n3")), duty).paths == []
 
 
 def test_one_node_that_is_not_frozen_is_enough():

@@ -86,11 +86,16 @@ def test_an_announced_restart_of_the_daemon_leaves_the_application_alone(lab):
     assert await_rest(lab) == home and lab.shell(home, "docker ps -q") == container
 
 
-@pytest.mark.parametrize("signal", ["KILL", "STOP"])
-def test_an_application_never_writes_on_two_nodes_when_only_the_daemon_ends(lab, signal):
-    """Its old node is a standby again afterwards, without a command."""
+@pytest.mark.parametrize(
+    ("signal", "others"), [("KILL", ""), ("STOP", ""), ("KILL", NODE_PID)], ids=["KILL", "STOP", "with the node process"]
+)
+def test_an_application_never_writes_on_two_nodes_when_only_the_daemon_ends(lab, signal, others):
+    """Its old node is a standby again afterwards, without a command.
+
+    After the test above, the first signal hits a daemon that has just begun after an announced stop.
+    """
     home, began = await_rest(lab), time.time()
-    lab.shell(home, f"kill -{signal} $(cat {PID_FILE})")
+    lab.shell(home, f"kill -{signal} $(cat {PID_FILE}) {others}")
     heir, quiet_at = await_heir(lab, home, began)
     lab.order(home, "run") if signal == "KILL" else lab.shell(home, f"kill -CONT $(cat {PID_FILE})")
     lab.wait("its agent", lambda: lab.serves(home))

@@ -7,6 +7,7 @@ is back, it is told to stop the instance. That removes the file, and the agents 
 
 from __future__ import annotations
 
+import json
 import logging
 import signal
 from collections.abc import Iterator, Mapping
@@ -17,11 +18,13 @@ from osvc_ha.agents.om import read_node_files, reason_of
 from osvc_ha.agents.pulse import Pulse
 from osvc_ha.agents.raw import short
 from osvc_ha.cluster.agent_words import WORDS
-from osvc_ha.cluster.fencing import is_fenced
+from osvc_ha.cluster.fencing import Duty, find_duty
 from osvc_ha.cluster.timers import find_earliest_takeover
 from osvc_ha.cluster.types import Cluster
+from osvc_ha.host import Host
 from osvc_ha.jobs import files as jobs
 from osvc_ha.jobs.hosting import Hosting
+from osvc_ha.jobs.process import DIRECTORY
 from osvc_ha.machine.daemon import end
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.machine.threads import Thread
@@ -38,6 +41,7 @@ LEAST_SECONDS = 2.0
 STOP_SECONDS, AGAIN_SECONDS = 240.0, 5.0
 AT_ONCE = 4
 JOB_PREFIX = "application@"
+DUTY_FILE = DIRECTORY / "fence.json"
 # In the file FENCED: a person had frozen the instance.
 FROZEN = "frozen"
 
@@ -58,9 +62,12 @@ def list_running(hosting: Hosting) -> Iterator[Running]:
             yield Running(Config(**job.order["config"]), (*job.order["containers"].values(), *(name for name, _ in retried.values())))
 
 
-def _is_frozen(path: str, cluster: Cluster) -> bool:
-    instance = cluster.object(path).instances.get(cluster.local)
-    return instance is not None and instance.frozen
+def _read_last_duty(host: Host) -> Duty:
+    """What ends the daemon may end the node process too, and the next one cannot ask the daemon."""
+    try:
+        return Duty(**json.loads(host.read(DUTY_FILE, lossy=True) or "{}"))
+    except (ValueError, TypeError):
+        return Duty()
 
 
 class Fence:
@@ -72,6 +79,8 @@ class Fence:
         # An earlier node process may have stopped applications.
         self._may_have_fenced = True
         self._releasing = Thread()
+        self._duty = _read_last_duty(hosting.host)
+        self._cluster: Optional[Cluster] = None
 
     def run(self) -> None:
         """Work until the node process ends."""
@@ -82,21 +91,33 @@ class Fence:
                 self._pulse.alive_at = self._host.monotonic()
                 continue
             is_alive = self._pulse.check()
-            cluster = self._hosting.feed.last_settled
+            with suppress(HaError):
+                self._update_duty()
             with suppress(HaError):
                 if is_alive:
-                    self._begin_release(cluster)
-                elif cluster and self._is_overdue(cluster):
-                    self._stop_applications(cluster)
+                    self._begin_release()
+                elif self._duty.paths and self._is_overdue():
+                    self._stop_applications()
             pause = CALM_SECONDS if is_alive else SILENT_SECONDS
 
-    def _is_overdue(self, cluster: Cluster) -> bool:
-        takeover = find_earliest_takeover(read_node_files(self._host), cluster.local, self._pulse.announced)
-        return self._host.monotonic() - self._pulse.alive_at >= max(LEAST_SECONDS, takeover - MARGIN_SECONDS)
+    def _update_duty(self) -> None:
+        cluster = self._hosting.feed.last_settled
+        if cluster is not None and cluster is not self._cluster:
+            self._cluster, earlier, self._duty = cluster, self._duty, find_duty(cluster, self._duty)
+            if self._duty != earlier:
+                self._host.replace(DUTY_FILE, json.dumps(self._duty._asdict()))
 
-    def _stop_applications(self, cluster: Cluster) -> None:
+    def _is_overdue(self) -> bool:
+        config, local = read_node_files(self._host), self._duty.local
+        return self._pulse.is_overdue(
+            lambda announced: max(LEAST_SECONDS, find_earliest_takeover(config, local, announced) - MARGIN_SECONDS)
+        )
+
+    def _stop_applications(self) -> None:
         """This is repeated while the daemon is silent, because a start that it has begun goes on without it."""
-        doomed = [found for found in list_running(self._hosting) if self._is_to_stop(found.config, cluster)]
+        doomed = [
+            found for found in list_running(self._hosting) if found.config.path in self._duty.paths and not self._has_mark(found.config)
+        ]
         if not doomed:
             return
         self._may_have_fenced = True
@@ -105,15 +126,11 @@ class Fence:
         for found in doomed:
             # A full disk must not keep a container running.
             with suppress(HaError):
-                self._host.replace(found.config.file(FENCED), FROZEN if _is_frozen(found.config.path, cluster) else "")
+                self._host.replace(found.config.file(FENCED), FROZEN if found.config.path in self._duty.frozen else "")
         living = [pid for own in pids.values() for pid in own]
         end("the containers", lambda: [pid for pid in living if self._host.alive(pid)], self._host, (signal.SIGTERM, TERM_SECONDS))
         paths = ", ".join(found.config.path for found in doomed)
         LOG.warning("the agent's daemon has been silent for %.1f s, so another node will start these; they are stopped: %s", silence, paths)
-
-    def _is_to_stop(self, config: Config, cluster: Cluster) -> bool:
-        service = cluster.objects.get(config.path)
-        return service is not None and is_fenced(service, cluster) and not self._has_mark(config)
 
     def _has_mark(self, config: Config) -> bool:
         return self._host.read(config.file(FENCED)) is not None
@@ -122,11 +139,11 @@ class Fence:
         states = (self._hosting.feed.engine.inspect(found.config.engine, "container", name).get("State", {}) for name in found.containers)
         return tuple(state["Pid"] for state in states if state.get("Pid"))
 
-    def _begin_release(self, cluster: Optional[Cluster]) -> None:
+    def _begin_release(self) -> None:
         """The stops take long, and the daemon is watched meanwhile."""
-        if self._may_have_fenced and cluster and not self._releasing.is_alive():
+        if self._may_have_fenced and self._duty.agent and not self._releasing.is_alive():
             self._may_have_fenced = False
-            self._releasing = Thread(target=self._release_all, args=(cluster.agent,), name="release", daemon=True)
+            self._releasing = Thread(target=self._release_all, args=(self._duty.agent,), name="release", daemon=True)
             self._releasing.start()
 
     def _release_all(self, agent: str) -> None:
