@@ -28,6 +28,7 @@ from .secrets import Secrets, hide_secrets, list_secrets, secrets_among
 from .spreading import ALL_NODES, Spreader
 from .stores import Kept, Store
 
+SCHEDULE = "status_schedule"
 # Between the stores' usual ports.
 NODE_PORTS = range(20000, 26000)
 MIDDLEWARE = re.compile(r"traefik\.http\.middlewares\.([^.]+)\.")
@@ -98,7 +99,8 @@ def imported(project: Project, choices: Choices, cluster: Cluster, templates: Ma
     _share_middlewares(groups, [proxy.container] if proxy else [])
     published = (str(port.get("published")) for fields in project.document["services"].values() for port in fields.get("ports", ()))
     used = {*claimed_ports(cluster), *map(int, filter(str.isdecimal, published))}
-    earlier = {key: value for service in deployed(project, choices, cluster).values() for key, value in service.env.items()}
+    existing = deployed(project, choices, cluster)
+    earlier = {key: value for service in existing.values() for key, value in service.env.items()}
 
     @cache
     def node_port(port: int) -> int:
@@ -111,7 +113,7 @@ def imported(project: Project, choices: Choices, cluster: Cluster, templates: Ma
         for store in group.stores:
             users.setdefault(store.name, []).append(group.name)
     services, folders, known = [], Folders(cluster, templates), list_secrets(project)
-    spreader = Spreader(cluster, choices.home, choices.agent, deployed(project, choices, cluster))
+    spreader = Spreader(cluster, choices.home, choices.agent, existing)
     for group in groups:
         draft = Draft(project, choices, group, node_port, _bindings(group, users))
         folder = folders.config(group.path, group.way, choices.home) if group.way else {}
@@ -119,11 +121,20 @@ def imported(project: Project, choices: Choices, cluster: Cluster, templates: Ma
         if nodes == ALL_NODES:
             nodes = spreader.choose_nodes(group.path, _needs_home(group))
         folder = {**folder, "env": {**folder["env"], "nodes": nodes}} if folder else {}
-        services.append(_service(draft, folder, {**templates["app"], "env": {**templates["app"]["env"], "nodes": nodes}}, known, report))
+        services.append(_service(draft, folder, _adapt_template(templates["app"], nodes, existing.get(group.path)), known, report))
     stores = {f"{choices.namespace}/svc/{store.name}": store for group in groups for store in group.stores}
     names = tuple(dict.fromkeys((*choices.services, *(group.name for group in groups))))
     choices = choices._replace(services=names, proxy=proxy.container.name if proxy else "")
     return Import(project, choices, services, stores, sorted({entry.key: entry for entry in report}.values()), proxy)
+
+
+def _adapt_template(app: Sections, nodes: str, existing: Optional[Object]) -> Sections:
+    """A service that an import has finished keeps its own values where the template has got new defaults."""
+    default, env = dict(app["DEFAULT"]), {**app["env"], "nodes": nodes}
+    if existing and DIGEST in existing.env:
+        default[SCHEDULE] = existing.config.get("DEFAULT", {}).get(SCHEDULE, default[SCHEDULE])
+        env[STOP_WITHOUT_AGENT] = existing.env.get(STOP_WITHOUT_AGENT, "")
+    return {**app, "DEFAULT": default, "env": env}
 
 
 def _needs_home(group: Group) -> bool:
@@ -217,7 +228,6 @@ def _service(draft: Draft, folder: Sections, app: Sections, known: set[str], rep
     ours = {name: keys for name, keys in app.items() if not name.startswith(("container#", "env"))}
     needed = set(re.findall(r"\{env\.(\w+)\}", " ".join(_strings(ours))))
     env = {**{key: value for key, value in app["env"].items() if key in needed}, "health": "none", **draft.env, PROJECT: draft.project.name}
-    env[STOP_WITHOUT_AGENT] = app["env"][STOP_WITHOUT_AGENT]
     env.update({FOLDERS: " ".join(group.folders.values())} if group.way and not group.pinned else {})
     objects = {f"{draft.choices.namespace}/{kind}/{draft.object_name}": values for kind, values in draft.objects.items()}
     config, shown = (merged({"DEFAULT": {}, **containers, **ours, "env": env}, folder) for containers in (whole, public))
@@ -225,7 +235,10 @@ def _service(draft: Draft, folder: Sections, app: Sections, known: set[str], rep
     if originals := [f"{name}:{digest(files[source].text, 16)}" for source, name in group.folders.items() if source in files]:
         config = {**config, "env": {**config["env"], ORIGINALS: " ".join(originals)}}
     marked = {**folder, "env": {**folder["env"], PROJECT: draft.project.name}} if folder else {}
-    return Service(group, {**config, "env": {**config["env"], DIGEST: digest(repr((config, objects)), 16)}}, shown, marked, objects)
+    # It is no part of the digest, because a change of it needs no restart.
+    label = {STOP_WITHOUT_AGENT: value} if (value := app["env"][STOP_WITHOUT_AGENT]) else {}
+    config = {**config, "env": {**config["env"], **label, DIGEST: digest(repr((config, objects)), 16)}}
+    return Service(group, config, {**shown, "env": {**shown["env"], **label}}, marked, objects)
 
 
 def _strings(value: object) -> Iterator[str]:

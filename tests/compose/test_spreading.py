@@ -6,6 +6,8 @@ from dataclasses import replace
 import pytest
 from compose_project import NODES, bind, cluster_with, convert_resolved, project  # noqa: F401
 
+from osvc_ha.cluster.fencing import STOP_WITHOUT_AGENT
+
 TWELVE = {f"web{number}": {"restart": "always"} for number in range(12)}
 
 
@@ -35,3 +37,21 @@ def test_a_second_import_moves_no_service():
     scoped = {path: replace(service, scope=NODES) for path, service in cluster.objects.items()}
     again = orders_of(convert_resolved({"added": {"restart": "always"}, **TWELVE}, replace(cluster, objects=scoped)))
     assert again.pop("added")[0] != "n1" and again == orders_of(first)
+
+
+@pytest.mark.parametrize("label", [{}, {STOP_WITHOUT_AGENT: "true"}, {STOP_WITHOUT_AGENT: "false"}])
+def test_a_service_of_an_earlier_version_gets_no_new_default(label):
+    """The doctor or a person may have added the label since. The digest stays, so the import restarts nothing."""
+    web = {"web": {"restart": "always"}}
+
+    def import_again(result, schedule, label):
+        (service,) = result.services
+        env = {key: value for key, value in service.config["env"].items() if key != STOP_WITHOUT_AGENT}
+        config = {**service.config, "DEFAULT": {**service.config["DEFAULT"], "status_schedule": schedule}, "env": {**env, **label}}
+        return convert_resolved(web, cluster_with(result._replace(services=[service._replace(config=config)])))
+
+    new = convert_resolved(web)
+    old = import_again(new, "@1m", {})
+    was, now = old.services[0].config, import_again(old, "@1m", label).services[0].config
+    assert new.services[0].config["env"][STOP_WITHOUT_AGENT] == "true" and STOP_WITHOUT_AGENT not in was["env"]
+    assert now == {**was, "env": {**was["env"], **label}} and now["DEFAULT"]["status_schedule"] == "@1m"
