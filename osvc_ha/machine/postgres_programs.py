@@ -30,9 +30,21 @@ def programs_for(said: str, data: Path) -> str:
     # Debian's client packages make these directories, too.
     found = [os.path.dirname(file) for place in PLACES for file in glob.glob(f"{place.format(version)}/postgres")]
     if found:
-        return max(found, key=lambda folder: int("0" + "".join(re.findall(r"\d+", folder)[-1:])))
+        return max(found, key=_parse_version)
     on_path = shutil.which("postgres")
     return os.path.dirname(os.path.realpath(on_path)) if on_path else PLACES[0].format(version.replace("*", "VERSION"))
+
+
+def skip_wrapper(psql: str) -> str:
+    """Return the program that Debian's wrapper would run for this psql, which is the newest. The wrapper costs five times as much CPU."""
+    if os.path.basename(os.path.realpath(shutil.which(psql) or psql)) != "pg_wrapper":
+        return psql
+    return max(glob.glob(f"{PLACES[0].format('*')}/psql"), key=_parse_version, default=psql)
+
+
+def _parse_version(path: str) -> int:
+    numbers = re.findall(r"\d+", path)
+    return int(numbers[-1]) if numbers else 0
 
 
 def major_of(programs: str, host: Host) -> int:

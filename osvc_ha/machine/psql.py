@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from osvc_ha.host import Completed, Host
 from osvc_ha.machine import distance
 from osvc_ha.machine.accounts import plain_environment
+from osvc_ha.machine.postgres_programs import skip_wrapper
 from osvc_ha.machine.tls import readable
 from osvc_ha.planner.errors import ApplyError
 
@@ -39,4 +40,4 @@ class Login:
         variables = {**plain_environment(""), **where, "PGUSER": self.role, "PGPASSWORD": self.password}
         with readable(self.ca) as ca:
             variables.update({"PGSSLMODE": "verify-full", "PGSSLROOTCERT": ca} if ca else {})
-            return host.run([self.psql, "-XqAtw", *options], distance.allow(seconds, ROUND_TRIPS, address), text, variables)
+            return host.run([skip_wrapper(self.psql), "-XqAtw", *options], distance.allow(seconds, ROUND_TRIPS, address), text, variables)
