@@ -5,14 +5,17 @@ import time
 
 import containers
 import pytest
-from ha_lab import PID_FILE, TEMPLATES, HaLab
+from ha_lab import INGRESS, PID_FILE, TEMPLATES, HaLab
 from planted import until
+from released import RELEASES, unpack
 
+import osvc_ha
 from osvc_ha.host import Host
 from osvc_ha.machine.parallel import of_each
 
 pytestmark = [pytest.mark.timeout(900), pytest.mark.skipif(bool(containers.why_not_docker()), reason=containers.why_not_docker())]
 APP, NODE_PID = "prod/svc/writer", "$(cat /run/osvc_ha/node/node.pid)"
+PACKAGE = osvc_ha.__path__[0]
 IMAGE = """mkdir -p /root/image /var/written; cd /root/image; cp /bin/busybox .
 echo 'trap exit TERM; while :; do echo >>/written/beats; /busybox sleep 0.1; done' >write
 tar -c . | docker import --change 'CMD ["/busybox", "sh", "/write"]' - writer:1"""
@@ -20,7 +23,7 @@ tar -c . | docker import --change 'CMD ["/busybox", "sh", "/write"]' - writer:1"
 
 def deploy(lab):
     of_each(lambda name: containers.run_docker(lab.machines, name) or lab.shell(name, IMAGE), lab.names)
-    lab.deploy("prod/svc/ingress", "l4-ingress", "")
+    lab.deploy(INGRESS, "l4-ingress", "")
     lab.make(
         APP,
         f"{TEMPLATES}/{lab.agent.version}/app.conf",
@@ -65,6 +68,13 @@ def await_heir(lab, home, since):
 
     assert Host().wait(has_begun, 180, 0.1), "no write on another node"
     return max(lab.others(home), key=lambda name: read_last_write(lab, name)), quiet_at[0]
+
+
+def crash_container(lab, name):
+    """Return when it writes again."""
+    lab.shell(name, "docker kill $(docker ps -q)")
+    killed = time.time()
+    until("a restart", lambda: read_last_write(lab, name) > killed)
 
 
 def test_the_audit_knows_the_memory_of_a_running_application(lab):
@@ -114,6 +124,25 @@ def test_a_move_works_while_the_node_processes_are_killed_or_stopped(lab, signal
         lab.shell(name, f"kill -{signal} {NODE_PID}")
     until("the end of the move", lambda: lab.placed(APP) == (heir,))
     assert await_rest(lab) == heir
-    lab.shell(heir, "docker kill $(docker ps -q)")
-    killed = time.time()
-    until("a restart", lambda: read_last_write(lab, heir) > killed)
+    crash_container(lab, heir)
+
+
+def test_a_node_with_a_release_takes_the_application_and_is_upgraded_under_it(lab):
+    """The other nodes have this version. The upgrade restarts neither the container nor HAProxy."""
+    old = lab.others(await_rest(lab))[0]
+    lab.shell(old, "mkdir /root/release")
+    unpack("osvc_ha", lab.file(old, "/root/release"), RELEASES[-1])
+    lab.order(old, "stop", path=INGRESS)
+    lab.shell(old, f"kill {NODE_PID}; mount --bind /root/release/osvc_ha {PACKAGE}")
+    lab.order(old, "start", path=INGRESS)
+    lab.shell(old, f"om {APP} switch --to {old}")
+    until("the move", lambda: lab.placed(APP) == (old,))
+    assert await_rest(lab) == old
+    own_processes = ["pgrep", "-f", "osvc-ha watch|client.watcher"]
+    assert len(lab.machines.run(old, own_processes).out.split()) >= 2
+    serving = lab.shell(old, "docker ps -q; cat /run/osvc_ha/haproxy/haproxy.pid")
+    lab.shell(old, f"umount -l {PACKAGE}")
+    lab.install(old)
+    until("no process of the release", lambda: not lab.machines.run(old, own_processes).out)
+    assert lab.shell(old, "docker ps -q; cat /run/osvc_ha/haproxy/haproxy.pid") == serving
+    crash_container(lab, old)
