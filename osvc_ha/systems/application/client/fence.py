@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import json
 import logging
+import math
 import signal
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
@@ -33,7 +34,7 @@ from osvc_ha.systems.application.config import FENCED, Config
 
 LOG = logging.getLogger("osvc_ha.application.fence")
 CALM_SECONDS, SILENT_SECONDS = 1.0, 0.2
-TERM_SECONDS = 1.0
+TERM_SECONDS, RECHECK_SECONDS = 1.0, 2.0
 # For one more question to the daemon, and for the end of the containers.
 MARGIN_SECONDS = 2.5
 # No silence is too short to be a stall of this machine.
@@ -78,6 +79,7 @@ class Fence:
         self._pulse = Pulse(hosting.host)
         # An earlier node process may have stopped applications.
         self._may_have_fenced = True
+        self._stopped_at = -math.inf
         self._releasing = Thread()
         self._duty = _read_last_duty(hosting.host)
         self._cluster: Optional[Cluster] = None
@@ -115,22 +117,22 @@ class Fence:
 
     def _stop_applications(self) -> None:
         """This is repeated while the daemon is silent, because a start that it has begun goes on without it."""
-        doomed = [
-            found for found in list_running(self._hosting) if found.config.path in self._duty.paths and not self._has_mark(found.config)
-        ]
-        if not doomed:
+        doomed = [found for found in list_running(self._hosting) if found.config.path in self._duty.paths]
+        new = [found.config for found in doomed if not self._has_mark(found.config)]
+        if not new and self._host.monotonic() < self._stopped_at + RECHECK_SECONDS:
             return
         self._may_have_fenced = True
-        silence = self._host.monotonic() - self._pulse.alive_at
-        pids = of_each(self._find_pids, doomed)
-        for found in doomed:
+        self._stopped_at = self._host.monotonic()
+        for config in new:
             # A full disk must not keep a container running.
             with suppress(HaError):
-                self._host.replace(found.config.file(FENCED), FROZEN if found.config.path in self._duty.frozen else "")
-        living = [pid for own in pids.values() for pid in own]
-        end("the containers", lambda: [pid for pid in living if self._host.alive(pid)], self._host, (signal.SIGTERM, TERM_SECONDS))
-        paths = ", ".join(found.config.path for found in doomed)
-        LOG.warning("the agent's daemon has been silent for %.1f s, so another node will start these; they are stopped: %s", silence, paths)
+                self._host.replace(config.file(FENCED), FROZEN if config.path in self._duty.frozen else "")
+        pids = {found.config.path: own for found, own in of_each(self._find_pids, doomed).items() if own}
+        if pids:
+            living = [pid for own in pids.values() for pid in own]
+            end("the containers", lambda: list(filter(self._host.alive, living)), self._host, (signal.SIGTERM, TERM_SECONDS))
+            why = f"the agent's daemon has been silent for {self._stopped_at - self._pulse.alive_at:.1f} s"
+            LOG.warning("%s, so another node will start these; they are stopped: %s", why, ", ".join(pids))
 
     def _has_mark(self, config: Config) -> bool:
         return self._host.read(config.file(FENCED)) is not None
