@@ -24,7 +24,8 @@ PURE = sorted(
     + [file for folder in SLICES for name in ("state", "plan") for file in (folder / name).glob("*.py")]
     + [PACKAGE / "sentinel" / "authority.py", PACKAGE / "sentinel" / "protocol.py", PACKAGE / "machine" / "mounts.py"]
     + [PACKAGE / "backups" / "verdict.py", PACKAGE / "operations" / "creation.py", PACKAGE / "operations" / "folders.py"]
-    + [PACKAGE / "operations" / "questions.py"]
+    + [PACKAGE / "operations" / "questions.py", PACKAGE / "sentinel" / "listeners.py"]
+    + [PACKAGE / "plugins" / "questions.py", PACKAGE / "plugins" / "findings.py"]
     + [*(PACKAGE / "compose").glob("*.py")]
     + [file for file in (PACKAGE / "audit").glob("*.py") if file.name != "gather.py"]
     + [
@@ -38,18 +39,12 @@ PURE = sorted(
 
 # A part with several jobs becomes a folder of the same name: the imports, and where to look, stay the same.
 FIVE_PARTS = {"__init__", "config", "state", "plan", "client"}
-# What a command finds in a system's folder, and the layer that each belongs to.
-FOR_COMMANDS = {
-    **dict.fromkeys(("backup", "recover", "operations"), "operations"),
-    **dict.fromkeys(("doctor", "strangers"), "doctor"),
-    **dict.fromkeys(("certificates", "node"), "systems"),
-    "drill": "drill",
-    "commands": "cli",
-}
+# What a command or the node process finds in a system's folder.
+OPTIONAL_PARTS = "backup certificates commands copies doctor drill groups node operations questions recover strangers timeline"
 # From the bottom up. A module imports only from its own layer and from those before it. No node needs the last three.
 LAYERS = (
-    "__init__+version+former_names planner cluster registry machine+host jobs sentinel backups agents site_opensvc sources systems "
-    "follower node operations install doctor audit compose drill cli testing lab conformance"
+    "__init__+version+former_names planner cluster registry machine+host jobs sentinel backups agents site_opensvc sources logins plugins "
+    "terminal systems follower node operations install doctor audit compose drill cli testing lab conformance"
 )
 # What a pure file may import beside its own kind: no clock, no chance, no file, no network.
 PURE_MODULES = """
@@ -63,7 +58,7 @@ DOORS_IN_PATHS = """
     absolute chmod cwd exists expanduser glob home is_dir is_file is_mount is_socket is_symlink iterdir lstat mkdir open
     owner read_bytes read_text readlink resolve rglob rmdir samefile stat symlink_to touch unlink write_bytes write_text
 """
-PRINTING = {"cli", "drill", "lab", "cli.py"}
+PRINTING = {"cli", "terminal", "drill", "lab", "cli.py"}
 CATCHING = {"agents", "node"}
 FORBIDDEN_NAMES = {"utils", "util", "helpers", "helper", "manager", "data", "info"}
 
@@ -155,7 +150,7 @@ def test_pure_files_open_nothing() -> None:
 @pytest.mark.parametrize("folder", SLICES, ids=lambda folder: folder.name)
 def test_every_system_has_the_same_five_parts(folder: Path) -> None:
     """Who has read one system finds everything in the next."""
-    assert {file.stem for file in folder.iterdir() if file.name != "__pycache__"} - set(FOR_COMMANDS) == FIVE_PARTS
+    assert {file.stem for file in folder.iterdir() if file.name != "__pycache__"} - set(OPTIONAL_PARTS.split()) == FIVE_PARTS
 
 
 @pytest.mark.parametrize("folder", SLICES, ids=lambda folder: folder.name)
@@ -163,14 +158,13 @@ def test_a_system_knows_no_other(folder: Path) -> None:
     """Ordering and coupling between systems belong to the service template, never to code."""
     others = tuple(f"osvc_ha.systems.{other.name}." for other in SLICES if other != folder)
     assert [
-        (file.name, module) for file in folder.glob("*.py") for module in sorted(imported(file)) if f"{module}.".startswith(others)
+        (file.name, module) for file in folder.rglob("*.py") for module in sorted(imported(file)) if f"{module}.".startswith(others)
     ] == []
 
 
 def layer_of(module: str) -> int:
     """Its place in LAYERS."""
-    top, _, part, *_ = *(module.split(".")[1:] or ["__init__"]), "", ""
-    name = FOR_COMMANDS.get(part, top) if top == "systems" else top
+    name, *_ = module.split(".")[1:] or ["__init__"]
     return next(number for number, layer in enumerate(LAYERS.split()) if name in layer.split("+"))
 
 
@@ -196,10 +190,10 @@ def test_no_import_runs_upwards() -> None:
     assert [pair for pair in pairs if not is_ours(pair[1])] == [], "nothing of the project uses a former name"
 
 
-def test_the_follower_and_the_node_process_know_systems_only_by_their_records() -> None:
-    """A new system brings its own threads and jobs, and no change of these folders."""
+def test_the_rest_knows_systems_only_by_their_records() -> None:
+    """So a system's inside can change, and a new system brings its own threads and jobs. Labs may look inside."""
     pairs = [(module, other) for module, others in graph().items() for other in others if other.startswith("osvc_ha.systems.")]
-    assert [pair for pair in pairs if pair[0].startswith(("osvc_ha.follower", "osvc_ha.node", "osvc_ha.jobs"))] == []
+    assert [pair for pair in pairs if pair[0].split(".")[1] not in ("systems", "lab", "conformance")] == []
 
 
 def test_no_import_runs_in_a_circle() -> None:

@@ -8,13 +8,13 @@ from typing import Any, Dict, Optional
 
 import click
 
-from osvc_ha.cli import shape, targets
-from osvc_ha.cli.targets import of_service
 from osvc_ha.cli.verbs import MEANT_FOR, refuse_wrong_node, restart_instances, show
 from osvc_ha.machine.deadline import TimedHost
-from osvc_ha.operations.records import PART, Action, Result, offering
-from osvc_ha.operations.target import Target
 from osvc_ha.planner.errors import ConfigError
+from osvc_ha.plugins.operations import PART, Action, Result, offering
+from osvc_ha.plugins.target import Target
+from osvc_ha.terminal import shape, targets
+from osvc_ha.terminal.targets import of_service
 
 DAY = 86400
 RESTART_SECONDS = 180

@@ -7,11 +7,11 @@ from typing import Optional
 
 import click
 
-from osvc_ha.cli import options
 from osvc_ha.cluster.labels import discover
 from osvc_ha.cluster.node_ports import NODES_ONLY, read_restriction
 from osvc_ha.host import Host
 from osvc_ha.machine import firewall
+from osvc_ha.terminal import options
 
 
 @click.command(hidden=True)

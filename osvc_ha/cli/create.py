@@ -9,7 +9,8 @@ from typing import Any, Dict, List, Set, Tuple
 
 import click
 
-from osvc_ha.cli import options, shape, targets
+from osvc_ha import logins
+from osvc_ha.agents.siblings import resources_in
 from osvc_ha.cli.doctor import template_of
 from osvc_ha.cli.service import from_snapshot, keywords_in_service
 from osvc_ha.cli.url import urls_of
@@ -17,10 +18,8 @@ from osvc_ha.cluster.labels import discover
 from osvc_ha.cluster.stores import POSTGRES, store_listeners, store_of
 from osvc_ha.cluster.types import Cluster, full_path
 from osvc_ha.doctor import examine
-from osvc_ha.doctor.facts import Verdict
 from osvc_ha.doctor.gather import gather
 from osvc_ha.doctor.used import used_here
-from osvc_ha.follower.siblings import resources_in
 from osvc_ha.host import Host
 from osvc_ha.install.places import find_places
 from osvc_ha.machine.parallel import of_each
@@ -28,8 +27,9 @@ from osvc_ha.operations.creation import KINDS, Creation, creations, with_ports
 from osvc_ha.operations.orders import Orders, refuse_unready
 from osvc_ha.planner.errors import ApplyError, ConfigError, UnsafePlan
 from osvc_ha.planner.types import Verb
+from osvc_ha.plugins.findings import Verdict
 from osvc_ha.registry import load_system
-from osvc_ha.systems.application.client import logins
+from osvc_ha.terminal import options, shape, targets
 
 Say = Callable[[str], None]
 
@@ -132,11 +132,11 @@ def _working_url(path: str, cluster: Cluster, seconds: int, host: Host) -> str:
     store = store_of(path, cluster, stores)
 
     def log_in() -> None:
-        if refusal := logins.dialect(store).refusal(store, store.admin, logins.admin_password(store, host), store.database, host):
+        if refusal := logins.load_dialect(store).refusal(store, store.admin, logins.read_admin_password(store, host), store.database, host):
             raise ApplyError(refusal)
 
     if store.tls and store.kind is not POSTGRES:
         click.echo("the URL was not tried, because a client needs a certificate", err=True)
     else:
-        logins.patiently(path, log_in, seconds, host)
+        logins.repeat_action(path, log_in, seconds, host)
     return dict(urls_of(path, cluster, False, host))[stores[path].name]

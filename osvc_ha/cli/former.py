@@ -7,9 +7,10 @@ from typing import Any, Optional
 
 import click
 
-from osvc_ha.cli import options, shape, verbs
-from osvc_ha.cli.backups import backup_command
-from osvc_ha.operations.records import Action, operations_of
+from osvc_ha.cli import verbs
+from osvc_ha.plugins.operations import Action, operations_of
+from osvc_ha.terminal import options, shape
+from osvc_ha.terminal.backups import backup_command
 
 # System -> its former commands, beside `backup` and `restore`.
 FORMER = {

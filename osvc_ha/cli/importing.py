@@ -15,7 +15,7 @@ from typing import Any, Dict, List, Optional, Tuple
 import click
 
 from osvc_ha.agents.sockets import local_name
-from osvc_ha.cli import audit, create, doctor, options, shape
+from osvc_ha.cli import audit, create, doctor
 from osvc_ha.cli.doctor import template_of
 from osvc_ha.cluster.imported import DIGEST, PROJECT
 from osvc_ha.cluster.types import Cluster, Node, Sections, full_path
@@ -27,7 +27,7 @@ from osvc_ha.compose.containers import Mount
 from osvc_ha.compose.project import CHANGED, KEPT, REFUSED, Choices, allowed
 from osvc_ha.compose.services import REPORT, Import, deployed, imported, refuse_deploy
 from osvc_ha.doctor.checks.cluster import takeover
-from osvc_ha.doctor.facts import Facts, Finding
+from osvc_ha.doctor.facts import Facts
 from osvc_ha.doctor.gather import gather
 from osvc_ha.host import Host
 from osvc_ha.machine.database_files import find_database
@@ -41,7 +41,9 @@ from osvc_ha.operations.obstacles import find_obstacles, find_unreached
 from osvc_ha.operations.orders import Orders, refuse_unready
 from osvc_ha.operations.undoing import Undoing
 from osvc_ha.planner.errors import ConfigError, HaError, NotConverged, UnsafePlan
-from osvc_ha.systems.folder.client.trial import try_sending
+from osvc_ha.plugins.copies import load_copies
+from osvc_ha.plugins.findings import Finding
+from osvc_ha.terminal import options, shape
 
 AGENTS = ("2.1", "3")
 # Without a cluster, this name stands for the second node of DRBD.
@@ -230,7 +232,7 @@ def _replicate(copy: Filling, before: Sections, after: Sections, orders: Orders,
 @shape.output
 def try_senders(nodes: Tuple[str, ...], form: str) -> None:
     """Send a scratch folder to each node. Only a trial calls this."""
-    shape.show(form, {"errors": of_each(lambda node: try_sending(node, Host()), nodes)}, ())
+    shape.show(form, {"errors": of_each(lambda node: load_copies().try_sending(node, Host()), nodes)}, ())
 
 
 @command.command("find-holders", hidden=True)

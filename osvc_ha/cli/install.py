@@ -11,13 +11,13 @@ import click
 
 from osvc_ha import __version__, install
 from osvc_ha.agents.feed import local_name
-from osvc_ha.cli import shape
 from osvc_ha.host import Host
 from osvc_ha.install import node_process
 from osvc_ha.install.plan import summary
 from osvc_ha.machine import extras
 from osvc_ha.planner.errors import ConfigError, NotConverged
 from osvc_ha.registry import SYSTEMS, load_system
+from osvc_ha.terminal import shape
 
 
 @click.command()

@@ -9,18 +9,19 @@ from typing import Any, Dict, Optional, Tuple
 
 from osvc_ha.agents.moments import moment
 from osvc_ha.agents.monitors import at
-from osvc_ha.cli import listing, serving
+from osvc_ha.agents.siblings import Evaluated
+from osvc_ha.cli import serving
 from osvc_ha.cluster.links import Link
 from osvc_ha.cluster.reading import actor_path
 from osvc_ha.cluster.reasons import SERVING
 from osvc_ha.cluster.seedlist import SEEDLISTS, parse_seedlist, seedlist_file
 from osvc_ha.cluster.types import Cluster
-from osvc_ha.follower.siblings import Evaluated
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ObserveError
 from osvc_ha.planner.measures import spoken
-from osvc_ha.registry import find_systems
+from osvc_ha.registry import find_systems, load_part
 from osvc_ha.sentinel.authority import View, named
+from osvc_ha.terminal import listing
 
 # The age of the agent's statuses: when each node last evaluated its instances.
 
@@ -85,11 +86,12 @@ def group_rows(cluster: Cluster, evaluated: Evaluated, credentials: Path, host: 
 
     The login comes from the group's resource on this node, else from the labels.
     """
-    from osvc_ha.cli.redis_groups import groups_of
     from osvc_ha.sentinel.connections import links
     from osvc_ha.sentinel.groups import read_answers, view_of
 
-    groups = groups_of(cluster, evaluated, credentials, host)
+    groups = (
+        group for name in find_systems("groups") for group in load_part(name, "groups").groups_of(cluster, evaluated, credentials, host)
+    )
     return [_group_row(group.id, view_of(group, read_answers(links(), group, LOOK_SECONDS))) for group in groups]
 
 

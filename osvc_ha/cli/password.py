@@ -9,11 +9,11 @@ from typing import Optional
 import click
 
 from osvc_ha.agents import service_login
-from osvc_ha.cli import options, shape
 from osvc_ha.cluster.types import full_path
 from osvc_ha.host import Host
 from osvc_ha.machine.output import unfiltered_stdout
 from osvc_ha.planner.errors import ConfigError, ObserveError
+from osvc_ha.terminal import options, shape
 
 
 @click.command()
@@ -56,7 +56,7 @@ def _shown(path: str, via: str, host: Host) -> str:
         return service_login.show(path, host)
     except ConfigError:
         # Not at the top: each start of a service runs --write.
-        from osvc_ha.cli.targets import forward_if_outside, target_of
+        from osvc_ha.terminal.targets import forward_if_outside, target_of
 
         target = None
         # A mistyped name is the likelier mistake, and its error lists the services.

@@ -6,9 +6,9 @@ import contextlib
 
 import click
 
-from osvc_ha.cli import options, shape
 from osvc_ha.planner.reconcile import look, reconcile
 from osvc_ha.planner.types import Step
+from osvc_ha.terminal import options, shape
 
 # osvc-ha plan: show steps and reasons without changing anything.
 

@@ -9,20 +9,21 @@ from typing import Optional, Tuple
 import click
 
 from osvc_ha.agents.resource import noting
-from osvc_ha.cli import options
 from osvc_ha.cli.driver import Printer, Printing
+from osvc_ha.cluster.bindings import Access
+from osvc_ha.cluster.our_resources import read_config
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
-from osvc_ha.machine.parallel import run_together
+from osvc_ha.logins import read_login, try_login
+from osvc_ha.machine.parallel import of_each, run_together
 from osvc_ha.operations.folders import data_of
+from osvc_ha.operations.mounts import refuse_leaving_mounts
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.planner.reconcile import reconcile
 from osvc_ha.planner.types import Verb
+from osvc_ha.registry import load_system
 from osvc_ha.sources.containers import inspect
-from osvc_ha.systems.application import SYSTEM
-from osvc_ha.systems.application.client import logins
-from osvc_ha.systems.application.plan import config_in
-from osvc_ha.systems.folder.client.mounts import refuse_leaving_mounts
+from osvc_ha.terminal import options
 
 EVERY = 0.3
 # The container's own retries usually end the wait sooner.
@@ -53,12 +54,12 @@ def prepare_container(
     """Do the work of the command."""
     if provision and host.environ.get("OPENSVC_LEADER") != "1":
         return
-    cluster = read()
-    config = config_in(cluster.object(service))
-    desired = SYSTEM.desired(config, cluster, Verb.START)
+    cluster, system = read(), load_system("application")
+    config = read_config(system, cluster.object(service))
+    accesses = system.desired(config, cluster, Verb.START).accesses if stores else {}
 
     def stores_answer() -> bool:
-        return not any(bound.silent for name, bound in logins.observe(desired, True, host).items() if name in stores)
+        return all(of_each(lambda name: _is_answering(accesses[name], host), accesses.keys() & set(stores)).values())
 
     def await_stores() -> None:
         # A failed start would wait for a person, while the store may come back by itself.
@@ -66,11 +67,20 @@ def prepare_container(
             printer.print_error(f"one of the stores {', '.join(stores)} does not answer; the container starts without it")
 
     report = noting(config.path, lambda step: printer.print_out(step.line), host)
-    # A login that has yet to be made is not waited for, because making it tries it.
-    run_together(lambda: reconcile(SYSTEM, config, cluster, Verb.PROVISION, host, report), await_stores)
+    run_together(lambda: reconcile(system, config, cluster, Verb.PROVISION, host, report), await_stores)
     for name in healthy:
         _await_health(config.engine, name, host)
     refuse_leaving_mounts(cluster.object(service), data_of(service))
+
+
+def _is_answering(access: Access, host: Host) -> bool:
+    """A login that has yet to be made is not waited for, because making it tries it. A refusal is an answer too."""
+    if login := read_login(access.binding, host):
+        try:
+            try_login(access, login, host)
+        except ApplyError:
+            return False
+    return True
 
 
 def _await_health(engine: str, name: str, host: Host) -> None:

@@ -8,12 +8,12 @@ from contextlib import closing
 import click
 
 from osvc_ha.host import Host
-from osvc_ha.systems.folder.client.receiver import answers
+from osvc_ha.plugins.copies import load_copies
 
 
 @click.command(hidden=True)
 def command() -> None:
     """Take the copies of a folder. Only osvc_ha on another node calls this."""
-    with closing(answers(sys.stdin, Host())) as lines:
+    with closing(load_copies().receive(sys.stdin, Host())) as lines:
         for line in lines:
             click.echo(line)

@@ -8,7 +8,6 @@ import click
 
 from osvc_ha.agents.monitors import reports_in
 from osvc_ha.agents.om import is_taken, reason_of
-from osvc_ha.cli import options, shape
 from osvc_ha.cluster.agent_words import spelled
 from osvc_ha.cluster.reasons import find_half_started
 from osvc_ha.cluster.types import Object
@@ -16,6 +15,7 @@ from osvc_ha.host import Host
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.operations.orders import Orders, would_provision_twice
 from osvc_ha.planner.errors import ApplyError, ConfigError, UnsafePlan
+from osvc_ha.terminal import options, shape
 
 OM_SECONDS, ACCEPT_SECONDS, START_SECONDS = 60.0, 60.0, 900.0
 

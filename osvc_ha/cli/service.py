@@ -8,9 +8,9 @@ from typing import Any, Optional, Tuple
 import click
 
 from osvc_ha.agents.last_keywords import Memory
+from osvc_ha.agents.siblings import keywords_of, resources_of
 from osvc_ha.cluster.references import MOST_ADDED, MOST_ADDED_IN_ALL, expanded
 from osvc_ha.cluster.types import Cluster, Object, full_path
-from osvc_ha.follower.siblings import keywords_of, resources_of
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ConfigError
 from osvc_ha.planner.types import System

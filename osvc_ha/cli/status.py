@@ -11,7 +11,8 @@ import click
 from osvc_ha.agents import moments
 from osvc_ha.agents.health import add_certificates, report_health
 from osvc_ha.agents.monitors import reports_in
-from osvc_ha.cli import listing, options, page, serving, shape
+from osvc_ha.agents.siblings import Evaluated
+from osvc_ha.cli import page, serving
 from osvc_ha.cli.service import from_snapshot
 from osvc_ha.cluster.labels import discover
 from osvc_ha.cluster.links import broken
@@ -19,7 +20,6 @@ from osvc_ha.cluster.needed_ports import clashes
 from osvc_ha.cluster.reasons import JUST_STARTED, Reason
 from osvc_ha.cluster.types import Cluster, full_path
 from osvc_ha.follower.probes import links_of
-from osvc_ha.follower.siblings import Evaluated
 from osvc_ha.host import Host
 from osvc_ha.machine.extras import missing
 from osvc_ha.operations.asking import ask_services
@@ -27,6 +27,7 @@ from osvc_ha.planner.errors import ConfigError, HaError, NotConverged, ObserveEr
 from osvc_ha.planner.measures import spoken
 from osvc_ha.planner.reconcile import Health
 from osvc_ha.planner.types import Status, System
+from osvc_ha.terminal import listing, options, shape
 
 EXIT = {Status.UP: 0, Status.NA: 0, Status.DOWN: 1, Status.WARN: NotConverged.exit_code, Status.UNDEF: ObserveError.exit_code}
 Page = Tuple[dict[str, Any], int]

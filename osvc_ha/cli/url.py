@@ -9,8 +9,8 @@ from urllib.parse import quote
 
 import click
 
+from osvc_ha import logins
 from osvc_ha.agents.service_login import files_of
-from osvc_ha.cli import options, shape
 from osvc_ha.cluster.bindings import access_of, bindings_of
 from osvc_ha.cluster.labels import discover
 from osvc_ha.cluster.stores import reached_at, store_listeners, store_of
@@ -19,7 +19,7 @@ from osvc_ha.host import Host
 from osvc_ha.machine.output import unfiltered_stdout
 from osvc_ha.planner.errors import ConfigError
 from osvc_ha.planner.values import joined
-from osvc_ha.systems.application.client import logins
+from osvc_ha.terminal import options, shape
 
 
 @click.command()
@@ -57,13 +57,13 @@ def urls_of(path: str, cluster: Cluster, revealed: bool, host: Host) -> Iterator
         if listener is stores.get(service.path) or (listener.check.replicas and service.path in stores):
             store = store_of(service.path, cluster, stores)
             hidden = f"$(osvc-ha password {store.path})" if store.password_file in files_of(store.path) else f"$(cat {store.password_file})"
-            password = store.password_file and (quote(logins.admin_password(store, host), safe="") if revealed else hidden)
+            password = store.password_file and (quote(logins.read_admin_password(store, host), safe="") if revealed else hidden)
             # redis-cli takes an empty user for a wrong one.
             yield listener.name, store.uri(at, store.admin or "default", password, store.database)
         else:
             yield listener.name, f"{'http' + 's' * listener.check_tls if listener.check.takes_path else 'tcp'}://{joined(*at)}"
     for binding in bindings_of(service)[0]:
-        if login := logins.read(binding, host):
+        if login := logins.read_login(binding, host):
             _, store, database, *_ = access_of(binding, cluster, stores)
             password = login.password if revealed else "PASSWORD"
             yield binding.name, store.uri(store.at, binding.user(login.generation), password, database or store.database)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import hashlib
 import re
 from collections.abc import Callable, Iterator, Mapping
+from dataclasses import dataclass, field
 from typing import Any, Dict, NamedTuple, Tuple
 
 from osvc_ha.cluster.alphabets import shown
@@ -241,3 +242,17 @@ def _words(text: str) -> list[str]:
 
 def _fitted(name: str, room: int) -> str:
     return name if len(name) <= room else f"{name[: room - 9]}-{hashlib.sha256(name.encode()).hexdigest()[:8]}"
+
+
+@dataclass(frozen=True)
+class Login:
+    """Holds a binding's login. It is one key of the sec object, so it changes as a whole, and the other keys follow from it.
+
+    key: the binding's. granted: the digest of the Access that the store has got. rotating: the login before this one still works.
+    """
+
+    key: str
+    password: str = field(repr=False)
+    generation: int = 0
+    granted: str = ""
+    rotating: bool = False

@@ -6,9 +6,10 @@ labels would be a plain TCP listener, which sends writes to replicas.
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from typing import Any, Dict, List, Optional, Set, Tuple
+from typing import Any, Deque, Dict, List, Optional, Set, Tuple
 
 from osvc_ha.cluster.alphabets import NODE, OBJECT_PATH, is_of, shown
 from osvc_ha.cluster.checks import DEFAULT
@@ -55,7 +56,7 @@ def _names(listener: Listener) -> Iterator[str]:
         yield ""
 
 
-__all__ = ["Discovery", "Listener", "Placement", "Problem", "closed_services", "discover", "placement_of"]
+__all__ = ["Discovery", "Listener", "Placement", "Problem", "closed_services", "discover", "list_listeners", "placement_of"]
 
 ENABLE = f"{PREFIX}enable"
 PORT = f"{PREFIX}port"
@@ -63,6 +64,7 @@ PORT = f"{PREFIX}port"
 CANNOT_TELL = frozenset({"undef", "n/a", ""})
 
 Placed = Tuple[Tuple[str, Placement], ...]
+_LAST: Deque[Tuple[Cluster, Tuple[Listener, ...]]] = deque(maxlen=1)
 
 
 def discover(cluster: Cluster, containers: Iterable[Mapping[str, Any]] = (), held: Iterable[str] = ()) -> Discovery:
@@ -97,6 +99,16 @@ def discover(cluster: Cluster, containers: Iterable[Mapping[str, Any]] = (), hel
     problems.extend(_plain_redis(cluster, listeners))
     problems.extend(unbound(cluster, listeners))
     return Discovery(tuple(listeners), tuple(sorted(set(problems), key=lambda problem: (problem.path, problem.label, problem.message))))
+
+
+def list_listeners(cluster: Cluster) -> Tuple[Listener, ...]:
+    """Return the listeners of the services. All applications of a node ask this about one reading, so the last answer is kept."""
+    for known, listeners in tuple(_LAST):
+        if known is cluster:
+            return listeners
+    listeners = discover(cluster).listeners
+    _LAST.append((cluster, listeners))
+    return listeners
 
 
 def closed_services(cluster: Cluster) -> Tuple[str, ...]:

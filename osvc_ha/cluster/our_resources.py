@@ -8,9 +8,10 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Mapping
 from types import MappingProxyType
-from typing import Dict, Optional, Tuple
+from typing import Any, Dict, Optional, Tuple
 
 from osvc_ha.cluster.types import Cluster, Object, filled
+from osvc_ha.planner.types import ConfigT, System
 
 # System -> the keywords that decide about listeners, so a snapshot has them.
 SHOWN: Mapping[str, Tuple[str, ...]] = MappingProxyType(
@@ -96,3 +97,9 @@ def is_front(keys: Mapping[str, str]) -> bool:
 def _addresses(text: str) -> Binds:
     """A reference that only the agent can evaluate stays as it is, and is equal to no address."""
     return tuple(word.strip().rpartition("@")[2] for word in text.split(",") if word.strip()) or EVERYWHERE
+
+
+def read_config(system: System[ConfigT, Any, Any], service: Object) -> ConfigT:
+    """Return the keywords of a service's resource of that system, without an agent that evaluates them."""
+    given = {keyword.name: next(values_of(service, system.name, keyword.name), "") for keyword in system.keywords}
+    return system.parse({**{name: value for name, value in given.items() if value}, "path": service.path})

@@ -12,12 +12,10 @@ from pathlib import PurePath
 from typing import Dict, List, NamedTuple, Tuple
 
 from osvc_ha.cluster.config_text import UNWRITABLE, joined
+from osvc_ha.cluster.conventions import OLDEST_TRAEFIK, TRAEFIK_DYNAMIC, TRAEFIK_NODES, TRAEFIK_OPTION
 from osvc_ha.cluster.imported import DIGEST, PROJECT
 from osvc_ha.cluster.types import Sections, short_name
 from osvc_ha.planner.secrecy import HIDDEN
-from osvc_ha.systems.traefik.config import OLDEST
-from osvc_ha.systems.traefikd.config import OPTION
-from osvc_ha.systems.traefikd.state import DYNAMIC, NODES
 
 from .containers import Container
 from .groups import EVERYWHERE, LOOPBACK
@@ -43,7 +41,7 @@ REPLACED = {
     "providers.docker.exposedbydefault": "only containers with labels of Traefik are served",
     "providers.docker.network": "each container has one network",
     "providers.docker.defaultrule": "every router has a rule of its own",
-    "providers.file.": f"the files are copied into the folder {DYNAMIC} of each node; import again after a change",
+    "providers.file.": f"the files are copied into the folder {TRAEFIK_DYNAMIC} of each node; import again after a change",
     "providers.providersthrottleduration": "a change takes effect within 100 ms",
 }
 
@@ -117,8 +115,8 @@ class _Draft:
         """Raise Kept for what would no longer work."""
         container = self._container
         version = re.search(r":v?(\d+)\.(\d+)", container.image.rpartition("/")[2])
-        if version and tuple(map(int, version.groups())) < OLDEST:
-            raise Kept(f"the nodes need Traefik {OLDEST[0]}.{OLDEST[1]} or later")
+        if version and tuple(map(int, version.groups())) < OLDEST_TRAEFIK:
+            raise Kept(f"the nodes need Traefik {OLDEST_TRAEFIK[0]}.{OLDEST_TRAEFIK[1]} or later")
         if not self._has("providers.docker") or self._has("providers.swarm"):
             raise Kept("it does not read the labels of Docker's containers")
         labels = [label for one in (container, *others) for label in one.labels.items() if label[0].startswith("traefik.")]
@@ -215,17 +213,17 @@ class _Draft:
             key, lower = f"settings.{name}", name.lower()
             if instead := next((words for start, words in REPLACED.items() if lower.startswith(start)), ""):
                 self._keys.note(key, CHANGED, instead)
-            elif not OPTION.match(f"{name}=") or not PLAIN.match(value):
+            elif not TRAEFIK_OPTION.match(f"{name}=") or not PLAIN.match(value):
                 raise Kept(f"the agents would change the characters of its setting {name}")
             elif not ADDRESS.match(name) and lower != "configfile" and not self._is_bare_section(lower, value):
-                yield name, f"{value},{NODES}" if re.fullmatch(r"entrypoints\..*\.trustedips", lower) else value
+                yield name, f"{value},{TRAEFIK_NODES}" if re.fullmatch(r"entrypoints\..*\.trustedips", lower) else value
             if challenge := re.match(r"certificatesresolvers\.([^.]+)\.acme\.(http|tls)challenge", lower):
                 how = "only the node that a name points to can renew its certificate; use a DNS challenge, which works on every node"
                 self._keys.note(f"settings.certificatesresolvers.{challenge[1]}", REFUSED, how)
         for name, address in addresses.items():
             yield from [(f"entryPoints.{name}.address", address)] * (name != secure)
             if not address.endswith("/udp") and not self.get(setting := f"entryPoints.{name}.forwardedHeaders.trustedIPs"):
-                yield setting, NODES
+                yield setting, TRAEFIK_NODES
 
     def _is_bare_section(self, lower: str, value: str) -> bool:
         """Such a setting only switches its section on. It would replace what the section has."""
@@ -259,7 +257,7 @@ class _Draft:
         """Traefik has one directory for dynamic files. It takes the first default certificate by name, so these come before ours."""
         if not (path := self._dynamic.rstrip("/")):
             return
-        name = f"{DYNAMIC}/{FILES}{'' if self.get('providers.file.directory') else PurePath(path).suffix}"
+        name = f"{TRAEFIK_DYNAMIC}/{FILES}{'' if self.get('providers.file.directory') else PurePath(path).suffix}"
         if mount := find_mount(self._container, path):
             self._copies[name] = Copy(mount.source + path[len(mount.target.rstrip("/")) :])
         for target, file in self._container.files.items():

@@ -14,11 +14,11 @@ from osvc_ha import PROGRAM
 from osvc_ha.cluster import given_files
 from osvc_ha.cluster.config_text import UNWRITABLE, joined
 from osvc_ha.cluster.containers import ON_FAILURE, UNLIMITED, mounts_in, options_in
+from osvc_ha.cluster.conventions import GIVEN_FILES, locate_application, name_network
 from osvc_ha.cluster.node_ports import NODES_ONLY
 from osvc_ha.cluster.types import Sections, short_name
 from osvc_ha.planner.errors import ConfigError
 from osvc_ha.planner.secrecy import HIDDEN
-from osvc_ha.systems.application.config import FILES, parse
 
 from .containers import TIME, Container, Mount, target_of
 from .groups import LOOPBACK, Group, is_balanced
@@ -59,7 +59,7 @@ class Draft:
     def __post_init__(self) -> None:
         containers = self.group.containers
         width = len(str(len(containers)))
-        self.application, self.object_name = parse({"path": self.group.path}), f"{self.group.name}-compose"
+        self.object_name = f"{self.group.name}-compose"
         self.rids = {
             container.name: f"container#{number:0{width}}{re.sub('[^a-z0-9]', '', container.name.lower())}"
             for number, container in enumerate(containers, 1)
@@ -85,7 +85,7 @@ class Draft:
         key = self.keep(kind, name, file.text) if file.text else f"empty-{digest(name)}"
         source = f"{kind}/{self.object_name}/{key}" if file.text else given_files.EMPTY
         self.env[given_files.PREFIX + key] = f"{source} {file.mode:04o} {file.owner}"
-        return str(self.application.file(FILES) / key)
+        return f"{locate_application(self.group.path)}/{GIVEN_FILES}/{key}"
 
 
 class Resource:
@@ -148,7 +148,7 @@ class Resource:
             self._section["netns"] = draft.rids[mode[8:]]
         elif mode in ("bridge", "default"):
             # The agents look for this very word.
-            self._arguments += [(word, word) for word in ("--net", draft.application.network)]
+            self._arguments += [(word, word) for word in ("--net", name_network(draft.group.path))]
             for alias in self._container.aliases:
                 self._add("network-alias", alias)
         else:

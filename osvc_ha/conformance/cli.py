@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING, Optional
 
 import click
 
-from osvc_ha.cli import options, shape
 from osvc_ha.planner.errors import ApplyError, ConfigError
+from osvc_ha.terminal import options, shape
 
 if TYPE_CHECKING:
     from osvc_ha.conformance import Verdict

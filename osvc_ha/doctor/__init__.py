@@ -10,7 +10,8 @@ from typing import Tuple
 
 from osvc_ha.doctor.checks import boot, cluster, machine, ours, services
 from osvc_ha.doctor.checks.certificates import check_expiry
-from osvc_ha.doctor.facts import Check, Facts, Finding, Verdict
+from osvc_ha.doctor.facts import Check, Facts
+from osvc_ha.plugins.findings import Finding, Verdict
 from osvc_ha.registry import SYSTEMS, find_systems, load_system
 
 PART = "doctor"

@@ -12,9 +12,9 @@ from osvc_ha.agents.config_files import CLUSTER, superseding
 from osvc_ha.agents.feed import Feed
 from osvc_ha.agents.om import daemon_pid
 from osvc_ha.cluster.agent_words import spelled
-from osvc_ha.doctor.facts import Change, Finding
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError, HaError
+from osvc_ha.plugins.findings import Change, Finding
 
 SECONDS = 120.0
 Findings = Iterable[Tuple[str, Finding]]

@@ -28,7 +28,7 @@ from osvc_ha.doctor.checks.cluster import GREAT
 from osvc_ha.doctor.checks.machine import HUGE_PAGES, OVERCOMMIT, SOMAXCONN
 from osvc_ha.doctor.encryption import find_slow_encryption
 from osvc_ha.doctor.exposed import open_to_strangers
-from osvc_ha.doctor.facts import AgentFacts, Bounds, Facts, Finding, Kept, NodeFacts, Program, Socket, Watcher
+from osvc_ha.doctor.facts import AgentFacts, Bounds, Facts, Kept, NodeFacts, Program, Socket, Watcher
 from osvc_ha.doctor.network import read_links
 from osvc_ha.doctor.node import read_boot
 from osvc_ha.doctor.node_ports import read_node_ports
@@ -41,6 +41,7 @@ from osvc_ha.machine.extras import command
 from osvc_ha.machine.secret_files import is_open
 from osvc_ha.planner.errors import HaError, ObserveError
 from osvc_ha.planner.last_check import parse_seen, troubles
+from osvc_ha.plugins.findings import Finding
 from osvc_ha.registry import SETTINGS, SYSTEMS, find_systems, load_part, load_system
 from osvc_ha.sources.cluster import Source
 

@@ -10,10 +10,10 @@ from typing import Any, Optional, Tuple
 
 from osvc_ha.agents.moments import moment
 from osvc_ha.agents.om import READ_SECONDS
+from osvc_ha.agents.siblings import resources_in
 from osvc_ha.cluster.agent_words import WORDS
 from osvc_ha.cluster.types import Cluster, full_path
 from osvc_ha.doctor.facts import Run
-from osvc_ha.follower.siblings import resources_in
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import HaError
 

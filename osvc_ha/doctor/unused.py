@@ -7,11 +7,11 @@ import re
 from collections.abc import Iterator
 from typing import Tuple
 
+from osvc_ha.agents.siblings import resources_in
 from osvc_ha.backups.verdict import MAX_AGE
 from osvc_ha.cluster.imported import MARKS
 from osvc_ha.cluster.label_sources import FAMILY
 from osvc_ha.cluster.types import Cluster, Object
-from osvc_ha.follower.siblings import resources_in
 
 # Agent 2.1 stores the comments of a section under this name.
 COMMENT = "comment"

@@ -9,9 +9,9 @@ from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, field
 from typing import Dict, List, Tuple
 
+from osvc_ha.agents.siblings import keywords_of, resources_in
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.doctor.parsing import SECRET_KEYS
-from osvc_ha.follower.siblings import keywords_of, resources_in
 from osvc_ha.planner.errors import HaError
 from osvc_ha.registry import SYSTEMS, load_system
 

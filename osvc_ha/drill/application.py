@@ -8,24 +8,18 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Dict, Set, Tuple
 
-from osvc_ha.agents.moments import moment
 from osvc_ha.agents.steps import read_steps
-from osvc_ha.cluster.containers import lasting_containers
 from osvc_ha.cluster.types import Object
-from osvc_ha.follower.log_lines import local_time, parse_line
+from osvc_ha.follower.log_lines import parse_line
 from osvc_ha.follower.loop import LOST
 from osvc_ha.host import Host
 from osvc_ha.machine.logs import last_lines
-from osvc_ha.sources.containers import inspect
-from osvc_ha.systems.application.config import LOG, NONE
-from osvc_ha.systems.application.plan import config_in
-from osvc_ha.systems.application.state import HEALTHY, STARTING
+from osvc_ha.plugins.drills import Entry
+from osvc_ha.registry import find_systems, load_part
 
-# The time, the stage and the text of an event.
-Entry = Tuple[float, str, str]
+PART = "timeline"
 # A step after a longer pause begins another start. So does the first step after the loss of a node.
 PAUSE = 60.0
-STARTED = "started"
 
 
 def list_entries(service: Object, logs: Sequence[Path], host: Host) -> Iterator[Entry]:
@@ -37,15 +31,8 @@ def list_entries(service: Object, logs: Sequence[Path], host: Host) -> Iterator[
         begins = at - last > PAUSE or any(last < lost_at <= at for lost_at, _, _ in losses)
         yield at, "asked" if begins else "", text
         last = at
-    config = config_in(service)
-    for number, name in enumerate(lasting_containers(service).values()):
-        state = inspect("docker" if config.engine == NONE else config.engine, "container", name, host).get("State", {})
-        if began := moment(state.get("StartedAt", ""), exact=True):
-            yield began, "" if number else STARTED, f"the container {name} runs"
-    for line in last_lines(config.file(LOG)):
-        with suppress(ValueError):
-            if (text := line[24:]) != STARTING:
-                yield local_time(line), HEALTHY if text == HEALTHY else "noticed", "its containers are healthy" if text == HEALTHY else text
+    for name in find_systems(PART):
+        yield from load_part(name, PART).list_entries(service, host)
 
 
 def _list_losses(logs: Sequence[Path]) -> Iterator[Entry]:

@@ -9,13 +9,13 @@ from contextlib import suppress
 from typing import List, Optional
 
 from osvc_ha.drill.ledger import Ledger, Op, Outcome
-from osvc_ha.operations.holder import holding
-from osvc_ha.operations.target import Target
 from osvc_ha.planner.errors import ApplyError, HaError, UnsafePlan
+from osvc_ha.plugins.drills import LONG, SHORT, Store
+from osvc_ha.plugins.holder import holding
+from osvc_ha.plugins.target import Target
 
 from .faults import FAULTS, Order
 from .loads import Load
-from .parts import LONG, SHORT, Store
 from .timeline import SKEW, all_events
 from .verdict import Verdict, rates
 

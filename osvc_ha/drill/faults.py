@@ -21,10 +21,10 @@ from osvc_ha.cluster.agent_words import DAEMON_PIDS
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.drill.delay_line import open_device
 from osvc_ha.host import Host
-from osvc_ha.operations.rolling import stop_instance
 from osvc_ha.operations.switchover import switch
-from osvc_ha.operations.target import Resource, Target
 from osvc_ha.planner.errors import ApplyError, ConfigError, UnsafePlan
+from osvc_ha.plugins.rolling import stop_instance
+from osvc_ha.plugins.target import Resource, Target
 
 # Faults of this node's network towards some addresses. Each ends by itself if its process is killed. ssh stays as it is, for the drill.
 #

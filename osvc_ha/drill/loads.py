@@ -8,12 +8,11 @@ from contextlib import closing, contextmanager, suppress
 from pathlib import Path
 from typing import NamedTuple, TextIO, Tuple, Type
 
-from osvc_ha.operations.holder import Remote
-from osvc_ha.operations.target import Endpoint, Target
 from osvc_ha.planner.errors import ApplyError, ConfigError, HaError
 from osvc_ha.planner.values import joined
-
-from .parts import LONG, SCRATCH, Store, drill_of
+from osvc_ha.plugins.drills import LONG, SCRATCH, Store, drill_of
+from osvc_ha.plugins.holder import Remote
+from osvc_ha.plugins.target import Endpoint, Target
 
 # The bytes of a number in the file.
 WIDTH = 16

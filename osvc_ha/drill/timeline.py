@@ -14,11 +14,11 @@ from osvc_ha.cluster.types import short_name
 from osvc_ha.follower.log_lines import parse_line
 from osvc_ha.machine.logs import last_lines
 from osvc_ha.machine.parallel import of_each
-from osvc_ha.operations.target import Target
 from osvc_ha.planner.errors import HaError
+from osvc_ha.plugins.drills import STARTED, Drill, drill_of
+from osvc_ha.plugins.target import Target
 
-from .application import STARTED, list_entries
-from .parts import Drill, drill_of
+from .application import list_entries
 
 FOLLOWERS = "/run/osvc_ha/*/watch.log"
 # A failover's events lie within so many seconds of its promotion, and none is older than this many after the promotion before it.

@@ -7,6 +7,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import ContextManager, NamedTuple, Optional
 
+from osvc_ha.agents.siblings import Evaluated, Siblings
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.follower.companions import Companions
 from osvc_ha.follower.elections import Elections
@@ -14,7 +15,6 @@ from osvc_ha.follower.log_lines import Fields
 from osvc_ha.follower.loop import Watch
 from osvc_ha.follower.metrics import Meter
 from osvc_ha.follower.report import Teller
-from osvc_ha.follower.siblings import Evaluated, Siblings
 from osvc_ha.follower.silence import Listener
 from osvc_ha.follower.takeover import Takeovers
 from osvc_ha.host import Host

@@ -13,7 +13,7 @@ from collections.abc import Iterator
 
 from osvc_ha.agents.feed import Feed
 from osvc_ha.agents.push import push
-from osvc_ha.follower.siblings import resources_in
+from osvc_ha.agents.siblings import resources_in
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import HaError
 from osvc_ha.planner.reconcile import Health

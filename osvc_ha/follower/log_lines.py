@@ -8,10 +8,10 @@ import socket
 import zlib
 from collections.abc import Callable
 from contextlib import suppress
-from datetime import datetime
 from typing import Any, Dict, List, Optional, TextIO, Tuple
 
 from osvc_ha.cluster.types import Cluster
+from osvc_ha.machine.logs import read_local_time
 from osvc_ha.machine.output import filter_log
 
 TEXT = "%(asctime)s %(name)s %(levelname)s %(message)s"
@@ -96,9 +96,4 @@ def parse_line(line: str) -> Tuple[float, str, str]:
         except (KeyError, TypeError, OverflowError, RecursionError) as error:
             raise ValueError("no line of a follower") from error
     name, _, message = line[24:].split(" ", 2)
-    return local_time(line), name, message
-
-
-def local_time(line: str) -> float:
-    """Return the time of a line that begins as Python's logging writes it."""
-    return datetime.strptime(line[:23], "%Y-%m-%d %H:%M:%S,%f").timestamp()
+    return read_local_time(line), name, message

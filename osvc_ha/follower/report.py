@@ -10,9 +10,9 @@ from pathlib import Path
 from typing import Optional
 
 from osvc_ha.agents.push import Push, pushing
+from osvc_ha.agents.siblings import resources_in
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.follower.last_words import heard
-from osvc_ha.follower.siblings import resources_in
 from osvc_ha.host import Host
 from osvc_ha.machine.output import clean
 from osvc_ha.planner.errors import ApplyError

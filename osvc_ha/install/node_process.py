@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from osvc_ha.agents import drained
 from osvc_ha.agents.last_keywords import list_remembered
 from osvc_ha.host import Host
 from osvc_ha.jobs.calls import read_stamp
@@ -18,7 +19,8 @@ NAME = "the node process"
 
 def plan_steps(gone: bool, host: Host) -> Iterator[Step]:
     """Yield the steps. gone: for an uninstall, which leaves the process to the services that still run."""
-    stamp, has_jobs = read_running_stamp(), bool(list_jobs(host))
+    # The job of a drain belongs to no running service, and its file stays after its end.
+    stamp, has_jobs = read_running_stamp(), any(name != drained.JOB for name in list_jobs(host))
     if gone:
         if stamp is not None and not has_jobs:
             yield Step("end", NAME, "osvc_ha is removed from this node")

@@ -10,7 +10,7 @@ from typing import Tuple
 import redis
 
 from osvc_ha.drill.ledger import Outcome
-from osvc_ha.drill.redis_list import RedisList
+from osvc_ha.plugins.redis_list import RedisList
 from osvc_ha.sentinel.blocking import Failure, Session
 from osvc_ha.sentinel.connections import Peer
 

@@ -16,8 +16,8 @@ import bson
 from pymongo.errors import AutoReconnect, PyMongoError, ServerSelectionTimeoutError
 from pymongo.uri_parser import parse_uri
 
-from osvc_ha.drill.collection import Collection
 from osvc_ha.drill.ledger import Outcome
+from osvc_ha.plugins.collection import Collection
 
 from .worker import Worker, work
 

@@ -112,7 +112,7 @@ class MongoLab(Lab):
         """Return the writer's numbers that a majority of the set has. ApplyError when they cannot be read."""
         from pymongo.errors import PyMongoError
 
-        from osvc_ha.drill.collection import Collection
+        from osvc_ha.plugins.collection import Collection
 
         try:
             with closing(Collection(self.uri, client.key, readConcernLevel="majority", serverSelectionTimeoutMS=10000)) as numbers:

@@ -10,7 +10,7 @@ from functools import partial
 from pathlib import Path
 
 from osvc_ha.drill.ledger import Outcome
-from osvc_ha.drill.table import ERRORS, Table
+from osvc_ha.plugins.table import ERRORS, Table
 
 from .worker import Worker, work
 

@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from typing import Optional, Protocol, Tuple, Type
 
 from osvc_ha.drill.ledger import Op, Outcome
-from osvc_ha.drill.parts import Store
+from osvc_ha.plugins.drills import Store
 
 
 @dataclass

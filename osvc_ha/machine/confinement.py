@@ -11,6 +11,8 @@ from typing import Tuple
 
 # Where a program sees the folder that it reads, and the one that it writes. Outside of its namespace both are empty.
 SOURCE, TARGET = "/run/osvc_ha-views/source", "/run/osvc_ha-views/target"
+# The exit code of rsync when a container has removed a file during the copy.
+VANISHED = 24
 # The working directory holds on to the folder between the check and the mount. Linux before 5.10 ignores nosymfollow, so it is read back.
 # The variable makes each version of mount use the same system call.
 SCRIPT = r"""set -e; view=$1 root=$2 inside=$3; shift 3; export LIBMOUNT_FORCE_MOUNT2=always

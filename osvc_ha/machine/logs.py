@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable, Mapping
+from datetime import datetime
 from itertools import takewhile
 from pathlib import Path
 from typing import Dict, List, Optional, Tuple
@@ -104,3 +105,8 @@ def _written_since(log: Path, size: int, most: int = MOST_BYTES) -> str:
             return source.read().decode("utf-8", "replace")
     except OSError:
         return ""
+
+
+def read_local_time(line: str) -> float:
+    """Return the time of a line that begins as Python's logging writes it."""
+    return datetime.strptime(line[:23], "%Y-%m-%d %H:%M:%S,%f").timestamp()

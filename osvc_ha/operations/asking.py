@@ -5,20 +5,21 @@ from __future__ import annotations
 import re
 import socket
 import ssl
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack
 from typing import List, NamedTuple
 
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.machine import distance
 from osvc_ha.machine.connect import reach
-from osvc_ha.planner.errors import ObserveError
-from osvc_ha.systems.traefik.state import contents_of
+from osvc_ha.plugins.questions import PlannedPorts, Question
+from osvc_ha.registry import find_systems, load_part
 
-from .questions import Question, find_traefiks, list_questions
+from .questions import list_listener_questions
 
+PART = "questions"
 AT_ONCE = 64
 CONNECT_SECONDS, ANSWER_SECONDS = 2.0, 5.0
 # A proxy without a server closes the connection within this time.
@@ -42,11 +43,14 @@ class Answer(NamedTuple):
 
 def ask_services(cluster: Cluster, paths: Collection[str], host: Host) -> List[Answer]:
     """Ask each listener and route of these services through every node."""
-    entry_points = {}
-    for path, config in find_traefiks(cluster):
-        with suppress(ObserveError):
-            entry_points[path] = contents_of(host.read(config.target)).known.entry_points
-    return ask_all(list_questions(cluster, paths, entry_points))
+    return ask_all(list_questions(cluster, paths, {}, host))
+
+
+def list_questions(cluster: Cluster, paths: Collection[str], planned: PlannedPorts, host: Host) -> Iterator[Question]:
+    """Yield those for the listeners and routes of these services."""
+    yield from list_listener_questions(cluster, paths)
+    for name in find_systems(PART):
+        yield from load_part(name, PART).list_questions(cluster, paths, planned, host)
 
 
 def ask_all(questions: Iterable[Question]) -> List[Answer]:

@@ -5,15 +5,15 @@ from __future__ import annotations
 import os
 import shlex
 
-from osvc_ha.machine.confinement import SOURCE, TARGET, confine_folder
+from osvc_ha.machine.confinement import SOURCE, TARGET, VANISHED, confine_folder
 from osvc_ha.machine.ssh import ssh_to
 from osvc_ha.planner.errors import ApplyError
-from osvc_ha.systems.folder.client.link import LONGEST
-from osvc_ha.systems.folder.client.rsync_output import VANISHED
 
 from .orders import Orders
 
 RSYNC = ("rsync", "-aHAXs", "--no-devices", "--numeric-ids")
+# Seconds for a program that reads or writes all files.
+LONGEST = 86400.0
 
 
 def run_rsync(source: str, root: str, name: str, node: str, orders: Orders, *options: str) -> None:

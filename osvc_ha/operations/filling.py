@@ -9,22 +9,20 @@ import tempfile
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor, wait
-from contextlib import closing
 from functools import partial
 from pathlib import Path
 from typing import Dict
 
+from osvc_ha.cluster.conventions import OPEN_FOLDER
 from osvc_ha.cluster.imported import PROJECT
 from osvc_ha.cluster.types import Sections, short_name
 from osvc_ha.host import Host
 from osvc_ha.machine.parallel import of_each, run_together
 from osvc_ha.machine.untrusted import leaves_folder, walk_entries
 from osvc_ha.planner.errors import ApplyError, NotConverged, UnsafePlan
-from osvc_ha.systems.folder.client.disk import OPEN, Disk
-from osvc_ha.systems.folder.client.link import LONGEST, Link
-from osvc_ha.systems.folder.config import parse
+from osvc_ha.plugins.copies import load_copies
 
-from .file_copies import run_rsync
+from .file_copies import LONGEST, run_rsync
 from .folders import COPIES, data_of, way_of
 from .orders import AT_ONCE, Orders
 
@@ -145,7 +143,7 @@ class Filling:
                 self._copy_changes(source, name, node, since)
 
         if since is None:
-            orders.run(["sh", "-c", f'mkdir -p -m {OPEN:o} "$0" && mkdir -p "$1"', os.path.dirname(data), data], node)
+            orders.run(["sh", "-c", f'mkdir -p -m {OPEN_FOLDER:o} "$0" && mkdir -p "$1"', os.path.dirname(data), data], node)
         with ThreadPoolExecutor(AT_ONCE) as pool:
             list(pool.map(copy_folder, self.sources))
         orders.run(["sync", "--file-system", data], node, LONGEST)
@@ -191,7 +189,7 @@ class Filling:
 
     def _refuse_failed_senders(self, active: str, standbys: Sequence[str]) -> None:
         for node in standbys:
-            report = json.loads(self._orders.attempt(["cat", str(parse({"path": self.path}).report(node))], active).out or "{}")
+            report = json.loads(self._orders.attempt(["cat", str(load_copies().locate_report(self.path, node))], active).out or "{}")
             if report.get("failures", 0) >= FAILURES:
                 raise ApplyError(
                     f"{self.path}: {active} cannot send its files to {node}: {report['error']}; fix that, and repeat this command"
@@ -201,10 +199,6 @@ class Filling:
         orders = self._orders
         if way_of(config) != COPIES:
             return orders.attempt(["drbdadm", "dstate", short_name(self.path)], node).out.startswith("UpToDate")
-        since, folder = orders.host.monotonic() - self._filled, parse({"path": self.path})
-        if node == orders.local:
-            record = Disk(folder, orders.host).read()
-        else:
-            with closing(Link(node, folder, orders.host)) as link:
-                record = link.ask("show", LONGEST)
-        return bool(record.copy) and record.age < since
+        since = orders.host.monotonic() - self._filled
+        age = load_copies().read_age(self.path, "" if node == orders.local else node, orders.host)
+        return age is not None and age < since

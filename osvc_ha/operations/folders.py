@@ -5,10 +5,10 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 
+from osvc_ha.cluster.conventions import locate_folder
 from osvc_ha.cluster.types import Cluster, Sections
 from osvc_ha.operations.creation import claimed_ports
 from osvc_ha.planner.errors import ConfigError
-from osvc_ha.systems.folder.config import parse
 
 COPIES = "copies"
 WAY = re.compile("copies|drbd:[1-9][0-9]{0,5}[MGT]")
@@ -18,7 +18,7 @@ DRIVERS = "app#0drivers"
 
 def data_of(path: str) -> str:
     """Return where both templates have a service's files."""
-    return str(parse({"path": path}).data)
+    return f"{locate_folder(path)}/data"
 
 
 def way_of(config: Sections) -> str:

@@ -10,7 +10,7 @@ from osvc_ha.cluster.reading import parse_json
 from osvc_ha.machine.accounts import plain_environment
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.planner.errors import ApplyError, ObserveError
-from osvc_ha.systems.drbd.config import bytes_of
+from osvc_ha.planner.values import bytes_of
 
 from .filling import Filling
 from .folders import COPIES, TEMPLATES, way_of

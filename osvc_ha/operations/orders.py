@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import shlex
 import tempfile
+import threading
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from copy import copy
@@ -29,6 +30,8 @@ from osvc_ha.sources.shared import SharedSource
 
 EVERY = 0.5
 AT_ONCE = 4
+# For orders that mostly wait until the nodes have heard of each other.
+WAITING_AT_ONCE = 12
 # An agent refuses an order while it works on the one before.
 BUSY_SECONDS = 60.0
 RESTING = {"down", "stdby up", "stdby down", "n/a"}
@@ -61,12 +64,12 @@ class Orders:
         self.local, self.agent = cluster.local, cluster.agent
         self.given: list[str] = []
 
-    def for_each(self, order: Callable[[Orders, str], None], paths: Iterable[str], what: str = "working") -> None:
+    def for_each(self, order: Callable[[Orders, str], None], paths: Iterable[str], what: str = "working", at_once: int = AT_ONCE) -> None:
         """Give one order for several services, a few at a time. One failure does not hold up the others.
 
-        what: for more services than are handled at a time, one line with this word and a count stands for all their steps.
+        what: for more than a few services, one line with this word and a count stands for all their steps.
         """
-        todo, ended = tuple(paths), count(1)
+        todo, ended, counting = tuple(paths), count(1), threading.Lock()
         is_many = len(todo) > AT_ONCE
 
         def give(path: str) -> None:
@@ -74,9 +77,11 @@ class Orders:
             own.given, own.say = [], (lambda line: None) if is_many else self.say
             order(own, path)
             if is_many:
-                self.say(f"{what}: {next(ended)} of {len(todo)} services")
+                with counting:
+                    done = next(ended)
+                    self.say(f"{what}: {done} of {len(todo)} services" + ("\r" if done < len(todo) else ""))
 
-        with ThreadPoolExecutor(AT_ONCE) as pool:
+        with ThreadPoolExecutor(at_once) as pool:
             given = [pool.submit(give, path) for path in todo]
         for result in given:
             result.result()

@@ -13,17 +13,16 @@ from pathlib import Path
 from typing import Any, Dict
 
 from osvc_ha.agents import service_login
+from osvc_ha.agents.siblings import resources_of
 from osvc_ha.cluster.labels import discover
-from osvc_ha.follower.siblings import resources_of
 from osvc_ha.host import Host
 from osvc_ha.machine.output import note
 from osvc_ha.machine.secret_files import read_password
-from osvc_ha.operations.target import Target
 from osvc_ha.planner.errors import ApplyError, ConfigError, UnsafePlan
 from osvc_ha.planner.reconcile import reconcile
 from osvc_ha.planner.types import Verb
-
-from .records import Result
+from osvc_ha.plugins.operations import Result
+from osvc_ha.plugins.target import Target
 
 STEPS = {
     "check": "every node is asked whether it can take part",

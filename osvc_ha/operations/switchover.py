@@ -9,9 +9,8 @@ from osvc_ha.agents.om import is_queued
 from osvc_ha.planner.errors import ApplyError, ConfigError, NotConverged, UnsafePlan
 from osvc_ha.planner.reconcile import one_by_one
 from osvc_ha.planner.types import Plan, Step, Verb
-
-from .records import offering, operations_of
-from .target import OM_SECONDS, Target
+from osvc_ha.plugins.operations import offering, operations_of
+from osvc_ha.plugins.target import OM_SECONDS, Target
 
 # Agent 2.1 refuses an order while it restarts a resource, which it also does for a passing warning.
 BUSY = re.compile(r"instance on node \S+ in restarting state")

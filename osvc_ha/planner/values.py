@@ -151,3 +151,8 @@ class Tls(NamedTuple):
     ca: str = ""
     cert: str = ""
     key: str = ""
+
+
+def bytes_of(size: str) -> int:
+    """Convert a size such as 10G."""
+    return int(size[:-1]) << 10 * "BKMGT".index(size[-1])

@@ -1,6 +1,6 @@
 """The Redis groups behind the listeners: the addresses of their servers and Sentinels, and what each says about who is master.
 
-The logins are those that the listeners' labels name. ``osvc-ha status`` takes them from the redis resources instead (cli/redis_groups.py).
+The logins are those that the listeners' labels name. ``osvc-ha status`` takes them from the redis resources instead.
 """
 
 from __future__ import annotations

@@ -11,17 +11,11 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from typing import Dict, List, Tuple
 
-from osvc_ha.cluster.types import full_path
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError, ObserveError
 
 SOCKET_SECONDS = 0.5
 GRANTED, REVOKED = 1, 2
-
-
-def group_id(path: str, group: str) -> str:
-    """Return HAProxy's name for a Sentinel group, with the service, because two services may have groups of one name."""
-    return f"{full_path(path).replace('/', ':')}:{group}"
 
 
 def backends_of(host: Host, socket: str, group: str) -> Dict[str, Tuple[str, ...]]:

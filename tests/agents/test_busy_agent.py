@@ -11,9 +11,9 @@ from osvc_ha.host import Completed
 from osvc_ha.jobs.hosting import Ended, Hosting
 from osvc_ha.operations import orders
 from osvc_ha.operations.switchover import carry_out, switch
-from osvc_ha.operations.target import Target
 from osvc_ha.planner.errors import ApplyError, NotConverged, UnsafePlan
 from osvc_ha.planner.types import Step
+from osvc_ha.plugins.target import Target
 from osvc_ha.systems.application import SYSTEM
 from osvc_ha.systems.application.client import watcher
 from osvc_ha.testing import FakeHost

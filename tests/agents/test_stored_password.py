@@ -7,8 +7,8 @@ import pytest
 from osvc_ha.cluster.types import Cluster, Node, Object
 from osvc_ha.host import Completed
 from osvc_ha.operations.rotation import rotate
-from osvc_ha.operations.target import Target
 from osvc_ha.planner.errors import ApplyError
+from osvc_ha.plugins.target import Target
 from osvc_ha.systems.redis import SYSTEM
 from osvc_ha.testing import FakeHost
 

@@ -10,7 +10,8 @@ baseline is the same containers as plain OpenSVC services, with the same order o
 on new nodes, with three managers, without stores or health checks.
 
 Our CPU is that of our Python processes and of the programs that they run. It includes `om exec`, which agent 3 runs in the same process
-before each call of a driver. The idle figures are of the busiest node, over two minutes. The bench adds checks of a fifth of the
+before each call of a driver; its cost is that of `om exec true` on the idle node, times the calls that are no trigger.
+The idle figures are of the busiest node, over two minutes. The bench adds checks of a fifth of the
 applications to those that the agent has scheduled. Agent 2.1 is Python too, so its CPU is not told from ours.
 """
 
@@ -40,7 +41,8 @@ from osvc_ha.lab.report import Case
 from osvc_ha.planner.errors import ApplyError
 
 LEAST_RUNS = 1
-IDLE_SECONDS, FAILOVER_SECONDS, CHECKS, LONG, FEW = 120, 45, 20, 1800, 6
+# The CPU of a failover is counted for FAILOVER_SECONDS with 24 applications, and for longer with more.
+IDLE_SECONDS, FAILOVER_SECONDS, CHECKS, LONG, FEW = 120, 40, 20, 1800, 6
 OUR_PORTS, PLAIN_PORTS = 8100, 9200
 # Key -> what is measured, its unit, and its limit.
 KINDS = {
@@ -58,6 +60,7 @@ KINDS = {
     "decided": ("power cut, from the agents' decision to the last answer", "s", 1.5),
     "cut": ("power cut, from the cut to the last answer, beside Docker Swarm", "s", 1.0),
     "share": ("power cut, our CPU, beside that of the agents and the engines", "s", 0.5),
+    "own share": ("the same, with om exec counted as the agent's", "s", None),
 }
 # (agent, applications) -> the keys of its figures.
 STACKS = {
@@ -74,8 +77,21 @@ STACKS = {
         "decided",
         "cut",
         "share",
+        "own share",
     ),
-    ("3", 60): ("idle cpu", "idle memory", "cpu growth", "memory growth", "check", "crash", "decided", "cut", "share"),
+    ("3", 60): (
+        "plain import",
+        "idle cpu",
+        "idle memory",
+        "cpu growth",
+        "memory growth",
+        "check",
+        "crash",
+        "decided",
+        "cut",
+        "share",
+        "own share",
+    ),
     ("2.1", 24): ("plain import", "crash", "decided"),
 }
 
@@ -123,6 +139,12 @@ before = read_cpu()
 for _ in range({CHECKS}):
     assert subprocess.run(["osvc-ha", "resource", "application", "status"], env=variables, capture_output=True).returncode == 0
 print(1000 * (read_cpu() - before) / {CHECKS})
+"""
+TIME_EXEC = f"""
+import resource, subprocess
+for _ in range({CHECKS}):
+    subprocess.run(["om", "exec", "--", "/bin/true"], check=True)
+print(sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2]) / {CHECKS})
 """
 
 
@@ -305,12 +327,16 @@ class Stack:
         self._say(f"the applications run on {sorted(node for path in paths for node in cluster.object(path).placed())}")
         orders = [" ".join(dict.fromkeys(("n1", *cluster.object(path).scope))) for path in paths]
         self._gather_on_first_node(paths)
+        exec_seconds = float(lab.machines.run("n2", ["python3", "-c", TIME_EXEC], LONG).out) if "own share" in self._keys else 0.0
         with ThreadPoolExecutor(1) as beside:
-            costs = beside.submit(self._read_costs, ("n2", "n3"), FAILOVER_SECONDS)
+            costs = beside.submit(self._read_costs, ("n2", "n3"), FAILOVER_SECONDS * len(paths) // 24)
             ours = self._cut_power(["n2"], OUR_PORTS)
         seconds = {owner: sum(cost["seconds"].get(owner, 0.0) for cost in costs.result()) for owner in ("ours", "agent", "engine")}
         self._note("cut", ours)
         self._note("share", seconds["ours"], seconds["agent"] + seconds["engine"])
+        # Each application has one trigger, which the agent runs without om exec.
+        in_exec = exec_seconds * (sum(cost["calls"] for cost in costs.result()) - len(paths))
+        self._note("own share", seconds["ours"] - in_exec, seconds["agent"] + seconds["engine"] + in_exec)
         # A node that is down would bring deleted services back.
         lab.boot("n1")
         lab.wait("its agent", lambda: lab.serves("n1"))

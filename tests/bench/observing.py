@@ -18,7 +18,6 @@ import redis
 import yaml
 from stage import Say
 
-from osvc_ha.cli.options import Source
 from osvc_ha.drill.course import Traffic
 from osvc_ha.drill.ledger import Ledger
 from osvc_ha.drill.loads import Load
@@ -32,6 +31,7 @@ from osvc_ha.planner.reconcile import judge, reconcile
 from osvc_ha.planner.types import Verb
 from osvc_ha.systems.redis import SYSTEM
 from osvc_ha.systems.redis.drill import DRILL
+from osvc_ha.terminal.options import Source
 
 LEAST_RUNS = 20
 GAP = Case("a drill's client: what it adds to a known gap", "ms", (), 1.0)

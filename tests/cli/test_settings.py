@@ -9,10 +9,10 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from osvc_ha.cli.options import settings_from
 from osvc_ha.cluster.agent_words import without_secrets
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ConfigError
+from osvc_ha.terminal.options import settings_from
 
 if TYPE_CHECKING:
     from conftest import Command

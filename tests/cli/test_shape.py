@@ -10,9 +10,9 @@ from click.shell_completion import ShellComplete
 from click.testing import CliRunner
 from released import RELEASES, unpack
 
-from osvc_ha.cli import shape
 from osvc_ha.cli.tree import group
 from osvc_ha.systems.drbd.commands.reaching import reaching
+from osvc_ha.terminal import shape
 
 VERBS = ("switchover", "restart", "backup", "restore", "recover", "rotate-password", "upgrade", "drill", "timeline", "password")
 HARMLESS = {"backup", "timeline", "password"}

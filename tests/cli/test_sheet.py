@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from osvc_ha.agents.moments import moment
-from osvc_ha.cli.listing import Sheet, Table
 from osvc_ha.cli.page import ages_in
 from osvc_ha.planner.measures import spoken
+from osvc_ha.terminal.listing import Sheet, Table
 
 if TYPE_CHECKING:
     from conftest import Command

@@ -11,8 +11,9 @@ import pytest
 from osvc_ha.cluster.agent_words import DAEMON_PIDS
 from osvc_ha.cluster.timers import Heartbeat
 from osvc_ha.doctor import examine
-from osvc_ha.doctor.facts import AgentFacts, Boot, Facts, Finding, Links, NodeFacts, Program, Socket, Watcher
+from osvc_ha.doctor.facts import AgentFacts, Boot, Facts, Links, NodeFacts, Program, Socket, Watcher
 from osvc_ha.install.state import EVENTS, rejoin_section
+from osvc_ha.plugins.findings import Finding
 
 NODE = NodeFacts(version="v3.0.0", label="1.0", ready=10.0, split="crash", clock=(-0.5, 0.5))
 AGENT = AgentFacts(

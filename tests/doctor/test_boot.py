@@ -9,11 +9,12 @@ from osvc_ha.cli import doctor
 from osvc_ha.cluster.listeners import Discovery
 from osvc_ha.cluster.types import Cluster, Node, Object
 from osvc_ha.doctor import examine, fixing, parsing
-from osvc_ha.doctor.facts import Boot, Change, Verdict
+from osvc_ha.doctor.facts import Boot
 from osvc_ha.doctor.fixing import fixes_in
 from osvc_ha.doctor.unused import unused_values
 from osvc_ha.host import Completed, Host
 from osvc_ha.install.state import rejoin_section
+from osvc_ha.plugins.findings import Change, Verdict
 from osvc_ha.testing import FakeHost
 
 ALL = frozenset({"n1", "n2", "n3"})

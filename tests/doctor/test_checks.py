@@ -11,23 +11,9 @@ from osvc_ha.backups.verdict import Task
 from osvc_ha.backups.verdict import Verdict as Backups
 from osvc_ha.cluster.links import Link
 from osvc_ha.doctor import examine, exit_code, find_checks
-from osvc_ha.doctor.facts import (
-    Boot,
-    Facts,
-    Finding,
-    Heartbeat,
-    Kept,
-    Links,
-    NodeFacts,
-    NodePorts,
-    Program,
-    Run,
-    Socket,
-    Taken,
-    Verdict,
-    Watcher,
-)
+from osvc_ha.doctor.facts import Boot, Facts, Heartbeat, Kept, Links, NodeFacts, NodePorts, Program, Run, Socket, Taken, Watcher
 from osvc_ha.planner.expiry import Certificate
+from osvc_ha.plugins.findings import Finding, Verdict
 
 OK, WARN, FAIL, UNKNOWN = Verdict.OK, Verdict.WARN, Verdict.FAIL, Verdict.UNKNOWN
 V2 = {"kind": "2.1"}

@@ -4,7 +4,8 @@ import pytest
 
 from osvc_ha.cluster.links import Link
 from osvc_ha.cluster.timers import Heartbeat
-from osvc_ha.doctor.facts import Links, Verdict
+from osvc_ha.doctor.facts import Links
+from osvc_ha.plugins.findings import Verdict
 
 
 def links(round_trip, **too_large):

@@ -5,12 +5,12 @@ import pytest
 from osvc_ha.agents import steps
 from osvc_ha.cluster.types import Object
 from osvc_ha.drill.application import list_entries
-from osvc_ha.follower.log_lines import local_time
 from osvc_ha.host import Host
+from osvc_ha.machine.logs import read_local_time
 
 SHOP = Object("prod/svc/shop", ("n1", "n2"), {})
 MINUTE = "2027-01-03 02:04:"
-BEGIN = local_time(f"{MINUTE}00,000")
+BEGIN = read_local_time(f"{MINUTE}00,000")
 
 
 @pytest.fixture

@@ -5,9 +5,9 @@ import pytest
 from osvc_ha.cluster.types import Cluster, Instance, Node, Object
 from osvc_ha.drill.faults import Order, refuse_harmful
 from osvc_ha.drill.loads import of_page
-from osvc_ha.operations.rolling import turns
-from osvc_ha.operations.target import Target
 from osvc_ha.planner.errors import HaError
+from osvc_ha.plugins.rolling import turns
+from osvc_ha.plugins.target import Target
 
 PATH, NODES = "prod/svc/a", ("n1", "n2", "n3")
 

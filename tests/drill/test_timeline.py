@@ -9,10 +9,10 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from osvc_ha.cluster.types import Cluster, Object
-from osvc_ha.drill.parts import drill_of
 from osvc_ha.drill.timeline import Event, all_events, last_failover, own_events
 from osvc_ha.host import Host
-from osvc_ha.operations.target import Target
+from osvc_ha.plugins.drills import drill_of
+from osvc_ha.plugins.target import Target
 from osvc_ha.registry import find_systems, load_system
 
 PATH = "prod/svc/db"

@@ -10,8 +10,8 @@ import pytest
 
 from osvc_ha.agents import last_keywords
 from osvc_ha.agents.last_keywords import Memory
+from osvc_ha.agents.siblings import Siblings, resources_in
 from osvc_ha.cluster.types import Cluster, Node, Object, Sections
-from osvc_ha.follower.siblings import Siblings, resources_in
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ConfigError, ObserveError
 from osvc_ha.registry import load_system

@@ -14,9 +14,9 @@ from typing import Any
 
 from boot_lab import BootLab
 
-from osvc_ha.drill.parts import LONG, drill_of
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import HaError
+from osvc_ha.plugins.drills import LONG, drill_of
 from osvc_ha.registry import load_system
 
 # System -> its service, its listener, and its keywords beside the password.

@@ -11,7 +11,8 @@ from typing import Any
 
 import pytest
 
-from osvc_ha.cli import main, options
+from osvc_ha.cli import main
+from osvc_ha.terminal import options
 
 
 @dataclass

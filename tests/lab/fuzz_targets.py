@@ -22,7 +22,6 @@ from dns_cluster import DNS, Stage
 from dns_servers import ZONE, dns_server
 
 import osvc_ha
-from osvc_ha.cli.options import settings_from
 from osvc_ha.cluster import snapshot, v2, v3
 from osvc_ha.cluster.reading import parse_json
 from osvc_ha.cluster.types import Cluster, Instance, Node, Object
@@ -37,6 +36,7 @@ from osvc_ha.registry import SYSTEMS, load_system
 from osvc_ha.sentinel import protocol
 from osvc_ha.systems.haproxy.state import Actual
 from osvc_ha.systems.mongo.state.mongod_conf import render_mongod
+from osvc_ha.terminal.options import settings_from
 
 PACKAGE, TESTS = Path(osvc_ha.__file__).parent, Path(__file__).parents[1]
 HOST = Host()
@@ -192,7 +192,7 @@ PARSERS = {
     **{f"keywords.{name}": _keywords(name) for name in SYSTEMS},
     "resp": _plain(_resp, "sentinel/protocol.py", "*2\r\n$1\r\na\r\n:1\r\n"),
     "text": _plain(lambda text: decoded(text.encode("utf-16"), True), "machine/whole_files.py"),
-    "settings": _plain(_settings, "cli/options.py", "haproxy: &a {bind: '*'}\nredis:\n  <<: *a\n  port: !!int 1\n"),
+    "settings": _plain(_settings, "terminal/options.py", "haproxy: &a {bind: '*'}\nredis:\n  <<: *a\n  port: !!int 1\n"),
     "snapshot": _plain(
         lambda text: snapshot.cluster_from_snapshot(parse_json(text, "")), "cluster/snapshot.py", *_samples("../docs/*/cluster.json")
     ),

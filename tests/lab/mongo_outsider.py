@@ -19,7 +19,7 @@ from typing import Any
 import pymongo
 from mongods import ask, states
 
-from osvc_ha.drill.parts import SCRATCH
+from osvc_ha.plugins.drills import SCRATCH
 
 SECONDS = 20
 USER, _, PASSWORD = os.environ.get("MONGO_LOGIN", "").partition(":")

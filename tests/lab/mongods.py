@@ -10,12 +10,12 @@ from pathlib import Path
 from typing import Any, Optional
 
 from osvc_ha.drill.ledger import Ledger, parse_ops
-from osvc_ha.drill.parts import SCRATCH
 from osvc_ha.lab import mongo_client
 from osvc_ha.lab.load import importable
 from osvc_ha.lab.mongo_program import find_mongod
 from osvc_ha.lab.process import Process
 from osvc_ha.lab.processes import Run, listening, wait_until
+from osvc_ha.plugins.drills import SCRATCH
 
 PATIENCE = 60.0
 NAME = "grp"

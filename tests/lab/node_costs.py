@@ -84,7 +84,8 @@ def measure(seconds):
         owner = find_owner(pid, processes)
         cpu[owner] += process.seconds - (before[pid].seconds if pid in before else 0.0)
         memory[owner] += process.megabytes
-    return {"seconds": cpu, "megabytes": memory}
+    calls = [process for pid, process in processes.items() if process.name == "osvc-ha" and pid not in before]
+    return {"seconds": cpu, "megabytes": memory, "calls": sum(find_owner(call.parent, processes) == "agent" for call in calls)}
 
 
 if __name__ == "__main__":

@@ -14,7 +14,6 @@ from urllib.parse import quote, quote_plus
 
 import pytest
 
-from osvc_ha.cli.listing import Table
 from osvc_ha.follower import log_lines
 from osvc_ha.follower.report import Teller
 from osvc_ha.host import Completed
@@ -23,6 +22,7 @@ from osvc_ha.machine.secret_files import login_in, read_secret
 from osvc_ha.planner.reconcile import Health
 from osvc_ha.planner.secrecy import HIDDEN, embedded
 from osvc_ha.planner.types import Status
+from osvc_ha.terminal.listing import Table
 
 SECRET = "Zq7 'x\"\\/%é+4711"
 FORMS = [str, repr, json.dumps, quote, quote_plus, shlex.quote, lambda text: repr(text.encode()), lambda text: text.encode().hex()]

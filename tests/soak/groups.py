@@ -11,9 +11,9 @@ import redis
 from ha_lab import REDIS
 from node_looks import inside
 
-from osvc_ha.drill.parts import LONG, drill_of
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import HaError
+from osvc_ha.plugins.drills import LONG, drill_of
 from osvc_ha.registry import load_system
 
 ERRORS = (HaError, psycopg.Error, pymongo.errors.PyMongoError, redis.RedisError)

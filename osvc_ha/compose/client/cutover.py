@@ -25,7 +25,7 @@ from osvc_ha.machine.parallel import of_each, run_together
 from osvc_ha.operations.asking import Answer, ask_all
 from osvc_ha.operations.filling import Mark, mark_begun
 from osvc_ha.operations.folders import way_of
-from osvc_ha.operations.orders import Orders
+from osvc_ha.operations.orders import AT_ONCE, WAITING_AT_ONCE, Orders
 from osvc_ha.operations.undoing import Undoing
 from osvc_ha.planner.errors import NotConverged
 
@@ -49,6 +49,8 @@ class Cutover:
         self._new_proxy = self._proxy.path if self._proxy and (deployment.running_proxy() or self._proxy.path not in self._ran) else ""
         # The services that are frozen, and have no container yet.
         self._held: Set[str] = set()
+        # The new services that wait for no data and no port. They get their whole config at once, and the agents start them.
+        self._whole: Set[str] = set()
         self._launched: Dict[str, str] = {}
         self._moves: List[moving.StoreMove] = []
         self._released = False
@@ -74,7 +76,9 @@ class Cutover:
         for filling in deployment.fillings:
             self._changed.setdefault(filling.path, deployment.result.configs[filling.path])
         new = [path for path in self._changed if path in self._services and not self._has_containers(path)]
-        run_together(partial(orders.for_each, self._hold, new, "creating"), self._prepare_proxy)
+        if not (deployment.waits or self._proxy):
+            self._whole = {path for path in new if path not in deployment.earlier and not self._services[path].folder}
+        run_together(partial(orders.for_each, self._create, new, "creating", WAITING_AT_ONCE), self._prepare_proxy)
         self._moves = moving.plan_moves(deployment)
         for move in self._moves:
             move.clear()
@@ -110,6 +114,17 @@ class Cutover:
         config = service.folder or {"DEFAULT": service.config["DEFAULT"], "env": own}
         in_use = {key: value for key, value in (earlier.env if earlier else {}).items() if key.startswith(PREFIX) or key == FOLDERS}
         return {**config, "env": {**config["env"], **in_use}}
+
+    def _create(self, orders: Orders, path: str) -> None:
+        if path not in self._whole:
+            return self._hold(orders, path)
+        self._undoing.note(partial(self._take_containers_out, path))
+        return orders.install(path, self._changed[path])
+
+    def _take_containers_out(self, path: str, orders: Orders) -> None:
+        """The next run then finds a new service again."""
+        if path in orders.read().objects:
+            orders.restore(path, self._write_waiting_config(path), start=False)
 
     def _hold(self, orders: Orders, path: str) -> None:
         """Bring a service's folder up. The agents start nothing of a frozen service, whatever its config gains."""
@@ -197,10 +212,11 @@ class Cutover:
         for path in self._changed:
             deployment.make_pinned_folders(path)
             if not self._has_containers(path):
-                self._undoing.note(partial(Orders.restore, path=path, config=self._write_waiting_config(path), start=False))
+                self._undoing.note(partial(self._take_containers_out, path))
             self._undoing.note(partial(Orders.halt, path=path))
-        orders.for_each(self._install, self._changed, "configuring")
-        orders.for_each(self._start, deployment.result.configs.keys() - {self._new_proxy}, "starting")
+        orders.for_each(self._install, [path for path in self._changed if path not in self._whole], "configuring")
+        paths = deployment.result.configs.keys() - {self._new_proxy}
+        orders.for_each(self._start, paths, "starting", AT_ONCE if self._held else WAITING_AT_ONCE)
 
     def _start(self, orders: Orders, path: str) -> None:
         """The agents need seconds to agree on a node. So a new service starts at once, where its folder is or else on its first node."""
@@ -222,7 +238,8 @@ class Cutover:
 
         if not self._released:
             self._released = True
-            self._orders.for_each(release, (*self._launched, *([self._proxy.path] if self._proxy else ())), "preparing the standbys")
+            paths = (*self._launched, *([self._proxy.path] if self._proxy else ()))
+            self._orders.for_each(release, paths, "preparing the standbys")
 
     def _install(self, orders: Orders, path: str) -> None:
         config = self._changed[path]

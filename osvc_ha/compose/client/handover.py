@@ -9,18 +9,16 @@ from dataclasses import replace
 from pathlib import Path
 from typing import List
 
+from osvc_ha.cluster.conventions import TRAEFIK_DYNAMIC, TRAEFIK_TLS
 from osvc_ha.cluster.types import Object
 from osvc_ha.compose.groups import enclosing
 from osvc_ha.compose.project import File
 from osvc_ha.compose.proxy import CERTIFICATE, DOMAIN, FILES, KEY, Proxy
 from osvc_ha.machine.issuing import self_signed
 from osvc_ha.machine.parallel import of_each
-from osvc_ha.operations.asking import Answer, ask_all
+from osvc_ha.operations.asking import Answer, ask_all, list_questions
 from osvc_ha.operations.file_copies import run_rsync
-from osvc_ha.operations.questions import list_questions
 from osvc_ha.planner.errors import ApplyError
-from osvc_ha.systems.traefik.state import EntryPoint
-from osvc_ha.systems.traefikd import state
 
 from .deploying import Deployment
 
@@ -41,7 +39,7 @@ def supply_files(proxy: Proxy, deployment: Deployment) -> None:
             orders.host.replace(Path(staged, name), file.text, file.mode)
 
         def supply(node: str) -> None:
-            orders.run(["mkdir", "-p", str(directory / FILES), str(directory / state.DYNAMIC)], node)
+            orders.run(["mkdir", "-p", str(directory / FILES), str(directory / TRAEFIK_DYNAMIC)], node)
             for name, original in originals.items():
                 if original:
                     # A container goes on seeing the old file where one is replaced and not written in place.
@@ -52,7 +50,7 @@ def supply_files(proxy: Proxy, deployment: Deployment) -> None:
                     orders.run(["mkdir", "-p", str(directory / name)], node)
             run_rsync(os.path.realpath(staged), str(directory), "", node, orders, "--inplace", "--checksum")
             # A running Traefik reads its certificates again after any change in this folder.
-            orders.run(["touch", "--no-create", str(directory / state.CERTIFICATE)], node)
+            orders.run(["touch", "--no-create", str(directory / TRAEFIK_TLS)], node)
             orders.run(["sync", "--file-system", str(directory)], node)
 
         of_each(supply, orders.read().alive())
@@ -74,9 +72,8 @@ def ask_old_proxy(proxy: Proxy, deployment: Deployment) -> List[Answer]:
     """Return the answers for the project's routes that this node serves now."""
     cluster, configs = deployment.orders.read(), deployment.result.configs
     planned = replace(cluster, objects={path: Object(path, cluster.alive(), {}, config=config) for path, config in configs.items()})
-    points = {proxy.path: [EntryPoint(name, port, False) for name, port in proxy.ports.items()]}
-    questions = (question for question in list_questions(planned, configs, points) if question.node == cluster.local)
-    return [answer for answer in ask_all(questions) if not answer.refusal]
+    questions = list_questions(planned, configs, {proxy.path: proxy.ports}, deployment.orders.host)
+    return [answer for answer in ask_all(question for question in questions if question.node == cluster.local) if not answer.refusal]
 
 
 def refuse_other_certificates(proxy: Proxy, before: Sequence[Answer], node: str, address: str, deployment: Deployment) -> None:

@@ -18,8 +18,8 @@ from pymongo import WriteConcern
 from pymongo.errors import OperationFailure
 
 from osvc_ha.cluster.stores import MONGODB
+from osvc_ha.logins.mongodb_logins import client_of
 from osvc_ha.planner.errors import ApplyError
-from osvc_ha.systems.application.client.mongodb_logins import client_of
 
 from .copying import Copied, Copying, describe_change, find_differences, note_users, other_databases, refuse
 

@@ -9,8 +9,10 @@ from collections.abc import Sequence
 from dataclasses import asdict, replace
 from typing import List, Optional, cast
 
-from osvc_ha.cluster.bindings import Binding, access_of, bindings_of
+from osvc_ha import logins
+from osvc_ha.cluster.bindings import Binding, Login, access_of, bindings_of
 from osvc_ha.cluster.labels import discover
+from osvc_ha.cluster.our_resources import read_config
 from osvc_ha.cluster.stores import store_listeners
 from osvc_ha.cluster.types import Cluster, Object
 from osvc_ha.machine.output import note
@@ -19,10 +21,7 @@ from osvc_ha.operations.orders import Orders
 from osvc_ha.planner.errors import ApplyError, UnsafePlan
 from osvc_ha.planner.reconcile import reconcile
 from osvc_ha.planner.types import Verb
-from osvc_ha.systems.application import SYSTEM as APPLICATION
-from osvc_ha.systems.application.client import logins
-from osvc_ha.systems.application.plan import config_in
-from osvc_ha.systems.application.state import Login
+from osvc_ha.registry import load_system
 
 from .copying import Copied, Copying, Mover
 from .deploying import DOCKER, Deployment
@@ -34,7 +33,7 @@ class StoreMove:
     def __init__(self, copying: Copying, bindings: Sequence[Binding], orders: Orders) -> None:
         store = copying.access.store
         self._copying, self._bindings, self._orders = copying, bindings, orders
-        self._mark, self._dialect = Mark(store.path, "store", copying.host), logins.dialect(store)
+        self._mark, self._dialect = Mark(store.path, "store", copying.host), logins.load_dialect(store)
         self._mover = cast(Mover, importlib.import_module(f"{__package__}.{store.kind.scheme}_data"))
 
     def clear(self) -> None:
@@ -73,7 +72,7 @@ class StoreMove:
 
     def _read_login(self, binding: Binding) -> Optional[Login]:
         """Return the published login. A trial leaves it alone."""
-        return None if self._copying.trial else logins.read(binding, self._copying.host)
+        return None if self._copying.trial else logins.read_login(binding, self._copying.host)
 
     def _supply_login(self) -> tuple[str, str]:
         access = self._copying.access
@@ -118,7 +117,9 @@ def plan_move(deployment: Deployment, cluster: Cluster, path: str, trial: bool) 
     # The first binding owns the database.
     access = access_of(bindings[0], cluster, store_listeners(discover(cluster).listeners))
     note(store.password)
-    copying = Copying(store, (DOCKER, "exec", "-i", server["Id"]), address, access, logins.admin_password(access.store, host), trial, host)
+    copying = Copying(
+        store, (DOCKER, "exec", "-i", server["Id"]), address, access, logins.read_admin_password(access.store, host), trial, host
+    )
     return StoreMove(copying, bindings, deployment.orders)
 
 
@@ -133,11 +134,11 @@ def plan_cluster(deployment: Deployment) -> Cluster:
 
 def make_logins(deployment: Deployment, paths: Sequence[str]) -> None:
     """Do now what each service's first start would do while its clients wait: make its logins, its network and its files."""
-    cluster = plan_cluster(deployment)
+    cluster, application = plan_cluster(deployment), load_system("application")
 
     def provision(orders: Orders, path: str) -> None:
         orders.say(f"{path}: making its logins and its network")
-        reconcile(APPLICATION, config_in(cluster.object(path)), cluster, Verb.PROVISION, orders.host)
+        reconcile(application, read_config(application, cluster.object(path)), cluster, Verb.PROVISION, orders.host)
 
     # The owner of a shared database has to make it before another service gets a login there.
     sharing = [path for path in paths if any(binding.share for binding in bindings_of(cluster.object(path))[0])]

@@ -5,8 +5,9 @@ from __future__ import annotations
 import shlex
 
 from osvc_ha.cluster.agent_words import DAEMON_PIDS, UNITS, spelled
-from osvc_ha.doctor.facts import Change, Facts, Finding, advise, drop_in, ok, unknown, warn
+from osvc_ha.doctor.facts import Facts
 from osvc_ha.install.state import REJOIN, rejoin_section
+from osvc_ha.plugins.findings import Change, Finding, advise, drop_in, ok, unknown, warn
 
 CERTIFICATE = "om system/sec/cert"
 # A rejoin may take two heartbeat time-outs before its length is worth a warning.

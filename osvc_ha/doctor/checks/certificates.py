@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from osvc_ha.doctor.facts import Facts, Finding, fail, ok, unknown, warn
+from osvc_ha.doctor.facts import Facts
 from osvc_ha.planner.expiry import sort_by_end, warn_of_expiry
+from osvc_ha.plugins.findings import Finding, fail, ok, unknown, warn
 
 
 def check_expiry(facts: Facts) -> Finding:

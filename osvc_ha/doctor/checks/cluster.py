@@ -8,8 +8,9 @@ from typing import Tuple
 
 from osvc_ha.cluster.agent_words import spelled
 from osvc_ha.cluster.timers import Heartbeat
-from osvc_ha.doctor.facts import AgentFacts, Change, Facts, Finding, advise, fail, ok, unknown, warn
+from osvc_ha.doctor.facts import AgentFacts, Facts
 from osvc_ha.planner.round_trips import NEAR
+from osvc_ha.plugins.findings import Change, Finding, advise, fail, ok, unknown, warn
 
 # 2.1 waits this long before it crashes its own node (daemon/shared.py, NODE.suicide(delay=2)).
 SUICIDE_2 = 2.0

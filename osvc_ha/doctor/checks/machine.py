@@ -9,8 +9,9 @@ from pathlib import PurePath
 from typing import Optional
 
 from osvc_ha.cluster.agent_words import UNITS
-from osvc_ha.doctor.facts import Change, Check, Facts, Finding, Program, Socket, Verdict, drop_in, fail, ok, unknown, warn
+from osvc_ha.doctor.facts import Check, Facts, Program, Socket
 from osvc_ha.planner.types import ProgramKeyword
+from osvc_ha.plugins.findings import Change, Finding, Verdict, drop_in, fail, ok, unknown, warn
 
 # The systems' rows: the versions of their programs, and the findings of their own doctor.py.
 

@@ -5,8 +5,9 @@ from __future__ import annotations
 from typing import Tuple
 
 from osvc_ha.cluster.agent_words import spelled
-from osvc_ha.doctor.facts import AgentFacts, Facts, Finding, fail, ok, unknown, warn
+from osvc_ha.doctor.facts import AgentFacts, Facts
 from osvc_ha.install.state import BROKEN, EVENTS, HOOK, STABLE
+from osvc_ha.plugins.findings import Finding, fail, ok, unknown, warn
 
 # More than twice the followers' resync of 60 s.
 STALE = 150.0

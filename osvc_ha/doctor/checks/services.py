@@ -8,8 +8,9 @@ from osvc_ha import PROGRAM
 from osvc_ha.cluster.agent_words import spelled
 from osvc_ha.cluster.fencing import STOP_WITHOUT_AGENT
 from osvc_ha.cluster.schedules import add_all_weeks, find_longest_pause
-from osvc_ha.doctor.facts import Change, Facts, Finding, advise, fail, ok, unknown, warn
+from osvc_ha.doctor.facts import Facts
 from osvc_ha.planner.measures import spoken
+from osvc_ha.plugins.findings import Change, Finding, advise, fail, ok, unknown, warn
 
 # The day on which the clocks are put back has an hour more.
 LATE_SECONDS = 3900

@@ -7,13 +7,14 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from osvc_ha.cluster.types import full_path, short_name
+from osvc_ha.cluster.conventions import GIVEN_FILES, locate_application, name_network
+from osvc_ha.cluster.types import full_path
 from osvc_ha.planner import keyword
 from osvc_ha.planner.reader import read
 
 NONE = "none"
 # For the application.
-ENV, HOSTS, BINDINGS, FILES = "env", "hosts", "bindings", "files"
+ENV, HOSTS, BINDINGS, FILES = "env", "hosts", "bindings", GIVEN_FILES
 # For the driver, the proxy and the watcher.
 STARTED, PROXY, LUA, LOADED, WATCHED, HEALTH, LOG = "started", "proxy.cfg", "login.lua", "proxy.loaded", "watched.json", "health", "log"
 # What the last start has had the firewall close.
@@ -70,7 +71,7 @@ class Config:
     @property
     def network(self) -> str:
         """The name of the engine's network, and of the proxy's network namespace."""
-        return f"osvc-ha.{short_name(self.path)}"
+        return name_network(self.path)
 
 
 KEYWORDS = keyword.keywords_of(Config)
@@ -79,5 +80,5 @@ KEYWORDS = keyword.keywords_of(Config)
 def parse(keywords: Mapping[str, str]) -> Config:
     """Convert keywords as strings to Config."""
     config = read(Config, keywords)
-    directory = config.directory or f"/run/osvc_ha/applications/{short_name(config.path)}"
+    directory = config.directory or locate_application(config.path)
     return replace(config, path=full_path(config.path), directory=directory)

@@ -7,17 +7,18 @@ from collections.abc import Callable, Iterable
 from dataclasses import replace
 from typing import Optional
 
-from osvc_ha.operations.records import Operations, Result
-from osvc_ha.operations.target import Target
+from osvc_ha.cluster.bindings import Login
+from osvc_ha.logins import read_login
 from osvc_ha.planner.errors import ApplyError, ConfigError, UnsafePlan
 from osvc_ha.planner.reconcile import reconcile
 from osvc_ha.planner.types import Verb
+from osvc_ha.plugins.operations import Operations, Result
+from osvc_ha.plugins.target import Target
 
 from . import SYSTEM
 from .client import logins
 from .config import NONE
 from .plan import desired
-from .state import Login
 
 
 def rotate(target: Target, finish: bool, yes: bool, seconds: int, say: Callable[[str], None]) -> Result:
@@ -26,7 +27,7 @@ def rotate(target: Target, finish: bool, yes: bool, seconds: int, say: Callable[
     wanted, lines = desired(config, cluster, Verb.START), []
     if wanted.mistakes or not wanted.accesses:
         raise ConfigError(next(iter(wanted.mistakes), f"{target.path}: has no binding; name an application with one, or a store"))
-    known = {name: login for name, access in wanted.accesses.items() if (login := logins.read(access.binding, host))}
+    known = {name: login for name, access in wanted.accesses.items() if (login := read_login(access.binding, host))}
     if known.keys() != wanted.accesses.keys():
         raise UnsafePlan(f"{target.path} has a binding without a login; start the service first")
     due = {name: login for name, login in known.items() if login.rotating == finish}
@@ -58,7 +59,7 @@ def use(target: Target, generations: str) -> None:
     """Write this node's files, as soon as its agent has the new logins."""
     cluster, host = target.read(), target.host
     bindings = desired(target.config, cluster, Verb.START).bindings
-    if not host.wait(lambda: _generations(logins.read(binding, host) for binding in bindings) == generations, 30.0, 0.2):
+    if not host.wait(lambda: _generations(read_login(binding, host) for binding in bindings) == generations, 30.0, 0.2):
         raise ApplyError(f"the agent on {cluster.local} has not got the new logins; repeat this command")
     reconcile(SYSTEM, target.config, cluster, Verb.PROVISION, host)
 

@@ -17,25 +17,18 @@ from osvc_ha.cluster.bindings import Access, access_of, bindings_of, others_of
 from osvc_ha.cluster.containers import find_retried_containers, has_alias, lasting_containers
 from osvc_ha.cluster.fencing import find_wrong_label
 from osvc_ha.cluster.given_files import GivenFile, given_files_of
-from osvc_ha.cluster.labels import discover
+from osvc_ha.cluster.labels import list_listeners
 from osvc_ha.cluster.node_ports import NODES_ONLY, read_restriction
-from osvc_ha.cluster.our_resources import values_of
 from osvc_ha.cluster.stores import identity_of, store_listeners
-from osvc_ha.cluster.types import GOING, Cluster, Object
+from osvc_ha.cluster.types import GOING, Cluster
 from osvc_ha.planner.errors import ConfigError
 from osvc_ha.planner.guard import refuse_unresolved
 from osvc_ha.planner.types import Facts, Plan, Step, Verb
 
-from .config import BINDINGS, CLOSED, ENV, FENCED, HEALTH, HOSTS, KEYWORDS, LOADED, NONE, PROXY, WATCHED, Config, parse
+from .config import BINDINGS, CLOSED, ENV, FENCED, HEALTH, HOSTS, LOADED, NONE, PROXY, WATCHED, Config
 from .state import HEALTHY, STARTING, Actual, Desired, rendering
 
 CLOSE_SECONDS = 10.0
-
-
-def config_in(service: Object) -> Config:
-    """Return the keywords of a service's resource, without an agent that evaluates them."""
-    given = {keyword.name: next(values_of(service, "application", keyword.name), "") for keyword in KEYWORDS}
-    return parse({**{name: value for name, value in given.items() if value}, "path": service.path})
 
 
 def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
@@ -44,7 +37,7 @@ def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
     if service is None:
         return Desired(verb, config)
     bindings, mistakes = bindings_of(service)
-    discovered = discover(cluster).listeners if bindings or verb is Verb.PROVISION else ()
+    discovered = list_listeners(cluster) if bindings or verb is Verb.PROVISION else ()
     listeners, accesses = store_listeners(discovered), {}
     for binding in bindings:
         try:

@@ -36,11 +36,6 @@ def node_name(text: str) -> str:
         return text
 
 
-def bytes_of(size: str) -> int:
-    """Convert a size such as 10G."""
-    return int(size[:-1]) << 10 * "BKMGT".index(size[-1])
-
-
 def _node(written: str) -> str:
     return node_name(shaped(NODE, "node names, separated by spaces")(written))
 

@@ -7,9 +7,9 @@ from pathlib import Path
 from typing import Optional
 
 from osvc_ha.agents.sockets import local_name
-from osvc_ha.doctor.facts import Finding, fail, ok
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError, ObserveError
+from osvc_ha.plugins.findings import Finding, fail, ok
 from osvc_ha.systems.drbd.client.reading import versions
 from osvc_ha.systems.drbd.plan.requirements import judged
 

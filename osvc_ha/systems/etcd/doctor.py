@@ -7,10 +7,10 @@ from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from typing import Optional
 
-from osvc_ha.doctor.facts import Finding, ok
 from osvc_ha.host import Host
 from osvc_ha.machine.etcd_api import server_environment
 from osvc_ha.planner.errors import ApplyError
+from osvc_ha.plugins.findings import Finding, ok
 
 FIXED = (3, 5, 24)
 

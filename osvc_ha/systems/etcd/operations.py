@@ -7,9 +7,9 @@ from typing import Optional
 
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
-from osvc_ha.operations.records import FILE, Action, Operations, Result
 from osvc_ha.planner.errors import UnsafePlan
 from osvc_ha.planner.types import Verb
+from osvc_ha.plugins.operations import FILE, Action, Operations, Result
 from osvc_ha.systems.etcd.client import copies, observe, snapshots
 from osvc_ha.systems.etcd.client.copies import opened
 from osvc_ha.systems.etcd.config import DATA, SNAPSHOTS

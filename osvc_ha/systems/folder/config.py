@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
 
+from osvc_ha.cluster.conventions import locate_folder
 from osvc_ha.cluster.types import full_path, short_name
 from osvc_ha.planner import keyword
 from osvc_ha.planner.reader import read
@@ -58,8 +59,8 @@ KEYWORDS = keyword.keywords_of(Config)
 def parse(keywords: Mapping[str, str]) -> Config:
     """Convert keywords as strings to Config."""
     config = read(Config, keywords)
-    own = f"osvc_ha/folders/{short_name(config.path)}"
-    directory, runtime_dir = config.directory or f"/var/lib/{own}", config.runtime_dir or f"/run/{own}"
+    directory = config.directory or locate_folder(config.path)
+    runtime_dir = config.runtime_dir or f"/run/osvc_ha/folders/{short_name(config.path)}"
     return replace(config, path=full_path(config.path), directory=directory, runtime_dir=runtime_dir)
 
 

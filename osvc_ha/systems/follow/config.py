@@ -9,11 +9,11 @@ from pathlib import Path
 from typing import Any, Tuple
 
 from osvc_ha import PROGRAM
+from osvc_ha.cluster.conventions import LOG_FORMATS
 from osvc_ha.planner import keyword
 from osvc_ha.planner.errors import ConfigError, Unfit
 from osvc_ha.planner.reader import read
 
-LOG_FORMATS = ("text", "json", "journald")
 # sockaddr_un takes 107 characters.
 LONGEST_RUNTIME_DIR = 107 - len("/watch.sock")
 

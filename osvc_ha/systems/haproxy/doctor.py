@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Optional
 
-from osvc_ha.doctor.facts import Finding, warn
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ConfigError
+from osvc_ha.plugins.findings import Finding, warn
 from osvc_ha.systems.haproxy import SYSTEM
 from osvc_ha.systems.haproxy.client.process import master_socket_error
 

@@ -13,21 +13,21 @@ from typing import Any, Optional
 import click
 
 from osvc_ha.agents import service_login
-from osvc_ha.cli import options, shape
-from osvc_ha.cli.targets import PATIENCE, of_service
 from osvc_ha.host import Host
 from osvc_ha.machine.output import note
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.machine.secret_files import read_secret
-from osvc_ha.operations.rolling import restart, turns
-from osvc_ha.operations.target import Target
 from osvc_ha.planner.errors import ApplyError, ConfigError, UnsafePlan
+from osvc_ha.plugins.rolling import restart, turns
+from osvc_ha.plugins.target import Target
 from osvc_ha.systems.mongo.client.link import Fault, Trouble, is_writable, session
 from osvc_ha.systems.mongo.client.peers import keys_in, peer_at
 from osvc_ha.systems.mongo.client.renaming import prepare, rename
 from osvc_ha.systems.mongo.config import Config
 from osvc_ha.systems.mongo.state.setconfig import same_host
 from osvc_ha.systems.mongo.state.survivors import Remains, Report, dropped, forced, leader
+from osvc_ha.terminal import options, shape
+from osvc_ha.terminal.targets import PATIENCE, of_service
 
 # osvc-ha mongo rotate-keyfile.
 #
@@ -199,8 +199,8 @@ def _config(path: str, settings: Optional[Path], pairs: Sequence[str], host: Hos
         return found
     if pairs:
         raise ConfigError("--service: the keywords have to be read from the agent; without one, give all of them with --set")
+    from osvc_ha.agents.siblings import Siblings, resources_in
     from osvc_ha.cluster.types import full_path
-    from osvc_ha.follower.siblings import Siblings, resources_in
 
     source = options.Source(None, "", host)
     cluster, service = source.read(), full_path(path)

@@ -9,10 +9,10 @@ from typing import Tuple
 
 from pymongo.errors import PyMongoError
 
-from osvc_ha.drill.collection import Collection
-from osvc_ha.drill.parts import Drill
 from osvc_ha.host import Host
 from osvc_ha.planner.values import joined
+from osvc_ha.plugins.collection import Collection
+from osvc_ha.plugins.drills import Drill
 from osvc_ha.systems.mongo.client.link import options_of
 from osvc_ha.systems.mongo.client.peers import peer_at
 from osvc_ha.systems.mongo.config import Config

@@ -9,9 +9,9 @@ import click
 
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
-from osvc_ha.operations.records import FILE, Action, Operations, Result, existing
 from osvc_ha.planner.errors import UnsafePlan
 from osvc_ha.planner.types import Verb
+from osvc_ha.plugins.operations import FILE, Action, Operations, Result, existing
 
 from .client import backups, observe, rotation, upgrade
 from .config import Config

@@ -8,8 +8,6 @@ from typing import Optional
 import click
 
 from osvc_ha.backups.kinds import Storage
-from osvc_ha.cli import options, shape
-from osvc_ha.cli.backups import left_to, take_here
 from osvc_ha.planner.errors import ConfigError, UnsafePlan
 from osvc_ha.systems.patroni.backup import take
 from osvc_ha.systems.patroni.client import applying, importing, repository
@@ -19,6 +17,8 @@ from osvc_ha.systems.patroni.config import DATA
 from osvc_ha.systems.patroni.plan.differences import turns
 from osvc_ha.systems.patroni.state.keys import FIRST, HAS
 from osvc_ha.systems.patroni.state.rendering import REPLICATOR
+from osvc_ha.terminal import options, shape
+from osvc_ha.terminal.backups import left_to, take_here
 
 from .operations import with_etcd
 

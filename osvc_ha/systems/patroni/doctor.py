@@ -7,12 +7,12 @@ from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from typing import Optional
 
-from osvc_ha.doctor.facts import Finding, fail, ok, warn
 from osvc_ha.host import Host
 from osvc_ha.machine import extras
 from osvc_ha.machine.accounts import run_as
 from osvc_ha.machine.postgres_programs import major_of
 from osvc_ha.planner.errors import ApplyError, ConfigError
+from osvc_ha.plugins.findings import Finding, fail, ok, warn
 from osvc_ha.systems.patroni.client import parse_here
 from osvc_ha.systems.patroni.client.process import program
 from osvc_ha.systems.patroni.config import Config

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from typing import Tuple
 
-from osvc_ha.drill.parts import Drill
-from osvc_ha.drill.table import ERRORS, open_table
-from osvc_ha.follower.log_lines import local_time
+from osvc_ha.machine.logs import read_local_time
+from osvc_ha.plugins.drills import Drill
+from osvc_ha.plugins.table import ERRORS, open_table
 from osvc_ha.systems.patroni.config import LOG
 
 
 def _parse(line: str) -> Tuple[float, str]:
-    return local_time(line), f"Patroni: {line.partition(': ')[2]}"
+    return read_local_time(line), f"Patroni: {line.partition(': ')[2]}"
 
 
 STAGES = {"Postgresql is not running": "noticed", "promoted self to leader|starting primary after failure": "promoted", "Demoting self": ""}

@@ -12,9 +12,9 @@ import click
 
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
-from osvc_ha.operations.records import Action, OnNode, Operations, Result
 from osvc_ha.planner.errors import ConfigError, ObserveError, UnsafePlan
 from osvc_ha.planner.types import Verb
+from osvc_ha.plugins.operations import Action, OnNode, Operations, Result
 from osvc_ha.systems.patroni.client import observe, repository, rotation, upgrade
 from osvc_ha.systems.patroni.client.store import keys_of
 from osvc_ha.systems.patroni.config import DATA, SCOPE

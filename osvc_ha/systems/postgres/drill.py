@@ -6,8 +6,8 @@ from datetime import datetime
 from pathlib import Path
 from typing import Tuple
 
-from osvc_ha.drill.parts import Drill
-from osvc_ha.drill.table import ERRORS, open_table
+from osvc_ha.plugins.drills import Drill
+from osvc_ha.plugins.table import ERRORS, open_table
 
 
 def _parse(line: str) -> Tuple[float, str]:

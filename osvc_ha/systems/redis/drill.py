@@ -5,10 +5,10 @@ from __future__ import annotations
 from datetime import datetime
 from typing import Tuple
 
-from osvc_ha.drill.parts import Drill
-from osvc_ha.drill.redis_list import RedisList
 from osvc_ha.host import Host
 from osvc_ha.planner.values import joined
+from osvc_ha.plugins.drills import Drill
+from osvc_ha.plugins.redis_list import RedisList
 from osvc_ha.systems.redis.client.folders import sentinel_directory
 from osvc_ha.systems.redis.client.peers import server_peer
 from osvc_ha.systems.redis.config import Config

@@ -10,8 +10,8 @@ import click
 
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
-from osvc_ha.operations.records import FILE, Action, OnNode, Operations, Result, existing
 from osvc_ha.planner.errors import ConfigError, UnsafePlan
+from osvc_ha.plugins.operations import FILE, Action, OnNode, Operations, Result, existing
 from osvc_ha.systems.redis.client import backups, observe, rotation
 from osvc_ha.systems.redis.client.dumps import dump_file
 from osvc_ha.systems.redis.client.folders import server_directory

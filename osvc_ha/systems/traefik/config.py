@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Tuple
 
+from osvc_ha.cluster.conventions import OLDEST_TRAEFIK
 from osvc_ha.cluster.types import full_path
 from osvc_ha.planner import keyword
 from osvc_ha.planner.errors import ConfigError, Unfit
@@ -19,7 +20,6 @@ FILE_NAME = re.compile(r"[A-Za-z0-9_][A-Za-z0-9._-]*\.ya?ml\Z")
 ENTRY_POINT = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_-]*\Z")
 MIDDLEWARE = re.compile(r"[\w.-]+@[\w-]+\Z", re.ASCII)
 NUMBERS = re.compile(r"v?(\d{1,3})\.(\d{1,3})(?:\.(\d{1,3})\S*)?\Z")
-OLDEST = (2, 11)
 AUTO, NONE = "auto", "none"
 AUTO_VERSION = (0, 0)
 HOP = "hop"
@@ -33,8 +33,8 @@ def version_of(text: str) -> Version:
     if not found:
         raise Unfit("is no version, such as 3.7.6")
     version = tuple(int(number) for number in found.groups() if number)
-    if version < OLDEST:
-        raise Unfit(f"is too old; use Traefik {OLDEST[0]}.{OLDEST[1]} or later")
+    if version < OLDEST_TRAEFIK:
+        raise Unfit(f"is too old; use Traefik {OLDEST_TRAEFIK[0]}.{OLDEST_TRAEFIK[1]} or later")
     return version
 
 

@@ -7,6 +7,7 @@ import re
 from collections.abc import Iterator
 from contextlib import suppress
 
+from osvc_ha.cluster.conventions import TRAEFIK_DYNAMIC
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.machine.certificate_dates import fetch_served, parse_pem, read_files, read_regular
@@ -15,7 +16,7 @@ from osvc_ha.planner.expiry import REPLACE, Certificate
 from .client import acme
 from .client.paths import locate_file
 from .config import Config
-from .state import CERTIFICATE, DYNAMIC, SETTINGS, name_log
+from .state import CERTIFICATE, SETTINGS, name_log
 
 # Dynamic files are Go templates of YAML or TOML, which no parser of either reads.
 CHAIN_FILE = re.compile(r"""certFile["']?\s*[:=]\s*["']?([\w./@*+-]+)""", re.IGNORECASE)
@@ -31,7 +32,7 @@ def find_certificates(config: Config, cluster: Cluster, host: Host) -> Iterator[
     yield from _parse_inline(read_regular(copy, host), copy, "this is the last good copy, so check tls_cert")
     for resolver in acme.find_resolvers(read_regular(str(config.file(SETTINGS)), host), config, cluster):
         yield from acme.read_issued(resolver, f"ACME has not renewed it, and the errors are in {name_log(config)}", host)
-    for folder, _, names in os.walk(config.file(DYNAMIC)):
+    for folder, _, names in os.walk(config.file(TRAEFIK_DYNAMIC)):
         for name in sorted(names):
             if name.endswith((".yml", ".yaml", ".toml")) and not name.startswith("osvc_ha"):
                 yield from _read_dynamic_file(f"{folder}/{name}", config, cluster, host)

@@ -8,19 +8,19 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Optional, Tuple
 
+from osvc_ha.cluster.conventions import TRAEFIK_OPTION
 from osvc_ha.cluster.our_resources import HTTP_PORT, HTTPS_PORT
 from osvc_ha.planner import keyword
 from osvc_ha.planner.errors import ConfigError
 from osvc_ha.planner.reader import read
 from osvc_ha.planner.values import Tls, address, domain_of, endpoint, joined, network
 
-OPTION = re.compile(r"(?:--)?([A-Za-z][\w-]*(?:\.[\w-]+(?:\[\d{1,2}\])?)*)=(\S*)\Z")
 ENTRY_POINT = re.compile(r"\w[\w-]*\Z", re.ASCII)
 WORD = re.compile(r"[A-Za-z0-9][\w.-]*\Z")
 
 
 def _option(written: str) -> Tuple[str, str]:
-    found = OPTION.match(written)
+    found = TRAEFIK_OPTION.match(written)
     if not found:
         raise ConfigError(f"{written} is not NAME=VALUE, such as log.level=INFO")
     return found.group(1), found.group(2)

@@ -11,19 +11,18 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Dict, List, NamedTuple, Optional, Tuple
 
+from osvc_ha.cluster.conventions import TRAEFIK_DYNAMIC, TRAEFIK_NODES, TRAEFIK_TLS
 from osvc_ha.planner.types import Verb
 from osvc_ha.planner.values import joined
 
 from .config import Config
 
 MARK = "# osvc_ha writes this whole file, so changes are lost.\n"
-DYNAMIC = "dynamic"
-SETTINGS, ENVIRONMENT, CERTIFICATE = "traefik.yml", "environment", f"{DYNAMIC}/osvc_ha_tls.yml"
+SETTINGS, ENVIRONMENT, CERTIFICATE = "traefik.yml", "environment", TRAEFIK_TLS
 WRITTEN = (SETTINGS, ENVIRONMENT, CERTIFICATE)
 LOG, STORE = "traefik.log", "acme.json"
 RESOLVER, LETS_ENCRYPT = "acme", "https://acme-v02.api.letsencrypt.org/directory"
 RETRY = re.compile(r"osvc-ordered-\d+-(\d{1,6})")
-NODES = "nodes"
 ADDRESS = re.compile(r"entrypoints\.([^.]+)\.address\Z", re.IGNORECASE)
 # The name of the OpenSVC service, else that of the Compose service, else the container's.
 NAME = '{{ or (index .Labels "com.opensvc.name") (index .Labels "com.docker.compose.service") (normalize .Name) }}'
@@ -107,7 +106,7 @@ def settings_text(config: Config, local: str, addresses: Sequence[str]) -> str:
         "serversTransport.forwardingTimeouts.dialTimeout": "2s",
         # The default of 2 s would delay each placement change by as much.
         "providers.providersThrottleDuration": "100ms",
-        "providers.file.directory": str(config.file(DYNAMIC)),
+        "providers.file.directory": str(config.file(TRAEFIK_DYNAMIC)),
     }
     for name in _entry_points(config):
         flat[f"entryPoints.{name}.forwardedHeaders.trustedIPs"] = [*addresses, *(config.trusted if name == config.entry_point else ())]
@@ -136,8 +135,8 @@ def settings_text(config: Config, local: str, addresses: Sequence[str]) -> str:
 
 
 def _expand(name: str, value: str, addresses: Sequence[str]) -> Any:
-    if name.lower().endswith(".trustedips") and NODES in value.split(","):
-        return [network for word in value.split(",") for network in (addresses if word == NODES else (word,))]
+    if name.lower().endswith(".trustedips") and TRAEFIK_NODES in value.split(","):
+        return [network for word in value.split(",") for network in (addresses if word == TRAEFIK_NODES else (word,))]
     return value
 
 

@@ -14,7 +14,7 @@ from osvc_ha.cluster.agent_words import spelled
 pytestmark = pytest.mark.timeout(600)
 PRELUDE = """
 from osvc_ha.agents.om import Om
-from osvc_ha.doctor.facts import Change
+from osvc_ha.plugins.findings import Change
 from osvc_ha.doctor.fixing import Fix, make
 from osvc_ha.host import Host
 from osvc_ha.operations.orders import Orders

@@ -2,8 +2,8 @@
 
 import pytest
 
+from osvc_ha import logins
 from osvc_ha.operations import filling
-from osvc_ha.systems.application.client import logins
 
 
 @pytest.fixture(autouse=True)
@@ -11,5 +11,5 @@ def published(monkeypatch, tmp_path):
     """Binding -> the login in its sec object."""
     found = {}
     monkeypatch.setattr(filling, "MARKS", tmp_path / "marks")
-    monkeypatch.setattr(logins, "read", lambda binding, host: found.get(binding))
+    monkeypatch.setattr(logins, "read_login", lambda binding, host: found.get(binding))
     return found

@@ -18,9 +18,9 @@ from osvc_ha.lab.processes import Reserved, Run, reserve, wait_until
 from osvc_ha.planner.reconcile import reconcile
 from osvc_ha.planner.types import Verb
 from osvc_ha.sentinel.connections import Peer, links
+from osvc_ha.sentinel.listeners import redis_groups
 from osvc_ha.systems.haproxy import SYSTEM
 from osvc_ha.systems.haproxy.client.fast_path import FastPath, FastPaths
-from osvc_ha.systems.haproxy.plan import redis_groups
 
 GROUP = "grp"
 HOOK = Path(__file__).parents[3] / "hooks" / "sentinel-reconfig"

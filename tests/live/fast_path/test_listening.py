@@ -14,8 +14,8 @@ from osvc_ha.lab.processes import Reserved, Run, listening, reserve, wait_until
 from osvc_ha.sentinel.connections import Peer, links
 from osvc_ha.sentinel.events import Subscription
 from osvc_ha.sentinel.groups import Group
+from osvc_ha.sentinel.listeners import redis_groups
 from osvc_ha.systems.haproxy.client.fast_path import FastPath, FastPaths
-from osvc_ha.systems.haproxy.plan import redis_groups
 
 if TYPE_CHECKING:
     from conftest import Three

@@ -14,7 +14,7 @@ from osvc_ha.lab.processes import wait_until
 from osvc_ha.operations.asking import ask_services
 from osvc_ha.planner.reconcile import reconcile
 from osvc_ha.planner.types import Verb
-from osvc_ha.sentinel.haproxy_push import group_id
+from osvc_ha.sentinel.listeners import group_id
 from osvc_ha.systems.haproxy import SYSTEM
 
 PATIENCE = 30.0

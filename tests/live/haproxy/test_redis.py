@@ -7,7 +7,8 @@ import time
 import pytest
 
 from osvc_ha.lab.processes import wait_until
-from osvc_ha.sentinel.haproxy_push import cut_old_workers, group_id
+from osvc_ha.sentinel.haproxy_push import cut_old_workers
+from osvc_ha.sentinel.listeners import group_id
 
 PATIENCE = 30.0
 GROUP = group_id("prod/svc/cache", "cache")

@@ -9,11 +9,11 @@ import sys
 import pytest
 
 from osvc_ha.drill.ledger import Ledger, Op, Outcome
-from osvc_ha.drill.parts import SCRATCH
 from osvc_ha.drill.timeline import Event
 from osvc_ha.drill.verdict import Verdict, rates
 from osvc_ha.host import Host
 from osvc_ha.lab.processes import wait_until
+from osvc_ha.plugins.drills import SCRATCH
 
 pytestmark = pytest.mark.timeout(400)
 # Chromium's window has a least width, and a frame has none.

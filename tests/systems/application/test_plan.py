@@ -8,11 +8,12 @@ import pytest
 from applications import labels_of
 
 from osvc_ha.agents import service_login
+from osvc_ha.cluster.bindings import Login
 from osvc_ha.cluster.types import Cluster, Instance, Node, Object
 from osvc_ha.planner.types import Verb
 from osvc_ha.systems.application import SYSTEM
 from osvc_ha.systems.application.client import logins
-from osvc_ha.systems.application.state import Actual, Bound, Login, Network
+from osvc_ha.systems.application.state import Actual, Bound, Network
 from osvc_ha.testing import FakeHost
 
 SHOP = "prod/svc/shop"

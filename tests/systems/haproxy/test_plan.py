@@ -10,9 +10,9 @@ from hypothesis import strategies as st
 
 from osvc_ha.cluster.checks import CHECKS
 from osvc_ha.planner.types import Verb
-from osvc_ha.sentinel.haproxy_push import group_id
+from osvc_ha.sentinel.listeners import group_id, redis_groups
 from osvc_ha.systems.haproxy import SYSTEM
-from osvc_ha.systems.haproxy.plan import candidate, redis_groups
+from osvc_ha.systems.haproxy.plan import candidate
 from osvc_ha.systems.haproxy.state import Fragment, binds_in, loaded_digest, servers_in, split_fragments
 
 CHOICES = [check.choice for check in CHECKS.values() if not check.needs_login]

@@ -9,6 +9,7 @@ from typing import Optional
 
 from osvc_ha.agents.raw import short
 from osvc_ha.host import Host
+from osvc_ha.machine.interfaces import Interface, read_interface
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.sources.containers import command_of, inspect
 from osvc_ha.systems.application.config import Config
@@ -32,8 +33,7 @@ def observe(config: Config, host: Host) -> Optional[Network]:
         subnet, bridge = found["IPAM"]["Config"][0]["Subnet"], f"br-{found['Id'][:12]}"
     else:
         subnet, bridge = found["subnets"][0]["subnet"], found["network_interface"]
-    link = host.run(["ip", "-o", "link", "show", _cable(config)], SECONDS).out
-    attached = f" master {bridge} " in link and f"alias {subnet}" in link
+    attached = read_interface(_cable(config)) == Interface(bridge, subnet)
     return Network(subnet.rpartition(".")[0], bridge, attached=attached, dns=found.get("dns_enabled", True))
 
 
@@ -50,7 +50,7 @@ def connect(config: Config, host: Host) -> None:
     prefix, bridge, *_ = observe(config, host) or _create(config, host)
     cable, name = _cable(config), config.network
     _unplug(config, host)
-    if host.run(["ip", "link", "show", bridge], SECONDS).code:
+    if not read_interface(bridge):
         # Podman makes its bridge only for the first container. A bridge without an address of its own would take that of a port.
         made = f"link add {bridge} address 02:{_digest(config)[:5].hex(':')} up type bridge"
         _ip(host, made, f"address add {prefix}.{GATEWAY}/24 dev {bridge}")

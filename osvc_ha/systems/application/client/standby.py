@@ -10,7 +10,7 @@ import threading
 from typing import Dict, Tuple
 
 from osvc_ha.cluster.containers import list_images
-from osvc_ha.cluster.our_resources import is_of
+from osvc_ha.cluster.our_resources import is_of, read_config
 from osvc_ha.cluster.types import Cluster, Object
 from osvc_ha.jobs.hosting import Hosting
 from osvc_ha.planner.errors import ApplyError, HaError
@@ -18,7 +18,6 @@ from osvc_ha.planner.reconcile import look, reconcile
 from osvc_ha.planner.types import System, Verb
 from osvc_ha.sources.containers import command_of, inspect
 from osvc_ha.systems.application.config import NONE, Config
-from osvc_ha.systems.application.plan import config_in
 from osvc_ha.systems.application.state import Actual, Desired
 
 from . import logins
@@ -89,7 +88,7 @@ class Standbys:
             service = cluster.objects.get(path)
             if service is None or not is_standby(service, cluster):
                 return
-            config = config_in(service)
+            config = read_config(self._system, service)
             steps = look(self._system, config, cluster, Verb.PROVISION, self._host).steps
             # Only the node that runs the application changes its logins.
             if steps and not any(step.do in logins.DO for step in steps):

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import NamedTuple, Optional, Tuple
 
-from osvc_ha.cluster.bindings import Access, Binding
+from osvc_ha.cluster.bindings import Access, Binding, Login
 from osvc_ha.cluster.given_files import GivenFile
 from osvc_ha.cluster.node_ports import Restriction
 from osvc_ha.planner.types import Verb
@@ -16,20 +16,6 @@ from osvc_ha.systems.application.config import STARTED, Config
 HEALTHY, STARTING = "healthy", "starting"
 # A file's text, and its mode, user id and group id.
 Installed = Tuple[str, Tuple[int, int, int]]
-
-
-@dataclass(frozen=True)
-class Login:
-    """Holds a binding's login. It is one key of the sec object, so it changes as a whole, and the other keys follow from it.
-
-    key: the binding's. granted: the digest of the Access that the store has got. rotating: the login before this one still works.
-    """
-
-    key: str
-    password: str = field(repr=False)
-    generation: int = 0
-    granted: str = ""
-    rotating: bool = False
 
 
 class Bound(NamedTuple):

@@ -12,12 +12,12 @@ from dataclasses import asdict
 from typing import Dict
 
 from osvc_ha.cluster import given_files
-from osvc_ha.cluster.bindings import MOST, Access
+from osvc_ha.cluster.bindings import MOST, Access, Login
 from osvc_ha.cluster.given_files import placeholder
 from osvc_ha.cluster.stores import Endpoint
 from osvc_ha.systems.application.config import BINDINGS, ENV, HOSTS, LUA, NONE, PROXY, Config
 
-from . import Actual, Desired, Login, Network
+from . import Actual, Desired, Network
 
 KEYS = ("host", "port", "user", "password", "database", "uri")
 # The last number of an address. Containers get those below FIRST.

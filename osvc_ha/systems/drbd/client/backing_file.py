@@ -9,7 +9,8 @@ from osvc_ha.host import Host
 from osvc_ha.machine.accounts import own_folder
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.planner.types import Step
-from osvc_ha.systems.drbd.config import Config, bytes_of
+from osvc_ha.planner.values import bytes_of
+from osvc_ha.systems.drbd.config import Config
 from osvc_ha.systems.drbd.state import BackingFile
 
 SECONDS = 90.0

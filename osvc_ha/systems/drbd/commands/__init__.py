@@ -10,9 +10,9 @@ from typing import Any, Optional, TypeVar
 
 import click
 
-from osvc_ha.cli import shape
 from osvc_ha.planner.errors import ConfigError
 from osvc_ha.systems.drbd.config import node_name
+from osvc_ha.terminal import shape
 
 from .reaching import reaching
 

@@ -6,7 +6,6 @@ from dataclasses import replace
 
 import click
 
-from osvc_ha.cli import shape
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import HaError
 from osvc_ha.planner.types import Verb
@@ -15,6 +14,7 @@ from osvc_ha.systems.drbd.commands.shared import alone, config_of, local_name
 from osvc_ha.systems.drbd.config import Config
 from osvc_ha.systems.drbd.plan import Kind, check, desired, outlook
 from osvc_ha.systems.drbd.state import Actual, Desired
+from osvc_ha.terminal import shape
 
 EVERY = 0.2
 

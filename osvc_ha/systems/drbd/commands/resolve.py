@@ -8,7 +8,6 @@ from typing import Optional, Tuple
 
 import click
 
-from osvc_ha.cli import listing, shape
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ConfigError, UnsafePlan
 from osvc_ha.systems.drbd.client.marks import Marks
@@ -20,6 +19,7 @@ from osvc_ha.systems.drbd.config import Config, node_name
 from osvc_ha.systems.drbd.plan.split_brain import Side, Way, opinion, peer_of, refusal, steps
 from osvc_ha.systems.drbd.state import STANDALONE, Actual
 from osvc_ha.systems.drbd.state.metadata import Superblock
+from osvc_ha.terminal import listing, shape
 
 from .reaching import reaching
 

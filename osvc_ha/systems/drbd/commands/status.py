@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING, Any, Tuple
 
 import click
 
-from osvc_ha.cli import listing, shape
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ConfigError, HaError, NotConverged, ObserveError
 from osvc_ha.systems.drbd.client.kernel import PROC
@@ -17,6 +16,7 @@ from osvc_ha.systems.drbd.commands.shared import alone, config_of, local_name
 from osvc_ha.systems.drbd.config import RESOURCE
 from osvc_ha.systems.drbd.plan.status import wrong
 from osvc_ha.systems.drbd.state import Actual
+from osvc_ha.terminal import listing, shape
 
 if TYPE_CHECKING:
     from rich.console import Console

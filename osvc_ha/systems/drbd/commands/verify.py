@@ -6,7 +6,6 @@ import time
 
 import click
 
-from osvc_ha.cli import shape
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError, NotConverged, UnsafePlan
 from osvc_ha.systems.drbd.client.reading import look
@@ -17,6 +16,7 @@ from osvc_ha.systems.drbd.config import Config
 from osvc_ha.systems.drbd.plan.copies import differing, invalidate_refusal, source, verify_refusal, verify_result, verifying
 from osvc_ha.systems.drbd.plan.split_brain import Course, course
 from osvc_ha.systems.drbd.state import Actual
+from osvc_ha.terminal import shape
 
 EVERY = 0.2
 DIFFERENT = 1

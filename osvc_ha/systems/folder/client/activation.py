@@ -9,6 +9,7 @@ from typing import Any, Dict
 
 from osvc_ha.host import Host
 from osvc_ha.machine.parallel import of_each
+from osvc_ha.operations.mounts import refuse_leaving_mounts
 from osvc_ha.planner.errors import ApplyError, UnsafePlan
 from osvc_ha.systems.folder.config import ORDERS
 from osvc_ha.systems.folder.plan import QUIET_SECONDS, StillWriting, newest, refuse_start, refuse_unheard
@@ -16,7 +17,6 @@ from osvc_ha.systems.folder.state import Copy, Desired, Record, Term
 
 from . import process
 from .link import LONGEST, Link
-from .mounts import refuse_leaving_mounts
 from .receiver import Receiver
 
 

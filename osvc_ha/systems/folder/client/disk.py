@@ -14,6 +14,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
+from osvc_ha.cluster.conventions import OPEN_FOLDER
 from osvc_ha.host import Host
 from osvc_ha.machine.accounts import own_folder
 from osvc_ha.planner.errors import ApplyError, ObserveError
@@ -22,7 +23,7 @@ from osvc_ha.systems.folder.state import Copy, Record, record_from
 
 SECONDS = 600.0
 # The modes of the directory on the active node, and on a standby.
-OPEN, CLOSED = 0o711, 0o710
+OPEN, CLOSED = OPEN_FOLDER, 0o710
 
 
 class Disk:

@@ -19,14 +19,14 @@ from osvc_ha import PROGRAM
 from osvc_ha.host import Completed, Host
 from osvc_ha.machine import distance
 from osvc_ha.machine.child import command
-from osvc_ha.machine.confinement import SOURCE, TARGET, confine_folder
+from osvc_ha.machine.confinement import SOURCE, TARGET, VANISHED, confine_folder
 from osvc_ha.machine.ssh import ssh_to
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.systems.folder.config import Config
 from osvc_ha.systems.folder.state import Record, record_from
 
 from .names import MOST_LEVELS
-from .rsync_output import LIST_FORMAT, PARTIAL, VANISHED, find_failed, has_disk_failed, parse_names
+from .rsync_output import LIST_FORMAT, PARTIAL, find_failed, has_disk_failed, parse_names
 
 # ssh notices a dead node by itself, and rsync a stalled transfer.
 QUESTION_SECONDS, STALLED_SECONDS, LONGEST = 60.0, 600.0, 86400.0

@@ -11,7 +11,7 @@ from .names import list_parents
 
 LIST_FORMAT = "--out-format=/%i/%n"
 LISTED = re.compile(r"^/[^/\n]*/(.+)", re.MULTILINE)
-PARTIAL, VANISHED = 23, 24
+PARTIAL = 23
 FAILURE = re.compile(r'^rsync: (?P<what>[^"\n]*)(?P<path>.*): (?P<why>[^:\n]*) \((?P<number>\d+)\)$', re.MULTILINE)
 OF_THE_DISK = (errno.ENOSPC, errno.EDQUOT, errno.EROFS, errno.EIO)
 # rsync shortens a name for its temporary file.

@@ -20,8 +20,8 @@ from osvc_ha.planner.types import Followed
 from osvc_ha.sentinel import haproxy_push
 from osvc_ha.sentinel.authority import Grant, View, authority, named
 from osvc_ha.sentinel.groups import Group, group_of, view_of
+from osvc_ha.sentinel.listeners import redis_groups
 from osvc_ha.sentinel.subscriber import Attendant, Attendants, Heard
-from osvc_ha.systems.haproxy.plan import redis_groups
 
 LOG = logging.getLogger("osvc_ha.sentinel.fast_path")
 EVENTS = ("+try-failover", "+failover-state-wait-promotion", "+promoted-slave", "+config-update-from", "+switch-master")

@@ -44,6 +44,7 @@ from osvc_ha.planner.errors import ConfigError
 from osvc_ha.planner.guard import refuse_unresolved
 from osvc_ha.planner.measures import Measure, Measures
 from osvc_ha.planner.types import Plan, Step, Verb
+from osvc_ha.sentinel.listeners import groups_of, known_addresses
 from osvc_ha.systems.haproxy.config import Config
 from osvc_ha.systems.haproxy.state import (
     METRICS,
@@ -60,7 +61,7 @@ from osvc_ha.systems.haproxy.state import (
 
 from .claim import TAKES, claim, is_config, of_strangers, others, refusal, sentence, services_here
 from .leaderless import Peers, peers_of, relay_fragment, tried_through
-from .listeners import fragments_of, groups_of, known_addresses, redis_groups, usual_checks
+from .listeners import fragments_of, usual_checks
 from .write import candidate, judge, keeps_last, lowered, placements
 
 # When HAProxy may listen on a port that the listener's own service needs on this node.

@@ -9,9 +9,10 @@ from osvc_ha.cluster.alphabets import shown
 from osvc_ha.cluster.checks import CONNECT, REDIS_INFO, REDIS_MASTER
 from osvc_ha.cluster.labels import Listener
 from osvc_ha.planner.values import joined
+from osvc_ha.sentinel.listeners import section
 from osvc_ha.sentinel.protocol import encode
 from osvc_ha.systems.haproxy.config import Config
-from osvc_ha.systems.haproxy.state import MARK, NAMED, OTHERS, STARTUP, WAITS, Fragment, Server, section
+from osvc_ha.systems.haproxy.state import MARK, NAMED, OTHERS, STARTUP, WAITS, Fragment, Server
 
 # Lines and words that the checks of listeners and of Redis groups share.
 

@@ -19,19 +19,16 @@ sooner after a first failure (``Check.hurry``):
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from functools import lru_cache
 from typing import Tuple
 
-from osvc_ha.cluster.addresses import address_of
-from osvc_ha.cluster.labels import Listener, Placement, discover
-from osvc_ha.cluster.listeners import RedisGroup
-from osvc_ha.cluster.types import Cluster
-from osvc_ha.planner.errors import ConfigError
-from osvc_ha.planner.values import address, is_address
+from osvc_ha.cluster.labels import Listener, Placement
+from osvc_ha.planner.values import is_address
+from osvc_ha.sentinel.listeners import name_backend, name_group, section
 from osvc_ha.systems.haproxy.config import Config
-from osvc_ha.systems.haproxy.state import Fragment, Server, section
+from osvc_ha.systems.haproxy.state import Fragment, Server
 
 from .leaderless import Peers, detours, tries
 from .lines import CUT, Sentinels, behind, default_server, every, frontend, group_fragment, is_patient, patient, with_auth
@@ -42,40 +39,6 @@ READERS_FALL = " fall 5"
 DOUBT = " observe layer4 error-limit 1 on-error sudden-death"
 
 
-def known_addresses(cluster: Cluster) -> Tuple[Mapping[str, str], Mapping[str, str]]:
-    """Map node -> address, and for nodes without one: node -> what to do about it."""
-    known: dict[str, str] = {}
-    unknown: dict[str, str] = {}
-    for name, node in cluster.nodes.items():
-        try:
-            found = address_of(node, cluster.resolved)
-            # In the spelling of HAProxy's and Sentinel's own answers.
-            known[name] = address(found) if is_address(found) else found
-        except ConfigError as error:
-            unknown[name] = str(error)
-    return known, unknown
-
-
-def redis_groups(cluster: Cluster) -> Tuple[RedisGroup, ...]:
-    """Return the Redis groups behind the listeners, for the fast path. The names are those that ``desired`` renders."""
-    return groups_of(discover(cluster, cluster.containers).listeners, known_addresses(cluster)[0])
-
-
-def groups_of(listeners: Iterable[Listener], addresses: Mapping[str, str]) -> Tuple[RedisGroup, ...]:
-    """Return the same, where the listeners and the nodes' addresses are known."""
-    found: dict[str, RedisGroup] = {}
-    for listener in listeners:
-        if not listener.check.has_sentinels:
-            continue
-        group, backend = _group_id(listener), _backend_name(listener)
-        servers = tuple((node, addresses[node], listener.target_port) for node in listener.scope if node in addresses)
-        before = found.get(group) or RedisGroup(
-            group, listener.group, servers, listener.sentinel_port, listener.auth, (), listener.check_tls, listener.check_cert
-        )
-        found[group] = before._replace(backends=(*before.backends, backend))
-    return tuple(found.values())
-
-
 def fragments_of(
     config: Config, listener: Listener, addresses: Mapping[str, str], itself: str = "", down_after: int = 0, peers: Peers = ()
 ) -> Iterator[Fragment]:
@@ -84,7 +47,7 @@ def fragments_of(
     itself: the node whose server address is the listener's own, "" for none. That server gets no client.
     down_after: that of the service's Sentinels, 0 when it is not known. peers: the nodes that may pass its clients on.
     """
-    group = _group_id(listener)
+    group = name_group(listener)
     if listener.check_tls:
         # The handshake counts as a part of the connection.
         config = replace(config, slack=3 * config.slack)
@@ -95,7 +58,7 @@ def fragments_of(
         members = {node: (addresses[node], listener.target_port) for node in listener.scope if node in addresses}
         sentinels = Sentinels(listener.group, listener.sentinel_port, listener.auth, listener.check_cert, _tls(listener, ""), down_after)
         yield group_fragment(config, group, sentinels, members)
-    backend = _backend_name(listener)
+    backend = name_backend(listener)
     if listener.target_host:
         text, servers = _outside(config, backend, listener)
     else:
@@ -118,15 +81,6 @@ def fragments_of(
 def electing(config: str) -> frozenset[str]:
     """Return the backends of a config in which a server that goes down loses its sessions."""
     return frozenset(part.partition("\n")[0] for part in config.split("\nbackend ")[1:] if CUT in part)
-
-
-def _group_id(listener: Listener) -> str:
-    return f"{section(listener.path)}:{listener.group}" if listener.check.has_sentinels else ""
-
-
-def _backend_name(listener: Listener) -> str:
-    group = _group_id(listener)
-    return f"l4:{section(listener.key)}" + (f":rw:{group}" if group else "")
 
 
 def _backend(

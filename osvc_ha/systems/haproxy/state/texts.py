@@ -211,14 +211,6 @@ def taken(binds: Iterable[str], port: int, busy: frozenset[Tuple[str, int]], our
     return ""
 
 
-def section(key: str) -> str:
-    """Return a listener's key in the characters that HAProxy allows in section names (letters, digits, - _ . :).
-
-    The slash becomes a colon, not a dot: names may have dots, and prod/svc/a.b with group c must differ from prod/svc/a with group b.c.
-    """
-    return key.replace("/", ":")
-
-
 # The part of the config that belongs to no listener.
 
 # TCP keepalive: seconds until a silent connection is probed, seconds between probes, and how many may fail. A dead peer is found in 25 s.

@@ -19,7 +19,7 @@ from osvc_ha.planner.types import Step, Verb
 from osvc_ha.registry import load_system
 from osvc_ha.sentinel.connections import Peer, Silence
 from osvc_ha.sentinel.groups import Group, view_of
-from osvc_ha.sentinel.haproxy_push import group_id
+from osvc_ha.sentinel.listeners import group_id
 from osvc_ha.sentinel.subscriber import Attendant, Attendants, Heard
 from osvc_ha.systems.redis.client import proxies
 from osvc_ha.systems.redis.client.peers import sentinel_peer, server_peer

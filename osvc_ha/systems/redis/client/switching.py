@@ -13,7 +13,8 @@ from osvc_ha.planner.types import Step
 from osvc_ha.planner.values import same_host
 from osvc_ha.sentinel.authority import View, named
 from osvc_ha.sentinel.connections import Peer, Silence, links
-from osvc_ha.sentinel.haproxy_push import SOCKET_SECONDS, grant, group_id
+from osvc_ha.sentinel.haproxy_push import SOCKET_SECONDS, grant
+from osvc_ha.sentinel.listeners import group_id
 from osvc_ha.sentinel.protocol import Refusal
 from osvc_ha.systems.redis.config import Config
 from osvc_ha.systems.redis.state import Desired

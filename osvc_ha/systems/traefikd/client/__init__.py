@@ -10,6 +10,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Dict, Optional
 
+from osvc_ha.cluster.conventions import TRAEFIK_DYNAMIC
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.machine import processes
@@ -26,7 +27,6 @@ from osvc_ha.systems.traefikd.config import Config
 from osvc_ha.systems.traefikd.plan import desired
 from osvc_ha.systems.traefikd.state import (
     CERTIFICATE,
-    DYNAMIC,
     ENVIRONMENT,
     LOG,
     MARK,
@@ -132,7 +132,7 @@ def _remove(config: Config, step: Step, host: Host) -> None:
     host.remove(config.file(step.on))
     if step.on == SETTINGS:
         host.remove(config.file(LOG))
-    host.remove_directory(config.file(DYNAMIC))
+    host.remove_directory(config.file(TRAEFIK_DYNAMIC))
 
 
 def _start(config: Config, step: Step, host: Host) -> None:

@@ -13,6 +13,9 @@ from osvc_ha.registry import load_part
 SCRATCH = "osvc_ha_drill"
 # For one operation of the load, and for everything else.
 SHORT, LONG = 1.0, 10.0
+# The time, the stage and the text of an event. A system without a leader yields them from `list_entries` in its timeline.py.
+Entry = Tuple[float, str, str]
+STARTED = "started"
 
 
 class Store(Protocol):

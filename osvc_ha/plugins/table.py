@@ -9,8 +9,7 @@ from osvc_ha.host import Host
 from osvc_ha.machine import extras
 from osvc_ha.machine.secret_files import read_password
 from osvc_ha.planner.errors import ConfigError
-
-from .parts import SCRATCH
+from osvc_ha.plugins.drills import SCRATCH
 
 try:
     import psycopg

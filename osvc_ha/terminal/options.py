@@ -12,7 +12,6 @@ from typing import Any, Optional, Tuple, TypeVar
 
 import click
 
-from osvc_ha.cli.shape import complete_service, complete_system, output
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ConfigError, ObserveError, Unfit
@@ -20,6 +19,7 @@ from osvc_ha.planner.types import System, Verb
 from osvc_ha.planner.yaml_checks import refuse_unfit
 from osvc_ha.registry import SETTINGS, SYSTEMS, load_system
 from osvc_ha.sources.cluster import Source
+from osvc_ha.terminal.shape import complete_service, complete_system, output
 
 # Reads the settings file: keywords by system, in YAML. Values stay text, so that 0640 does not become a number.
 
@@ -246,8 +246,8 @@ class Wanted:
     def _given(self, system: System[Any, Any, Any], cluster: Cluster, reader: Source) -> dict[str, str]:
         if self._is_complete(system.name):
             return self._own(system.name)
+        from osvc_ha.agents.siblings import resources_of
         from osvc_ha.cli import service as services
-        from osvc_ha.follower.siblings import resources_of
 
         evaluated = services.from_snapshot(cluster) if self._frozen else reader.evaluated
         found: Tuple[Tuple[str, str], ...]

@@ -16,16 +16,16 @@ from typing import Any, Dict, List, NoReturn, Optional
 import click
 
 from osvc_ha import PROGRAM
-from osvc_ha.cli import options, shape
+from osvc_ha.agents.siblings import resources_in
 from osvc_ha.cluster.types import full_path
-from osvc_ha.follower.siblings import resources_in
 from osvc_ha.host import Host
 from osvc_ha.machine import scratch
 from osvc_ha.machine.ssh import ssh_to
-from osvc_ha.operations.records import refuse_pipe
-from osvc_ha.operations.target import Resource, Target
 from osvc_ha.planner.errors import KINDS, ApplyError, ConfigError, ObserveError
+from osvc_ha.plugins.operations import refuse_pipe
+from osvc_ha.plugins.target import Resource, Target
 from osvc_ha.registry import find_systems
+from osvc_ha.terminal import options, shape
 
 PATIENCE = shape.within(180, "The time limit for each step.", click.IntRange(20, 3600))
 # These options describe the node on which they were typed.

@@ -4,10 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from osvc_ha.plugins.drills import SCRATCH
 from osvc_ha.sentinel.blocking import Session
 from osvc_ha.sentinel.connections import Peer
-
-from .parts import SCRATCH
 
 
 class RedisList(Session):

@@ -20,6 +20,7 @@ from osvc_ha.planner.errors import HaError
 from osvc_ha.registry import SYSTEMS
 
 UNCONFIRMED = "nothing was changed; add --yes to do this"
+COUNT_SECONDS = 15.0
 F = TypeVar("F", bound=Callable[..., Any])
 
 dry_run = click.option("--dry-run", is_flag=True, help="Only show the change.")
@@ -95,9 +96,25 @@ def output_as_lines(function: Callable[..., Any]) -> Callable[..., Any]:
 
 
 def progress() -> Callable[[str], None]:
-    """Return a function that prints a line on standard error, with the seconds since now."""
-    began = time.monotonic()
-    return lambda line: click.echo(f"{time.monotonic() - began:5.1f} s  {line}", err=True)
+    """Return a function that prints a line on standard error, with the seconds since now.
+
+    A line that ends with a carriage return is a count on its way. On a terminal the next line replaces it; a log gets it only now and then.
+    """
+    began = printed_at = time.monotonic()
+    is_terminal, count = sys.stderr is not None and sys.stderr.isatty(), ""
+
+    def say(line: str) -> None:
+        nonlocal printed_at, count
+        now, is_count = time.monotonic(), line.endswith("\r")
+        text = f"{now - began:5.1f} s  {line}".removesuffix("\r")
+        if is_terminal:
+            click.echo(text.ljust(len(count)) + ("\r" if is_count else "\n"), err=True, nl=False)
+            count = text if is_count else ""
+        elif not is_count or now - printed_at >= COUNT_SECONDS:
+            printed_at = now
+            click.echo(text, err=True)
+
+    return say
 
 
 def complete_system(ctx: click.Context, parameter: click.Parameter, typed: str) -> List[str]:

@@ -7,7 +7,7 @@ from typing import Any
 
 import pymongo
 
-from .parts import SCRATCH
+from osvc_ha.plugins.drills import SCRATCH
 
 
 class Collection:

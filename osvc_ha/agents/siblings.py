@@ -15,7 +15,7 @@ from osvc_ha.planner.errors import ConfigError
 from osvc_ha.planner.types import Followed, System
 from osvc_ha.registry import SYSTEMS, load_system
 
-LOG = logging.getLogger("osvc_ha.follower.siblings")
+LOG = logging.getLogger("osvc_ha.agents.siblings")
 # (service, resource) -> the keywords of the section, evaluated for this node.
 Evaluated = Callable[[str, str], Mapping[str, str]]
 

@@ -17,8 +17,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from typing import Optional
 
 from osvc_ha.planner.errors import ApplyError, ConfigError, UnsafePlan
-
-from .target import OM_SECONDS, Target
+from osvc_ha.plugins.target import OM_SECONDS, Target
 
 # A process of osvc-ha on another node, which answers each line with one line. It ends when its input does.
 

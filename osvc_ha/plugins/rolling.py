@@ -7,9 +7,8 @@ from typing import List
 
 from osvc_ha.cluster.agent_words import WORDS
 from osvc_ha.planner.errors import ApplyError, ConfigError
-
-from .holder import holding
-from .target import Target
+from osvc_ha.plugins.holder import holding
+from osvc_ha.plugins.target import Target
 
 
 def turns(target: Target) -> List[str]:

@@ -14,7 +14,6 @@ import click
 from osvc_ha.backups import history
 from osvc_ha.backups.kinds import Storage, backup_of
 from osvc_ha.backups.verdict import BACKUP
-from osvc_ha.cli import options, shape
 from osvc_ha.cluster.agent_words import without_secrets
 from osvc_ha.cluster.types import full_path, short_name
 from osvc_ha.machine.output import clean
@@ -22,6 +21,7 @@ from osvc_ha.machine.processes import identity
 from osvc_ha.planner.errors import ApplyError, HaError
 from osvc_ha.planner.measures import render
 from osvc_ha.planner.types import Follows
+from osvc_ha.terminal import options, shape
 
 SECONDS = 86400
 LONGEST_ERROR = 300

@@ -20,9 +20,9 @@ from osvc_ha.cluster.bindings import OURS, Access
 from osvc_ha.cluster.rights import ATTRIBUTES
 from osvc_ha.cluster.stores import Store
 from osvc_ha.host import Host
+from osvc_ha.logins import read_admin_password
 from osvc_ha.machine.psql import Login
 from osvc_ha.planner.errors import ApplyError, ConfigError, HaError
-from osvc_ha.systems.application.client.logins import admin_password
 
 PSQL = "psql"
 SECONDS = 30.0
@@ -51,7 +51,7 @@ def _is_granted(store: Store, user: str, password: str, database: str, host: Hos
     question = f"""SELECT rolpassword FROM pg_authid r, pg_database d WHERE rolname = '{user}' AND datname = '{database}'
         AND rolcanlogin AND coalesce(rolvaliduntil > now(), true) AND has_database_privilege(r.oid, d.oid, 'CONNECT')"""
     try:
-        stored = Login(PSQL, store.admin, admin_password(store, host)).ask(*store.at, question, host)
+        stored = Login(PSQL, store.admin, read_admin_password(store, host)).ask(*store.at, question, host)
     except HaError:
         return False
     salt = re.match(r"SCRAM-SHA-256\$\d+:([^$]+)", stored)

@@ -6,16 +6,15 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Dict, List
 
+from osvc_ha.agents.siblings import keywords_of, resources_in
 from osvc_ha.cluster.listeners import RedisGroup
 from osvc_ha.cluster.types import Cluster
-from osvc_ha.follower.siblings import keywords_of, resources_in
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import HaError
 from osvc_ha.planner.values import joined
 from osvc_ha.registry import load_system
 from osvc_ha.sentinel.groups import Group, group_of
-from osvc_ha.sentinel.haproxy_push import group_id
-from osvc_ha.systems.haproxy.plan import redis_groups
+from osvc_ha.sentinel.listeners import group_id, redis_groups
 from osvc_ha.systems.redis.client.peers import sentinel_peer, server_peer
 from osvc_ha.systems.redis.config import Config
 

@@ -8,10 +8,10 @@ from typing import Any, List, Optional, Tuple
 
 from osvc_ha.agents.om import reason_of
 from osvc_ha.agents.raw import short
+from osvc_ha.agents.siblings import resources_in
 from osvc_ha.cluster.labels import discover
 from osvc_ha.cluster.stores import reached_at
 from osvc_ha.cluster.types import Cluster
-from osvc_ha.follower.siblings import resources_in
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError, ConfigError, HaError, UnsafePlan
 from osvc_ha.planner.reconcile import judge

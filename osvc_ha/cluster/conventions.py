@@ -1,0 +1,38 @@
+"""What a system has in common with the configs and files that an import writes for it. Pure.
+
+The systems take these from here, because the importer imports no system.
+"""
+
+from __future__ import annotations
+
+import re
+
+from osvc_ha.cluster.types import short_name
+
+# In an application's directory: the files from cfg and sec objects.
+GIVEN_FILES = "files"
+# The mode of the directory around a replicated folder, while the application may enter it.
+OPEN_FOLDER = 0o711
+OLDEST_TRAEFIK = (2, 11)
+# One static option of Traefik, and the word in it that stands for the addresses of all nodes.
+TRAEFIK_OPTION = re.compile(r"(?:--)?([A-Za-z][\w-]*(?:\.[\w-]+(?:\[\d{1,2}\])?)*)=(\S*)\Z")
+TRAEFIK_NODES = "nodes"
+# In Traefik's directory: the folder that it watches, and the file there that names its certificate.
+TRAEFIK_DYNAMIC = "dynamic"
+TRAEFIK_TLS = f"{TRAEFIK_DYNAMIC}/osvc_ha_tls.yml"
+LOG_FORMATS = ("text", "json", "journald")
+
+
+def name_network(path: str) -> str:
+    """Return the name of an application's network in the engine."""
+    return f"osvc-ha.{short_name(path)}"
+
+
+def locate_application(path: str) -> str:
+    """Return the default directory of an application."""
+    return f"/run/osvc_ha/applications/{short_name(path)}"
+
+
+def locate_folder(path: str) -> str:
+    """Return the default directory around a service's replicated folder."""
+    return f"/var/lib/osvc_ha/folders/{short_name(path)}"

@@ -1,0 +1,57 @@
+"""Reads a network interface by netlink. To run `ip` for it would be a third of an application's status check."""
+
+from __future__ import annotations
+
+import errno
+import os
+import socket
+import struct
+import sys
+from typing import Dict, NamedTuple, Optional
+
+from osvc_ha.machine.ports import ERROR, HEADER, LARGEST
+from osvc_ha.planner.errors import ObserveError
+
+SECONDS = 5.0
+GET_LINK, REQUEST = 18, 1
+# ifinfomsg, of which all fields may be 0; and rtattr: length, type.
+LINK_BYTES, ATTRIBUTE = 16, struct.Struct("=HH")
+NAME, MASTER, ALIAS = 3, 10, 20
+
+
+class Interface(NamedTuple):
+    """Describes one interface. master: the name of its bridge, or ""."""
+
+    master: str
+    alias: str
+
+
+def read_interface(name: str) -> Optional[Interface]:
+    """Return an interface of this network namespace; None if there is none. ObserveError when the kernel does not say."""
+    try:
+        fields = _ask_kernel(name)
+        master = socket.if_indextoname(int.from_bytes(fields[MASTER], sys.byteorder)) if MASTER in fields else ""
+    except OSError as error:
+        if error.errno in (errno.ENODEV, errno.ENXIO):
+            return None
+        raise ObserveError(f"the network interface {name} cannot be read: {error}") from error
+    return Interface(master, os.fsdecode(fields.get(ALIAS, b"").rstrip(b"\0")))
+
+
+def _ask_kernel(name: str) -> Dict[int, bytes]:
+    value = os.fsencode(name) + b"\0"
+    question = bytes(LINK_BYTES) + ATTRIBUTE.pack(ATTRIBUTE.size + len(value), NAME) + value + bytes(-len(value) % 4)
+    with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, socket.NETLINK_ROUTE) as kernel:
+        kernel.settimeout(SECONDS)
+        kernel.send(HEADER.pack(HEADER.size + len(question), GET_LINK, REQUEST, 0, 0) + question)
+        packet = kernel.recv(LARGEST)
+    end, kind, *_ = HEADER.unpack_from(packet)
+    if kind == ERROR:
+        number = -struct.unpack_from("=i", packet, HEADER.size)[0]
+        raise OSError(number, os.strerror(number))
+    fields, start = {}, HEADER.size + LINK_BYTES
+    while start < end:
+        length, kind = ATTRIBUTE.unpack_from(packet, start)
+        fields[kind] = packet[start + ATTRIBUTE.size : start + length]
+        start += length + -length % 4
+    return fields

@@ -1,0 +1,71 @@
+"""The Redis groups behind the listeners, with the names that HAProxy has for them. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from typing import Tuple
+
+from osvc_ha.cluster.addresses import address_of
+from osvc_ha.cluster.labels import Listener, discover
+from osvc_ha.cluster.listeners import RedisGroup
+from osvc_ha.cluster.types import Cluster, full_path
+from osvc_ha.planner.errors import ConfigError
+from osvc_ha.planner.values import address, is_address
+
+
+def known_addresses(cluster: Cluster) -> Tuple[Mapping[str, str], Mapping[str, str]]:
+    """Map node -> address, and for nodes without one: node -> what to do about it."""
+    known: dict[str, str] = {}
+    unknown: dict[str, str] = {}
+    for name, node in cluster.nodes.items():
+        try:
+            found = address_of(node, cluster.resolved)
+            # In the spelling of HAProxy's and Sentinel's own answers.
+            known[name] = address(found) if is_address(found) else found
+        except ConfigError as error:
+            unknown[name] = str(error)
+    return known, unknown
+
+
+def redis_groups(cluster: Cluster) -> Tuple[RedisGroup, ...]:
+    """Return the Redis groups behind the listeners, for the fast path."""
+    return groups_of(discover(cluster, cluster.containers).listeners, known_addresses(cluster)[0])
+
+
+def groups_of(listeners: Iterable[Listener], addresses: Mapping[str, str]) -> Tuple[RedisGroup, ...]:
+    """Return the same, where the listeners and the nodes' addresses are known."""
+    found: dict[str, RedisGroup] = {}
+    for listener in listeners:
+        if not listener.check.has_sentinels:
+            continue
+        group, backend = name_group(listener), name_backend(listener)
+        servers = tuple((node, addresses[node], listener.target_port) for node in listener.scope if node in addresses)
+        before = found.get(group) or RedisGroup(
+            group, listener.group, servers, listener.sentinel_port, listener.auth, (), listener.check_tls, listener.check_cert
+        )
+        found[group] = before._replace(backends=(*before.backends, backend))
+    return tuple(found.values())
+
+
+def name_group(listener: Listener) -> str:
+    """Return HAProxy's name for the Sentinel group of a listener; "" if it has none."""
+    return group_id(listener.path, listener.group) if listener.check.has_sentinels else ""
+
+
+def name_backend(listener: Listener) -> str:
+    """Return HAProxy's name for the backend of a listener."""
+    group = name_group(listener)
+    return f"l4:{section(listener.key)}" + (f":rw:{group}" if group else "")
+
+
+def group_id(path: str, group: str) -> str:
+    """Return HAProxy's name for a Sentinel group, with the service, because two services may have groups of one name."""
+    return f"{section(full_path(path))}:{group}"
+
+
+def section(key: str) -> str:
+    """Return a listener's key in the characters that HAProxy allows in section names (letters, digits, - _ . :).
+
+    The slash becomes a colon, not a dot: names may have dots, and prod/svc/a.b with group c must differ from prod/svc/a with group b.c.
+    """
+    return key.replace("/", ":")
