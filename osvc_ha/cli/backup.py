@@ -17,7 +17,6 @@ from osvc_ha.backups.files import take_cold
 from osvc_ha.backups.kinds import PART, Storage, backup_of
 from osvc_ha.backups.verdict import BACKUP, VERIFICATION
 from osvc_ha.cli import page
-from osvc_ha.cli.service import from_snapshot
 from osvc_ha.cluster.types import short_name
 from osvc_ha.machine import scratch
 from osvc_ha.planner.errors import ApplyError, ConfigError, HaError, ObserveError
@@ -25,6 +24,7 @@ from osvc_ha.planner.types import Verb
 from osvc_ha.plugins.target import STEP_SECONDS, Target
 from osvc_ha.registry import find_systems
 from osvc_ha.terminal import backups, options, shape
+from osvc_ha.terminal.service import from_snapshot
 from osvc_ha.terminal.targets import Unreached, answer_of, of_service
 
 Document = Dict[str, Any]

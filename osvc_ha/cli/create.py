@@ -12,7 +12,6 @@ import click
 from osvc_ha import logins
 from osvc_ha.agents.siblings import resources_in
 from osvc_ha.cli.doctor import template_of
-from osvc_ha.cli.service import from_snapshot, keywords_in_service
 from osvc_ha.cli.url import urls_of
 from osvc_ha.cluster.labels import discover
 from osvc_ha.cluster.stores import POSTGRES, store_listeners, store_of
@@ -30,6 +29,7 @@ from osvc_ha.planner.types import Verb
 from osvc_ha.plugins.findings import Verdict
 from osvc_ha.registry import load_system
 from osvc_ha.terminal import options, shape, targets
+from osvc_ha.terminal.service import from_snapshot, keywords_in_service
 
 Say = Callable[[str], None]
 

@@ -12,7 +12,6 @@ import click
 from osvc_ha import PROGRAM
 from osvc_ha.agents.feed import local_name
 from osvc_ha.agents.om import sections_in
-from osvc_ha.cli.service import from_snapshot
 from osvc_ha.cluster.types import Cluster, Node, Object, Sections
 from osvc_ha.doctor import examine, exit_code
 from osvc_ha.doctor.facts import Facts
@@ -25,6 +24,7 @@ from osvc_ha.machine.ssh import ssh_to
 from osvc_ha.planner.errors import ApplyError, ConfigError, HaError, NotConverged, ObserveError
 from osvc_ha.plugins.findings import Finding, Verdict
 from osvc_ha.terminal import listing, options, shape
+from osvc_ha.terminal.service import from_snapshot
 
 if TYPE_CHECKING:
     from rich.console import Console

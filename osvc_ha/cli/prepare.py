@@ -15,9 +15,9 @@ from osvc_ha.cluster.our_resources import read_config
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.logins import read_login, try_login
+from osvc_ha.machine.mount_sources import refuse_leaving_mounts
 from osvc_ha.machine.parallel import of_each, run_together
 from osvc_ha.operations.folders import data_of
-from osvc_ha.operations.mounts import refuse_leaving_mounts
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.planner.reconcile import reconcile
 from osvc_ha.planner.types import Verb

@@ -10,7 +10,6 @@ from typing import Any, Dict, List, Optional, Tuple
 from osvc_ha.agents.siblings import Evaluated, resources_in, resources_of
 from osvc_ha.backups import history
 from osvc_ha.backups.verdict import BACKUP
-from osvc_ha.cli.service import is_disabled, keywords_in_service
 from osvc_ha.cluster.freezes import Reports
 from osvc_ha.cluster.listeners import Listener
 from osvc_ha.cluster.reasons import DEGRADED, DOWN, SERVING, STOPPED, Reason, of_instances, of_nodes, state_of
@@ -24,6 +23,7 @@ from osvc_ha.planner.measures import UNITS, Group, spoken
 from osvc_ha.planner.types import System, Verb
 from osvc_ha.registry import find_systems, load_system
 from osvc_ha.terminal import listing
+from osvc_ha.terminal.service import is_disabled, keywords_in_service
 
 # For `status`: is each service serving? By its instances, its servers and this node's HAProxy.
 

@@ -13,7 +13,6 @@ from osvc_ha.agents.health import add_certificates, report_health
 from osvc_ha.agents.monitors import reports_in
 from osvc_ha.agents.siblings import Evaluated
 from osvc_ha.cli import page, serving
-from osvc_ha.cli.service import from_snapshot
 from osvc_ha.cluster.labels import discover
 from osvc_ha.cluster.links import broken
 from osvc_ha.cluster.needed_ports import clashes
@@ -28,6 +27,7 @@ from osvc_ha.planner.measures import spoken
 from osvc_ha.planner.reconcile import Health
 from osvc_ha.planner.types import Status, System
 from osvc_ha.terminal import listing, options, shape
+from osvc_ha.terminal.service import from_snapshot
 
 EXIT = {Status.UP: 0, Status.NA: 0, Status.DOWN: 1, Status.WARN: NotConverged.exit_code, Status.UNDEF: ObserveError.exit_code}
 Page = Tuple[dict[str, Any], int]

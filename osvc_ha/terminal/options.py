@@ -247,7 +247,7 @@ class Wanted:
         if self._is_complete(system.name):
             return self._own(system.name)
         from osvc_ha.agents.siblings import resources_of
-        from osvc_ha.cli import service as services
+        from osvc_ha.terminal import service as services
 
         evaluated = services.from_snapshot(cluster) if self._frozen else reader.evaluated
         found: Tuple[Tuple[str, str], ...]

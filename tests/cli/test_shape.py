@@ -1,6 +1,7 @@
 """Every command spells the same things alike, and everything that a release accepted is still accepted."""
 
 import json
+import re
 import subprocess
 import sys
 
@@ -136,3 +137,15 @@ def test_drbd_takes_its_remote_shell_from_via():
     command = click.command("ask")(reaching(lambda remote, program: click.echo(f"{remote}|{program}")))
     assert CliRunner().invoke(command, ["--via", "ssh -p 2 {node} /bin/osvc-ha"]).output == "ssh -p 2 {address}|/bin/osvc-ha\n"
     assert "needs a remote shell" in str(CliRunner().invoke(command, ["--via", "/{node}/osvc-ha"]).exception)
+
+
+@pytest.mark.parametrize(
+    ("is_terminal", "printed"), [(True, "starting: 1 of 2\rdone            \n"), (False, "done\n")], ids=["terminal", "log"]
+)
+def test_a_count_takes_one_line(capsys, monkeypatch, is_terminal, printed):
+    """On a terminal the next line covers all of it."""
+    monkeypatch.setattr(sys.stderr, "isatty", lambda: is_terminal)
+    say = shape.progress()
+    say("starting: 1 of 2\r")
+    say("done")
+    assert re.sub(r" +[\d.]+ s  ", "", capsys.readouterr().err) == printed

@@ -19,7 +19,7 @@ from packaging.version import Version
 import osvc_ha
 
 TREE = Path(osvc_ha.__file__).parent.parent
-PARTS = ("setup.py", "setup.cfg", "pyproject.toml", ".gitattributes", ".gitignore", "LICENSE", "osvc_ha/version.py")
+PARTS = ("setup.py", "setup.cfg", "pyproject.toml", ".gitattributes", ".gitignore", "LICENSE", "osvc_ha/version.py", "osvc_ha/cli/osvc-ha")
 # 2030-01-02 03:04:05 UTC
 MOMENT = 1893553445
 ALONE = {
@@ -78,7 +78,7 @@ def unpacked(archive: Path, folder: Path) -> Path:
 def tree(tmp_path: Path) -> Path:
     """A repository with one commit."""
     folder = tmp_path / "clone"
-    (folder / "osvc_ha").mkdir(parents=True)
+    (folder / "osvc_ha" / "cli").mkdir(parents=True)
     for name in PARTS:
         shutil.copy(TREE / name, folder / name)
     # These tests may themselves run in an archive, where git has filled in the commit.

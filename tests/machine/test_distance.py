@@ -36,6 +36,8 @@ NEAR = {
     "machine/certificates.py": "this node's servers",
     "machine/hang_up.py": "itself",
     "machine/http_client.py": "its callers give the deadline",
+    "plugins/collection.py": "a client, with the time-outs of an application",
+    "plugins/table.py": "a client, with the time-outs of an application",
     "sources/containers.py": "this node's container engine",
     "systems/application/client/__init__.py": "connects a network namespace, and no socket",
     "systems/application/client/watcher.py": "this node's containers",

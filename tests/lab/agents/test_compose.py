@@ -1,5 +1,6 @@
 """docs/compose.md and docs/folders.md on the real agents, with Docker and Compose."""
 
+import json
 import re
 
 import compose_stack
@@ -176,6 +177,27 @@ def test_a_project_with_a_job_stays_on_its_node_and_is_replicated_later(empty):
     assert (replicated := starts()) > pinned
     empty.order("n1", "switch", 180, path=path, to=empty.others(*empty.placed(path))[0])
     assert starts() == replicated + 1 and wiki("cat pages/page").count("started") == pinned
+
+
+def test_many_new_services_are_taken_back_deployed_spread_and_purged_together(empty):
+    """No container of Compose runs. One service cannot start at first."""
+
+    def deploy(count, program):
+        services = {f"web{n}": {"image": "shop:1", "init": True, "restart": "always", "volumes": ["/usr:/usr:ro"]} for n in range(count)}
+        services["web0"]["entrypoint"] = [program, "600"]
+        empty.shell("n1", f"mkdir -p /root/many; echo '{json.dumps({'services': services})}' >/root/many/compose.yml")
+        return typed(empty, "(osvc-ha import compose --deploy 2>&1; echo exit=$?)", "/root/many")
+
+    def count_containers():
+        return [empty.shell(node, "docker ps --format {{.Names}}").count("many.") for node in empty.names]
+
+    printed = deploy(2, "/missing")
+    assert "everything runs as before" in printed and "exit=5" in printed and count_containers() == [0, 0, 0]
+    printed = deploy(6, "sleep")
+    assert "starting: 6 of 6 services" in printed and "exit=0" in printed and count_containers() == [2, 2, 2]
+    empty.shell("n1", "om 'many/svc/*' purge --wait")
+    for node in empty.names:
+        assert "many." not in empty.shell(node, "ip netns; docker network ls; docker ps -a")
 
 
 def test_after_the_time_limit_the_container_of_compose_runs_again(empty):

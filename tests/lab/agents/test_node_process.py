@@ -152,3 +152,22 @@ def test_a_node_with_a_release_takes_the_application_and_is_upgraded_under_it(la
     until("no process of the release", lambda: not lab.machines.run(old, own_processes).out)
     assert lab.shell(old, "docker ps -q; cat /run/osvc_ha/haproxy/haproxy.pid") == serving
     crash_container(lab, old)
+
+
+@pytest.mark.destructive
+def test_a_failover_ends_well_although_the_node_process_is_killed_in_it(lab):
+    """The signal comes when the survivor has begun to start. A crashed container is restarted afterwards."""
+    home = await_rest(lab)
+    left, began = lab.others(home), time.time()
+    lab.cut_power(home)
+
+    def has_begun():
+        instances = lab.cluster(left[0]).object(APP).instances
+        return any(instances[name].up or instances[name].state == "starting" for name in left)
+
+    assert Host().wait(has_begun, 180, 0.1), "no start on another node"
+    for name in left:
+        lab.shell(name, f"kill -KILL {NODE_PID}")
+    heir, _ = await_heir(lab, home, began)
+    until("the end of the start", lambda: (one := lab.cluster(heir).object(APP).instances[heir]).up and one.state == "idle")
+    crash_container(lab, heir)

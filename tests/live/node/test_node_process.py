@@ -5,6 +5,7 @@ import re
 import shlex
 import shutil
 import sys
+from contextlib import contextmanager
 
 import namespaces
 import pytest
@@ -41,10 +42,12 @@ class Node:
         assert done.code == 0, (line, done)
         return done.out.strip()
 
-    def publish(self, port):
+    def publish(self, *ports):
         own = {"scope": ["n1"], "instances": {"n1": {"avail": "up"}}}
-        labels = {"osvc.l4.enable": "true", "osvc.l4.port": str(port), "osvc.l4.target_port": "9"}
-        objects = {"prod/svc/first": own, "prod/svc/second": own, "prod/svc/web": {**own, "config": {"env": labels}}}
+        objects = {"prod/svc/first": own, "prod/svc/second": own}
+        for number, port in enumerate(ports):
+            labels = {"osvc.l4.enable": "true", "osvc.l4.port": str(port), "osvc.l4.target_port": "9"}
+            objects[f"prod/svc/web{number}"] = {**own, "config": {"env": labels}}
         nodes = {"n1": {"alive": True, "labels": {"osvc_ha_address": self.machines.addresses["n1"]}}}
         head = {"format": "osvc-ha-snapshot", "version": 1, "local": "n1", "cluster": {"id": "lab", "name": "lab"}}
         self.sh(f"echo '{json.dumps({**head, 'nodes': nodes, 'objects': objects})}' >/root/new; mv /root/new {SNAPSHOT}")
@@ -66,6 +69,14 @@ class Node:
 
     def seen(self, name):
         return json.loads(self.run(f"cat /run/osvc_ha/prod.{name}/watch.json").out or '{"pid": 0, "looked_at": 0}')
+
+    @contextmanager
+    def holding_up(self, name):
+        """The follower hangs before its next step."""
+        self.sh(f"setsid flock /run/{name}/lock sh -c 'touch /root/held; until test -e /root/free; do sleep 0.1; done' >/dev/null 2>&1 &")
+        wait_until("the lock", lambda: self.run("test -e /root/held").code == 0, 60, 0.1)
+        yield
+        self.sh("touch /root/free")
 
     def await_port(self, name, port):
         wait_until(f"port {port} in {name}.cfg", lambda: self.run(f"grep -q :{port} /root/{name}.cfg").code == 0, 60, 0.1)
@@ -90,12 +101,10 @@ def test_followers_share_one_process_and_keep_their_own_logs_and_ends(node):
     for route, paths in (("metrics", ["first"]), ("all", ["first", "second"])):
         assert re.findall(r'osvc_ha_up{path="prod/svc/(\w+)', node.sh(f"busybox wget -qO- http://127.0.0.1:9100/{route}")) == paths
     assert node.seen("first")["pid"] == node.seen("second")["pid"] == int(node.sh(f"echo {PID}"))
-    node.sh("setsid flock /run/second/lock sh -c 'touch /root/held; until test -e /root/free; do sleep 0.1; done' >/dev/null 2>&1 &")
-    wait_until("the lock", lambda: node.run("test -e /root/held").code == 0, 60, 0.1)
-    node.publish(7002)
-    node.await_port("first", 7002)
-    assert node.run("grep :7002 /root/second.cfg").code == 1
-    node.sh("touch /root/free")
+    with node.holding_up("second"):
+        node.publish(7002)
+        node.await_port("first", 7002)
+        assert node.run("grep :7002 /root/second.cfg").code == 1
     node.await_port("second", 7002)
     assert node.sh("grep -c 'write config' /run/osvc_ha/prod.first/watch.log") == "2"
     node.do("stop", "second")
@@ -103,6 +112,24 @@ def test_followers_share_one_process_and_keep_their_own_logs_and_ends(node):
     node.await_port("first", 7003)
     assert node.call("status", "second").code == 1 and node.run("grep :7003 /root/second.cfg").code == 1
     assert node.sh("ls /run/osvc_ha/prod.second") == "watch.log"
+
+
+def test_many_changes_at_once_cause_one_reload(node):
+    """Twenty that come one by one while the follower is busy cause one more, beside that for the first of them."""
+
+    def count_reloads(last_port):
+        wait_until("the last port", lambda: f":{last_port} " in node.sh("ss -ltn"), 60, 0.1)
+        return node.sh("cat /run/osvc_ha/prod.first/watch.log").count("reload haproxy")
+
+    node.begin_node_process()
+    node.sh(f"{CLI} apply haproxy --verb start --snapshot {SNAPSHOT} --set config_file=/root/first.cfg --set runtime_dir=/run/first")
+    node.do("start", "first")
+    node.publish(*range(7001, 7021))
+    assert count_reloads(7020) == 1
+    with node.holding_up("first"):
+        for last in range(7021, 7041):
+            node.publish(*range(7001, last + 1))
+    assert count_reloads(7040) in (2, 3)
 
 
 def test_a_status_check_imports_no_driver_unless_the_node_process_is_silent(node):
@@ -142,6 +169,13 @@ def test_the_first_start_begins_it_and_its_jobs_outlive_a_kill_and_a_hang(node):
     await_next_process(stopped)
     assert [node.call("status", name).code for name in ("first", "second")] == [0, 1]
     assert node.run(f"test -e /proc/{stopped}/fd/0").code == 1
+
+
+def test_an_uninstall_ends_it_also_after_a_drain(node):
+    """No service runs on the node then."""
+    node.sh(f"{sys.executable} -c 'from osvc_ha.agents.drained import *; begin_telling(Host())'")
+    assert node.sh(f"{sys.executable} -c '{ADOPT.replace('False', 'True')}'") == "end"
+    assert node.run(f"kill -0 {PID}").code
 
 
 def test_the_follower_of_a_release_stays_up_until_the_install_moves_it_in(node, tmp_path):

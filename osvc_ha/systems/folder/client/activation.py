@@ -8,8 +8,8 @@ from contextlib import ExitStack, closing, suppress
 from typing import Any, Dict
 
 from osvc_ha.host import Host
+from osvc_ha.machine.mount_sources import refuse_leaving_mounts
 from osvc_ha.machine.parallel import of_each
-from osvc_ha.operations.mounts import refuse_leaving_mounts
 from osvc_ha.planner.errors import ApplyError, UnsafePlan
 from osvc_ha.systems.folder.config import ORDERS
 from osvc_ha.systems.folder.plan import QUIET_SECONDS, StillWriting, newest, refuse_start, refuse_unheard
