@@ -20,7 +20,7 @@ LOG = logging.getLogger("osvc_ha.agents.siblings")
 Evaluated = Callable[[str, str], Mapping[str, str]]
 
 
-def resources_in(config: Sections) -> dict[str, str]:
+def list_resources(config: Sections) -> dict[str, str]:
     """Map each resource to system, for the osvc_ha resources of a service: recognised by driver on 2.1, by command on 3."""
     found = {}
     for rid, section in config.items():
@@ -30,10 +30,10 @@ def resources_in(config: Sections) -> dict[str, str]:
     return found
 
 
-def keywords_of(system: System[Any, Any, Any], section: Mapping[str, str]) -> Tuple[dict[str, str], Tuple[str, ...]]:
+def read_keywords(system: System[Any, Any, Any], section: Mapping[str, str]) -> Tuple[dict[str, str], Tuple[str, ...]]:
     """Return the keywords with a value in an evaluated section, and a warning for each unknown variable of osvc_ha."""
     if "environment" in section:
-        given, unknown = keywords_from(_variables(section["environment"]), system)
+        given, unknown = keywords_from(_split_variables(section["environment"]), system)
     else:
         names = {keyword.name for keyword in system.keywords}
         given, unknown = {key: value for key, value in section.items() if key in names}, ()
@@ -61,13 +61,13 @@ class Siblings:
         return self._followed
 
     def _follow(self, rid: str, config: Sections) -> Followed:
-        name = resources_in(config).get(rid)
+        name = list_resources(config).get(rid)
         if name is None:
             raise ConfigError(
                 f"service {self._service}: like={rid}: {'no such resource' if rid not in config else 'not a resource of osvc_ha'}"
             )
         system = load_system(name)
-        given, unknown = keywords_of(system, self._evaluated(self._service, rid))
+        given, unknown = read_keywords(system, self._evaluated(self._service, rid))
         for sentence in unknown:
             LOG.warning("%s: %s", rid, sentence)
         if any(keyword.name == "path" for keyword in system.keywords):
@@ -78,11 +78,11 @@ class Siblings:
         return Followed(system, system.parse(given_or_last))
 
 
-def _variables(text: str) -> dict[str, str]:
+def _split_variables(text: str) -> dict[str, str]:
     return {name: value for name, equals, value in (word.partition("=") for word in shlex.split(text)) if equals}
 
 
-def resources_of(system: str, cluster: Cluster, service: str = "") -> Tuple[Tuple[str, str], ...]:
+def find_resources(system: str, cluster: Cluster, service: str = "") -> Tuple[Tuple[str, str], ...]:
     """Return (service, resource) for each resource of the system on this node, or only in one service."""
     here = ((path, owner) for path, owner in sorted(cluster.objects_here().items()) if path == service or not service)
-    return tuple((path, rid) for path, service in here for rid, name in resources_in(service.config).items() if name == system)
+    return tuple((path, rid) for path, service in here for rid, name in list_resources(service.config).items() if name == system)

@@ -81,7 +81,7 @@ def _add_present(cluster: Cluster, known: Knowledge, via: str, seconds: int, hos
 
 def _examine_nodes(cluster: Cluster, known: Knowledge, via: str, seconds: int, host: Host) -> Dict[str, Dict[str, Any]]:
     """A node that is not reached is left out, and the report says so."""
-    command_on = targets.reaching(via)
+    command_on = targets.make_route(via)
 
     def examine(node: str) -> Optional[Dict[str, Any]]:
         if node == cluster.local:
@@ -89,7 +89,7 @@ def _examine_nodes(cluster: Cluster, known: Knowledge, via: str, seconds: int, h
         if not needs_of(cluster, known, node):
             return {"lacks": ()}
         with suppress(HaError):
-            return targets.examine(node, command_on(node, ("audit", "--here", "--format=json")), seconds, host)
+            return targets.examine_node(node, command_on(node, ("audit", "--here", "--format=json")), seconds, host)
         return None
 
     return {node: found for node, found in of_each(examine, cluster.alive()).items() if found is not None}

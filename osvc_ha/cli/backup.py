@@ -24,8 +24,8 @@ from osvc_ha.planner.types import Verb
 from osvc_ha.plugins.target import STEP_SECONDS, Target
 from osvc_ha.registry import find_systems
 from osvc_ha.terminal import backups, options, shape
-from osvc_ha.terminal.service import from_snapshot
-from osvc_ha.terminal.targets import Unreached, answer_of, of_service
+from osvc_ha.terminal.service import evaluate_snapshot
+from osvc_ha.terminal.targets import Unreached, of_service, read_answer
 
 Document = Dict[str, Any]
 FOLDER = click.Path(path_type=Path, resolve_path=True)
@@ -88,7 +88,9 @@ def command(target: Target, lists: bool, verify: bool, cold: bool, here: bool, f
         found, lines = {"node": asked.cluster.local, "backup": str(file)}, [f"{file} on {asked.cluster.local} is complete"]
     else:
         found = _take_here(target, request) if here else _take(target, request)
-        lines = [f"{found['backup']} on {found['node']} is complete" if found["backup"] else backups.left_to(found["node"], target.path)]
+        lines = [
+            f"{found['backup']} on {found['node']} is complete" if found["backup"] else backups.describe_turn(found["node"], target.path)
+        ]
     shape.show(form, found, [*lines, *(f"! {note}" for note in found.get("notes", ()))])
 
 
@@ -143,7 +145,7 @@ def _ask(target: Target, node: str, words: Sequence[str], request: Request, here
     given = [f"--{name}={value}" for name, value in request._asdict().items() if value is not None]
     argv = target.command(node, ("backup", target.path, *words, *given, "--here", "--format=json"))
     done = target.host.run(argv, request.seconds + STEP_SECONDS)
-    return answer_of(node, done.out, done.words)
+    return read_answer(node, done.out, done.words)
 
 
 def _take_here(target: Target, request: Request) -> Document:
@@ -183,7 +185,7 @@ def _verify_here(target: Target, request: Request) -> Document:
         return name
 
     if name:
-        backups.recorded(asked, VERIFICATION, work, request.seconds)
+        backups.record_task(asked, VERIFICATION, work, request.seconds)
     return {"node": asked.cluster.local, "backup": name, "holds": holds, "notes": []}
 
 
@@ -195,7 +197,7 @@ def _asked(target: Target) -> options.Asked:
 def _storage(asked: options.Asked, request: Request) -> Storage:
     """By the options, else by the service's [env]."""
     path, usual = asked.config.path, Storage()
-    env = from_snapshot(asked.cluster)(path, "env") if asked.cluster.object(path).env else {}
+    env = evaluate_snapshot(asked.cluster)(path, "env") if asked.cluster.object(path).env else {}
     folder, keep = request.to or Path(env.get("backup_dir") or usual.folder), str(request.keep or env.get("backup_keep") or usual.keep)
     if not (keep.isascii() and keep.isdecimal() and int(keep)):
         raise ConfigError(f"service {path}: backup_keep={keep} is no number above 0; set one, such as {usual.keep}")

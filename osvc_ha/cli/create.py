@@ -10,7 +10,7 @@ from typing import Any, Dict, List, Set, Tuple
 import click
 
 from osvc_ha import logins
-from osvc_ha.agents.siblings import resources_in
+from osvc_ha.agents.siblings import list_resources
 from osvc_ha.cli.doctor import template_of
 from osvc_ha.cli.url import urls_of
 from osvc_ha.cluster.labels import discover
@@ -29,7 +29,7 @@ from osvc_ha.planner.types import Verb
 from osvc_ha.plugins.findings import Verdict
 from osvc_ha.registry import load_system
 from osvc_ha.terminal import options, shape, targets
-from osvc_ha.terminal.service import from_snapshot, keywords_in_service
+from osvc_ha.terminal.service import evaluate_snapshot, read_service_keywords
 
 Say = Callable[[str], None]
 
@@ -80,11 +80,11 @@ def command(kind: str, service: str, pairs: Tuple[str, ...], here: bool, seconds
 
 def _examine_here(planned: Cluster, host: Host) -> Dict[str, Any]:
     """Raises ConfigError for a wrong value, or for nodes that cannot be members."""
-    evaluated, refusals = from_snapshot(planned), list[str]()
+    evaluated, refusals = evaluate_snapshot(planned), list[str]()
     for path, service in planned.objects.items():
-        for rid, name in resources_in(service.config).items():
+        for rid, name in list_resources(service.config).items():
             system = load_system(name)
-            config = system.parse(keywords_in_service(system, path, rid, evaluated, None))
+            config = system.parse(read_service_keywords(system, path, rid, evaluated, None))
             if planned.local in service.scope:
                 desired = system.desired(config, planned, Verb.START)
                 # Only this system needs files that a person has put on each node.
@@ -98,14 +98,16 @@ def _examine_here(planned: Cluster, host: Host) -> Dict[str, Any]:
 
 def _examine_all(planned: Cluster, words: Sequence[str], via: str, seconds: int, say: Say, host: Host) -> Set[int]:
     """Return the ports in use. UnsafePlan when a node is not ready."""
-    nodes, command_on = sorted(planned.nodes) if planned.objects else [], targets.reaching(via)
+    nodes, command_on = sorted(planned.nodes) if planned.objects else [], targets.make_route(via)
     if nodes:
         refuse_unready(planned)
         say(f"checking {', '.join(nodes)}")
     try:
         found = of_each(
             lambda node: (
-                _examine_here(planned, host) if node == planned.local else targets.examine(node, command_on(node, words), seconds, host)
+                _examine_here(planned, host)
+                if node == planned.local
+                else targets.examine_node(node, command_on(node, words), seconds, host)
             ),
             nodes,
         )
@@ -132,7 +134,9 @@ def _working_url(path: str, cluster: Cluster, seconds: int, host: Host) -> str:
     store = store_of(path, cluster, stores)
 
     def log_in() -> None:
-        if refusal := logins.load_dialect(store).refusal(store, store.admin, logins.read_admin_password(store, host), store.database, host):
+        if refusal := logins.load_dialect(store).find_refusal(
+            store, store.admin, logins.read_admin_password(store, host), store.database, host
+        ):
             raise ApplyError(refusal)
 
     if store.tls and store.kind is not POSTGRES:

@@ -24,7 +24,7 @@ from osvc_ha.machine.ssh import ssh_to
 from osvc_ha.planner.errors import ApplyError, ConfigError, HaError, NotConverged, ObserveError
 from osvc_ha.plugins.findings import Finding, Verdict
 from osvc_ha.terminal import listing, options, shape
-from osvc_ha.terminal.service import from_snapshot
+from osvc_ha.terminal.service import evaluate_snapshot
 
 if TYPE_CHECKING:
     from rich.console import Console
@@ -105,7 +105,7 @@ def _of_peer(node: str, yes: bool, only: Collection[str], host: Host) -> List[Ro
     words = ("doctor", "--fix", "--here", "--format=json", *["--yes"] * yes, *(f"--only={check}" for check in only))
     try:
         done = host.run([*ssh_to(node), PROGRAM, *words], NODE_SECONDS)
-        document = options.document_in(done.out)
+        document = options.find_document(done.out)
     except HaError as error:
         return [_unreached(node, str(error))]
     if document is None:
@@ -169,7 +169,7 @@ def command(
     if (yes and not fixes) or (fixes and templates):
         raise ConfigError("--yes goes with --fix, and --template with neither; give one of these forms")
     host = Host()
-    given = options.settings_in(settings, host)
+    given = options.read_keywords(settings, host)
     if fixes:
         ctx.exit(fix(lambda: gather(host, given), yes, here, form, host, only))
     findings = examine(gather(host, given, _planned(templates, host) if templates else None), programs_only=bool(templates))
@@ -201,7 +201,7 @@ def _planned(templates: Sequence[str], host: Host) -> Used:
     local, names = local_name(), {f"root/svc/planned{number}": name for number, name in enumerate(templates)}
     objects = {path: Object(path, (local,), {}, config=template_of(name, host)) for path, name in names.items()}
     cluster = Cluster("", "", local, {local: Node(local, True)}, objects)
-    return used_here(cluster, from_snapshot(cluster), {})
+    return used_here(cluster, evaluate_snapshot(cluster), {})
 
 
 def _document(findings: Tuple[Tuple[str, Finding], ...], code: int) -> dict[str, Any]:
@@ -210,7 +210,7 @@ def _document(findings: Tuple[Tuple[str, Finding], ...], code: int) -> dict[str,
 
 
 def _fill(console: Console, findings: Tuple[Tuple[str, Finding], ...]) -> None:
-    table = listing.new_table(("check", "verdict", "found"))
+    table = listing.make_table(("check", "verdict", "found"))
     for name, finding in findings:
         table.add_row(name, finding.verdict.value, finding.found + (f"\n> {finding.fix}" if finding.fix else ""))
     console.print(table)

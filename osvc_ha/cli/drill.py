@@ -13,7 +13,7 @@ from osvc_ha.drill import course, loads
 from osvc_ha.drill.faults import FAULTS, Order, refuse_harmful
 from osvc_ha.planner.errors import ConfigError
 from osvc_ha.planner.values import endpoint
-from osvc_ha.plugins.holder import answer, hold
+from osvc_ha.plugins.holder import hold_change, send_answer
 from osvc_ha.plugins.target import Target
 from osvc_ha.terminal import shape
 from osvc_ha.terminal.targets import PATIENCE, of_service
@@ -53,14 +53,14 @@ def command(target: Target, fault: str, on: str, peers: Tuple[str, ...], seconds
     """
     if serves:
         for line in loads.serve(more["mount"], sys.stdin):
-            answer(line)
+            send_answer(line)
         return
     cluster, leader = target.read(), "" if holds else target.leader()
     victim = on or leader
     order = Order(fault, victim, peers or tuple(node for node in cluster.nodes if node != victim), seconds)
     load = _named_load(target, victim, more.pop("listener"), more.pop("mount"), more.pop("url"))
     if holds:
-        hold(target, victim, seconds, partial(FAULTS[fault].make, target, order), load.tidy if load else None)
+        hold_change(target, victim, seconds, partial(FAULTS[fault].make, target, order), load.tidy if load else None)
         return
     refuse_harmful(target, order)
     if load is None and target.system is None:

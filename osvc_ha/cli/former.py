@@ -8,9 +8,9 @@ from typing import Any, Optional
 import click
 
 from osvc_ha.cli import verbs
-from osvc_ha.plugins.operations import Action, operations_of
+from osvc_ha.plugins.operations import Action, load_operations
 from osvc_ha.terminal import options, shape
-from osvc_ha.terminal.backups import backup_command
+from osvc_ha.terminal.backups import make_backup_command
 
 # System -> its former commands, beside `backup` and `restore`.
 FORMER = {
@@ -23,10 +23,10 @@ FORMER = {
 
 def add_former(group: click.Group, system: str) -> None:
     """Add those that the system had, and that its group does not have itself."""
-    offered = operations_of(system)
+    offered = load_operations(system)
     for name in {"backup", "restore", *FORMER[system]} - set(group.commands) if system in FORMER else ():
         if name == "backup":
-            command = backup_command(system)
+            command = make_backup_command(system)
         elif name == "rotate-password":
             command = copy.copy(verbs.rotate_password)
         else:

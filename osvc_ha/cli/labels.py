@@ -32,7 +32,7 @@ def command(ctx: click.Context, snapshot: Optional[Path], node: str, form: str) 
     cluster = reader.read()
     found = discover(cluster, cluster.containers)
     problems = found.problems + clashes(cluster, found.listeners) + reader.problems
-    document = {"listeners": listing.listener_rows(found), "problems": listing.problem_rows(problems)}
+    document = {"listeners": listing.list_listener_rows(found), "problems": listing.list_problem_rows(problems)}
     if form == "json":
         shape.show(form, document, [])
     else:
@@ -42,7 +42,7 @@ def command(ctx: click.Context, snapshot: Optional[Path], node: str, form: str) 
 
 def _fill(console: Console, document: dict[str, list[dict[str, Any]]]) -> None:
     if document["listeners"]:
-        console.print(listing.listener_table(document["listeners"]))
+        console.print(listing.make_listener_table(document["listeners"]))
     else:
         console.print("no service has the label osvc.l4.enable=true")
     for problem in document["problems"]:

@@ -74,7 +74,7 @@ def _plan_resource(call: Call, feed: NodeFeed, turns: Locks) -> Optional[Task]:
 
     def run(host: CallHost, output: Output) -> int:
         def read_overrides() -> Mapping[str, str]:
-            return options.pairs_of((system,), given["pairs"])[system]
+            return options.split_pairs((system,), given["pairs"])[system]
 
         service = path or v3.path_from(call.environ)
         with _taking_turn(word, service, turns, host):

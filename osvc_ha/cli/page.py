@@ -90,7 +90,7 @@ def group_rows(cluster: Cluster, evaluated: Evaluated, credentials: Path, host: 
     from osvc_ha.sentinel.groups import read_answers, view_of
 
     groups = (
-        group for name in find_systems("groups") for group in load_part(name, "groups").groups_of(cluster, evaluated, credentials, host)
+        group for name in find_systems("groups") for group in load_part(name, "groups").list_groups(cluster, evaluated, credentials, host)
     )
     return [_group_row(group.id, view_of(group, read_answers(links(), group, LOOK_SECONDS))) for group in groups]
 
@@ -151,7 +151,7 @@ def fill_page(console: Any, document: dict[str, Any], taken: str = "") -> None:
     console.print(f"seen from {document['node']}{_when(document, taken)}")
     for line in (*_links(document), *_losses(document)):
         console.print(line)
-    table = listing.new_table(("service", *names, ""))
+    table = listing.make_table(("service", *names, ""))
     table.add_row("", *(_node(document["nodes"][name]) for name in names))
     for path, service in sorted(document["services"].items()):
         table.add_row(path, *(_instance(service, name) for name in names), document["states"][path])
@@ -159,7 +159,7 @@ def fill_page(console: Any, document: dict[str, Any], taken: str = "") -> None:
     if document["stores"]:
         console.print(serving.store_table(document["stores"]))
     if document["listeners"]:
-        console.print(listing.listener_table(document["listeners"]))
+        console.print(listing.make_listener_table(document["listeners"]))
     # The table of the data services says enough about those that serve.
     shown = [row["service"] for row in document["stores"] if document["states"][row["service"]] == SERVING]
     groups = [row for row in document["groups"] if "/".join(row["group"].split(":")[:3]) not in shown]
@@ -217,7 +217,7 @@ def _instance(service: dict[str, Any], node: str) -> str:
 
 
 def _print_groups(console: Any, groups: list[dict[str, Any]], names: list[str]) -> None:
-    table = listing.new_table(("redis group", "master", *names))
+    table = listing.make_table(("redis group", "master", *names))
     for row in groups:
         cells = (_member(row["servers"].get(name, ""), row["sentinels"].get(name, "")) for name in names)
         table.add_row(row["group"], row["master"] or "no majority", *cells)

@@ -56,12 +56,12 @@ def _shown(path: str, via: str, host: Host) -> str:
         return service_login.show(path, host)
     except ConfigError:
         # Not at the top: each start of a service runs --write.
-        from osvc_ha.terminal.targets import forward_if_outside, target_of
+        from osvc_ha.terminal.targets import find_target, forward_if_outside
 
         target = None
         # A mistyped name is the likelier mistake, and its error lists the services.
         with suppress(ObserveError):
-            target = target_of(path, via, None, None, "", "operations")
+            target = find_target(path, via, None, None, "", "operations")
         if target:
             forward_if_outside(target)
         raise

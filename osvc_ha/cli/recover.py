@@ -9,7 +9,7 @@ from typing import Dict, List
 
 import click
 
-from osvc_ha.agents.siblings import resources_in
+from osvc_ha.agents.siblings import list_resources
 from osvc_ha.backups.recovery import PART, Holding, Order, Recovery, by_om, recovery_of
 from osvc_ha.cluster.agent_words import spelled
 from osvc_ha.cluster.types import Cluster
@@ -65,7 +65,7 @@ def command(target: Target, seconds: int, yes: bool, here: bool, form: str) -> N
 def _leave(cluster: Cluster) -> Iterator[Order]:
     """The survivors become the whole cluster. The agents would then start every data service, so each is frozen until its own recovery."""
     for path, service in sorted(cluster.objects.items()):
-        if set(resources_in(service.config).values()) & set(find_systems(PART)):
+        if set(list_resources(service.config).values()) & set(find_systems(PART)):
             yield from by_om("freeze_instance", path, cluster, [node for node in cluster.alive() if node in service.scope])
     yield Order(cluster.local, spelled(cluster.agent, "cluster_set", f"cluster.nodes={' '.join(cluster.alive())}"))
 
@@ -84,7 +84,7 @@ def _holdings(target: Target, recovery: Recovery, cluster: Cluster) -> Dict[str,
     found = {cluster.local: recovery.holding(target.config, cluster, target.host)}
     for node in set(cluster.object(target.path).scope) & set(cluster.alive()) - {cluster.local}:
         done = target.host.run(target.command(node, ("recover", target.path, "--here")), STEP_SECONDS)
-        reported = options.document_in(done.out)
+        reported = options.find_document(done.out)
         if done.code or reported is None:
             raise ObserveError(f"{node}: does not say what it has: {done.words}; `osvc-ha doctor` checks ssh")
         found[node] = Holding(reported["words"], tuple(reported["rank"]))

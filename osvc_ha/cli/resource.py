@@ -87,5 +87,5 @@ def command(
     Keywords are read from the environment, as OSVC_HA_<KEYWORD>, and from --set, which wins. Facts are printed on standard
     output, warnings on standard error. Exit codes are those of `osvc-ha apply`, but for status.
     """
-    code = driver.run(system_name, word, path, within, snapshot, node, lambda: options.pairs_of((system_name,), pairs)[system_name])
+    code = driver.run(system_name, word, path, within, snapshot, node, lambda: options.split_pairs((system_name,), pairs)[system_name])
     click.get_current_context().exit(code)

@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import Any, Dict, List, Optional, Tuple
 
-from osvc_ha.agents.siblings import Evaluated, resources_in, resources_of
+from osvc_ha.agents.siblings import Evaluated, find_resources, list_resources
 from osvc_ha.backups import history
 from osvc_ha.backups.verdict import BACKUP
 from osvc_ha.cluster.freezes import Reports
@@ -23,7 +23,7 @@ from osvc_ha.planner.measures import UNITS, Group, spoken
 from osvc_ha.planner.types import System, Verb
 from osvc_ha.registry import find_systems, load_system
 from osvc_ha.terminal import listing
-from osvc_ha.terminal.service import is_disabled, keywords_in_service
+from osvc_ha.terminal.service import is_disabled, read_service_keywords
 
 # For `status`: is each service serving? By its instances, its servers and this node's HAProxy.
 
@@ -88,7 +88,7 @@ def exit_code(states: Mapping[str, str]) -> int:
 
 def store_table(rows: Sequence[Row]) -> Any:
     """Return the table of the data services."""
-    table = listing.new_table(("data service", "leader", "in sync", "lag", "last backup", "clients"))
+    table = listing.make_table(("data service", "leader", "in sync", "lag", "last backup", "clients"))
     for row in rows:
         known = row["members"] is not None
         table.add_row(
@@ -131,7 +131,7 @@ def store_rows(
     """
     stores = find_systems("backup")
     found = {
-        path: (rid, name) for path in sorted(paths) for rid, name in resources_in(cluster.object(path).config).items() if name in stores
+        path: (rid, name) for path in sorted(paths) for rid, name in list_resources(cluster.object(path).config).items() if name in stores
     }
 
     def row(path: str) -> StoreRow:
@@ -165,7 +165,7 @@ def _ask(
     if cluster.local not in service.scope:
         return None, (), ""
     try:
-        config = system.parse(keywords_in_service(system, path, rid, evaluated, host))
+        config = system.parse(read_service_keywords(system, path, rid, evaluated, host))
         ended = history.read(config, BACKUP, host).ended
         group = system.reporting.group(system.observe(config, cluster, host), system.desired(config, cluster, Verb.FOLLOW))
     except HaError as error:
@@ -193,11 +193,11 @@ def _url(path: str, listeners: Sequence[Listener], cluster: Cluster) -> str:
 def listeners_here(cluster: Cluster, evaluated: Evaluated, host: Host) -> Dict[str, str]:
     """Map listener to why this node's HAProxy refuses its clients, in the words of the metric listener_closed; "" for an open one."""
     system, found = load_system("haproxy"), {}
-    for path, rid in resources_of(system.name, cluster):
+    for path, rid in find_resources(system.name, cluster):
         # The resource's own status says what cannot be read.
         with suppress(HaError):
             if system.reporting.measures and cluster.is_placed(path) and not is_disabled(evaluated(path, rid)):
-                config = system.parse(keywords_in_service(system, path, rid, evaluated, host))
+                config = system.parse(read_service_keywords(system, path, rid, evaluated, host))
                 measures = system.reporting.measures(system.observe(config, cluster, host), system.desired(config, cluster, Verb.FOLLOW))
                 found.update({measure.labels["listener"]: measure.labels["reason"] for measure in measures})
     return found

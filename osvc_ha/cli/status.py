@@ -27,7 +27,7 @@ from osvc_ha.planner.measures import spoken
 from osvc_ha.planner.reconcile import Health
 from osvc_ha.planner.types import Status, System
 from osvc_ha.terminal import listing, options, shape
-from osvc_ha.terminal.service import from_snapshot
+from osvc_ha.terminal.service import evaluate_snapshot
 
 EXIT = {Status.UP: 0, Status.NA: 0, Status.DOWN: 1, Status.WARN: NotConverged.exit_code, Status.UNDEF: ObserveError.exit_code}
 Page = Tuple[dict[str, Any], int]
@@ -81,7 +81,7 @@ def command(
         paths = [_service(name, cluster) for name in services] or list(cluster.objects)
         systems = wanted.of(cluster, reader)
         # A snapshot may come from another time and other machines, so this node's agent is not asked.
-        evaluated = from_snapshot(cluster) if snapshot else reader.evaluated
+        evaluated = evaluate_snapshot(cluster) if snapshot else reader.evaluated
         document = _page(reader, cluster, paths, _credentials(cluster, systems, logins, reader), evaluated, not snapshot, host)
         document = page.only(document, paths) if services else document
         unknown = not systems and reader.is_joining(cluster)
@@ -90,7 +90,7 @@ def command(
         return document, _with_systems(document, systems, cluster, host) or (ObserveError.exit_code if unknown else 0)
 
     def text(document: dict[str, Any]) -> str:
-        return listing.page_text(lambda console: page.fill_page(console, document, _taken(reader.taken, host)))
+        return listing.render_page(lambda console: page.fill_page(console, document, _taken(reader.taken, host)))
 
     if watch:
         shape.watch_page(lambda: look()[0], text, form)
@@ -143,10 +143,10 @@ def _page(
         "stores": data,
         "links": [link._asdict() for link in links],
         "broken_links": [list(pair) for pair in broken(cluster, links, reports)],
-        "listeners": listing.listener_rows(found),
+        "listeners": listing.list_listener_rows(found),
         "groups": page.group_rows(cluster, evaluated, credentials, host),
         "sets": page.set_rows(cluster, host),
-        "problems": listing.problem_rows(found.problems + reader.problems + clashes(cluster, found.listeners)),
+        "problems": listing.list_problem_rows(found.problems + reader.problems + clashes(cluster, found.listeners)),
         # A listener on a port that its service or Traefik needs is only a warning.
         "mistaken": sorted({problem.path for problem in found.problems + reader.problems}),
     }

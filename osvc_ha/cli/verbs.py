@@ -12,8 +12,8 @@ from osvc_ha.operations import rotation
 from osvc_ha.operations import switchover as switching
 from osvc_ha.planner.errors import ConfigError
 from osvc_ha.plugins import rolling
-from osvc_ha.plugins.holder import hold
-from osvc_ha.plugins.operations import PART, Result, offering, operations_of
+from osvc_ha.plugins.holder import hold_change
+from osvc_ha.plugins.operations import PART, Result, list_offers, load_operations
 from osvc_ha.plugins.target import Target
 from osvc_ha.terminal import shape, targets
 from osvc_ha.terminal.targets import PATIENCE, of_service
@@ -48,7 +48,7 @@ def switchover(target: Target, to: str, meant_for: str, seconds: int, yes: bool,
     if leader == to:
         return shape.show(form, {"from": leader, "to": to, "messages": [], "done": False}, [f"{to} leads already"])
     if switching.hands_over(target) and leader != target.read().local and not meant_for:
-        targets.forward(target, leader, meant_for=leader)
+        targets.forward_command(target, leader, meant_for=leader)
     steps = switching.plan(target, leader, to)
     heir = switching.carry_out(target, steps, leader, to, seconds, shape.progress()) if yes else to
     lines = [f"{heir} leads {target.path} in place of {leader}"] if yes else [step.why for step in steps]
@@ -69,17 +69,17 @@ def restart(target: Target, held: str, seconds: int, yes: bool, form: str) -> No
     It ends at the first instance that does not come back.
     """
     if held:
-        hold(target, held, seconds, partial(rolling.stop_instance, target))
+        hold_change(target, held, seconds, partial(rolling.stop_instance, target))
     else:
         show(form, restart_instances(target, seconds, yes), yes)
 
 
 def restart_instances(target: Target, seconds: int, yes: bool) -> Result:
     """Restart one instance at a time, the leader last."""
-    nodes, say = rolling.turns(target), shape.progress()
+    nodes, say = rolling.order_nodes(target), shape.progress()
     for node in nodes if yes else ():
         say(f"restarting the instance on {node}")
-        rolling.restart(target, node, seconds)
+        rolling.restart_instances(target, node, seconds)
     return Result({"nodes": nodes}, [] if yes else [f"would restart {', then '.join(nodes)}"])
 
 
@@ -99,16 +99,16 @@ def rotate_password(target: Target, file: str, finish: bool, step: str, seconds:
 
     An application gets generated passwords for all of its bindings. docs/security.md says when clients have to change.
     """
-    if logins := target.system and operations_of(target.system.name).logins:
+    if logins := target.system and load_operations(target.system.name).logins:
         if file:
             raise ConfigError(f"--new: the passwords of {target.path} are generated; leave the option out")
         rotate, use = logins
         return use(target, sys.stdin.read()) if step else show(form, rotate(target, finish, yes, seconds, shape.progress()), yes)
     # The former spelling names the system.
     named = click.get_current_context().command_path.split()[1:-1]
-    own = operations_of(target.system.name).rotation if target.system and named in ([], [target.system.name]) else None
+    own = load_operations(target.system.name).rotation if target.system and named in ([], [target.system.name]) else None
     if not own or not target.config.password_file:
-        able = named or offering("rotation")
+        able = named or list_offers("rotation")
         raise ConfigError(f"{target.path}: is no service of {' or '.join(able)} with a password_file; name another")
     if step:
         return rotation.step_here(target, step, own, rotation.checked(sys.stdin.read()))

@@ -60,7 +60,7 @@ def read_order(given: Mapping[str, Any], host: Host) -> Order:
     """Return the order in the command's parsed options. ConfigError for a mistake."""
     if not (given["system_names"] or (given["like"] and given["service"])):
         raise ConfigError("nothing to follow; name a system, or a resource with --service and --like")
-    systems = options.systems_of(given["system_names"], given["settings"], given["pairs"], host)
+    systems = options.load_systems(given["system_names"], given["settings"], given["pairs"], host)
     plain = {name: given[name] for name in Order._fields if name != "followed"}
     return Order([Followed(system, config) for system, config in systems], **plain)
 

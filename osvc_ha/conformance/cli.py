@@ -51,7 +51,7 @@ def command(name: str, pairs: tuple[str, ...], inside: bool, names: tuple[str, .
         shape.show(form, {"cases": listed}, [f"{row['case']}: {row['text']}" for row in listed])
         return
     system = find_subject(name).system
-    given = options.pairs_of((system,), pairs)[system]
+    given = options.split_pairs((system,), pairs)[system]
     _refuse_without(system, given)
     verdicts: list[Verdict] = []
     left: Optional[ApplyError] = None

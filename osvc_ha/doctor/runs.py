@@ -10,7 +10,7 @@ from typing import Any, Optional, Tuple
 
 from osvc_ha.agents.moments import moment
 from osvc_ha.agents.om import READ_SECONDS
-from osvc_ha.agents.siblings import resources_in
+from osvc_ha.agents.siblings import list_resources
 from osvc_ha.cluster.agent_words import WORDS
 from osvc_ha.cluster.types import Cluster, full_path
 from osvc_ha.doctor.facts import Run
@@ -22,7 +22,7 @@ OURS = re.compile(r"status_schedule|task#.*\.schedule")
 
 def read_runs(cluster: Cluster, host: Host) -> Optional[Tuple[Run, ...]]:
     """Return those on this node; None if the agent does not tell them."""
-    paths = [path for path, service in cluster.objects_here().items() if resources_in(service.config)]
+    paths = [path for path, service in cluster.objects_here().items() if list_resources(service.config)]
     if not paths:
         return ()
     with suppress(HaError, ValueError, LookupError, TypeError, AttributeError):

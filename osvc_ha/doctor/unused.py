@@ -7,7 +7,7 @@ import re
 from collections.abc import Iterator
 from typing import Tuple
 
-from osvc_ha.agents.siblings import resources_in
+from osvc_ha.agents.siblings import list_resources
 from osvc_ha.backups.verdict import MAX_AGE
 from osvc_ha.cluster.imported import MARKS
 from osvc_ha.cluster.label_sources import FAMILY
@@ -25,7 +25,7 @@ REFERENCE = re.compile(r"\{(?:#)?env\.([^{}@]+)(?:@[^{}]*)?\}")
 def unused_values(cluster: Cluster) -> Tuple[str, ...]:
     """Return a sentence for each unused value, only in services with an osvc_ha resource: other services may have readers of their own."""
     return tuple(
-        sentence for _, service in sorted(cluster.objects.items()) if resources_in(service.config) for sentence in _unused(service)
+        sentence for _, service in sorted(cluster.objects.items()) if list_resources(service.config) for sentence in _unused(service)
     )
 
 
@@ -33,7 +33,7 @@ def _unused(owner: Object) -> Iterator[str]:
     names = {key.partition("@")[0]: value for key, value in owner.env.items()}
     used = {name for keys in owner.config.values() for value in keys.values() for name in REFERENCE.findall(value)}
     # Such as redis.maxmemory. The system itself reports one that its server does not know.
-    settings = [SETTINGS[system] for system in resources_in(owner.config).values() if system in SETTINGS]
+    settings = [SETTINGS[system] for system in list_resources(owner.config).values() if system in SETTINGS]
     for name, value in names.items():
         if name not in used and name not in (COMMENT, *READ) and not name.lower().startswith((FAMILY, *settings)):
             # The correct name usually exists too, because the template has it.

@@ -9,7 +9,7 @@ from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, field
 from typing import Dict, List, Tuple
 
-from osvc_ha.agents.siblings import keywords_of, resources_in
+from osvc_ha.agents.siblings import list_resources, read_keywords
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.doctor.parsing import SECRET_KEYS
 from osvc_ha.planner.errors import HaError
@@ -55,7 +55,7 @@ def used_here(cluster: Cluster, evaluated: Callable[[str, str], Keywords], setti
     untold: Dict[str, str] = {}
     # Only services with this node in their scope have a config here.
     for path, service in sorted(cluster.objects_here().items()):
-        for rid, system in resources_in(service.config).items():
+        for rid, system in list_resources(service.config).items():
             if system not in systems:
                 continue
             try:
@@ -64,7 +64,7 @@ def used_here(cluster: Cluster, evaluated: Callable[[str, str], Keywords], setti
                 untold[system] = f"{rid} of {path}: {error}"
                 continue
             if section.get("disable", "false") == "false":
-                given = _with_defaults(system, keywords_of(load_system(system), section)[0])
+                given = _with_defaults(system, read_keywords(load_system(system), section)[0])
                 services.setdefault(system, {}).setdefault(path, []).append(given)
     by_service = {system: {path: tuple(several) for path, several in found.items()} for system, found in services.items()}
     resources = {system: tuple(keywords for several in found.values() for keywords in several) for system, found in by_service.items()}

@@ -11,7 +11,7 @@ from typing import List, Optional
 from osvc_ha.drill.ledger import Ledger, Op, Outcome
 from osvc_ha.planner.errors import ApplyError, HaError, UnsafePlan
 from osvc_ha.plugins.drills import LONG, SHORT, Store
-from osvc_ha.plugins.holder import holding
+from osvc_ha.plugins.holder import start_holder
 from osvc_ha.plugins.target import Target
 
 from .faults import FAULTS, Order
@@ -82,7 +82,7 @@ def run(target: Target, order: Order, load: Load, rate: float, say: Say) -> Verd
     _refuse_second(target, load)
     words = ["drill", target.path, "--hold", f"--fault={order.kind}", f"--on={order.node}", f"--seconds={order.seconds}"]
     words += [*(f"--from={peer}" for peer in order.peers), *((load.option, load.where) if load.writes else ())]
-    with holding(target, order.node, words) as go_on:
+    with start_holder(target, order.node, words) as go_on:
         with load.opened() as store:
             store.drop()
             store.prepare()

@@ -10,7 +10,7 @@ from typing import NamedTuple, TextIO, Tuple, Type
 
 from osvc_ha.planner.errors import ApplyError, ConfigError, HaError
 from osvc_ha.planner.values import joined
-from osvc_ha.plugins.drills import LONG, SCRATCH, Store, drill_of
+from osvc_ha.plugins.drills import LONG, SCRATCH, Store, load_drill
 from osvc_ha.plugins.holder import Remote
 from osvc_ha.plugins.target import Endpoint, Target
 
@@ -50,7 +50,7 @@ class Load(NamedTuple):
 def of_database(target: Target, listener: Endpoint) -> Load:
     """Return the load for a database, with the resource's own login."""
     assert target.system
-    drill = drill_of(target.system.name)
+    drill = load_drill(target.system.name)
     return Load("--door", joined(*listener), lambda seconds: drill.store(target.config, *listener, seconds, target.host), drill.errors)
 
 

@@ -15,7 +15,7 @@ from osvc_ha.follower.log_lines import parse_line
 from osvc_ha.machine.logs import last_lines
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.planner.errors import HaError
-from osvc_ha.plugins.drills import STARTED, Drill, drill_of
+from osvc_ha.plugins.drills import STARTED, Drill, load_drill
 from osvc_ha.plugins.target import Target
 
 from .application import list_entries
@@ -44,7 +44,7 @@ class Event(NamedTuple):
 
 def own_events(target: Target, node: str, followers: str) -> List[Event]:
     """Read the events from this node's logs. followers: a pattern for theirs."""
-    found = list(_of_server(drill_of(target.system.name), target.config, node)) if target.system else []
+    found = list(_of_server(load_drill(target.system.name), target.config, node)) if target.system else []
     service, logs = target.read().object(target.path), list(map(Path, glob.glob(followers)))
     if not target.system and service.topology != "flex":
         found += (Event(at, node, stage, text) for at, stage, text in list_entries(service, logs, target.host))

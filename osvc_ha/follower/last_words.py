@@ -13,7 +13,7 @@ from collections.abc import Iterator
 
 from osvc_ha.agents.feed import Feed
 from osvc_ha.agents.push import push
-from osvc_ha.agents.siblings import resources_in
+from osvc_ha.agents.siblings import list_resources
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import HaError
 from osvc_ha.planner.reconcile import Health
@@ -41,7 +41,7 @@ def main() -> None:
     try:
         config = Feed(host).read().object(service).config
         dead = Health(Status.DOWN, ("the follower has died",))
-        push(host, service, {rid: dead for rid, system in resources_in(config).items() if system == "follow"})
+        push(host, service, {rid: dead for rid, system in list_resources(config).items() if system == "follow"})
     except HaError as error:
         sys.exit(f"{service}: the follower has died, and the agent cannot be told: {error}")
 

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Optional
 
 from osvc_ha.agents.push import Push, pushing
-from osvc_ha.agents.siblings import resources_in
+from osvc_ha.agents.siblings import list_resources
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.follower.last_words import heard
 from osvc_ha.host import Host
@@ -59,7 +59,7 @@ class Teller:
         if found is None or self._push is None or problem:
             return
         healths = {**systems, "follow": Health(Status.UP, troubles(seen))}
-        resources = {rid: healths[name] for rid, name in resources_in(found.config).items() if name in healths}
+        resources = {rid: healths[name] for rid, name in list_resources(found.config).items() if name in healths}
         if resources:
             self._push(self._service, resources)
 

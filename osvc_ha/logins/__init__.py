@@ -26,16 +26,16 @@ class Dialect(Protocol):
     ApplyError: the store did not answer, and may later. ConfigError: only a person can help.
     """
 
-    def refusal(self, store: Store, user: str, password: str, database: str, host: Host) -> str:
+    def find_refusal(self, store: Store, user: str, password: str, database: str, host: Host) -> str:
         """Log in through the listener. Return the store's words if it refuses, else ""."""
 
-    def grant(self, access: Access, user: str, password: str, admin: str, host: Host) -> None:
+    def grant_login(self, access: Access, user: str, password: str, admin: str, host: Host) -> None:
         """Make the databases, unless one is somebody else's, and a user with the rights of the binding."""
 
-    def revoke(self, access: Access, user: str, admin: str, host: Host) -> None:
+    def revoke_login(self, access: Access, user: str, admin: str, host: Host) -> None:
         """Remove a user if the binding has made it, and end its sessions."""
 
-    def drop(self, access: Access, admin: str, host: Host) -> None:
+    def drop_database(self, access: Access, admin: str, host: Host) -> None:
         """Delete the data of one database if it is marked as the owner's."""
 
 
@@ -66,7 +66,9 @@ def read_login(binding: Binding, host: Host) -> Optional[Login]:
 
 def try_login(access: Access, login: Login, host: Host) -> str:
     """Return the store's words if it refuses a binding's login, else "". ApplyError if it does not answer."""
-    return load_dialect(access.store).refusal(access.store, access.binding.user(login.generation), login.password, access.database, host)
+    return load_dialect(access.store).find_refusal(
+        access.store, access.binding.user(login.generation), login.password, access.database, host
+    )
 
 
 def repeat_action(path: str, action: Callable[[], None], seconds: float, host: Host) -> None:

@@ -23,7 +23,7 @@ MAJORITY = {"w": "majority"}
 
 
 @contextmanager
-def client_of(store: Store, user: str, password: str, source: str, seconds: float) -> Iterator[Any]:
+def open_client(store: Store, user: str, password: str, source: str, seconds: float) -> Iterator[Any]:
     """Yield a client at the store's listener. Its errors become ApplyError."""
     limit = int(1000 * distance.allow(seconds, 4, *(address for address, _ in store.members.values())))
     options: Any = {"socketTimeoutMS": limit, **dict.fromkeys(("connectTimeoutMS", "serverSelectionTimeoutMS"), min(limit, 30_000))}
@@ -37,14 +37,14 @@ def client_of(store: Store, user: str, password: str, source: str, seconds: floa
 
 
 @contextmanager
-def _database(access: Access, admin: str) -> Iterator[Any]:
-    with client_of(access.store, access.store.admin, admin, access.store.database, SECONDS) as client:
+def _open_database(access: Access, admin: str) -> Iterator[Any]:
+    with open_client(access.store, access.store.admin, admin, access.store.database, SECONDS) as client:
         yield client[access.database]
 
 
-def refusal(store: Store, user: str, password: str, database: str, host: Host) -> str:
+def find_refusal(store: Store, user: str, password: str, database: str, host: Host) -> str:
     """Log in through the listener."""
-    with client_of(store, user, password, database, CHECK_SECONDS) as client:
+    with open_client(store, user, password, database, CHECK_SECONDS) as client:
         try:
             client[database].command("ping")
         except OperationFailure as error:
@@ -54,21 +54,21 @@ def refusal(store: Store, user: str, password: str, database: str, host: Host) -
     return ""
 
 
-def _owner(database: Any) -> str:
+def _read_owner(database: Any) -> str:
     roles = database.command("rolesInfo", MARK, showPrivileges=True)["roles"]
     return "".join(privilege["resource"].get("collection", "") for role in roles for privilege in role["privileges"])
 
 
-def _maker_of(database: Any, user: str) -> Optional[str]:
+def _read_maker(database: Any, user: str) -> Optional[str]:
     """Return whose mark a user has; "" for a person's user, and None without the user."""
     return next((found.get("customData", {}).get("osvc_ha", "") for found in database.command("usersInfo", user)["users"]), None)
 
 
-def grant(access: Access, user: str, password: str, admin: str, host: Host) -> None:
+def grant_login(access: Access, user: str, password: str, admin: str, host: Host) -> None:
     """Check everything, then mark the databases, and make the user in the main one."""
-    with _database(access, admin) as database:
-        client, maker, roles = database.client, _maker_of(database, user), list(_list_roles(access))
-        owners = {part.database: _owner(client[part.database]) for part in access.parts}
+    with _open_database(access, admin) as database:
+        client, maker, roles = database.client, _read_maker(database, user), list(_list_roles(access))
+        owners = {part.database: _read_owner(client[part.database]) for part in access.parts}
         for part in access.parts:
             if (owner := owners[part.database]) != part.owner and (owner or client[part.database].list_collection_names()):
                 raise part.taken(owner)
@@ -93,16 +93,16 @@ def _list_roles(access: Access) -> Iterator[Dict[str, str]]:
             yield {"role": role, "db": database}
 
 
-def revoke(access: Access, user: str, admin: str, host: Host) -> None:
+def revoke_login(access: Access, user: str, admin: str, host: Host) -> None:
     """Remove the user. Its sessions lose their rights."""
-    with _database(access, admin) as database:
-        if _maker_of(database, user) == access.binding.key:
+    with _open_database(access, admin) as database:
+        if _read_maker(database, user) == access.binding.key:
             database.command("dropUser", user, writeConcern=MAJORITY)
 
 
-def drop(access: Access, admin: str, host: Host) -> None:
+def drop_database(access: Access, admin: str, host: Host) -> None:
     """Drop the database, and then the mark."""
-    with _database(access, admin) as database:
-        if _owner(database) == access.owner:
+    with _open_database(access, admin) as database:
+        if _read_owner(database) == access.owner:
             database.command("dropDatabase", writeConcern=MAJORITY)
             database.command("dropRole", MARK, writeConcern=MAJORITY)

@@ -33,7 +33,7 @@ ROUNDS = 4096
 PLAIN = "^[A-Za-z0-9_.-]+$"
 
 
-def refusal(store: Store, user: str, password: str, database: str, host: Host) -> str:
+def find_refusal(store: Store, user: str, password: str, database: str, host: Host) -> str:
     """Log in through the listener."""
     try:
         Login(PSQL, user, password, database).ask(*store.at, "SELECT 1", host)
@@ -55,7 +55,7 @@ def _is_granted(store: Store, user: str, password: str, database: str, host: Hos
     except HaError:
         return False
     salt = re.match(r"SCRAM-SHA-256\$\d+:([^$]+)", stored)
-    return salt is not None and stored == _verifier(password, b64decode(salt[1]))
+    return salt is not None and stored == _hash_password(password, b64decode(salt[1]))
 
 
 class _Admin:
@@ -79,7 +79,7 @@ class _Admin:
         return self.ask(f"SELECT pg_get_userbyid(datdba) FROM pg_database WHERE datname = '{self._access.database}'")
 
 
-def grant(access: Access, user: str, password: str, admin: str, host: Host) -> None:
+def grant_login(access: Access, user: str, password: str, admin: str, host: Host) -> None:
     """Check everything, then make the roles, the databases and their extensions."""
     session, sessions = _Admin(access, admin, host), {part.database: _Admin(part, admin, host) for part in access.parts}
     databases = "".join(_draft_database(part, sessions[part.database]) for part in access.parts)
@@ -100,7 +100,7 @@ def grant(access: Access, user: str, password: str, admin: str, host: Host) -> N
             WHERE member = '"{user}"'::regrole AND starts_with(pg_get_userbyid(roleid), '{OURS}') \gexec
         {_draft_grants(user, [*roles, *rights])}
         {"".join(_draft_grants(role, rights) for role in roles)}
-        ALTER ROLE "{user}" LOGIN PASSWORD '{_verifier(password)}';
+        ALTER ROLE "{user}" LOGIN PASSWORD '{_hash_password(password)}';
         ALTER ROLE "{user}" SET role = '{session.acts_as}';
         ALTER ROLE "{user}" IN DATABASE "{access.database}" RESET role;
         {"".join(switches)}
@@ -183,7 +183,7 @@ def _refuse_lacking(access: Access, session: _Admin) -> None:
             )
 
 
-def _verifier(password: str, salt: bytes = b"") -> str:
+def _hash_password(password: str, salt: bytes = b"") -> str:
     """Hash a password as RFC 5802 says, so that no log of statements has the password."""
     salt = salt or os.urandom(16)
     salted = hashlib.pbkdf2_hmac("sha256", password.encode(), salt, ROUNDS)
@@ -191,7 +191,7 @@ def _verifier(password: str, salt: bytes = b"") -> str:
     return "SCRAM-SHA-256${}:{}${}:{}".format(ROUNDS, *(b64encode(part).decode() for part in (salt, stored, server)))
 
 
-def revoke(access: Access, user: str, admin: str, host: Host) -> None:
+def revoke_login(access: Access, user: str, admin: str, host: Host) -> None:
     """Remove a login. What it has made after RESET ROLE passes to the owner."""
     session = _Admin(access, admin, host)
     if session.maker_of(user) == access.binding.key:
@@ -209,7 +209,7 @@ def revoke(access: Access, user: str, admin: str, host: Host) -> None:
         session.ask(f'DROP ROLE IF EXISTS "{user}"')
 
 
-def drop(access: Access, admin: str, host: Host) -> None:
+def drop_database(access: Access, admin: str, host: Host) -> None:
     """Drop the database and its roles. Databases that the application has made itself stay, and so do the roles then."""
     session = _Admin(access, admin, host)
     if session.maker_of(session.writer) == access.owner and session.database_owner() in ("", session.writer):

@@ -36,7 +36,7 @@ SINCE_7 = (
 )
 
 
-def refusal(store: Store, user: str, password: str, database: str, host: Host) -> str:
+def find_refusal(store: Store, user: str, password: str, database: str, host: Host) -> str:
     """Log in through the listener."""
     try:
         call(Peer(*store.at, user, password), SECONDS, "PING")
@@ -47,30 +47,32 @@ def refusal(store: Store, user: str, password: str, database: str, host: Host) -
     return ""
 
 
-def grant(access: Access, user: str, password: str, admin: str, host: Host) -> None:
+def grant_login(access: Access, user: str, password: str, admin: str, host: Host) -> None:
     """Mark the databases, and set the user on every member."""
-    master = _master(access, admin)
+    master = _locate_master(access, admin)
     count = int(call(master, SECONDS, "CONFIG", "GET", "databases")[1])
     for part in access.parts:
         if int(part.database or 0) >= count:
             raise ConfigError(
                 f"{access.binding.label}: {access.store.path} has the numbers 1 to {count - 1}, and no database {part.database}"
             )
-        for owner in _rivals(part, master):
+        for owner in _list_rivals(part, master):
             raise part.taken(owner)
     _check_rights(access, master)
     rules = _list_rules(access, "\nredis_version:6." in call(master, SECONDS, "INFO", "server"))
     for part in access.parts:
-        call(master, SECONDS, "ACL", "SETUSER", _mark(part))
-        if any(_rivals(part, master)):
-            call(master, SECONDS, "ACL", "DELUSER", _mark(part))
+        call(master, SECONDS, "ACL", "SETUSER", _name_mark(part))
+        if any(_list_rivals(part, master)):
+            call(master, SECONDS, "ACL", "DELUSER", _name_mark(part))
             raise ApplyError("another application asks for the database at the same moment")
     earlier = [
-        ("ACL", "DELUSER", name) for name, database, owner in _marks(master) if access.database and (database, owner) == ("", access.owner)
+        ("ACL", "DELUSER", name)
+        for name, database, owner in _list_marks(master)
+        if access.database and (database, owner) == ("", access.owner)
     ]
-    marks = (("ACL", "SETUSER", _mark(part)) for part in access.parts)
+    marks = (("ACL", "SETUSER", _name_mark(part)) for part in access.parts)
     login = ("reset", "on", f"#{hashlib.sha256(password.encode()).hexdigest()}", fingerprint_rules(rules))
-    _everywhere(access, admin, *marks, *earlier, ("ACL", "SETUSER", user, *login, *rules))
+    _change_all_members(access, admin, *marks, *earlier, ("ACL", "SETUSER", user, *login, *rules))
 
 
 def _list_rules(access: Access, before_7: bool) -> List[str]:
@@ -95,44 +97,44 @@ def _check_rights(access: Access, master: Peer) -> None:
             raise access.refuse_rights(reply)
 
 
-def revoke(access: Access, user: str, admin: str, host: Host) -> None:
+def revoke_login(access: Access, user: str, admin: str, host: Host) -> None:
     """Remove the user from every member."""
-    _everywhere(access, admin, ("ACL", "DELUSER", user))
+    _change_all_members(access, admin, ("ACL", "DELUSER", user))
 
 
-def drop(access: Access, admin: str, host: Host) -> None:
+def drop_database(access: Access, admin: str, host: Host) -> None:
     """Delete the keys, and then the mark."""
-    with closing(Session(_master(access, admin), SECONDS)) as session:
-        if _mark(access) in session.call("ACL", "USERS"):
+    with closing(Session(_locate_master(access, admin), SECONDS)) as session:
+        if _name_mark(access) in session.call("ACL", "USERS"):
             session.call("SELECT", access.database or "0")
             session.call("FLUSHDB" if access.database else "FLUSHALL", "ASYNC")
-    _everywhere(access, admin, ("ACL", "DELUSER", _mark(access)))
+    _change_all_members(access, admin, ("ACL", "DELUSER", _name_mark(access)))
 
 
-def _master(access: Access, admin: str) -> Peer:
+def _locate_master(access: Access, admin: str) -> Peer:
     return Peer(*access.store.at, access.store.admin, admin)
 
 
-def _mark(access: Access) -> str:
+def _name_mark(access: Access) -> str:
     return f"{MARK}{access.database}:{access.owner}"
 
 
-def _marks(master: Peer) -> Iterator[Tuple[str, str, str]]:
+def _list_marks(master: Peer) -> Iterator[Tuple[str, str, str]]:
     for name in call(master, SECONDS, "ACL", "USERS"):
         if name.startswith(MARK):
             database, _, owner = name.removeprefix(MARK).partition(":")
             yield name, database, owner
 
 
-def _rivals(access: Access, master: Peer) -> Iterator[str]:
+def _list_rivals(access: Access, master: Peer) -> Iterator[str]:
     """A binding without a number has all databases."""
-    for _, database, owner in _marks(master):
+    for _, database, owner in _list_marks(master):
         if owner != access.owner and (database == access.database or "" in (database, access.database)):
             yield owner
 
 
-def _everywhere(access: Access, admin: str, *commands: Command) -> None:
-    change_users(_master(access, admin), SECONDS, *commands)
+def _change_all_members(access: Access, admin: str, *commands: Command) -> None:
+    change_users(_locate_master(access, admin), SECONDS, *commands)
     for at in access.store.members.values():
         try:
             change_users(Peer(*at, access.store.admin, admin), SECONDS, *commands)

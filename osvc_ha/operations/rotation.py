@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any, Dict
 
 from osvc_ha.agents import service_login
-from osvc_ha.agents.siblings import resources_of
+from osvc_ha.agents.siblings import find_resources
 from osvc_ha.cluster.labels import discover
 from osvc_ha.host import Host
 from osvc_ha.machine.output import note
@@ -116,7 +116,7 @@ def step_here(target: Target, step: str, own: Mapping[str, Step], password: str)
 def _tell_poolers(target: Target) -> None:
     """A pooler looks its clients' passwords up with this one, and its follower would read the file only at the next resync."""
     cluster = target.read()
-    for path in [path for path, _ in resources_of("pgbouncer", cluster)] or [""]:
+    for path in [path for path, _ in find_resources("pgbouncer", cluster)] or [""]:
         try:
             system, config = target.resource("pgbouncer", path)
         except ConfigError:

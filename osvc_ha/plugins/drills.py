@@ -51,7 +51,7 @@ class Drill(NamedTuple):
     parse: Callable[[str], Tuple[float, str]]
 
 
-def drill_of(system: str) -> Drill:
+def load_drill(system: str) -> Drill:
     """Return the Drill of a system."""
     found: Drill = load_part(system, "drill").DRILL
     return found

@@ -25,7 +25,7 @@ from osvc_ha.plugins.target import OM_SECONDS, Target
 MARK = b"drill:"
 
 
-def answer(text: str = "") -> None:
+def send_answer(text: str = "") -> None:
     """Answer, in that process. The caller may be gone."""
     with suppress(OSError), open(sys.stdout.fileno(), "wb", closefd=False) as out:
         out.write(MARK + text.encode() + b"\n")
@@ -62,7 +62,9 @@ class Remote:
 END_SECONDS = 15.0
 
 
-def hold(target: Target, node: str, seconds: int, make: Callable[[ExitStack], None], tidy: Optional[Callable[[], bool]] = None) -> None:
+def hold_change(
+    target: Target, node: str, seconds: int, make: Callable[[ExitStack], None], tidy: Optional[Callable[[], bool]] = None
+) -> None:
     """Be that process. make: makes the change, and registers how it is undone. tidy: is repeated at the end until it succeeds."""
     if (local := target.read().local) != node:
         raise ConfigError(f"--via leads to {local} instead; it needs {{node}}")
@@ -77,16 +79,16 @@ def hold(target: Target, node: str, seconds: int, make: Callable[[ExitStack], No
             raise UnsafePlan("another drill runs on this node, or a restart; wait for its end") from error
         if tidy:
             undo.callback(target.host.wait, tidy, seconds, 0.5)
-        if _await_line(seconds) and _exchange(seconds):
+        if _await_line(seconds) and _exchange_lines(seconds):
             with ExitStack() as made:
                 make(made)
-                _exchange(2 * seconds)
+                _exchange_lines(2 * seconds)
             # A drill still has to read its numbers.
-            _exchange(4 * seconds)
+            _exchange_lines(4 * seconds)
 
 
-def _exchange(seconds: float) -> bool:
-    answer()
+def _exchange_lines(seconds: float) -> bool:
+    send_answer()
     return _await_line(seconds)
 
 
@@ -95,7 +97,7 @@ def _await_line(seconds: float) -> bool:
 
 
 @contextmanager
-def holding(target: Target, node: str, words: Sequence[str]) -> Iterator[Callable[[], object]]:
+def start_holder(target: Target, node: str, words: Sequence[str]) -> Iterator[Callable[[], object]]:
     """Start that process. The first call of the result makes the change, and the second undoes it. So does the end of the context."""
     remote = Remote(target, node, words)
     try:

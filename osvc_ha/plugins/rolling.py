@@ -7,11 +7,11 @@ from typing import List
 
 from osvc_ha.cluster.agent_words import WORDS
 from osvc_ha.planner.errors import ApplyError, ConfigError
-from osvc_ha.plugins.holder import holding
+from osvc_ha.plugins.holder import start_holder
 from osvc_ha.plugins.target import Target
 
 
-def turns(target: Target) -> List[str]:
+def order_nodes(target: Target) -> List[str]:
     """The leader comes last: a newer replica can follow an older leader, but not always the other way round."""
     service = target.read().object(target.path)
     if service.topology != "flex":
@@ -19,9 +19,9 @@ def turns(target: Target) -> List[str]:
     return sorted(reversed(service.placed()), key=target.leader().__eq__)
 
 
-def restart(target: Target, node: str, seconds: int) -> None:
+def restart_instances(target: Target, node: str, seconds: int) -> None:
     """The node starts its instance again even if this process is killed. ApplyError when the service stays degraded."""
-    with holding(target, node, ("restart", target.path, f"--hold={node}", f"--within={seconds}")) as go_on:
+    with start_holder(target, node, ("restart", target.path, f"--hold={node}", f"--within={seconds}")) as go_on:
         go_on()
         go_on()
     if not target.host.wait(lambda: not target.state()[1], seconds, 1.0):

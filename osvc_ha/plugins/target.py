@@ -8,7 +8,7 @@ from typing import Any, List, Optional, Tuple
 
 from osvc_ha.agents.om import reason_of
 from osvc_ha.agents.raw import short
-from osvc_ha.agents.siblings import resources_in
+from osvc_ha.agents.siblings import list_resources
 from osvc_ha.cluster.labels import discover
 from osvc_ha.cluster.stores import reached_at
 from osvc_ha.cluster.types import Cluster
@@ -87,7 +87,7 @@ class Target:
     def _instances(self, cluster: Cluster, group: bool) -> Iterator[str]:
         service = cluster.object(self.path)
         # etcd has a quorum too, and a node without its ingress serves no client.
-        everywhere = group or (service.topology == "flex" and resources_in(service.config))
+        everywhere = group or (service.topology == "flex" and list_resources(service.config))
         yield from (f"{name} is down" for name, node in cluster.nodes.items() if not node.alive)
         for node in service.scope:
             instance = service.instances.get(node)

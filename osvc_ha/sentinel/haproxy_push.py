@@ -1,4 +1,4 @@
-"""Tell a local HAProxy who may write, through its runtime socket: ``backends_of`` and ``grant``. ``group`` is a ``group_id``.
+"""Tell a local HAProxy who may write, through its runtime socket: ``backends_of`` and ``grant``. ``group`` is a ``make_group_id``.
 
 HAProxy's own checks come to the same result, and this only makes it faster. So a caller may ignore every error from here.
 

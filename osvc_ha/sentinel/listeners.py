@@ -13,7 +13,7 @@ from osvc_ha.planner.errors import ConfigError
 from osvc_ha.planner.values import address, is_address
 
 
-def known_addresses(cluster: Cluster) -> Tuple[Mapping[str, str], Mapping[str, str]]:
+def find_addresses(cluster: Cluster) -> Tuple[Mapping[str, str], Mapping[str, str]]:
     """Map node -> address, and for nodes without one: node -> what to do about it."""
     known: dict[str, str] = {}
     unknown: dict[str, str] = {}
@@ -27,12 +27,12 @@ def known_addresses(cluster: Cluster) -> Tuple[Mapping[str, str], Mapping[str, s
     return known, unknown
 
 
-def redis_groups(cluster: Cluster) -> Tuple[RedisGroup, ...]:
+def find_redis_groups(cluster: Cluster) -> Tuple[RedisGroup, ...]:
     """Return the Redis groups behind the listeners, for the fast path."""
-    return groups_of(discover(cluster, cluster.containers).listeners, known_addresses(cluster)[0])
+    return collect_groups(discover(cluster, cluster.containers).listeners, find_addresses(cluster)[0])
 
 
-def groups_of(listeners: Iterable[Listener], addresses: Mapping[str, str]) -> Tuple[RedisGroup, ...]:
+def collect_groups(listeners: Iterable[Listener], addresses: Mapping[str, str]) -> Tuple[RedisGroup, ...]:
     """Return the same, where the listeners and the nodes' addresses are known."""
     found: dict[str, RedisGroup] = {}
     for listener in listeners:
@@ -49,21 +49,21 @@ def groups_of(listeners: Iterable[Listener], addresses: Mapping[str, str]) -> Tu
 
 def name_group(listener: Listener) -> str:
     """Return HAProxy's name for the Sentinel group of a listener; "" if it has none."""
-    return group_id(listener.path, listener.group) if listener.check.has_sentinels else ""
+    return make_group_id(listener.path, listener.group) if listener.check.has_sentinels else ""
 
 
 def name_backend(listener: Listener) -> str:
     """Return HAProxy's name for the backend of a listener."""
     group = name_group(listener)
-    return f"l4:{section(listener.key)}" + (f":rw:{group}" if group else "")
+    return f"l4:{name_section(listener.key)}" + (f":rw:{group}" if group else "")
 
 
-def group_id(path: str, group: str) -> str:
+def make_group_id(path: str, group: str) -> str:
     """Return HAProxy's name for a Sentinel group, with the service, because two services may have groups of one name."""
-    return f"{section(full_path(path))}:{group}"
+    return f"{name_section(full_path(path))}:{group}"
 
 
-def section(key: str) -> str:
+def name_section(key: str) -> str:
     """Return a listener's key in the characters that HAProxy allows in section names (letters, digits, - _ . :).
 
     The slash becomes a colon, not a dot: names may have dots, and prod/svc/a.b with group c must differ from prod/svc/a with group b.c.

@@ -39,7 +39,7 @@ class Interrupted(BaseException):
     """A signal has ended the task. Not an Exception, so that no wait on the way takes it for a server that is not ready."""
 
 
-def backup_command(system: str) -> click.Command:
+def make_backup_command(system: str) -> click.Command:
     """Return the command ``SYSTEM backup``."""
     usual = Storage()
 
@@ -54,12 +54,12 @@ def backup_command(system: str) -> click.Command:
     @options.of_system(system)
     def backup(asked: options.Asked, to: Path, keep: int, command: str) -> None:
         node, file = take_here(asked, lambda: backup_of(system).take(asked.config, asked.cluster, Storage(to, keep, command), asked.host))
-        shape.show(asked.form, {"node": node, "file": file}, [f"{file} is complete" if file else left_to(node, asked.config.path)])
+        shape.show(asked.form, {"node": node, "file": file}, [f"{file} is complete" if file else describe_turn(node, asked.config.path)])
 
     return backup
 
 
-def left_to(node: str, path: str) -> str:
+def describe_turn(node: str, path: str) -> str:
     """Return what a node says when it is another one's turn."""
     return f"{node} takes the backups, so none was taken here; `osvc-ha backup {full_path(path)}` takes one from any node"
 
@@ -76,30 +76,30 @@ def take_here(asked: options.Asked, take: Callable[[], str], seconds: int = SECO
             raise ApplyError(f"{config.path}: no member has current data, so no backup is taken; {then}")
         return take() if node == asked.cluster.local else None
 
-    name = recorded(asked, BACKUP, work, seconds)
+    name = record_task(asked, BACKUP, work, seconds)
     if name is None:
         _write(asked, BACKUP, passed=host.now(), to=node)
     return node, name
 
 
-def recorded(asked: options.Asked, word: str, work: Callable[[], Optional[str]], seconds: int) -> Optional[str]:
+def record_task(asked: options.Asked, word: str, work: Callable[[], Optional[str]], seconds: int) -> Optional[str]:
     """Do a task, and note how it ends. work: returns the name of the backup, or None when there was nothing to do."""
     host, began = asked.host, asked.host.now()
     if running := history.read(asked.config, word, host).pid:
         raise ApplyError(f"{asked.config.path}: process {running} still runs the last {word}; wait for it, or end it: `kill {running}`")
     _write(asked, word, began=began, pid=os.getpid(), identity=identity(os.getpid(), host))
     try:
-        with _limited(word, seconds):
+        with _limit_time(word, seconds):
             name = work()
     except (HaError, OSError, KeyboardInterrupt) as error:
-        _write(asked, word, pid=0, failed=host.now(), error=_reason(error))
+        _write(asked, word, pid=0, failed=host.now(), error=_describe_error(error))
         raise
     good = {"failed": 0.0, "error": "", "ended": host.now(), "seconds": host.now() - began, "name": name, "node": asked.cluster.local}
     _write(asked, word, pid=0, **(good if name else {}))
     return name
 
 
-def _reason(error: BaseException) -> str:
+def _describe_error(error: BaseException) -> str:
     """Other processes show it, and they have not read this one's secrets."""
     return " ".join(clean(without_secrets(str(error))).split())[:LONGEST_ERROR] or "stopped"
 
@@ -118,7 +118,7 @@ def _write(asked: options.Asked, word: str, **changes: Any) -> None:
 
 
 @contextmanager
-def _limited(word: str, seconds: int) -> Iterator[None]:
+def _limit_time(word: str, seconds: int) -> Iterator[None]:
     """ApplyError after these seconds or SIGTERM, when the programs that were started have been ended."""
 
     def end(number: int, _: object) -> None:

@@ -40,7 +40,7 @@ class Table:
 
     def lines(self, width: int) -> Iterator[str]:
         """Yield the lines for a width in columns."""
-        *fixed, last = (max(map(_widest, column)) for column in zip(self._titles, *self._rows))
+        *fixed, last = (max(map(_measure_cell, column)) for column in zip(self._titles, *self._rows))
         left = width - 1 - sum(fixed) - len(GAP) * len(fixed)
         if last > left and not self._fits(left):
             yield from self._stacked(width)
@@ -49,7 +49,7 @@ class Table:
         yield self._joined(self._titles, fixed)
         yield " " + "─" * min(sum(fixed) + len(GAP) * len(fixed) + min(last, left), max(PIPED_WIDTH, len(fixed)) - 1)
         for row in self._rows:
-            first, *more = _wrapped(row[-1], left)
+            first, *more = _wrap_text(row[-1], left)
             yield self._joined((*row[:-1], first), fixed)
             yield from (self._joined((*("" for _ in fixed), line), fixed) for line in more)
         yield ""
@@ -57,7 +57,7 @@ class Table:
     def _fits(self, left: int) -> bool:
         """Can the last column be wrapped between words?"""
         return left >= LEAST_PROSE and all(
-            _width(word) <= left
+            _measure_text(word) <= left
             for row in self._rows
             for line in row[-1].split("\n")
             if not line.startswith(COMMAND)
@@ -65,7 +65,7 @@ class Table:
         )
 
     def _joined(self, cells: Sequence[str], widths: Sequence[int]) -> str:
-        padded = [cell + " " * (width - _width(cell)) for cell, width in zip(cells, widths)]
+        padded = [cell + " " * (width - _measure_text(cell)) for cell, width in zip(cells, widths)]
         return (" " + GAP.join((*padded, cells[-1]))).rstrip()
 
     def _stacked(self, width: int) -> Iterator[str]:
@@ -81,16 +81,16 @@ class Table:
                 if not cell:
                     continue
                 part = f"{title}: {first}" if title else first
-                if line and _width(line) + len(GAP) + _width(part) + len(INDENT) <= width:
+                if line and _measure_text(line) + len(GAP) + _measure_text(part) + len(INDENT) <= width:
                     line += GAP + part
                 else:
-                    yield from _indented(line, width)
+                    yield from _indent_lines(line, width)
                     line = part
                 for each in more:
-                    yield from _indented(line, width)
+                    yield from _indent_lines(line, width)
                     line = ""
-                    yield from _indented(each, width)
-            yield from _indented(line, width)
+                    yield from _indent_lines(each, width)
+            yield from _indent_lines(line, width)
         yield ""
 
 
@@ -112,28 +112,28 @@ class Sheet:
         return "\n".join(line for line, before in zip(lines, ["", *lines]) if line or before).rstrip("\n")
 
 
-def _indented(text: str, width: int) -> Iterator[str]:
-    for line in _wrapped(text, width - len(INDENT)) if text else ():
+def _indent_lines(text: str, width: int) -> Iterator[str]:
+    for line in _wrap_text(text, width - len(INDENT)) if text else ():
         yield INDENT + line
 
 
-def _wrapped(text: str, width: int) -> List[str]:
+def _wrap_text(text: str, width: int) -> List[str]:
     found: List[str] = []
     for line in text.split("\n"):
-        if line.startswith(COMMAND) or _width(line) <= width:
+        if line.startswith(COMMAND) or _measure_text(line) <= width:
             found.append(line)
         else:
             found += textwrap.wrap(line, max(width, 1), break_long_words=False, break_on_hyphens=False) or [""]
     return found
 
 
-def _widest(cell: str) -> int:
+def _measure_cell(cell: str) -> int:
     if "\n" not in cell:
-        return _width(cell)
-    return max(_width(line) for line in cell.split("\n") if not line.startswith(COMMAND))
+        return _measure_text(cell)
+    return max(_measure_text(line) for line in cell.split("\n") if not line.startswith(COMMAND))
 
 
-def _width(text: str) -> int:
+def _measure_text(text: str) -> int:
     if text.isascii():
         return len(text)
     from rich.cells import cell_len
@@ -141,7 +141,7 @@ def _width(text: str) -> int:
     return cell_len(text)
 
 
-def listener_rows(found: Discovery) -> list[dict[str, Any]]:
+def list_listener_rows(found: Discovery) -> list[dict[str, Any]]:
     """Return one row per listener, as in `--format json`."""
     return [
         {
@@ -157,14 +157,14 @@ def listener_rows(found: Discovery) -> list[dict[str, Any]]:
     ]
 
 
-def problem_rows(problems: Sequence[Problem]) -> list[dict[str, str]]:
+def list_problem_rows(problems: Sequence[Problem]) -> list[dict[str, str]]:
     """Return one row per problem."""
     return [{"path": problem.path, "label": problem.label, "message": problem.message} for problem in problems]
 
 
-def listener_table(rows: Sequence[dict[str, Any]]) -> Table:
+def make_listener_table(rows: Sequence[dict[str, Any]]) -> Table:
     """Return the rows as a table. A node in parentheses gets no new clients."""
-    table = new_table(("listener", "port", "to", "check", "nodes", "from"))
+    table = make_table(("listener", "port", "to", "check", "nodes", "from"))
     for row in rows:
         where = " ".join(name if state == "ready" else f"({name} {state})" for name, state in row["nodes"].items())
         table.add_row(
@@ -173,17 +173,17 @@ def listener_table(rows: Sequence[dict[str, Any]]) -> Table:
     return table
 
 
-def new_table(titles: Sequence[str]) -> Table:
+def make_table(titles: Sequence[str]) -> Table:
     """Return an empty table in the common style."""
     return Table(titles)
 
 
 def print_page(fill: Callable[[Any], None]) -> None:
     """Call ``fill`` with a sheet, and print the sheet."""
-    click.echo(page_text(fill))
+    click.echo(render_page(fill))
 
 
-def page_text(fill: Callable[[Any], None]) -> str:
+def render_page(fill: Callable[[Any], None]) -> str:
     """Call ``fill`` with a sheet, and return its text."""
     sheet = Sheet()
     fill(sheet)

@@ -27,7 +27,7 @@ NO_YAML = "not valid YAML; indent with spaces, write `keyword: value`, and quote
 Settings = dict[str, Mapping[str, str]]
 
 
-def settings_from(path: Optional[Path], host: Host, usual: Path) -> Settings:
+def read_settings(path: Optional[Path], host: Host, usual: Path) -> Settings:
     """Read the named file, or the default one if it exists. ConfigError names the mistake but no value, which may be secret."""
     file = path or usual
     try:
@@ -40,23 +40,25 @@ def settings_from(path: Optional[Path], host: Host, usual: Path) -> Settings:
         if path is not None:
             raise ConfigError(f"{path}: no such file")
         return {}
-    found = _loaded(file, text)
+    found = _load_yaml(file, text)
     if not isinstance(found, dict) or not all(isinstance(value, dict) for value in found.values()):
         raise ConfigError(f"{file}: should contain systems with their keywords, such as `haproxy: {{bind: '*'}}`")
     for name in found:
         if name not in SYSTEMS:
             raise ConfigError(f"{file}: {name}: no such system; choose from {', '.join(SYSTEMS)}")
-    return {name: {str(key): _text(value, f"{file}: {name}: {key}") for key, value in words.items()} for name, words in found.items()}
+    return {
+        name: {str(key): _spell_value(value, f"{file}: {name}: {key}") for key, value in words.items()} for name, words in found.items()
+    }
 
 
-def _loaded(file: Path, text: str) -> Any:
+def _load_yaml(file: Path, text: str) -> Any:
     import yaml
 
     # Some keyboards produce a non-breaking space, which YAML treats as a letter.
     text = text.replace("\xa0", " ")
     try:
-        refuse_unfit(text, lambda whole: yaml.compose(whole, _loader()))
-        return yaml.load(text, _loader()) or {}  # noqa: S506
+        refuse_unfit(text, lambda whole: yaml.compose(whole, _make_loader()))
+        return yaml.load(text, _make_loader()) or {}  # noqa: S506
     except Unfit as error:
         raise ConfigError(f"{file}: {error}") from None
     except yaml.MarkedYAMLError as error:
@@ -69,7 +71,7 @@ def _loaded(file: Path, text: str) -> Any:
         raise ConfigError(f"{file}: not valid YAML; save it as plain text") from None
 
 
-def _loader() -> Any:
+def _make_loader() -> Any:
     """YAML's safe loader, except that numbers and dates stay text."""
     import yaml
 
@@ -82,7 +84,7 @@ def _loader() -> Any:
     return Plain
 
 
-def _text(value: object, where: str) -> str:
+def _spell_value(value: object, where: str) -> str:
     if isinstance(value, (dict, list)):
         raise ConfigError(f"{where}: should be a single value, not a list or a mapping")
     return "" if value is None else str(value).lower() if isinstance(value, bool) else str(value).strip()
@@ -98,7 +100,7 @@ __all__ = [
     "load_system",
     "one_system",
     "source",
-    "systems_of",
+    "load_systems",
 ]
 
 FIRST_WORD = re.compile(r"[\w.-]*")
@@ -147,7 +149,7 @@ def verb(function: F) -> F:
     )
 
 
-def verb_of(said: Optional[str], option: Optional[str]) -> Verb:
+def choose_verb(said: Optional[str], option: Optional[str]) -> Verb:
     """Return the verb from the argument or the option."""
     if said and option and said != option:
         raise ConfigError(f"--verb {option}: conflicts with {said}; give only one verb")
@@ -170,7 +172,7 @@ def one_system(function: Callable[[Asked], None]) -> click.Command:
     """Make a command for one SYSTEM, with all options of such a request. Its help is the function's docstring."""
 
     def command(system_name: str, verb_said: Optional[str], word: Optional[str], **common: Any) -> None:
-        function(_asked(system_name, verb_of(verb_said, word), **common))
+        function(_gather_request(system_name, choose_verb(verb_said, word), **common))
 
     command.__doc__ = function.__doc__
     named = click.argument("system_name", metavar="SYSTEM", shell_complete=complete_system)(
@@ -186,14 +188,14 @@ def of_system(name: str) -> Callable[[Callable[..., None]], Callable[..., None]]
         @functools.wraps(function)
         def command(**said: Any) -> None:
             common = {key: said.pop(key) for key in ("path", "snapshot", "node", "settings", "pairs", "form")}
-            function(_asked(name, Verb.START, **common), **said)
+            function(_gather_request(name, Verb.START, **common), **said)
 
         return service(source(keywords(output(command))))
 
     return decorate
 
 
-def _asked(
+def _gather_request(
     name: str, asked: Verb, path: str, snapshot: Optional[Path], node: str, settings: Optional[Path], pairs: tuple[str, ...], form: str
 ) -> Asked:
     # Not at the top: a resource's process does not need it.
@@ -218,8 +220,8 @@ class Wanted:
         self, names: Sequence[str], settings: Optional[Path], pairs: Sequence[str], service: str, host: Host, frozen: bool
     ) -> None:
         self._systems = [load_system(name) for name in dict.fromkeys(names)]
-        self._settings = settings_in(settings, host) if self._systems else {}
-        self._said = pairs_of([system.name for system in self._systems], pairs)
+        self._settings = read_keywords(settings, host) if self._systems else {}
+        self._said = split_pairs([system.name for system in self._systems], pairs)
         self._service = service
         self._host = host
         self._frozen = frozen
@@ -246,21 +248,21 @@ class Wanted:
     def _given(self, system: System[Any, Any, Any], cluster: Cluster, reader: Source) -> dict[str, str]:
         if self._is_complete(system.name):
             return self._own(system.name)
-        from osvc_ha.agents.siblings import resources_of
+        from osvc_ha.agents.siblings import find_resources
         from osvc_ha.terminal import service as services
 
-        evaluated = services.from_snapshot(cluster) if self._frozen else reader.evaluated
+        evaluated = services.evaluate_snapshot(cluster) if self._frozen else reader.evaluated
         found: Tuple[Tuple[str, str], ...]
         if self._service:
-            found = (services.named(system.name, self._service, cluster),)
+            found = (services.find_named_resource(system.name, self._service, cluster),)
         else:
-            every = resources_of(system.name, cluster)
+            every = find_resources(system.name, cluster)
             # A snapshot may contain only the type of a resource.
             every = tuple(resource for resource in every if not self._frozen or services.has_keywords(cluster, *resource))
             found = tuple(resource for resource in every if not services.is_disabled(evaluated(*resource))) if len(every) > 1 else every
         if len(found) == 1:
             [(path, rid)] = found
-            said = services.keywords_in_service(system, path, rid, evaluated, None if self._frozen else self._host)
+            said = services.read_service_keywords(system, path, rid, evaluated, None if self._frozen else self._host)
             return {**said, **self._said[system.name]}
         try:
             system.parse(self._own(system.name))
@@ -273,17 +275,17 @@ class Wanted:
         return self._own(system.name)
 
 
-def systems_of(
+def load_systems(
     names: Tuple[str, ...], settings: Optional[Path], pairs: Sequence[str], host: Host
 ) -> list[Tuple[System[Any, Any, Any], Any]]:
     """Return each named system with its Config, from the settings file and --set."""
     systems = [load_system(name) for name in dict.fromkeys(names)]
-    given = settings_in(settings, host) if systems else {}
-    said = pairs_of(tuple(system.name for system in systems), pairs)
+    given = read_keywords(settings, host) if systems else {}
+    said = split_pairs(tuple(system.name for system in systems), pairs)
     return [(system, system.parse({**given.get(system.name, {}), **said[system.name]})) for system in systems]
 
 
-def pairs_of(names: Sequence[str], pairs: Sequence[str]) -> dict[str, dict[str, str]]:
+def split_pairs(names: Sequence[str], pairs: Sequence[str]) -> dict[str, dict[str, str]]:
     """Return the keywords of --set, by system. ConfigError for anything but KEYWORD=VALUE, and for an unknown system."""
     given: dict[str, dict[str, str]] = {name: {} for name in names}
     for pair in pairs:
@@ -301,12 +303,12 @@ def pairs_of(names: Sequence[str], pairs: Sequence[str]) -> dict[str, dict[str, 
 
 
 @functools.lru_cache(maxsize=1)
-def settings_in(path: Optional[Path], host: Host) -> Settings:
+def read_keywords(path: Optional[Path], host: Host) -> Settings:
     """Return the keywords by system, from the named file or the default one. A command reads the file once, because it may be a pipe."""
-    return settings_from(path, host, SETTINGS)
+    return read_settings(path, host, SETTINGS)
 
 
-def document_in(output: str) -> Optional[dict[str, Any]]:
+def find_document(output: str) -> Optional[dict[str, Any]]:
     """Return what `--format json` has printed on another node; None without a document. ssh and login scripts print lines, too."""
     try:
         found: dict[str, Any] = json.loads(output[f"\n{output}".rindex("\n{") :])

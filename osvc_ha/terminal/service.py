@@ -8,7 +8,7 @@ from typing import Any, Optional, Tuple
 import click
 
 from osvc_ha.agents.last_keywords import Memory
-from osvc_ha.agents.siblings import keywords_of, resources_of
+from osvc_ha.agents.siblings import find_resources, read_keywords
 from osvc_ha.cluster.references import MOST_ADDED, MOST_ADDED_IN_ALL, expanded
 from osvc_ha.cluster.types import Cluster, Object, full_path
 from osvc_ha.host import Host
@@ -22,12 +22,12 @@ Evaluated = Callable[[str, str], Keywords]
 DEEPEST = 5
 
 
-def keywords_in_service(system: System[Any, Any, Any], path: str, rid: str, evaluated: Evaluated, host: Optional[Host]) -> Keywords:
+def read_service_keywords(system: System[Any, Any, Any], path: str, rid: str, evaluated: Evaluated, host: Optional[Host]) -> Keywords:
     """Return the keywords in use. host: for reading the last valid keywords; None for a snapshot.
 
     HaError when the keywords are wrong or cannot be read. A mistake in newer keywords is printed on standard error.
     """
-    given, unknown = keywords_of(system, evaluated(path, rid))
+    given, unknown = read_keywords(system, evaluated(path, rid))
     if any(keyword.name == "path" for keyword in system.keywords):
         given.setdefault("path", path)
     in_force: Keywords = given
@@ -39,22 +39,22 @@ def keywords_in_service(system: System[Any, Any, Any], path: str, rid: str, eval
     return in_force
 
 
-def named(system: str, service: str, cluster: Cluster) -> Tuple[str, str]:
+def find_named_resource(system: str, service: str, cluster: Cluster) -> Tuple[str, str]:
     """Return the system's resource in the service of --service. ConfigError lists the services that have one."""
     path = full_path(service)
-    found = resources_of(system, cluster, path)
+    found = find_resources(system, cluster, path)
     if len(found) == 1:
         return found[0]
     if found:
         raise ConfigError(f"--service {path}: has {len(found)} resources of {system}: {', '.join(rid for _, rid in found)}")
-    others = [where for where, _ in resources_of(system, cluster)]
+    others = [where for where, _ in find_resources(system, cluster)]
     there = f"; {' and '.join(others)} {'has' if len(others) == 1 else 'have'} one" if others else ""
     if path not in cluster.objects:
         raise ConfigError(f"--service {path}: no such service on {cluster.local}{there}")
     raise ConfigError(f"--service {path}: has no resource of {system}{there}")
 
 
-def from_snapshot(cluster: Cluster) -> Evaluated:
+def evaluate_snapshot(cluster: Cluster) -> Evaluated:
     """Evaluate a snapshot's configs without an agent."""
 
     def evaluated(path: str, rid: str) -> Keywords:
@@ -64,7 +64,7 @@ def from_snapshot(cluster: Cluster) -> Evaluated:
         section = owner.config.get(rid, {})
         found, left = {}, MOST_ADDED_IN_ALL
         for key in (name for name in section if "@" not in name):
-            found[key], added = _filled(section, key, owner, cluster.local)
+            found[key], added = _fill_references(section, key, owner, cluster.local)
             if added > min(MOST_ADDED, left):
                 raise ConfigError(f"{rid} of {path}: {key}: its references add more than {min(MOST_ADDED, left)} characters; shorten them")
             left -= added
@@ -86,7 +86,7 @@ def is_disabled(section: Keywords) -> bool:
         return False
 
 
-def _filled(section: Keywords, key: str, owner: Object, local: str) -> Tuple[str, int]:
+def _fill_references(section: Keywords, key: str, owner: Object, local: str) -> Tuple[str, int]:
     """Return a value with its references resolved, and the characters that they add. References that only an agent can resolve stay."""
     namespace, kind, name = owner.path.split("/")
     words = {"name": name, "svcname": name, "namespace": namespace, "kind": kind, "nodename": local, "path": owner.path}
@@ -98,8 +98,8 @@ def _filled(section: Keywords, key: str, owner: Object, local: str) -> Tuple[str
         names = (f"{keyword}@{local}", keyword)
         return next((values[name] for name in names for values in places if name in values), None)
 
-    return expanded(_scoped(section, key, local) or "", look_up, DEEPEST)
+    return expanded(_choose_value(section, key, local) or "", look_up, DEEPEST)
 
 
-def _scoped(values: Keywords, key: str, local: str) -> Optional[str]:
+def _choose_value(values: Keywords, key: str, local: str) -> Optional[str]:
     return values.get(f"{key}@{local}", values.get(key))

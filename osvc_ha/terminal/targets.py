@@ -16,7 +16,7 @@ from typing import Any, Dict, List, NoReturn, Optional
 import click
 
 from osvc_ha import PROGRAM
-from osvc_ha.agents.siblings import resources_in
+from osvc_ha.agents.siblings import list_resources
 from osvc_ha.cluster.types import full_path
 from osvc_ha.host import Host
 from osvc_ha.machine import scratch
@@ -56,12 +56,12 @@ def of_service(part: str = "drill", stays: Callable[[Mapping[str, Any]], object]
         def command(
             service: str, via: str, settings: Optional[Path], snapshot: Optional[Path], node: str, forwarded: Optional[int], **own: Any
         ) -> None:
-            target = target_of(full_path(service), via, settings, snapshot, node, part)
+            target = find_target(full_path(service), via, settings, snapshot, node, part)
             if not stays(own):
                 forward_if_outside(target)
             if forwarded is None or not own.get(UPLOAD):
                 return function(target, **own)
-            with _received(Path(own[UPLOAD]).name, forwarded, target.host) as file:
+            with _keep_input(Path(own[UPLOAD]).name, forwarded, target.host) as file:
                 click.get_current_context().params[UPLOAD] = file
                 return function(target, **{**own, UPLOAD: file})
 
@@ -82,27 +82,27 @@ def forward_if_outside(target: Target) -> None:
     if not (nodes := target.living()):
         raise ObserveError(f"no node of {target.path} is alive; start one")
     click.echo(f"{cluster.local} is no node of {target.path}, so the command runs on {nodes[0]}", err=True)
-    forward(target, nodes[0])
+    forward_command(target, nodes[0])
 
 
-def forward(target: Target, node: str, **changed: Any) -> NoReturn:
+def forward_command(target: Target, node: str, **changed: Any) -> NoReturn:
     """Run the current command on another node with our streams, and exit with its code. changed: parameters with other values there."""
     click.get_current_context().exit(_run_on(target, node, changed, None).returncode)
 
 
-def ask(target: Target, node: str, **changed: Any) -> Dict[str, Any]:
+def ask_node(target: Target, node: str, **changed: Any) -> Dict[str, Any]:
     """Run the current command on another node, and return its JSON. Raises that node's error."""
     done = _run_on(target, node, {**changed, "form": "json"}, subprocess.PIPE)
-    return answer_of(node, done.stdout, f"exit code {done.returncode}")
+    return read_answer(node, done.stdout, f"exit code {done.returncode}")
 
 
 class Unreached(ObserveError):
     """osvc-ha has not answered on another node."""
 
 
-def answer_of(node: str, output: str, otherwise: str) -> Dict[str, Any]:
+def read_answer(node: str, output: str, otherwise: str) -> Dict[str, Any]:
     """Return the JSON in a node's output, or raise the error in it. otherwise: the reason, if there is no JSON."""
-    found = options.document_in(output)
+    found = options.find_document(output)
     if found is None:
         raise Unreached(f"{node}: {otherwise}; see --via")
     if "error" in found:
@@ -120,7 +120,7 @@ def _run_on(target: Target, node: str, changed: Mapping[str, Any], output: Optio
         raise ConfigError(f"{file}: is no file on this node; name one")
     words = [
         *ctx.command_path.split()[1:],
-        *_words(ctx.command, {**values, UPLOAD: file}),
+        *_spell_arguments(ctx.command, {**values, UPLOAD: file}),
         f"--forwarded={file.stat().st_size if file else 0}",
     ]
     with file.open("rb") if file else nullcontext() as content:
@@ -130,7 +130,7 @@ def _run_on(target: Target, node: str, changed: Mapping[str, Any], output: Optio
     return done
 
 
-def _words(command: click.Command, values: Mapping[str, Any]) -> Iterator[str]:
+def _spell_arguments(command: click.Command, values: Mapping[str, Any]) -> Iterator[str]:
     for parameter in command.params:
         given = None if parameter.name in LOCAL else values.get(parameter.name or "")
         for value in given if isinstance(given, tuple) else (given,):
@@ -141,7 +141,7 @@ def _words(command: click.Command, values: Mapping[str, Any]) -> Iterator[str]:
 
 
 @contextmanager
-def _received(name: str, size: int, host: Host) -> Iterator[Path]:
+def _keep_input(name: str, size: int, host: Host) -> Iterator[Path]:
     """Keep our standard input in a file, while the command runs."""
     with scratch.folder(host, scratch.PARENT, "osvc-ha-received.") as folder:
         with open(os.open(folder / name, os.O_WRONLY | os.O_CREAT, 0o600), "wb") as sink:
@@ -151,7 +151,7 @@ def _received(name: str, size: int, host: Host) -> Iterator[Path]:
         yield folder / name
 
 
-def reaching(via: str) -> Callable[[str, Sequence[str]], List[str]]:
+def make_route(via: str) -> Callable[[str, Sequence[str]], List[str]]:
     """Return a function that makes the command line for osvc-ha on another node, from the node and the arguments."""
     try:
         remote = shlex.split(via) or [*ssh_to("{node}"), PROGRAM]
@@ -161,23 +161,23 @@ def reaching(via: str) -> Callable[[str, Sequence[str]], List[str]]:
     return lambda node, words: [*(word.replace("{node}", node) for word in remote), *(map(shlex.quote, words) if by_shell else words)]
 
 
-def examine(node: str, argv: Sequence[str], seconds: float, host: Host) -> Dict[str, Any]:
+def examine_node(node: str, argv: Sequence[str], seconds: float, host: Host) -> Dict[str, Any]:
     """Run a command that describes a node, and return its JSON. Raises that node's error."""
     done = host.run(argv, seconds)
-    found = answer_of(node, done.out, done.words)
+    found = read_answer(node, done.out, done.words)
     if found.get("node") != node:
         raise ConfigError(f"--via leads to {found.get('node')} instead of {node}; it needs {{node}}")
     return found
 
 
-def target_of(path: str, via: str, settings: Optional[Path], snapshot: Optional[Path], node: str, part: str) -> Target:
+def find_target(path: str, via: str, settings: Optional[Path], snapshot: Optional[Path], node: str, part: str) -> Target:
     """Find a service, and its system among those with this part."""
     host, known = Host(), find_systems(part)
-    command_on = reaching(via)
+    command_on = make_route(via)
     reader = options.Source(snapshot, node, host)
     cluster = reader.read()
-    own = [name for name in resources_in(cluster.object(path).config).values() if name in known]
-    names = own or [name for name, said in options.settings_in(settings, host).items() if name in known and said.get("path") == path]
+    own = [name for name in list_resources(cluster.object(path).config).values() if name in known]
+    names = own or [name for name, said in options.read_keywords(settings, host).items() if name in known and said.get("path") == path]
     if cluster.local not in cluster.object(path).scope:
         names = []
 

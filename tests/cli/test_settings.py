@@ -12,7 +12,7 @@ import pytest
 from osvc_ha.cluster.agent_words import without_secrets
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ConfigError
-from osvc_ha.terminal.options import settings_from
+from osvc_ha.terminal.options import read_settings
 
 if TYPE_CHECKING:
     from conftest import Command
@@ -36,7 +36,7 @@ READ = {"haproxy": {"bind": "10.0.0.1", "allow_empty": "true", "log": ""}, "redi
 def test_settings_are_read_as_they_were_written(tmp_path: Path, host: Host, raw: bytes) -> None:
     """Whatever editor saved them; a number with a zero in front is not taken for an octal one."""
     (tmp_path / "settings.yaml").write_bytes(raw)
-    assert settings_from(tmp_path / "settings.yaml", host, Path()) == READ
+    assert read_settings(tmp_path / "settings.yaml", host, Path()) == READ
 
 
 @pytest.mark.parametrize(
@@ -56,7 +56,7 @@ def test_a_mistake_in_the_settings_is_named_without_its_value(tmp_path: Path, ho
     """The line is told, and nothing of what stands there: it may be a password."""
     (tmp_path / "settings.yaml").write_bytes(text.encode("latin-1"))
     with pytest.raises(ConfigError) as error:
-        settings_from(tmp_path / "settings.yaml", host, Path())
+        read_settings(tmp_path / "settings.yaml", host, Path())
     assert said in str(error.value) and "hunter2" not in str(error.value)
 
 

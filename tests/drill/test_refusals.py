@@ -6,7 +6,7 @@ from osvc_ha.cluster.types import Cluster, Instance, Node, Object
 from osvc_ha.drill.faults import Order, refuse_harmful
 from osvc_ha.drill.loads import of_page
 from osvc_ha.planner.errors import HaError
-from osvc_ha.plugins.rolling import turns
+from osvc_ha.plugins.rolling import order_nodes
 from osvc_ha.plugins.target import Target
 
 PATH, NODES = "prod/svc/a", ("n1", "n2", "n3")
@@ -21,9 +21,9 @@ def target_of(topology, kind, *up, quorum=False):
 
 def test_etcd_is_not_restarted_while_a_member_is_down():
     """It would lose its majority. A web service may well run on two nodes of three."""
-    assert turns(target_of("flex", "simple", "n1", "n2")) == ["n2", "n1"]
+    assert order_nodes(target_of("flex", "simple", "n1", "n2")) == ["n2", "n1"]
     with pytest.raises(HaError, match="n3 is down"):
-        turns(target_of("flex", "haetcd", "n1", "n2"))
+        order_nodes(target_of("flex", "haetcd", "n1", "n2"))
 
 
 @pytest.mark.parametrize(

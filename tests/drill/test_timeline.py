@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 from osvc_ha.cluster.types import Cluster, Object
 from osvc_ha.drill.timeline import Event, all_events, last_failover, own_events
 from osvc_ha.host import Host
-from osvc_ha.plugins.drills import drill_of
+from osvc_ha.plugins.drills import load_drill
 from osvc_ha.plugins.target import Target
 from osvc_ha.registry import find_systems, load_system
 
@@ -44,7 +44,7 @@ def test_broken_lines_hide_no_event(name, tmp_path, noise):
     """A power cut leaves half lines. Those about another service are left out."""
     target = target_of(name, tmp_path)
     lines = (json.dumps({"at": 5, "from": "a.fast_path", "message": f"prod:svc:{one}:group: {one} moves"}) for one in ("db", "db2"))
-    for log in (drill_of(name).log(target.config), tmp_path / "watch.log"):
+    for log in (load_drill(name).log(target.config), tmp_path / "watch.log"):
         log.parent.mkdir(exist_ok=True)
         log.write_text(noise)
     log.write_text("\n".join((noise, *lines)))

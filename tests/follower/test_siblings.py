@@ -10,7 +10,7 @@ import pytest
 
 from osvc_ha.agents import last_keywords
 from osvc_ha.agents.last_keywords import Memory
-from osvc_ha.agents.siblings import Siblings, resources_in
+from osvc_ha.agents.siblings import Siblings, list_resources
 from osvc_ha.cluster.types import Cluster, Node, Object, Sections
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ConfigError, ObserveError
@@ -45,8 +45,8 @@ class Agent:
 
 def test_our_resources_are_known_by_driver_and_by_command() -> None:
     """On 2.1 by their type, on 3 by what they start; others are none of ours."""
-    assert resources_in(NATIVE) == {"app#member": "redis"}
-    assert resources_in(FORKING) == {"app#member": "redis", "app#door": "haproxy"}
+    assert list_resources(NATIVE) == {"app#member": "redis"}
+    assert list_resources(FORKING) == {"app#member": "redis", "app#door": "haproxy"}
 
 
 def test_the_keywords_of_a_native_driver_are_taken() -> None:

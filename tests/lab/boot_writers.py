@@ -16,7 +16,7 @@ from boot_lab import BootLab
 
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import HaError
-from osvc_ha.plugins.drills import LONG, drill_of
+from osvc_ha.plugins.drills import LONG, load_drill
 from osvc_ha.registry import load_system
 
 # System -> its service, its listener, and its keywords beside the password.
@@ -36,7 +36,7 @@ class Writer:
     def __init__(self, lab: BootLab, system: str, folder: Path) -> None:
         name, self._port, keywords = SERVICES[system]
         self.acknowledged: dict[int, tuple[float, float]] = {}
-        self._lab, self._drill, self._ended, self._numbers = lab, drill_of(system), threading.Event(), itertools.count(1)
+        self._lab, self._drill, self._ended, self._numbers = lab, load_drill(system), threading.Event(), itertools.count(1)
         Host().replace(folder / name, lab.shell(lab.alive()[0], f"osvc-ha password prod/svc/{name}"), 0o600)
         self._config = load_system(system).parse({"path": f"prod/svc/{name}", "password_file": str(folder / name), **keywords})
         self._ask(lambda store: (store.drop(), store.prepare()))

@@ -36,7 +36,7 @@ from osvc_ha.registry import SYSTEMS, load_system
 from osvc_ha.sentinel import protocol
 from osvc_ha.systems.haproxy.state import Actual
 from osvc_ha.systems.mongo.state.mongod_conf import render_mongod
-from osvc_ha.terminal.options import settings_from
+from osvc_ha.terminal.options import read_settings
 
 PACKAGE, TESTS = Path(osvc_ha.__file__).parent, Path(__file__).parents[1]
 HOST = Host()
@@ -114,7 +114,7 @@ def _resp(text):
 def _settings(text):
     with tempfile.NamedTemporaryFile("w") as file:
         print(text, file=file, flush=True)
-        settings_from(Path(file.name), HOST, Path())
+        read_settings(Path(file.name), HOST, Path())
 
 
 def _cluster(text, section):

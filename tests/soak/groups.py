@@ -13,7 +13,7 @@ from node_looks import inside
 
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import HaError
-from osvc_ha.plugins.drills import LONG, drill_of
+from osvc_ha.plugins.drills import LONG, load_drill
 from osvc_ha.registry import load_system
 
 ERRORS = (HaError, psycopg.Error, pymongo.errors.PyMongoError, redis.RedisError)
@@ -31,7 +31,7 @@ class Group:
         self._config, self._numbers = load_system(self.name).parse({"path": self.path, **keywords}), itertools.count(1)
 
     def _opened(self, node, seconds=LONG):
-        return contextlib.closing(drill_of(self.name).store(self._config, self.addresses[node], self.door, seconds, Host()))
+        return contextlib.closing(load_drill(self.name).store(self._config, self.addresses[node], self.door, seconds, Host()))
 
     def begin(self):
         """False while the listener is closed."""

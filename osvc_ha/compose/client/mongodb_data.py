@@ -18,7 +18,7 @@ from pymongo import WriteConcern
 from pymongo.errors import OperationFailure
 
 from osvc_ha.cluster.stores import MONGODB
-from osvc_ha.logins.mongodb_logins import client_of
+from osvc_ha.logins.mongodb_logins import open_client
 from osvc_ha.planner.errors import ApplyError
 
 from .copying import Copied, Copying, describe_change, find_differences, note_users, other_databases, refuse
@@ -42,7 +42,7 @@ class Databases(NamedTuple):
 @contextmanager
 def _open_as_admin(copying: Copying) -> Iterator[Any]:
     store = copying.access.store
-    with client_of(store, store.admin, copying.admin, store.database, SECONDS) as client:
+    with open_client(store, store.admin, copying.admin, store.database, SECONDS) as client:
         yield client.get_database(copying.access.database, write_concern=WriteConcern("majority"))
 
 
@@ -55,8 +55,8 @@ def has_data(copying: Copying) -> bool:
 def copy(copying: Copying, user: str, password: str) -> Copied:
     """Copy and compare each collection and view, with its options and indexes."""
     store, name = copying.access.store, copying.access.database
-    source = client_of(store._replace(at=(copying.address, MONGODB.port)), copying.old.user, copying.old.password, "admin", SECONDS)
-    with source as old, client_of(store, user, password, name, SECONDS) as new, _open_as_admin(copying) as admin:
+    source = open_client(store._replace(at=(copying.address, MONGODB.port)), copying.old.user, copying.old.password, "admin", SECONDS)
+    with source as old, open_client(store, user, password, name, SECONDS) as new, _open_as_admin(copying) as admin:
         try:
             return _copy_database(Databases(old[copying.old.old_database], new[name], admin), copying)
         except BSONError as error:

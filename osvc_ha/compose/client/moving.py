@@ -80,14 +80,14 @@ class StoreMove:
             return access.binding.user(login.generation), login.password
         user, password = access.binding.user(0), secrets.token_hex(20)
         note(password)
-        self._dialect.grant(access, user, password, self._copying.admin, self._copying.host)
+        self._dialect.grant_login(access, user, password, self._copying.admin, self._copying.host)
         return user, password
 
     def _discard(self) -> None:
         access, admin, host = self._copying.access, self._copying.admin, self._copying.host
         # In this order the administrator never enters a database that a dump has filled.
-        self._dialect.drop(access, admin, host)
-        self._dialect.revoke(access, access.binding.user(0), admin, host)
+        self._dialect.drop_database(access, admin, host)
+        self._dialect.revoke_login(access, access.binding.user(0), admin, host)
         self._mark.remove()
 
 

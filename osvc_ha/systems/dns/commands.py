@@ -41,7 +41,7 @@ def export(whole: bool, snapshot: Optional[Path], node: str, settings: Optional[
     from osvc_ha.systems.dns.plan import desired, outlook
 
     host = Host()
-    [(_, config)] = options.systems_of(("dns",), settings, pairs, host)
+    [(_, config)] = options.load_systems(("dns",), settings, pairs, host)
     cluster = options.Source(snapshot, node, host).read()
     wanted = replace(desired(config, cluster, Verb.FOLLOW), writer=True)
     # The result for a snapshot must be the same everywhere, so this machine's addresses are left out.
@@ -73,7 +73,7 @@ def remove(yes: bool, snapshot: Optional[Path], node: str, settings: Optional[Pa
     from osvc_ha.systems.dns.plan import desired, keys_wanted
 
     host = Host()
-    [(_, config)] = options.systems_of(("dns",), settings, pairs, host)
+    [(_, config)] = options.load_systems(("dns",), settings, pairs, host)
     cluster = options.Source(snapshot, node, host).read()
     writers = sorted(path for path, service in cluster.objects.items() if service.placed() and _writes(service.config, config.domain))
     if writers:

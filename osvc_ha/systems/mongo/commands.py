@@ -18,7 +18,7 @@ from osvc_ha.machine.output import note
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.machine.secret_files import read_secret
 from osvc_ha.planner.errors import ApplyError, ConfigError, UnsafePlan
-from osvc_ha.plugins.rolling import restart, turns
+from osvc_ha.plugins.rolling import order_nodes, restart_instances
 from osvc_ha.plugins.target import Target
 from osvc_ha.systems.mongo.client.link import Fault, Trouble, is_writable, session
 from osvc_ha.systems.mongo.client.peers import keys_in, peer_at
@@ -62,7 +62,7 @@ def rotate_keyfile(target: Target, file: Path, step: str, seconds: int, yes: boo
     note(new)
     if not re.fullmatch(r"[A-Za-z0-9+/=]{6,1024}", new):
         raise ConfigError(f"--new {file}: has not 6 to 1024 characters of base64; {WANTED}")
-    nodes = turns(target)
+    nodes = order_nodes(target)
     rounds = {} if NEW in _everywhere(target, "check", new) else {"both keys": f'["{keys[0]}", "{new}"]'}
     rounds["the new key alone"] = new
     for text in rounds.values() if yes else ():
@@ -70,7 +70,7 @@ def rotate_keyfile(target: Target, file: Path, step: str, seconds: int, yes: boo
             service_login.change(target.path, text, target.host, service_login.KEYFILE)
         _everywhere(target, "store", text)
         for node in nodes:
-            restart(target, node, seconds)
+            restart_instances(target, node, seconds)
     lines = [f"each member restarts with {name}" for name in rounds]
     return shape.show(form, {"steps": list(rounds), "done": yes}, [*lines, "done" if yes else shape.UNCONFIRMED])
 
@@ -194,17 +194,17 @@ def _renamings(names: Sequence[str]) -> list[tuple[str, str]]:
 
 def _config(path: str, settings: Optional[Path], pairs: Sequence[str], host: Host) -> Config:
     if not path:
-        [(_, found)] = options.systems_of(("mongo",), settings, pairs, host)
+        [(_, found)] = options.load_systems(("mongo",), settings, pairs, host)
         assert isinstance(found, Config)
         return found
     if pairs:
         raise ConfigError("--service: the keywords have to be read from the agent; without one, give all of them with --set")
-    from osvc_ha.agents.siblings import Siblings, resources_in
+    from osvc_ha.agents.siblings import Siblings, list_resources
     from osvc_ha.cluster.types import full_path
 
     source = options.Source(None, "", host)
     cluster, service = source.read(), full_path(path)
-    rids = [rid for rid, name in resources_in(cluster.object(service).config).items() if name == "mongo"]
+    rids = [rid for rid, name in list_resources(cluster.object(service).config).items() if name == "mongo"]
     if len(rids) != 1:
         raise ConfigError(f"--service {service}: has {len(rids)} resources of the mongo system; exactly one is required")
     (followed,) = Siblings(service, rids, source.evaluated)(cluster)

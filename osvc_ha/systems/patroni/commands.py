@@ -18,7 +18,7 @@ from osvc_ha.systems.patroni.plan.differences import turns
 from osvc_ha.systems.patroni.state.keys import FIRST, HAS
 from osvc_ha.systems.patroni.state.rendering import REPLICATOR
 from osvc_ha.terminal import options, shape
-from osvc_ha.terminal.backups import left_to, take_here
+from osvc_ha.terminal.backups import describe_turn, take_here
 
 from .operations import with_etcd
 
@@ -101,7 +101,7 @@ def backup(asked: options.Asked, kind: str) -> None:
     osvc-ha patroni backup --service prod/svc/pg
     """
     leader, label = take_here(asked, lambda: take(asked.config, asked.cluster, Storage(), asked.host, kind))
-    line = f"backup {label} is complete" if label else left_to(leader, asked.config.path)
+    line = f"backup {label} is complete" if label else describe_turn(leader, asked.config.path)
     shape.show(asked.form, {"leader": leader, "done": bool(label)}, [line])
 
 

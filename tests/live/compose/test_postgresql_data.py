@@ -161,7 +161,7 @@ def test_the_real_move_uses_the_published_login(project, published):
     """The cutover makes it between the two steps. After a run that was taken back, it has to be made again."""
     move, binding = project.plan(), project.access.binding
     move.clear()
-    postgresql_logins.grant(project.access, binding.user(1), "published", "", Host())
+    postgresql_logins.grant_login(project.access, binding.user(1), "published", "", Host())
     published[binding] = state.Login(binding.key, "published", generation=1, granted=project.access.digest)
     move.copy()
     assert new("TABLE orders; SELECT count(*) FROM pg_user WHERE NOT usesuper", binding.user(1)) == "1\n1"
@@ -191,10 +191,10 @@ def test_an_answer_that_is_no_answer_is_an_obstacle(project, tmp_path):
 def guest(project):
     """Makes the only login whose password is checked, and returns a function that tries it."""
     project.plan().clear()
-    postgresql_logins.grant(project.access, "guest", "right", "", Host())
-    yield lambda password: postgresql_logins.refusal(project.access.store, "guest", password, "shop", Host())
+    postgresql_logins.grant_login(project.access, "guest", "right", "", Host())
+    yield lambda password: postgresql_logins.find_refusal(project.access.store, "guest", password, "shop", Host())
     new("ALTER DATABASE shop ALLOW_CONNECTIONS true", "postgres", "postgres")
-    postgresql_logins.revoke(project.access, "guest", "", Host())
+    postgresql_logins.revoke_login(project.access, "guest", "", Host())
 
 
 def test_a_full_or_closed_database_is_no_refusal_in_any_language(guest):

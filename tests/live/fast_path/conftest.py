@@ -18,7 +18,7 @@ from osvc_ha.lab.processes import Reserved, Run, reserve, wait_until
 from osvc_ha.planner.reconcile import reconcile
 from osvc_ha.planner.types import Verb
 from osvc_ha.sentinel.connections import Peer, links
-from osvc_ha.sentinel.listeners import redis_groups
+from osvc_ha.sentinel.listeners import find_redis_groups
 from osvc_ha.systems.haproxy import SYSTEM
 from osvc_ha.systems.haproxy.client.fast_path import FastPath, FastPaths
 
@@ -139,7 +139,7 @@ class Three:
     def follow(self, paths: FastPaths) -> FastPath:
         """Let it follow, and wait until it hears every Sentinel and knows who is the master."""
         paths.follow(self.cluster)
-        found = paths.get(redis_groups(self.cluster)[0].id)
+        found = paths.get(find_redis_groups(self.cluster)[0].id)
         assert found is not None
         wait_until("the fast path listens", lambda: found.listening == 3 and found.holder == "n1")
         return found

@@ -14,7 +14,7 @@ from osvc_ha.lab.processes import Reserved, Run, listening, reserve, wait_until
 from osvc_ha.sentinel.connections import Peer, links
 from osvc_ha.sentinel.events import Subscription
 from osvc_ha.sentinel.groups import Group
-from osvc_ha.sentinel.listeners import redis_groups
+from osvc_ha.sentinel.listeners import find_redis_groups
 from osvc_ha.systems.haproxy.client.fast_path import FastPath, FastPaths
 
 if TYPE_CHECKING:
@@ -121,7 +121,7 @@ def test_a_changed_group_gets_a_thread_of_its_own(three: Three, paths: FastPaths
     assert paths.get(before.group.id) is before
     changed = three.with_sentinel_port(three.sentinel_port + 1)
     paths.follow(changed)
-    after = paths.get(redis_groups(changed)[0].id)
+    after = paths.get(find_redis_groups(changed)[0].id)
     assert after is not None and after is not before
     wait_until("the old one ends", lambda: not before.is_alive(), 20)
     paths.follow(three.cluster.__class__("id", "test", "n1", three.cluster.nodes, {}))

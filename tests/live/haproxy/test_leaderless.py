@@ -14,11 +14,11 @@ from osvc_ha.lab.processes import wait_until
 from osvc_ha.operations.asking import ask_services
 from osvc_ha.planner.reconcile import reconcile
 from osvc_ha.planner.types import Verb
-from osvc_ha.sentinel.listeners import group_id
+from osvc_ha.sentinel.listeners import make_group_id
 from osvc_ha.systems.haproxy import SYSTEM
 
 PATIENCE = 30.0
-BACKEND = f"l4:prod:svc:cache:main:rw:{group_id('prod/svc/cache', 'cache')}"
+BACKEND = f"l4:prod:svc:cache:main:rw:{make_group_id('prod/svc/cache', 'cache')}"
 
 
 def serving(make_front, group, port, labels=None, **keywords):

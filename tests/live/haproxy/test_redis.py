@@ -8,10 +8,10 @@ import pytest
 
 from osvc_ha.lab.processes import wait_until
 from osvc_ha.sentinel.haproxy_push import cut_old_workers
-from osvc_ha.sentinel.listeners import group_id
+from osvc_ha.sentinel.listeners import make_group_id
 
 PATIENCE = 30.0
-GROUP = group_id("prod/svc/cache", "cache")
+GROUP = make_group_id("prod/svc/cache", "cache")
 SERVERS = f"l4:prod:svc:cache:main:rw:{GROUP}"
 
 

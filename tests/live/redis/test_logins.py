@@ -13,7 +13,7 @@ from osvc_ha.planner.types import Status, Verb
 from osvc_ha.sentinel.authority import named
 from osvc_ha.sentinel.connections import Peer, links
 from osvc_ha.sentinel.groups import read_answers, view_of
-from osvc_ha.systems.redis.groups import groups_of
+from osvc_ha.systems.redis.groups import list_groups
 from osvc_ha.systems.redis.state.replies import parse_pairs
 
 AWKWARD = "p\\w#1!$%"
@@ -165,7 +165,7 @@ def asked_as_a_page_does(group, folder):
     section = {"type": "haredis", "port": str(group.port), "sentinel_port": str(group.sentinel_port), **group.keywords}
     known = dataclasses.replace(service, config={"app#1member": section, "env": env})
     cluster = dataclasses.replace(cluster, objects={group.path: known})
-    (found,) = groups_of(cluster, lambda path, rid: known.config[rid], folder, group.host)
+    (found,) = list_groups(cluster, lambda path, rid: known.config[rid], folder, group.host)
     return named(view_of(found, read_answers(links(), found, 2)))
 
 

@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 
 from osvc_ha.cluster.checks import CHECKS
 from osvc_ha.planner.types import Verb
-from osvc_ha.sentinel.listeners import group_id, redis_groups
+from osvc_ha.sentinel.listeners import find_redis_groups, make_group_id
 from osvc_ha.systems.haproxy import SYSTEM
 from osvc_ha.systems.haproxy.plan import candidate
 from osvc_ha.systems.haproxy.state import Fragment, binds_in, loaded_digest, servers_in, split_fragments
@@ -143,13 +143,13 @@ def test_whoever_pushes_knows_the_names_that_are_rendered(make_world, found) -> 
     """The groups and backends that a push addresses are in the file."""
     world = make_world(found)
     servers = {server[:2] for server in servers_in(rendered(world))}
-    for group in redis_groups(world.cluster):
+    for group in find_redis_groups(world.cluster):
         for node, _, _ in group.servers:
             assert (f"role:{group.id}:{node}", node) in servers
             assert all((backend, node) in servers for backend in group.backends)
         assert group.backends
         path = "/".join(group.id.split(":")[:3])
-        assert group.id == group_id(path, group.master)
+        assert group.id == make_group_id(path, group.master)
 
 
 @pytest.mark.parametrize("limit", [300, 1000, 4096, 20000, 524288])

@@ -38,7 +38,7 @@ def establish(access: Access, login: Login, config: Config, host: Host) -> None:
     note(login.password)
 
     def grant() -> None:
-        load_dialect(access.store).grant(
+        load_dialect(access.store).grant_login(
             access, access.binding.user(login.generation), login.password, read_admin_password(access.store, host), host
         )
         # A failover may have lost the change.
@@ -53,7 +53,10 @@ def retire(access: Access, generation: int, config: Config, host: Host) -> None:
     """End the login of one generation in the store."""
     store, user = access.store, access.binding.user(generation)
     repeat_action(
-        store.path, lambda: load_dialect(store).revoke(access, user, read_admin_password(store, host), host), config.ready_timeout, host
+        store.path,
+        lambda: load_dialect(store).revoke_login(access, user, read_admin_password(store, host), host),
+        config.ready_timeout,
+        host,
     )
 
 
@@ -93,7 +96,9 @@ def _publish(config: Config, step: Step, host: Host) -> None:
 
 def _drop_database(access: Access, config: Config, host: Host) -> None:
     store = access.store
-    repeat_action(store.path, lambda: load_dialect(store).drop(access, read_admin_password(store, host), host), config.ready_timeout, host)
+    repeat_action(
+        store.path, lambda: load_dialect(store).drop_database(access, read_admin_password(store, host), host), config.ready_timeout, host
+    )
 
 
 def _revoke(config: Config, step: Step, host: Host) -> None:

@@ -137,7 +137,7 @@ def _do(
 
 
 def _show(ours: Side, theirs: Side, keep: str) -> None:
-    table = listing.new_table(("node", "", "role", "disk", "connection", "generation : before it", "file system written", "out of sync"))
+    table = listing.make_table(("node", "", "role", "disk", "connection", "generation : before it", "file system written", "out of sync"))
     for side in (ours, theirs):
         part = "stays" if side.node == keep else "goes"
         identifiers = (

@@ -122,11 +122,11 @@ def _row(actual: Actual) -> dict[str, Any]:
 
 
 def _text(document: dict[str, Any]) -> str:
-    return listing.page_text(lambda console: _fill(console, document))
+    return listing.render_page(lambda console: _fill(console, document))
 
 
 def _fill(console: Console, document: dict[str, Any]) -> None:
-    table = listing.new_table(("resource", "node", "role", "volume", "disk", "connection", "resync"))
+    table = listing.make_table(("resource", "node", "role", "volume", "disk", "connection", "resync"))
     for row in document["resources"]:
         table.add_row(row["name"], document["node"], row["role"] or "not up", *_volume_cells(row["volumes"]), "", "")
         for peer in row["peers"]:

@@ -20,7 +20,7 @@ from osvc_ha.planner.types import Followed
 from osvc_ha.sentinel import haproxy_push
 from osvc_ha.sentinel.authority import Grant, View, authority, named
 from osvc_ha.sentinel.groups import Group, group_of, view_of
-from osvc_ha.sentinel.listeners import redis_groups
+from osvc_ha.sentinel.listeners import find_redis_groups
 from osvc_ha.sentinel.subscriber import Attendant, Attendants, Heard
 
 LOG = logging.getLogger("osvc_ha.sentinel.fast_path")
@@ -113,7 +113,7 @@ class FastPaths(Attendants[FastPath]):
 
     def follow(self, cluster: Cluster) -> None:
         """Have one thread for each group of the cluster. ObserveError when a group's credentials cannot be read; its thread goes on."""
-        self.keep((found.id, partial(group_of, found, self._credentials, self._host)) for found in redis_groups(cluster))
+        self.keep((found.id, partial(group_of, found, self._credentials, self._host)) for found in find_redis_groups(cluster))
 
 
 class Grants:

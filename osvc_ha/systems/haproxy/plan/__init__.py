@@ -44,7 +44,7 @@ from osvc_ha.planner.errors import ConfigError
 from osvc_ha.planner.guard import refuse_unresolved
 from osvc_ha.planner.measures import Measure, Measures
 from osvc_ha.planner.types import Plan, Step, Verb
-from osvc_ha.sentinel.listeners import groups_of, known_addresses
+from osvc_ha.sentinel.listeners import collect_groups, find_addresses
 from osvc_ha.systems.haproxy.config import Config
 from osvc_ha.systems.haproxy.state import (
     METRICS,
@@ -126,7 +126,7 @@ def _at_distance(actual: Actual, desired: Desired) -> Desired:
 def _desired(config: Config, cluster: Cluster, verb: Verb, round_trip: int) -> Desired:
     config = config.at_distance(round_trip)
     found = discover(cluster, cluster.containers)
-    addresses, unknown = known_addresses(cluster)
+    addresses, unknown = find_addresses(cluster)
     pairs, peers = frozenset(addresses.items()), peers_of(config, addresses, cluster.local)
     fragments: dict[str, Fragment] = {}
     problems = [problem.message for problem in found.problems]
@@ -161,7 +161,7 @@ def _desired(config: Config, cluster: Cluster, verb: Verb, round_trip: int) -> D
         takes=verb in TAKES,
         here=services_here(cluster, config.path) if config.path and verb in TAKES else None,
         revives=cluster.restarts(config.path) if verb is Verb.TAKEOVER else None,
-        groups=groups_of(found.listeners, addresses) if RUNNING.get(verb) else (),
+        groups=collect_groups(found.listeners, addresses) if RUNNING.get(verb) else (),
         cluster=cluster.id,
         wrong=wrong,
         barred=ports.barred,

@@ -9,7 +9,7 @@ from osvc_ha.cluster.alphabets import shown
 from osvc_ha.cluster.checks import CONNECT, REDIS_INFO, REDIS_MASTER
 from osvc_ha.cluster.labels import Listener
 from osvc_ha.planner.values import joined
-from osvc_ha.sentinel.listeners import section
+from osvc_ha.sentinel.listeners import name_section
 from osvc_ha.sentinel.protocol import encode
 from osvc_ha.systems.haproxy.config import Config
 from osvc_ha.systems.haproxy.state import MARK, NAMED, OTHERS, STARTUP, WAITS, Fragment, Server
@@ -40,7 +40,7 @@ def default_server(words: str) -> str:
 
 def frontend(config: Config, listener: Listener) -> str:
     """Return the first lines of the listener's fragment, without those that choose a backend."""
-    text = f"{MARK}{listener.key} ({shown(listener.source)})\nfrontend fe:{section(listener.key)}\n"
+    text = f"{MARK}{listener.key} ({shown(listener.source)})\nfrontend fe:{name_section(listener.key)}\n"
     # An address from a label may come later, with a VIP, or be wrong. Without `transparent` HAProxy would not start at all.
     late = " transparent" if listener.bind else ""
     text += "".join(f"    bind {joined(bind, listener.port)}{' v4v6' if bind == '::' else late}\n" for bind in config.bind)

@@ -26,7 +26,7 @@ from typing import Tuple
 
 from osvc_ha.cluster.labels import Listener, Placement
 from osvc_ha.planner.values import is_address
-from osvc_ha.sentinel.listeners import name_backend, name_group, section
+from osvc_ha.sentinel.listeners import name_backend, name_group, name_section
 from osvc_ha.systems.haproxy.config import Config
 from osvc_ha.systems.haproxy.state import Fragment, Server
 
@@ -67,7 +67,7 @@ def fragments_of(
         text, servers = text + more, servers + others
     first = ""
     if listener.check.replicas:
-        replicas = f"l4:{section(listener.key)}:ro:{group or 'replicas'}"
+        replicas = f"l4:{name_section(listener.key)}:ro:{group or 'replicas'}"
         rules = f"{_balance(listener)}{default_server(every(config, config.check_interval) + READERS_FALL + CUT)}"
         rules += with_auth(listener.check.replicas, listener.auth)
         more, others = _backend(replicas, listener, addresses, rules, placed=True, itself=itself)

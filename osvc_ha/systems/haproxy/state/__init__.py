@@ -1,7 +1,5 @@
 """What HAProxy is, what it should be, and the texts in between. Pure."""
 
-from osvc_ha.sentinel.listeners import section
-
 from .parts import MARK, RELAY, STARTUP, VIA, Actual, Desired, Fragment, Server, digest_of
 from .runtime import ADMIN, STATE_COLUMNS, is_undecided, leaving, merge_state, parse_runtime, unreached_names, worker_in
 from .texts import (
@@ -53,7 +51,6 @@ __all__ = [
     "parse_runtime",
     "render_metrics",
     "render_preamble",
-    "section",
     "servers_in",
     "share",
     "split_fragments",

@@ -14,7 +14,7 @@ from osvc_ha.machine.port_holders import pid_at
 from osvc_ha.planner.errors import ApplyError, ObserveError
 from osvc_ha.planner.types import Step, Verb
 from osvc_ha.sentinel.haproxy_push import backends_of
-from osvc_ha.sentinel.listeners import group_id
+from osvc_ha.sentinel.listeners import make_group_id
 from osvc_ha.systems.redis.config import Config
 from osvc_ha.systems.redis.plan import desired
 from osvc_ha.systems.redis.plan.status import behind
@@ -60,7 +60,7 @@ def proxies(config: Config, host: Host) -> Tuple[Proxy, ...]:
     found = []
     for socket in config.haproxy_sockets:
         try:
-            found.append(Proxy(socket, tuple(backends_of(host, socket, group_id(config.path, config.group)))))
+            found.append(Proxy(socket, tuple(backends_of(host, socket, make_group_id(config.path, config.group)))))
         except ObserveError:
             # HAProxy's own checks do without us; that it is down is its own resource's status.
             continue

@@ -19,7 +19,7 @@ from osvc_ha.planner.types import Step, Verb
 from osvc_ha.registry import load_system
 from osvc_ha.sentinel.connections import Peer, Silence
 from osvc_ha.sentinel.groups import Group, view_of
-from osvc_ha.sentinel.listeners import group_id
+from osvc_ha.sentinel.listeners import make_group_id
 from osvc_ha.sentinel.subscriber import Attendant, Attendants, Heard
 from osvc_ha.systems.redis.client import proxies
 from osvc_ha.systems.redis.client.peers import sentinel_peer, server_peer
@@ -112,7 +112,7 @@ class OldMasters(Attendants[OldMaster]):
     def follow(self, cluster: Cluster, followed: Sequence[Followed]) -> None:
         """Have one thread for each group. HaError when the addresses of one cannot be told; all threads then go on as before."""
         configs = [resource.config for resource in followed if resource.system.name == "redis"]
-        self._wanted = {group_id(config.path, config.group): desired(config, cluster, Verb.FOLLOW) for config in configs}
+        self._wanted = {make_group_id(config.path, config.group): desired(config, cluster, Verb.FOLLOW) for config in configs}
         self.keep((key, partial(_group, key, wanted, self._host)) for key, wanted in self._wanted.items())
         for key, wanted in self._wanted.items():
             thread = self.get(key)

@@ -14,7 +14,7 @@ from osvc_ha.planner.values import same_host
 from osvc_ha.sentinel.authority import View, named
 from osvc_ha.sentinel.connections import Peer, Silence, links
 from osvc_ha.sentinel.haproxy_push import SOCKET_SECONDS, grant
-from osvc_ha.sentinel.listeners import group_id
+from osvc_ha.sentinel.listeners import make_group_id
 from osvc_ha.sentinel.protocol import Refusal
 from osvc_ha.systems.redis.config import Config
 from osvc_ha.systems.redis.state import Desired
@@ -156,7 +156,9 @@ def tell_proxy(config: Config, step: Step, host: Host) -> None:
         return
     others = tuple(node for node in wanted.scope if node != risen)
     try:
-        grant(host, step.on, group_id(config.path, config.group), risen, others, step.arg("backends").split(), min(SOCKET_SECONDS, half))
+        grant(
+            host, step.on, make_group_id(config.path, config.group), risen, others, step.arg("backends").split(), min(SOCKET_SECONDS, half)
+        )
     except HaError:
         return
 
