@@ -6,10 +6,9 @@ labels would be a plain TCP listener, which sends writes to replicas.
 
 from __future__ import annotations
 
-from collections import deque
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from typing import Any, Deque, Dict, List, Optional, Set, Tuple
+from typing import Any, Dict, List, Optional, Set, Tuple
 
 from osvc_ha.cluster.alphabets import NODE, OBJECT_PATH, is_of, shown
 from osvc_ha.cluster.checks import DEFAULT
@@ -17,6 +16,7 @@ from osvc_ha.cluster.containers import Container, containers_in, names_of_resour
 from osvc_ha.cluster.label_options import PREFIX
 from osvc_ha.cluster.label_reader import is_closed, listeners_of
 from osvc_ha.cluster.label_sources import source_of_container, sources_of
+from osvc_ha.cluster.last_answer import keep_last_answer
 from osvc_ha.cluster.listeners import Discovery, Listener, Placement, Problem, unbound
 from osvc_ha.cluster.our_resources import REDIS_PORT, values_of
 from osvc_ha.cluster.types import Cluster, Node, Object
@@ -56,7 +56,17 @@ def _names(listener: Listener) -> Iterator[str]:
         yield ""
 
 
-__all__ = ["Discovery", "Listener", "Placement", "Problem", "closed_services", "discover", "list_listeners", "placement_of"]
+__all__ = [
+    "Discovery",
+    "Listener",
+    "Placement",
+    "Problem",
+    "closed_services",
+    "discover",
+    "discover_here",
+    "list_listeners",
+    "placement_of",
+]
 
 ENABLE = f"{PREFIX}enable"
 PORT = f"{PREFIX}port"
@@ -64,7 +74,6 @@ PORT = f"{PREFIX}port"
 CANNOT_TELL = frozenset({"undef", "n/a", ""})
 
 Placed = Tuple[Tuple[str, Placement], ...]
-_LAST: Deque[Tuple[Cluster, Tuple[Listener, ...]]] = deque(maxlen=1)
 
 
 def discover(cluster: Cluster, containers: Iterable[Mapping[str, Any]] = (), held: Iterable[str] = ()) -> Discovery:
@@ -101,14 +110,16 @@ def discover(cluster: Cluster, containers: Iterable[Mapping[str, Any]] = (), hel
     return Discovery(tuple(listeners), tuple(sorted(set(problems), key=lambda problem: (problem.path, problem.label, problem.message))))
 
 
+@keep_last_answer
 def list_listeners(cluster: Cluster) -> Tuple[Listener, ...]:
-    """Return the listeners of the services. All applications of a node ask this about one reading, so the last answer is kept."""
-    for known, listeners in tuple(_LAST):
-        if known is cluster:
-            return listeners
-    listeners = discover(cluster).listeners
-    _LAST.append((cluster, listeners))
-    return listeners
+    """Return the listeners of the services. Each application of a node asks this."""
+    return discover(cluster).listeners
+
+
+@keep_last_answer
+def discover_here(cluster: Cluster) -> Discovery:
+    """Return what the services and this node's containers ask for. Each check of the ingress asks this several times."""
+    return discover(cluster, cluster.containers)
 
 
 def closed_services(cluster: Cluster) -> Tuple[str, ...]:

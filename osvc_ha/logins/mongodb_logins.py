@@ -74,8 +74,8 @@ def grant_login(access: Access, user: str, password: str, admin: str, host: Host
                 raise part.taken(owner)
         if maker not in (None, access.binding.key):
             raise access.foreign(user)
-        for role in roles if access.binding.rights else ():
-            if not database.command("rolesInfo", role)["roles"]:
+        for role in roles:
+            if access.binding.rights and not database.command("rolesInfo", role)["roles"]:
                 raise access.refuse_rights(f"the database {role['db']} has no role {role['role']}; a role of admin needs @admin")
         for part in access.parts:
             if not owners[part.database]:

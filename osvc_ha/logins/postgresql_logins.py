@@ -175,7 +175,9 @@ def _prepare_database(access: Access, session: _Admin) -> None:
 
 def _refuse_lacking(access: Access, session: _Admin) -> None:
     """A replica copies an extension's objects without its files, and would fail only after a failover."""
-    for node in access.store.members if access.binding.extensions else ():
+    if not access.binding.extensions:
+        return
+    for node in access.store.members:
         there = session.ask("SELECT name FROM pg_available_extensions", node=node).split()
         if lacking := [name for name in access.binding.extensions if name not in there]:
             raise ConfigError(

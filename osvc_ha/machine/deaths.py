@@ -123,7 +123,8 @@ class Deaths:
         ended, doubted = set(), False
         with self._lock:
             self._ended -= {process for process in self._ended if process[0] == owner and process not in named}
-            for item in named - set(self._watched):
+            unknown = named - set(self._watched)
+            for item in unknown:
                 handle = open_pidfd(item[1])
                 # Read after the pidfd was opened: if this is the right process, so is the one of the pidfd.
                 was = identity(item[1], self._host)
@@ -136,7 +137,8 @@ class Deaths:
                 doubted = doubted or bool(was)
                 ended |= set() if was else {item}
             new, self._ended = ended - self._ended, (self._ended | ended) - set(self._watched)
-        os.write(self._waker, b"w")
+        if unknown:
+            os.write(self._waker, b"w")
         for _, pid in new:
             self._died(owner, pid)
         return not doubted

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ctypes
 import fcntl
 import gc
 import logging
@@ -37,6 +38,8 @@ NEIGHBOURS_PAUSE, NEIGHBOURS_RESYNC = 0.5, 60.0
 SWITCH_SECONDS = 0.001
 # Each reading of the cluster makes thousands of objects, and frees them without the collector.
 YOUNG_OBJECTS = 50_000
+# For glibc's mallopt: M_ARENA_MAX, and M_MMAP_THRESHOLD.
+ALLOCATOR = {-8: 1, -3: 256 * 1024}
 PlanTask = Callable[[Call, NodeFeed, Locks], Optional[Task]]
 RunJob = Callable[[Job, Hosting], None]
 
@@ -63,6 +66,7 @@ class NodeProcess:
                 return
             sys.setswitchinterval(SWITCH_SECONDS)
             gc.set_threshold(YOUNG_OBJECTS)
+            _tune_allocator()
             self._host.replace(PID_FILE, f"{os.getpid()}\n")
             with listen() as listener, self._feed.following():
                 self._begin_work()
@@ -127,3 +131,11 @@ class NodeProcess:
         if self._systemd:
             with suppress(OSError), socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM | socket.SOCK_NONBLOCK) as sender:
                 sender.sendto(b"WATCHDOG=1", self._systemd.replace("@", "\0", 1))
+
+
+def _tune_allocator() -> None:
+    """Each thread's own arena would keep the room of the largest status that it has read, which doubles the memory with sixty services."""
+    # Another C library has no such function.
+    with suppress(AttributeError):
+        for option, value in ALLOCATOR.items():
+            ctypes.CDLL(None).mallopt(option, value)

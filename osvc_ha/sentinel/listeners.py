@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping
 from typing import Tuple
 
 from osvc_ha.cluster.addresses import address_of
-from osvc_ha.cluster.labels import Listener, discover
+from osvc_ha.cluster.labels import Listener, discover_here
 from osvc_ha.cluster.listeners import RedisGroup
 from osvc_ha.cluster.types import Cluster, full_path
 from osvc_ha.planner.errors import ConfigError
@@ -29,7 +29,7 @@ def find_addresses(cluster: Cluster) -> Tuple[Mapping[str, str], Mapping[str, st
 
 def find_redis_groups(cluster: Cluster) -> Tuple[RedisGroup, ...]:
     """Return the Redis groups behind the listeners, for the fast path."""
-    return collect_groups(discover(cluster, cluster.containers).listeners, find_addresses(cluster)[0])
+    return collect_groups(discover_here(cluster).listeners, find_addresses(cluster)[0])
 
 
 def collect_groups(listeners: Iterable[Listener], addresses: Mapping[str, str]) -> Tuple[RedisGroup, ...]:

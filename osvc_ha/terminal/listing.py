@@ -113,7 +113,9 @@ class Sheet:
 
 
 def _indent_lines(text: str, width: int) -> Iterator[str]:
-    for line in _wrap_text(text, width - len(INDENT)) if text else ():
+    if not text:
+        return
+    for line in _wrap_text(text, width - len(INDENT)):
         yield INDENT + line
 
 

@@ -215,7 +215,8 @@ class Cutover:
                 self._undoing.note(partial(self._take_containers_out, path))
             self._undoing.note(partial(Orders.halt, path=path))
         orders.for_each(self._install, [path for path in self._changed if path not in self._whole], "configuring")
-        paths = deployment.result.configs.keys() - {self._new_proxy}
+        # Those that were stopped for an update come first, because their clients wait.
+        paths = sorted(deployment.result.configs.keys() - {self._new_proxy}, key=lambda path: (path not in self._ran, path))
         orders.for_each(self._start, paths, "starting", AT_ONCE if self._held else WAITING_AT_ONCE)
 
     def _start(self, orders: Orders, path: str) -> None:

@@ -6,7 +6,7 @@ import logging
 from collections.abc import Collection, Sequence
 from typing import Dict, List
 
-from osvc_ha.cluster.labels import discover
+from osvc_ha.cluster.labels import list_listeners
 from osvc_ha.cluster.node_ports import NODES_ONLY, Restriction, read_restrictions
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
@@ -25,14 +25,24 @@ class Firewall:
         self._host = host
         self._enforced: List[Restriction] = []
         self._mistakes: Dict[str, str] = {}
+        self._inputs: object = None
         self._check_at = 0.0
 
     def follow(self, cluster: Cluster, followed: Sequence[Followed]) -> None:
         """Close and open ports by the labels. A service with a wrong label keeps its rules. ApplyError when iptables fails."""
         if not any(resource.system.name == "haproxy" for resource in followed):
             return
+        # The rules do not depend on where the services run, which is what nearly all changes are about.
+        addresses = {name: node.labels for name, node in cluster.nodes.items()}, cluster.resolved
+        inputs = addresses, {path: (service.scope, service.config) for path, service in cluster.objects.items()}
+        if inputs != self._inputs or self._host.monotonic() >= self._check_at:
+            self._inputs = None
+            self._enforce_labels(cluster)
+            self._inputs = inputs
+
+    def _enforce_labels(self, cluster: Cluster) -> None:
         labelled = any(NODES_ONLY in service.env for service in cluster.objects.values())
-        wanted, mistakes = read_restrictions(cluster, discover(cluster).listeners) if labelled else ([], {})
+        wanted, mistakes = read_restrictions(cluster, list_listeners(cluster)) if labelled else ([], {})
         for _, mistake in mistakes.items() - self._mistakes.items():
             LOG.warning("%s", mistake)
         self._mistakes = mistakes

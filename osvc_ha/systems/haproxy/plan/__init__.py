@@ -35,7 +35,8 @@ from dataclasses import replace
 from functools import lru_cache, partial
 from typing import List, NamedTuple, Optional, Tuple
 
-from osvc_ha.cluster.labels import Listener, Placement, closed_services, discover
+from osvc_ha.cluster.labels import Listener, Placement, closed_services, discover_here
+from osvc_ha.cluster.last_answer import keep_last_answer
 from osvc_ha.cluster.listeners import binds_of
 from osvc_ha.cluster.needed_ports import clashes
 from osvc_ha.cluster.our_resources import down_after_of
@@ -89,7 +90,8 @@ class Needed(NamedTuple):
     looping: frozenset[str]
 
 
-def needed_here(config: Config, cluster: Cluster, listeners: Sequence[Listener]) -> Needed:
+@keep_last_answer
+def needed_here(cluster: Cluster, config: Config, listeners: Sequence[Listener]) -> Needed:
     """Return what the placement allows each such listener now."""
     problems = [problem for problem in clashes(cluster, listeners, config.bind) if cluster.local in problem.nodes]
     barred = {problem.listener for problem in problems if not problem.shared}
@@ -109,7 +111,7 @@ def needed_here(config: Config, cluster: Cluster, listeners: Sequence[Listener])
     return Needed(tuple(problem.message for problem in problems), frozenset(barred), frozenset(held_only), frozenset(looping))
 
 
-__all__ = ["candidate", "desired", "guard", "measures", "notes", "plan", "redis_groups"]
+__all__ = ["candidate", "desired", "guard", "measures", "notes", "plan"]
 
 RUNNING = {Verb.START: True, Verb.TAKEOVER: True, Verb.STOP: False, Verb.UNPROVISION: False}
 
@@ -125,13 +127,13 @@ def _at_distance(actual: Actual, desired: Desired) -> Desired:
 
 def _desired(config: Config, cluster: Cluster, verb: Verb, round_trip: int) -> Desired:
     config = config.at_distance(round_trip)
-    found = discover(cluster, cluster.containers)
+    found = discover_here(cluster)
     addresses, unknown = find_addresses(cluster)
     pairs, peers = frozenset(addresses.items()), peers_of(config, addresses, cluster.local)
     fragments: dict[str, Fragment] = {}
     problems = [problem.message for problem in found.problems]
     wrong = {problem.listener or problem.path: placements(cluster, problem.path) for problem in found.problems if problem.closes}
-    ports = needed_here(config, cluster, found.listeners)
+    ports = needed_here(cluster, config, found.listeners)
     problems += ports.warnings
     for listener in (listener for listener in found.listeners if listener.key not in ports.barred):
         if listener.target_host and not config.may_reach(listener.target_host):
