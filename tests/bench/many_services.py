@@ -357,9 +357,15 @@ class Stack:
             services = lab.cluster("n1").objects
             return all(path in services and len(services[path].instances) == len(lab.names) for path in paths)
 
+        def are_provisioned() -> bool:
+            services = lab.cluster("n1").objects
+            return all(one.state == "idle" and not one.frozen for path in paths for one in services[path].instances.values())
+
         lab.wait("the plain services on all nodes", are_known)
-        self._run("n1", "timeout 600 om 'plain/svc/*' provision --wait")
+        # With --wait, agent 3 fails when one node reports its thaw late.
+        self._run("n1", "om 'plain/svc/*' provision")
         self._await_answers(["n1"], PLAIN_PORTS)
+        lab.wait("their standbys", are_provisioned)
         self._note("plain import", self._figures["import"][0], time.monotonic() - began)
         lab.await_serving()
         return self._cut_power(["n2", "n3"], PLAIN_PORTS)
