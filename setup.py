@@ -52,6 +52,7 @@ class Build(build):
         wheel = self.distribution.get_command_obj("bdist_wheel", create=False)
         if wheel is not None and wheel.bdist_dir:
             remove(Path(wheel.bdist_dir))
+        remove(Path(self.build_scripts))
         super().run()
 
 

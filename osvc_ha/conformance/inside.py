@@ -66,7 +66,7 @@ class Inside:
     def give(self, keywords: Mapping[str, str]) -> None:
         """Write them as options of the resource. The first call creates the service."""
         if self._standby:
-            self._om(*self._dialect.drop_database(("standby",)))
+            self._om(*self._dialect.drop(("standby",)))
             self._standby = False
         options = self._dialect.section(self._system, self._program, keywords)
         if not self._options:
@@ -74,7 +74,7 @@ class Inside:
         changed = {name: value for name, value in options.items() if self._options.get(name) != value}
         gone = [name for name in self._options if name not in options]
         if gone:
-            self._om(*self._dialect.drop_database(gone))
+            self._om(*self._dialect.drop(gone))
         if changed and self._options:
             self._om(*self._dialect.change(changed))
         self._options = options

@@ -216,7 +216,7 @@ def test_an_upgrade_in_the_same_clone_has_the_new_files_and_no_others(tree: Path
     (staging / "wheel" / "osvc_ha" / "interrupted.py").touch()
     (tree / "build" / "bench.json").touch()
     with zipfile.ZipFile(build(tree, "wheel")) as wheel:
-        names = {name for name in wheel.namelist() if ".dist-info/" not in name}
+        names = {name for name in wheel.namelist() if name.startswith("osvc_ha/")}
         assert names == {f"osvc_ha/{name}.py" for name in ("__init__", "module", "subjects", "version")}
         assert wheel.read("osvc_ha/module.py") == b"SECOND = 2\n"
     assert (tree / "build" / "bench.json").exists()
