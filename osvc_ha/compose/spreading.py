@@ -24,7 +24,8 @@ class Spreader:
         self._firsts: Counter[str] = Counter()
         self._pairs: Counter[Tuple[str, ...]] = Counter()
         for service in cluster.objects.values():
-            if service.topology != "flex" and lasting_containers(service):
+            # A service of an import that was taken back has no container yet, and keeps its order.
+            if service.topology != "flex" and (lasting_containers(service) or service.path in earlier):
                 self._count(tuple(dict.fromkeys((*service.placed(), *service.scope))))
 
     def choose_nodes(self, path: str, begins_at_home: bool) -> str:
