@@ -11,7 +11,8 @@ from osvc_ha.former_names import MOVED
 FORMER = {
     "authority": ("osvc_ha.sentinel.authority", "authority"),
     "fast_path": ("osvc_ha.systems.haproxy.client.fast_path", "FastPaths"),
-    "frontdoor": ("osvc_ha.sentinel.haproxy_push", "grant"),
+    "frontdoor": ("osvc_ha.sentinel.haproxy_push", "group_id"),
+    "operations.records": ("osvc_ha.plugins.operations", "operations_of"),
     "http_unix": ("osvc_ha.machine.http_client", "ask"),
     "redis_dial": ("osvc_ha.sentinel.endpoints", "resolve"),
     "redis_groups": ("osvc_ha.sentinel.groups", "read_answers"),

@@ -11,7 +11,7 @@ import click
 from osvc_ha.cli.verbs import MEANT_FOR, refuse_wrong_node, restart_instances, show
 from osvc_ha.machine.deadline import TimedHost
 from osvc_ha.planner.errors import ConfigError
-from osvc_ha.plugins.operations import PART, Action, Result, list_offers
+from osvc_ha.plugins.operations import PART, Action, Result, offering
 from osvc_ha.plugins.target import Target
 from osvc_ha.terminal import shape, targets
 from osvc_ha.terminal.targets import of_service
@@ -23,7 +23,7 @@ HERE = click.option("--here", is_flag=True, help="Do only this node's part, as a
 
 def with_actions(command: click.Command) -> click.Command:
     """Add the parameters and the paragraph of each system that has an Action for this verb."""
-    actions: Dict[str, Action] = list_offers(str(command.name))
+    actions: Dict[str, Action] = offering(str(command.name))
     command.params += {parameter.name: parameter for action in actions.values() for parameter in action.parameters}.values()
     paragraphs = (f"{system}: {inspect.getdoc(action.here)}" for system, action in actions.items())
     command.help = "\n\n".join((inspect.cleandoc(command.help or ""), *paragraphs))
@@ -74,7 +74,7 @@ def upgrade(target: Target, here: bool, meant_for: str, seconds: Optional[int], 
 def _act(target: Target, given: Mapping[str, Any], here: bool, meant_for: str, seconds: int, yes: bool) -> Result:
     refuse_wrong_node(target, meant_for)
     command, cluster, say = click.get_current_context().command, target.read(), shape.progress()
-    actions: Dict[str, Action] = list_offers(str(command.name))
+    actions: Dict[str, Action] = offering(str(command.name))
     if not target.system or target.system.name not in actions:
         raise ConfigError(f"{target.path}: is no service of {' or '.join(actions)}; `osvc-ha {command.name} --help` says what each takes")
     action = actions[target.system.name]

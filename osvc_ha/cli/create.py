@@ -134,9 +134,8 @@ def _working_url(path: str, cluster: Cluster, seconds: int, host: Host) -> str:
     store = store_of(path, cluster, stores)
 
     def log_in() -> None:
-        if refusal := logins.load_dialect(store).find_refusal(
-            store, store.admin, logins.read_admin_password(store, host), store.database, host
-        ):
+        password = logins.read_admin_password(store, host)
+        if refusal := logins.load_dialect(store).find_refusal(store, store.admin, password, store.database, host):
             raise ApplyError(refusal)
 
     if store.tls and store.kind is not POSTGRES:

@@ -8,7 +8,7 @@ from typing import Any, Optional
 import click
 
 from osvc_ha.cli import verbs
-from osvc_ha.plugins.operations import Action, load_operations
+from osvc_ha.plugins.operations import Action, operations_of
 from osvc_ha.terminal import options, shape
 from osvc_ha.terminal.backups import make_backup_command
 
@@ -23,7 +23,7 @@ FORMER = {
 
 def add_former(group: click.Group, system: str) -> None:
     """Add those that the system had, and that its group does not have itself."""
-    offered = load_operations(system)
+    offered = operations_of(system)
     for name in {"backup", "restore", *FORMER[system]} - set(group.commands) if system in FORMER else ():
         if name == "backup":
             command = make_backup_command(system)

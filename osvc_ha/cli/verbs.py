@@ -13,7 +13,7 @@ from osvc_ha.operations import switchover as switching
 from osvc_ha.planner.errors import ConfigError
 from osvc_ha.plugins import rolling
 from osvc_ha.plugins.holder import hold_change
-from osvc_ha.plugins.operations import PART, Result, list_offers, load_operations
+from osvc_ha.plugins.operations import PART, Result, offering, operations_of
 from osvc_ha.plugins.target import Target
 from osvc_ha.terminal import shape, targets
 from osvc_ha.terminal.targets import PATIENCE, of_service
@@ -99,16 +99,16 @@ def rotate_password(target: Target, file: str, finish: bool, step: str, seconds:
 
     An application gets generated passwords for all of its bindings. docs/security.md says when clients have to change.
     """
-    if logins := target.system and load_operations(target.system.name).logins:
+    if logins := target.system and operations_of(target.system.name).logins:
         if file:
             raise ConfigError(f"--new: the passwords of {target.path} are generated; leave the option out")
         rotate, use = logins
         return use(target, sys.stdin.read()) if step else show(form, rotate(target, finish, yes, seconds, shape.progress()), yes)
     # The former spelling names the system.
     named = click.get_current_context().command_path.split()[1:-1]
-    own = load_operations(target.system.name).rotation if target.system and named in ([], [target.system.name]) else None
+    own = operations_of(target.system.name).rotation if target.system and named in ([], [target.system.name]) else None
     if not own or not target.config.password_file:
-        able = named or list_offers("rotation")
+        able = named or offering("rotation")
         raise ConfigError(f"{target.path}: is no service of {' or '.join(able)} with a password_file; name another")
     if step:
         return rotation.step_here(target, step, own, rotation.checked(sys.stdin.read()))

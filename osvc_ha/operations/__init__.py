@@ -1,1 +1,1 @@
-"""What people do to a whole service, on all its nodes. A system offers its part as records (records.py)."""
+"""What people do to a whole service, on all its nodes. A system offers its part as records (plugins/operations.py)."""

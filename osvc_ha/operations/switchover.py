@@ -9,7 +9,7 @@ from osvc_ha.agents.om import is_queued
 from osvc_ha.planner.errors import ApplyError, ConfigError, NotConverged, UnsafePlan
 from osvc_ha.planner.reconcile import one_by_one
 from osvc_ha.planner.types import Plan, Step, Verb
-from osvc_ha.plugins.operations import list_offers, load_operations
+from osvc_ha.plugins.operations import offering, operations_of
 from osvc_ha.plugins.target import OM_SECONDS, Target
 
 # Agent 2.1 refuses an order while it restarts a resource, which it also does for a passing warning.
@@ -18,7 +18,7 @@ BUSY = re.compile(r"instance on node \S+ in restarting state")
 
 def hands_over(target: Target) -> bool:
     """Does the service's system move the role? Otherwise OpenSVC moves the whole service."""
-    return bool(target.system and load_operations(target.system.name).switchover)
+    return bool(target.system and operations_of(target.system.name).switchover)
 
 
 def leader_of(target: Target, to: str) -> str:
@@ -26,7 +26,7 @@ def leader_of(target: Target, to: str) -> str:
     cluster = target.read()
     service = cluster.object(target.path)
     if service.topology == "flex" and not hands_over(target):
-        raise ConfigError(f"{target.path} has no leader to move; name a failover service, or one of {', '.join(list_offers('switchover'))}")
+        raise ConfigError(f"{target.path} has no leader to move; name a failover service, or one of {', '.join(offering('switchover'))}")
     if to and to not in service.scope:
         raise ConfigError(f"--to {to}: is no node of {target.path}; choose one of {' '.join(service.scope)}")
     if to and not cluster.node(to).alive:
@@ -40,7 +40,7 @@ def leader_of(target: Target, to: str) -> str:
 def plan(target: Target, leader: str, to: str) -> Plan:
     """Return the steps. A system's plan is made on the leader's node. UnsafePlan when nobody can take over."""
     system, cluster = target.system, target.read()
-    planner = system and load_operations(system.name).switchover
+    planner = system and operations_of(system.name).switchover
     if not (system and planner):
         if target.living() == [leader]:
             raise UnsafePlan(f"{target.path} has no other living node; start one")

@@ -60,15 +60,15 @@ class Operations(NamedTuple):
     logins: Optional[Tuple[Callable[..., Result], Callable[[Any, str], None]]] = None
 
 
-def load_operations(system: str) -> Operations:
+def operations_of(system: str) -> Operations:
     """Return the record of a system; an empty one for a system without the file."""
     found: Operations = load_part(system, PART).OPERATIONS if system in find_systems(PART) else Operations()
     return found
 
 
-def list_offers(operation: str) -> Dict[str, Any]:
+def offering(operation: str) -> Dict[str, Any]:
     """Return this field of every system that has it."""
-    return {system: found for system in find_systems(PART) if (found := getattr(load_operations(system), operation))}
+    return {system: found for system in find_systems(PART) if (found := getattr(operations_of(system), operation))}
 
 
 def refuse_pipe(name: str, file: Optional[Path]) -> Optional[Path]:

@@ -1,4 +1,4 @@
-"""Tell a local HAProxy who may write, through its runtime socket: ``backends_of`` and ``grant``. ``group`` is a ``make_group_id``.
+"""Tell a local HAProxy who may write, through its runtime socket: ``backends_of`` and ``grant``. ``group`` is a ``group_id``.
 
 HAProxy's own checks come to the same result, and this only makes it faster. So a caller may ignore every error from here.
 
@@ -13,9 +13,12 @@ from typing import Dict, List, Tuple
 
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError, ObserveError
+from osvc_ha.sentinel.listeners import make_group_id
 
 SOCKET_SECONDS = 0.5
 GRANTED, REVOKED = 1, 2
+# The manual names this module, so its names stay.
+group_id = make_group_id
 
 
 def backends_of(host: Host, socket: str, group: str) -> Dict[str, Tuple[str, ...]]:

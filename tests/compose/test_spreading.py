@@ -39,6 +39,16 @@ def test_a_second_import_moves_no_service():
     assert again.pop("added")[0] != "n1" and again == orders_of(first)
 
 
+def test_the_services_of_an_import_that_was_taken_back_count():
+    """They have no container, and keep their order."""
+    cluster = cluster_with(convert_resolved({name: TWELVE[name] for name in ("web0", "web1")}))
+    waiting = {}
+    for (path, service), scope in zip(cluster.objects.items(), (NODES, ("n2", "n1", "n3"))):
+        waiting[path] = replace(service, scope=scope, instances={}, config={"env": service.env})
+    orders = orders_of(convert_resolved(TWELVE, replace(cluster, objects=waiting)))
+    assert Counter(order[0] for order in orders.values()) == dict.fromkeys(NODES, 4)
+
+
 @pytest.mark.parametrize("label", [{}, {STOP_WITHOUT_AGENT: "true"}, {STOP_WITHOUT_AGENT: "false"}])
 def test_a_service_of_an_earlier_version_gets_no_new_default(label):
     """The doctor or a person may have added the label since. The digest stays, so the import restarts nothing."""

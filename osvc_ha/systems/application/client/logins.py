@@ -36,28 +36,26 @@ def observe(desired: Desired, tried: bool, host: Host) -> Dict[str, Bound]:
 def establish(access: Access, login: Login, config: Config, host: Host) -> None:
     """Make a login in the store, try it, and publish it."""
     note(login.password)
+    store, user = access.store, access.binding.user(login.generation)
 
     def grant() -> None:
-        load_dialect(access.store).grant_login(
-            access, access.binding.user(login.generation), login.password, read_admin_password(access.store, host), host
-        )
+        load_dialect(store).grant_login(access, user, login.password, read_admin_password(store, host), host)
         # A failover may have lost the change.
         if refusal := try_login(access, login, host):
             raise ApplyError(refusal)
 
-    repeat_action(access.store.path, grant, config.ready_timeout, host)
+    repeat_action(store.path, grant, config.ready_timeout, host)
     publish(access, replace(login, granted=access.digest), config, host)
 
 
 def retire(access: Access, generation: int, config: Config, host: Host) -> None:
     """End the login of one generation in the store."""
     store, user = access.store, access.binding.user(generation)
-    repeat_action(
-        store.path,
-        lambda: load_dialect(store).revoke_login(access, user, read_admin_password(store, host), host),
-        config.ready_timeout,
-        host,
-    )
+
+    def revoke() -> None:
+        load_dialect(store).revoke_login(access, user, read_admin_password(store, host), host)
+
+    repeat_action(store.path, revoke, config.ready_timeout, host)
 
 
 def publish(access: Access, login: Login, config: Config, host: Host) -> None:
@@ -95,10 +93,10 @@ def _publish(config: Config, step: Step, host: Host) -> None:
 
 
 def _drop_database(access: Access, config: Config, host: Host) -> None:
-    store = access.store
-    repeat_action(
-        store.path, lambda: load_dialect(store).drop_database(access, read_admin_password(store, host), host), config.ready_timeout, host
-    )
+    def drop() -> None:
+        load_dialect(access.store).drop_database(access, read_admin_password(access.store, host), host)
+
+    repeat_action(access.store.path, drop, config.ready_timeout, host)
 
 
 def _revoke(config: Config, step: Step, host: Host) -> None:
