@@ -44,6 +44,7 @@ LEAST_RUNS = 1
 # The CPU of a failover is counted for FAILOVER_SECONDS with 24 applications, and for longer with more.
 IDLE_SECONDS, FAILOVER_SECONDS, CHECKS, LONG, FEW = 120, 40, 20, 1800, 6
 OUR_PORTS, PLAIN_PORTS = 8100, 9200
+MOVED_AT_ONCE = 8
 # Key -> what is measured, its unit, and its limit.
 KINDS = {
     "import": ("the import", "s", 4.0),
@@ -314,9 +315,16 @@ class Stack:
         return time.monotonic() - began
 
     def _gather_on_first_node(self, paths: list[str]) -> None:
-        elsewhere = [path for path in paths if self._lab.cluster("n1").object(path).placed() != ("n1",)]
-        if elsewhere:
-            self._run("n1", f"om {','.join(elsewhere)} switch --to n1 --wait")
+        """A few at a time, and without --wait, whose own time-out a busy agent 2.1 misses."""
+        lab = self._lab
+
+        def list_elsewhere(some: list[str]) -> list[str]:
+            cluster = lab.cluster("n1")
+            return [path for path in some if cluster.object(path).placed() != ("n1",)]
+
+        while batch := list_elsewhere(paths)[:MOVED_AT_ONCE]:
+            self._run("n1", f"om {','.join(batch)} switch --to n1")
+            lab.wait(f"{', '.join(batch)} on n1", lambda: not list_elsewhere(batch))
         self._lab.await_serving()
 
     def _measure_failover(self) -> None:
