@@ -30,7 +30,7 @@ def serve(tmp_path):
 
         def start(tls):
             address, port = reserved.addresses[0], reserved.ports[0]
-            dynamic = tmp_path / state.DYNAMIC
+            dynamic = tmp_path / state.TRAEFIK_DYNAMIC
             dynamic.mkdir()
             (tmp_path / state.CERTIFICATE).write_text(state.certificate_text(*self_signed("osvc_ha", [f"*.{DOMAIN}"])))
             routers = {"all": {"rule": "PathPrefix(`/`)", "service": "ping@internal", "tls": {}}}
