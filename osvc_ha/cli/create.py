@@ -22,7 +22,7 @@ from osvc_ha.doctor.used import used_here
 from osvc_ha.host import Host
 from osvc_ha.install.places import find_places
 from osvc_ha.machine.parallel import of_each
-from osvc_ha.operations.creation import KINDS, Creation, creations, with_ports
+from osvc_ha.operations.creation import CONTAINER, KINDS, Creation, creations, with_ports
 from osvc_ha.operations.orders import Orders, refuse_unready
 from osvc_ha.planner.errors import ApplyError, ConfigError, UnsafePlan
 from osvc_ha.planner.types import Verb
@@ -32,6 +32,7 @@ from osvc_ha.terminal import options, shape, targets
 from osvc_ha.terminal.service import evaluate_snapshot, read_service_keywords
 
 Say = Callable[[str], None]
+ENGINE_SECONDS = 20.0
 
 
 @click.command()
@@ -44,11 +45,12 @@ Say = Callable[[str], None]
 @shape.confirmed
 @shape.output
 def command(kind: str, service: str, pairs: Tuple[str, ...], here: bool, seconds: int, via: str, yes: bool, form: str) -> None:
-    """Create SERVICE on all nodes, with what it needs. KIND is redis, mongodb, postgres, ingress, traefik, dns or etcd.
+    """Create SERVICE on all nodes, with what it needs. KIND is app, redis, mongodb, postgres, ingress, traefik, dns or etcd.
 
     \b
     osvc-ha create postgres prod/svc/pg
     osvc-ha create redis prod/svc/redis --env redis.maxmemory=1gb --yes
+    osvc-ha create app prod/svc/shop --env image=example/shop:1.4 --env osvc.bind.db=prod/svc/pg --yes
 
     It checks every node, picks free ports, and prints the commands of OpenSVC that it runs. Repeat it after an interruption.
     """
@@ -74,7 +76,7 @@ def command(kind: str, service: str, pairs: Tuple[str, ...], here: bool, seconds
             orders.give(argv)
         orders.await_up(creation.path)
     url = _working_url(path, reader.read(), seconds, host) if yes else ""
-    last = (url or f"{path} is up") if yes else shape.UNCONFIRMED
+    last = (url or _describe_running(path, reader.read())) if yes else shape.UNCONFIRMED
     return shape.show(form, {"commands": lines, "url": url, "done": yes}, [*(() if yes else lines), last])
 
 
@@ -90,10 +92,21 @@ def _examine_here(planned: Cluster, host: Host) -> Dict[str, Any]:
                 # Only this system needs files that a person has put on each node.
                 steps = system.plan(system.observe(config, planned, host), desired) if name == "traefikd" else ()
                 refusals += (step.why for step in steps if step.do == "resolve")
+        if planned.local in service.scope and CONTAINER in service.config:
+            refusals += _check_engine(service.config[CONTAINER]["type"], host)
     used = used_here(planned, evaluated, {})
     findings = examine(gather(host, {}, used), programs_only=True)
     problems = [f"{finding.found} ({finding.fix})" for _, finding in findings if finding.verdict is Verdict.FAIL]
     return {"node": planned.local, "problems": [*problems, *refusals], "ports": sorted({port for _, port in host.listening()})}
+
+
+def _check_engine(engine: str, host: Host) -> List[str]:
+    """Return why this node cannot run a container, if it cannot."""
+    try:
+        done = host.run([engine, "version"], ENGINE_SECONDS)
+    except ApplyError as error:
+        return [f"{error} (install and start {engine})"]
+    return [f"`{engine} version` fails: {done.words} (start {engine})"] if done.code else []
 
 
 def _examine_all(planned: Cluster, words: Sequence[str], via: str, seconds: int, say: Say, host: Host) -> Set[int]:
@@ -124,6 +137,12 @@ def _commands(creation: Creation, cluster: Cluster, folder: str) -> List[List[st
         return [creation.command(folder), provision]
     instances = cluster.object(creation.path).instances.values()
     return [] if any(instance.up or instance.state != "idle" for instance in instances) else [provision]
+
+
+def _describe_running(path: str, cluster: Cluster) -> str:
+    """Name the service's ports, because the command may have chosen them."""
+    ports = [str(listener.port) for listener in discover(cluster).listeners if listener.path == path]
+    return f"{path} is up; its port on every node is {' and '.join(ports)}" if ports else f"{path} is up"
 
 
 def _working_url(path: str, cluster: Cluster, seconds: int, host: Host) -> str:

@@ -13,6 +13,7 @@ from osvc_ha.cluster.config_text import text_of
 from osvc_ha.cluster.databases import SQLITE_WAL
 from osvc_ha.cluster.fencing import STOP_WITHOUT_AGENT
 from osvc_ha.cluster.imported import DIGEST, FOLDERS, ORIGINALS, PROJECT
+from osvc_ha.cluster.spreading import ALL_NODES, Spreader
 from osvc_ha.cluster.types import Cluster, Object, Sections
 from osvc_ha.operations.creation import claimed_ports
 from osvc_ha.operations.folders import Folders, merged, way_of
@@ -25,7 +26,6 @@ from .project import CHANGED, KEPT, Choices, Entry, Keys, Project, allowed, dige
 from .proxy import TEMPLATE, Proxy, take_over
 from .resource import Draft, Resource
 from .secrets import Secrets, hide_secrets, list_secrets, secrets_among
-from .spreading import ALL_NODES, Spreader
 from .stores import Kept, Store
 
 SCHEDULE = "status_schedule"

@@ -4,18 +4,24 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Iterator, Mapping
+from dataclasses import replace
 from typing import Dict, List, NamedTuple, Set, Tuple
 
-from osvc_ha.cluster.bindings import beside
+from osvc_ha.cluster.bindings import access_of, beside, bindings_of
 from osvc_ha.cluster.labels import discover
 from osvc_ha.cluster.needed_ports import covers
 from osvc_ha.cluster.our_resources import front_of, is_of, values_of
+from osvc_ha.cluster.spreading import ALL_NODES, Spreader
+from osvc_ha.cluster.stores import store_listeners
 from osvc_ha.cluster.types import Cluster, Object, Sections, filled, short_name
 from osvc_ha.planner.errors import ConfigError
 
 PATH = re.compile(r"(?=.{,60}\Z)[a-z]([a-z0-9-]*[a-z0-9])?/svc/[a-z]([a-z0-9-]*[a-z0-9])?\Z")
 # The values that a template takes without listing them: labels, and the servers' settings.
 OPEN = ("osvc.", "redis.", "mongod.")
+ENGINES = ("docker", "podman")
+# The section of an application's template whose `type` is the engine. The agents take no reference there.
+CONTAINER = "container#1main"
 
 
 class Kind(NamedTuple):
@@ -39,6 +45,7 @@ KINDS = {
     "dns": Kind("dns", "dns", needs=("ingress",)),
     "etcd": Kind("etcd", "etcd", ("port", "peer_port")),
     "traefik": Kind("http-traefik", "traefikd", fixed=("port", "http_port")),
+    "app": Kind("app", "application", ("port", "node_port"), ("ingress",)),
 }
 
 
@@ -52,13 +59,21 @@ class Creation(NamedTuple):
 
     def planned(self, template: Sections, nodes: Collection[str]) -> Object:
         """Return the service as it will be. nodes: the cluster's."""
-        scope = tuple(node for node in self.values.get("nodes", "").split() if node in nodes) or tuple(nodes)
-        return Object(self.path, scope, {}, config={**template, "env": {**template["env"], **self.values}})
+        written = self.values.get("nodes", "").replace(ALL_NODES, " ".join(nodes))
+        scope = tuple(dict.fromkeys(node for node in written.split() if node in nodes)) or tuple(nodes)
+        engine = {CONTAINER: {**template[CONTAINER], "type": self.engine}} if self.engine else {}
+        return Object(self.path, scope, {}, config={**template, **engine, "env": {**template["env"], **self.values}})
+
+    @property
+    def engine(self) -> str:
+        """What runs an application's container; "" for another kind."""
+        return self.values.get("engine", ENGINES[0]) if self.kind is KINDS["app"] else ""
 
     def command(self, folder: str) -> List[str]:
         """Return the agent's command that creates the service. folder: that of the agent's templates."""
         values = (word for key, value in self.values.items() for word in ("--env", f"{key}={value}"))
-        return ["om", self.path, "create", "--config", f"{folder}/{self.kind.template}.conf", *values]
+        engine = ("--kw", f"{CONTAINER}.type={self.engine}") if self.engine in ENGINES[1:] else ()
+        return ["om", self.path, "create", "--config", f"{folder}/{self.kind.template}.conf", *values, *engine]
 
 
 def creations(name: str, path: str, values: Mapping[str, str], cluster: Cluster, templates: Mapping[str, Sections]) -> List[Creation]:
@@ -81,6 +96,9 @@ def creations(name: str, path: str, values: Mapping[str, str], cluster: Cluster,
             "runtime_dir": f"/run/osvc_ha/{short_name(path)}.haproxy",
             **values,
         }
+    if name == "app" and path not in cluster.objects:
+        _refuse_wrong_application(Creation(path, kind, values, False), cluster, templates[kind.template])
+        values = {**_spread_application(path, cluster), **values}
     needed = {"ingress": ingress or beside(path, "ingress"), "etcd": beside(path, "etcd")}
     own_etcd = values.get("etcd") or values.get("etcd_hosts")
     wanted = [*((needed[need], KINDS[need], {}) for need in kind.needs if not (need == "etcd" and own_etcd)), (path, kind, values)]
@@ -88,6 +106,27 @@ def creations(name: str, path: str, values: Mapping[str, str], cluster: Cluster,
         if (where in cluster.objects and not _has(cluster.objects[where], made.system)) or (where == path and made is not kind):
             raise ConfigError(f"{where} is needed as a service of {made.system}, and that name is taken; choose another name or namespace")
     return [Creation(where, made, given, where in cluster.objects) for where, made, given in wanted]
+
+
+def _refuse_wrong_application(creation: Creation, cluster: Cluster, template: Sections) -> None:
+    """The agents would make the service, and fail at its first start."""
+    if not creation.values.get("image"):
+        raise ConfigError("--env image: is missing; name the container's image, such as --env image=example/shop:1.4")
+    if creation.engine not in ENGINES:
+        raise ConfigError(f"--env engine={creation.engine}: write {' or '.join(ENGINES)}; docs/systems/application.md shows a process")
+    new = creation.planned(template, cluster.nodes)
+    bindings, mistakes = bindings_of(new)
+    if mistakes:
+        raise ConfigError("; ".join(mistakes))
+    stores = store_listeners(discover(cluster).listeners)
+    for binding in bindings:
+        access_of(binding, replace(cluster, objects={**cluster.objects, new.path: new}), stores)
+
+
+def _spread_application(path: str, cluster: Cluster) -> Dict[str, str]:
+    """Return the value `nodes`, unless the template's own order is the best."""
+    nodes = Spreader(cluster, cluster.local, cluster.agent, {}).choose_nodes(path, begins_at_home=False)
+    return {} if nodes == ALL_NODES else {"nodes": nodes}
 
 
 def _refuse_shared_address(new: Object, cluster: Cluster) -> None:
@@ -133,12 +172,13 @@ def _free(creation: Creation, env: Mapping[str, str], used: Set[int]) -> Dict[st
                 f"{key}={written}: a node or a service uses that port; end what listens there, or set another with --env {key}=PORT"
             )
     for key in sorted(creation.kind.ports, key=lambda key: key not in creation.values):
-        written = creation.values.get(key, env[key])
+        # The default of node_port refers to port. The search begins at its value for the template's own port.
+        written = creation.values.get(key, env[key].replace("{env.port}", env.get("port", "")))
         if not re.fullmatch("[0-9]{1,5}", written) or int(written) > 65535 or (key in creation.values and int(written) in used - {0}):
             raise ConfigError(f"--env {key}={written}: is no free port; leave the option out to get one")
         port = int(written) if key in creation.values else next(port for port in range(int(written), 65536) if port not in used)
         used.add(port)
-        found.update({key: str(port)} if port != int(written) else {})
+        found.update({key: str(port)} if str(port) != creation.values.get(key, env[key]) else {})
     return found
 
 

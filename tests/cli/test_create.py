@@ -1,5 +1,7 @@
 """What `osvc-ha create` would make. tests/lab/agents/test_application.py runs it."""
 
+from itertools import permutations
+
 import pytest
 
 from osvc_ha.cli.doctor import template_of
@@ -21,8 +23,8 @@ def create(pytestconfig, objects):
     folder = pytestconfig.rootpath / "service_templates/3"
     templates = {kind.template: template_of(f"{folder}/{kind.template}.conf", Host()) for kind in KINDS.values()}
 
-    def make(kind, path, open_ports=(), **values):
-        cluster = Cluster("", "", "n1", {name: Node(name, True) for name in ("n1", "n2")}, dict(objects))
+    def make(kind, path, open_ports=(), nodes_of_cluster=("n1", "n2"), agent="3", **values):
+        cluster = Cluster("lab", "id", "n1", {name: Node(name, True) for name in nodes_of_cluster}, dict(objects), agent=agent)
         planned = with_ports(creations(kind, path, values, cluster, templates), cluster, templates, set(open_ports))
         new = [creation for creation in planned if not creation.exists]
         objects.update({creation.path: creation.planned(templates[creation.kind.template], cluster.nodes) for creation in new})
@@ -68,6 +70,28 @@ def test_an_ingress_may_have_its_own_address_on_one_node(create, objects):
     assert list(create("ingress", "prod/svc/inner", bind="10.0.0.1", nodes="n1")) == ["prod/svc/inner"]
 
 
+@pytest.mark.parametrize("agent", ["2.1", "3"])
+def test_applications_spread_over_the_nodes_and_so_do_those_of_a_lost_node(create, objects, agent):
+    """Six applications on three nodes have all six orders. An order that the user gives stays."""
+    paths = [f"prod/svc/web{number}" for number in range(6)]
+    for path in paths:
+        create("app", path, nodes_of_cluster=("n1", "n2", "n3"), agent=agent, image="web:1")
+    assert sorted(objects[path].scope for path in paths) == sorted(permutations(("n1", "n2", "n3")))
+    assert create("app", "prod/svc/own", image="web:1", nodes="n2")["prod/svc/own"]["nodes"] == "n2"
+
+
+def test_each_application_gets_a_free_port_and_a_free_node_port(create):
+    """The template alone would derive 130000 from port 30000."""
+
+    def list_ports(path, *open_ports, **values):
+        made = create("app", path, open_ports, image="web:1", **values)[path]
+        return made.get("port", "8080"), made["node_port"]
+
+    assert list_ports("prod/svc/a") == ("8080", "18080")
+    assert list_ports("prod/svc/b", 18081) == ("8081", "18082")
+    assert list_ports("prod/svc/c", port="30000") == ("30000", "18081")
+
+
 @pytest.mark.parametrize(
     ("kind", "path", "values", "said"),
     [
@@ -77,6 +101,10 @@ def test_an_ingress_may_have_its_own_address_on_one_node(create, objects):
         ("redis", "prod/svc/cache", {"prot": "1"}, "has no such value"),
         ("redis", "prod/svc/cache", {"port": "6379"}, "is no free port"),
         ("redis", "prod/svc/redis", {"grace": "5"}, "exists with another value"),
+        ("app", "prod/svc/shop", {}, "--env image: is missing"),
+        ("app", "prod/svc/shop", {"image": "web:1", "engine": "none"}, "write docker or podman"),
+        ("app", "prod/svc/shop", {"image": "web:1", "osvc.bind.db": "prod/svc/pg"}, "prod/svc/pg does not exist"),
+        ("app", "prod/svc/shop", {"image": "web:1", "osvc.bind.db": "redis", "osvc.bind.db.databse": "1"}, "databse"),
         ("ingress", "prod/svc/inner", {}, "has every listener already"),
         ("ingress", "prod/svc/inner", {"bind": "10.0.0.1"}, r"prod/svc/ingress has bind=\* on n1"),
     ],

@@ -17,10 +17,10 @@ from osvc_ha.cluster.addresses import address_of
 from osvc_ha.cluster.bindings import PREFIX
 from osvc_ha.cluster.imported import DIGEST, FOLDERS, PROJECT
 from osvc_ha.cluster.reasons import has_containers
+from osvc_ha.cluster.spreading import ALL_NODES
 from osvc_ha.cluster.types import Cluster, Sections
 from osvc_ha.compose.proxy import CONTAINER
 from osvc_ha.compose.resource import mounts_any
-from osvc_ha.compose.spreading import ALL_NODES
 from osvc_ha.machine.parallel import of_each, run_together
 from osvc_ha.operations.asking import Answer, ask_all
 from osvc_ha.operations.filling import Mark, mark_begun

@@ -9,7 +9,7 @@ from pathlib import Path
 import containers
 import pytest
 from agent_lab import OSVC_HA
-from ha_lab import TEMPLATES, HaLab
+from ha_lab import HaLab
 from planted import plant, until
 
 from osvc_ha.host import Host
@@ -64,7 +64,8 @@ def create_stores(lab):
 
 
 def deploy(lab):
-    lab.make(APP, f"{TEMPLATES}/{lab.agent.version}/app.conf", VALUES)
+    said = lab.shell("n1", f"{OSVC_HA} create app {APP} {' '.join(VALUES.splitlines())} --yes", 600)
+    assert said == f"{APP} is up; its port on every node is 8080\n"
     lab.shell(running(lab), f"docker exec {CONTAINER} /bin/sh /kinto migrate")
 
 

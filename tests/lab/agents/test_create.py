@@ -68,9 +68,10 @@ def test_a_container_of_podman_reaches_mongodb_by_its_usual_name(lab):
     for node in ("n1", "n2"):
         containers.configure(lab.machines, node)
         lab.shell(node, containers.web_image("podman", "localhost/shop:1"))
-    values = f"{BIND} --env engine=podman --kw container#1main.type=podman --env image=localhost/shop:1 --env 'nodes=n1 n2'"
+    values = f"{BIND} --env engine=podman --env image=localhost/shop:1 --env 'nodes=n1 n2'"
     mounts = f"--env 'container_mounts=/usr:/usr:ro {sys.prefix}:{sys.prefix}:ro'"
-    lab.make("prod/svc/shop", f"{TEMPLATES}/{lab.agent.version}/app.conf", f"{values} {mounts}", 2)
+    assert "n2: `docker version` fails" in lab.shell("n1", f"! {OSVC_HA} create app prod/svc/shop --env image=shop:1 --yes 2>&1")
+    lab.shell("n1", f"{OSVC_HA} create app prod/svc/shop {values} {mounts} --yes", 300)
     until("the container", lambda: lab.placed("prod/svc/shop") == ("n1",))
     inside = "podman exec prod..shop.container.1main"
     assert lab.shell("n1", f"{inside} {COUNT}") == "prod_shop 1\n"
