@@ -14,8 +14,8 @@ from osvc_ha.host import Host
 from osvc_ha.lab.mongo_program import find_mongod
 
 SERVERS = "redis-server|mongod|postgres"
-# [a]: the shell that looks for it is not found.
-FOLLOWER = "osvc-h[a] watch"
+# Not the shell that keeps it alive, whose arguments end with the same words.
+NODE_PROCESS = r"(?m)^\S+ -I -m osvc_ha\.cli node$"
 # On each node. HAProxy has a master and a worker.
 PROCESSES = {r"redis-server \S*:6379": 1, "redis-sentinel ": 1, "mongod --": 1, "postgres -D": 1, r"patroni\.yml": 1, "haproxy -": 2}
 # Redis acknowledges before it replicates, so only these faults may lose none of its writes. No fault may lose older ones.
@@ -43,7 +43,6 @@ class Soaked:
         self.groups = {one.name: one for one in (Redis(lab), Mongo(lab), Patroni(lab, self._folder))}
         for group in self.groups.values():
             lab.wait(f"the listener of {group.name}", group.begin)
-        self._followers = len(re.findall(FOLLOWER, self.lab.shell("n1", "ps -eo args")))
         self._leaders = patiently(self._whole, time.monotonic())
 
     def close(self):
@@ -72,7 +71,7 @@ class Soaked:
             "kill": (f"pkill -KILL -x '{SERVERS}'", "true"),
             "pause": (f"pkill -STOP -x '{SERVERS}|patroni'", f"pkill -CONT -x '{SERVERS}|patroni'"),
             "haproxy": ("pkill -KILL -x haproxy", "true"),
-            "follower": (f"pkill -KILL -f '{FOLLOWER}'", "true"),
+            "follower": ("kill -KILL $(cat /run/osvc_ha/node/node.pid)", "true"),
         }
         if kind in commands:
             self.lab.shell(node, commands[kind][0])
@@ -103,7 +102,7 @@ class Soaked:
             closed = [node for node, at in group.served.items() if at < max(since, time.monotonic() - 2)]
             assert not closed, f"{name} takes no writes through {closed}"
         for node in self.lab.names:
-            running, wanted = self.lab.shell(node, "ps -eo args"), {**PROCESSES, FOLLOWER: self._followers}
+            running, wanted = self.lab.shell(node, "ps -eo args"), {**PROCESSES, NODE_PROCESS: 1}
             found = {pattern: len(re.findall(pattern, running)) for pattern in wanted}
             assert found == wanted, f"{node} has other processes than before: {found}"
         leaders = {name: group.leader() for name, group in self.groups.items()}

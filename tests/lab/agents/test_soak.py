@@ -1,4 +1,4 @@
-"""The schedules of `make soak` that once failed."""
+"""The schedules of `make soak` that once failed, and the end of a node process."""
 
 import subprocess
 import sys
@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 RUN = Path(__file__).parents[2] / "soak" / "run.py"
-FOUND = ["kill:redis:0 partition:patroni:8"]
+FOUND = ["kill:redis:0 partition:patroni:8 follower:redis:0"]
 
 
 @pytest.mark.only_on("3")

@@ -6,11 +6,12 @@ from operated import NO_COLUMN_OPTIONS
 
 pytestmark = [pytest.mark.only_on("3"), pytest.mark.timeout(1800)]
 SERVERS = "-x 'redis-server|mongod|etcd|patroni'"
-FOLLOWERS = "-f '[o]svc.ha watch'"
+NODE_PROCESS = "-f '[o]svc_ha.cli node'"
 
 
-def sql(cluster, statement):
-    return cluster.shell("n1", f'psql "$(osvc-ha url prod/svc/pg --password)" -Atc "{statement}"').strip()
+def sql(cluster, statement, database="postgres"):
+    url = f"$(osvc-ha url prod/svc/pg --password | sed 's|/postgres$|/{database}|')"
+    return cluster.shell("n1", f'psql "{url}" -Atc "{statement}"').strip()
 
 
 def processes(cluster, pattern):
@@ -29,13 +30,13 @@ def test_an_upgrade_replaces_every_process_of_the_server(cluster, program, secti
     assert not before & processes(cluster, f"-x {program}")
 
 
-def test_an_upgrade_of_osvc_ha_replaces_the_followers_and_no_server(cluster):
+def test_an_upgrade_of_osvc_ha_replaces_the_node_process_and_no_server(cluster):
     """No follower keeps the old code."""
-    servers, followers = processes(cluster, SERVERS), processes(cluster, FOLLOWERS)
+    servers, earlier = processes(cluster, SERVERS), processes(cluster, NODE_PROCESS)
     for node in cluster.names:
         cluster.do_task("upgrade", "osvc_ha", node)
     assert processes(cluster, SERVERS) == servers
-    assert not followers & processes(cluster, FOLLOWERS)
+    assert not earlier & processes(cluster, NODE_PROCESS)
 
 
 def test_a_replica_copies_the_leaders_data_anew(cluster):
@@ -59,7 +60,10 @@ def test_postgresql_15_becomes_17(cluster, debian):
     """With its rows."""
     if debian != "12" or not POSTGRES_17.exists():
         pytest.skip("needs the PostgreSQL 15 of Debian 12, and the 17 of `make servers`")
-    sql(cluster, f"CREATE TABLE upgraded AS SELECT 3; {NO_COLUMN_OPTIONS}")
+    sql(cluster, "CREATE TABLE upgraded AS SELECT 3")
+    # An earlier test may have left an application's database.
+    for database in sql(cluster, "SELECT datname FROM pg_database WHERE datallowconn").split():
+        assert sql(cluster, f"{NO_COLUMN_OPTIONS}; SELECT current_database()", database).endswith(database)
     for node in cluster.names:
         cluster.shell(node, f"ln -s {POSTGRES_17} /usr/lib/postgresql/17")
     cluster.follow("upgrade", "PostgreSQL under Patroni")
