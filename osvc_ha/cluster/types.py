@@ -102,6 +102,11 @@ class Object:
     config: Sections = field(default_factory=lambda: _NO_SECTIONS)
 
     @property
+    def is_ordered(self) -> bool:
+        """A node still holds an order for the whole service."""
+        return any(instance.ordered for instance in self.instances.values())
+
+    @property
     def name(self) -> str:
         """The last part of the path."""
         return self.path.rsplit("/", 1)[-1]

@@ -34,6 +34,8 @@ AT_ONCE = 4
 WAITING_AT_ONCE = 12
 # An agent refuses an order while it works on the one before.
 BUSY_SECONDS = 60.0
+# After its effect, an order lasts until each node has heard of that.
+ENDING_SECONDS = 15.0
 RESTING = {"down", "stdby up", "stdby down", "n/a"}
 
 
@@ -152,6 +154,11 @@ class Orders:
         """Wait until a service runs, and the agents have nothing more to do."""
         others = set() if self.read().object(path).topology == "flex" else RESTING
         self._await(path, "up", lambda states: states - others == {"up"})
+        self._await_end_of_order(path)
+
+    def _await_end_of_order(self, path: str) -> None:
+        """Agent 3 would reject the user's next command. The order has had its effect, so a node that still holds it is no error."""
+        self.host.wait(lambda: not self.read().object(path).is_ordered, ENDING_SECONDS, EVERY)
 
     def _abort(self, path: str) -> None:
         """The agents refuse this when they hold no order."""
@@ -196,6 +203,7 @@ class Orders:
     def thaw(self, path: str) -> None:
         """Leave a service to the agents again."""
         self._set_frozen(path, WORDS[self.agent]["thaw"][0], False)
+        self._await_end_of_order(path)
 
     def _set_frozen(self, path: str, word: str, frozen: bool) -> None:
         def is_set() -> bool:

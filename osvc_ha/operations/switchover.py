@@ -84,11 +84,7 @@ def switch(target: Target, to: str, seconds: int) -> None:
 
 def await_end_of_order(target: Target, seconds: int) -> None:
     """Wait until the agents take the next order. `om switch --wait` returns before each node has ended this one."""
-
-    def has_ended() -> bool:
-        return not any(instance.ordered for instance in target.read().object(target.path).instances.values())
-
-    if not target.host.wait(has_ended, seconds, 0.2):
+    if not target.host.wait(lambda: not target.read().object(target.path).is_ordered, seconds, 0.2):
         raise NotConverged(f"{target.path}: the agents have not ended the move within {seconds} s; see `om mon`")
 
 

@@ -69,6 +69,21 @@ def test_a_switchover_is_not_over_while_a_node_holds_its_order():
         carry_out(moving, (Step("switch", SHOP, "it moves"),), "n1", "n2", 60, print)
 
 
+@pytest.mark.parametrize("step", ["await_up", "thaw"])
+@pytest.mark.parametrize("held_seconds", [5, 1000])
+def test_the_last_step_of_an_import_waits_some_seconds_for_the_end_of_its_order(monkeypatch, step, held_seconds):
+    """The agent would reject the user's next command. A node that never ends the order does not undo the import."""
+    host = FakeHost()
+    ends_at = host.monotonic() + held_seconds
+
+    def read():
+        return replace(running_on("n1", ordered=host.monotonic() < ends_at), agent="3")
+
+    monkeypatch.setattr(orders, "Source", lambda *_: SimpleNamespace(read=read, read_joined=read))
+    getattr(orders.Orders(60, print, host), step)(SHOP)
+    assert read().object(SHOP).is_ordered == (held_seconds > 60)
+
+
 def test_a_rejected_switch_names_the_reason():
     """The agent's standard error has only a count."""
     with pytest.raises(ApplyError, match=r"\(>stopped\) already in progress$"):
