@@ -4,6 +4,9 @@ import re
 import shutil
 import signal
 
+import pytest
+
+from osvc_ha.planner.errors import ApplyError
 from osvc_ha.planner.types import Status, Verb
 from osvc_ha.systems.redis.state.replies import parse_info
 
@@ -18,6 +21,30 @@ def test_r15_a_master_reborn_empty_never_wins(running):
     assert "wait-deposed" in steps
     assert running.master() in ("n2", "n3")
     assert {server.keys for server in running.look().servers.values()} == {3}
+
+
+@pytest.mark.parametrize("end", ["stop", "kill"])
+def test_a_replica_follows_a_new_master_whose_keys_were_deleted_meanwhile(running, end):
+    """A queue or a cache is often empty. That master has not lost its disk."""
+    running.eventually(lambda: running.server("n1", "SET", "job", "1") == "OK")
+    running.eventually(lambda: written(running, "n2"), 20)
+    if end == "stop":
+        running.reconcile("n2", Verb.STOP)
+    else:
+        running.kill("n2")
+    running.server("n1", "FLUSHALL")
+    running.reconcile("n2", Verb.START)
+    assert running.look().servers["n2"].master == "n1" and running.server("n2", "DBSIZE") == 0
+
+
+def test_a_replica_keeps_its_data_from_a_new_empty_master_of_another_history(running):
+    """A master takes a new replication id when it starts, and when it is promoted."""
+    running.eventually(lambda: running.look().servers["n2"].keys == 1, 20)
+    running.reconcile("n2", Verb.STOP)
+    for command in ("FLUSHALL", f"REPLICAOF {running.addresses['n1']} 1", "REPLICAOF NO ONE"):
+        running.server("n1", *command.split())
+    with pytest.raises(ApplyError, match=r"replication would erase the data of n2 \(1 key\)"):
+        running.reconcile("n2", Verb.START)
 
 
 def test_a_master_that_was_replaced_comes_back_as_a_replica(running):

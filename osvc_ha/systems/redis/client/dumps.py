@@ -7,6 +7,7 @@ itself stays where it was.
 from __future__ import annotations
 
 import os
+import re
 import shutil
 from collections.abc import Mapping
 from contextlib import suppress
@@ -21,12 +22,22 @@ from osvc_ha.systems.redis.config import Config
 DEFAULTS = {"appendonly": "no", "dbfilename": "dump.rdb", "appendfilename": "appendonly.aof", "appenddirname": "appendonlydir"}
 # What the last stop left; it is removed when the server is started, which then writes dumps of its own.
 NOTE = "dump.left"
+# A field of a dump's header: its name and its value, each after its length.
+HISTORY = re.compile(rb"\x07repl-id\x28([0-9a-f]{40})")
+HEADER_BYTES = 512
 
 
 def dump_file(folder: Path, host: Host) -> Path:
     """Return where the server of this folder saves its dump."""
     said = _settings(folder, host)
     return Path(said["dir"]) / said["dbfilename"]
+
+
+def read_history(folder: Path, host: Host) -> str:
+    """Return the replication id under which the dump was saved or received; "" when it has none."""
+    dump = dump_file(folder, host)
+    found = HISTORY.search(untrusted.read_start(dump.parent, dump.name, HEADER_BYTES))
+    return found[1].decode() if found else ""
 
 
 def ignored_dump(folder: Path, host: Host) -> str:

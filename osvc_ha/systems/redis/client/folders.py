@@ -20,7 +20,7 @@ from osvc_ha.systems.redis.config import Config
 from osvc_ha.systems.redis.state import Disk
 from osvc_ha.systems.redis.state.firstconfig import render_sentinel, render_server
 
-from .dumps import dump_of_another, ignored_dump, load_dump
+from .dumps import dump_of_another, ignored_dump, load_dump, read_history
 
 # What would keep a server from being started on this node, or a new one from being given its secrets: a sentence each.
 
@@ -206,6 +206,7 @@ def disk(config: Config, host: Host) -> Disk:
         sentinels=frozenset(re.findall(r"^sentinel known-sentinel \S+ \S+ \d+ (\w+)", sentinel, re.MULTILINE)),
         dump=dump,
         torn=torn_file(server),
+        history=read_history(server, host),
         has_data=any(name.endswith((".rdb", ".aof")) or name.startswith("appendonly") for name in entries),
         logs_in=logs_in(config, sentinel, host),
         logs_in_to_sentinels=logs_in_to_sentinels(config, sentinel, host),

@@ -186,10 +186,7 @@ def _follow(master: str, actual: Actual, desired: Desired, why: str) -> Part:
             f"{master} is the master of a group that began without {here.node}, and replication would erase the data of {here.node} "
             f"({_keys(here)}); if that data is not needed, move {desired.config.directory} on {here.node} away; {CHOOSE}",
         )
-    # A master that has been empty for longer than the grace period was emptied by its clients. One that started a moment ago without
-    # data has lost its disk, and would erase every replica (kubeblocks#10753), unless it was a replica of an empty master since.
-    reborn = head.answers and head.role == "master" and head.keys == 0 and head.uptime <= desired.config.grace and not head.has_replicated
-    if reborn and here.answers and here.keys > 0:
+    if _has_lost_data(head, desired) and here.answers and here.keys > 0:
         return Part(
             Move.REFUSE,
             f"{master} is the master, but it started {head.uptime} s ago without data, and replication would erase the data of {here.node} "
@@ -197,6 +194,16 @@ def _follow(master: str, actual: Actual, desired: Desired, why: str) -> Part:
             f"{here.node} away",
         )
     return Part(Move.FOLLOW, why, master)
+
+
+def _has_lost_data(master: Server, desired: Desired) -> bool:
+    """A master that started a moment ago without data has lost its disk, and would erase every replica (kubeblocks#10753)."""
+    if not master.answers or master.role != "master" or master.keys != 0:
+        return False
+    # This node's data came from that very server, so its clients have deleted the keys, or the keys have expired.
+    is_source = bool(desired.history) and desired.history == master.history
+    # A master that has replicated got its empty data from the master before it.
+    return master.uptime <= desired.config.grace and not master.has_replicated and not is_source
 
 
 def _beside(masters: Tuple[str, ...], actual: Actual, desired: Desired) -> Part:

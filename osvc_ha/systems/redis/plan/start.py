@@ -20,7 +20,8 @@ PARKED = "; it is started as a replica without a master, so that no data is lost
 def plan(actual: Actual, desired: Desired) -> Plan:
     """Return the steps by which this node's instance joins and gets ready; empty when a failover would work now."""
     absent = (what for what, server in (("server", actual.here), ("sentinel", actual.watcher)) if server.health is Health.ABSENT)
-    desired = replace(desired, related=related(actual, desired), launches=tuple(absent) if desired.config.launch else ())
+    launches = tuple(absent) if desired.config.launch else ()
+    desired = replace(desired, related=related(actual, desired), history=actual.disk.history, launches=launches)
     alien = _taken(actual, desired) or provision.hindrance(actual)
     if alien:
         return (resolve(desired, alien),)

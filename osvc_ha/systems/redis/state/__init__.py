@@ -29,6 +29,7 @@ class Disk:
     sentinels: ids of the Sentinels that this node's remembers.
     dump: an RDB file that Redis would ignore, because it loads only its append-only file and has none.
     torn: an append-only file that a power cut has left with zeros at its end.
+    history: the replication id in the dump. A server that loads its append-only file has forgotten it.
     obstacle: why neither server can start here. exposed_secret: a secret that other accounts can read; no new server is started with it.
     logged: the errors in redis.log since replication last worked; read only while a replica is not in sync.
     former: ("server" or "sentinel", address) for each configuration that has another address than the node.
@@ -47,6 +48,7 @@ class Disk:
     logged: Tuple[str, ...] = ()
     former: Tuple[Tuple[str, str], ...] = ()
     torn: str = ""
+    history: str = ""
 
 
 @dataclass(frozen=True)
@@ -266,7 +268,7 @@ class Desired:
 
     members: instances that run or are being started. staying: other members that OpenSVC is not stopping.
     addresses: node -> host. first: this node is the first of the members. majority: this node sees a majority of the cluster.
-    related: the running group may replace this node's data (roles.related).
+    related: the running group may replace this node's data (roles.related). history: that of this node's dump (Disk).
     unmounted: a TLS file that a container does not mount, as a sentence.
     leaving: nodes where OpenSVC is stopping the instance. dead: nodes whose heartbeat is lost, so that their servers may not answer at all.
     silent: nodes that are not asked.
@@ -285,6 +287,7 @@ class Desired:
     first: bool
     majority: bool
     related: bool = True
+    history: str = ""
     unmounted: str = ""
     leaving: Tuple[str, ...] = ()
     dead: Tuple[str, ...] = ()
