@@ -71,13 +71,13 @@ def test_a_container_of_podman_reaches_mongodb_by_its_usual_name(lab):
     values = f"{BIND} --env engine=podman --env image=localhost/shop:1 --env 'nodes=n1 n2'"
     mounts = f"--env 'container_mounts=/usr:/usr:ro {sys.prefix}:{sys.prefix}:ro'"
     assert "n2: `docker version` fails" in lab.shell("n1", f"! {OSVC_HA} create app prod/svc/shop --env image=shop:1 --yes 2>&1")
-    lab.shell("n1", f"{OSVC_HA} create app prod/svc/shop {values} {mounts} --yes", 300)
+    port = lab.shell("n1", f"{OSVC_HA} create app prod/svc/shop {values} {mounts} --yes", 300).split()[-1]
     until("the container", lambda: lab.placed("prod/svc/shop") == ("n1",))
     inside = "podman exec prod..shop.container.1main"
     assert lab.shell("n1", f"{inside} {COUNT}") == "prod_shop 1\n"
     lab.order("n1", "switch", 90, path="prod/svc/shop", to="n2")
     assert lab.shell("n2", f"{inside} {COUNT}") == "prod_shop 2\n"
-    assert "@mongodb:27017/" in lab.shell("n3", "curl -sf --retry 9 --retry-all-errors http://n3:8080/run/bindings/mongodb/uri")
+    assert "@mongodb:27017/" in lab.shell("n3", f"curl -sf --retry 5 --retry-all-errors http://n3:{port}/run/bindings/mongodb/uri")
     lab.order("n1", "purge", 90, path="prod/svc/shop")
     until("no network", lambda: "shop" not in lab.shell("n2", "ip netns; ls /var/lib/opensvc/cni/net.d"), 60)
 
