@@ -1,7 +1,8 @@
 """What osvc_ha costs a node.
 
 *CPU in one status evaluation*: the agent's command on the ingress service (HAProxy and its follower), less the same for a service of as
-many plain apps; on both agents each check is a new process. *Idle follower*: over two minutes in which no service changes.
+many plain apps. Both include what the node process takes meanwhile. *Idle node process*: with the followers of the ingress and of
+Redis, over two minutes in which no service changes.
 """
 
 from __future__ import annotations
@@ -47,10 +48,11 @@ STATUS = {"2.1": "om {path} print status --refresh", "3": "om {path} instance st
 CASES = {
     version: (
         Case(f"agent {version}: our CPU in one status evaluation of the ingress service", "s", (), limit),
-        Case(f"agent {version}: idle follower, share of a core", "%", (), 0.5),
-        Case(f"agent {version}: idle follower, memory", "MB", (), 60.0),
+        # Half a percent for each of its two followers.
+        Case(f"agent {version}: idle node process, share of a core", "%", (), 1.0),
+        Case(f"agent {version}: idle node process, memory", "MB", (), 60.0),
     )
-    # Of its two resources together. Each is a process of its own, which agent 3 starts by two more.
+    # Of its two resources together. Each starts a client of the node process, which agent 3 starts by two more processes.
     for version, limit in (("2.1", 0.3), ("3", 0.3))
 }
 FIGURES = tuple(case for cases in CASES.values() for case in cases)
@@ -85,13 +87,18 @@ def _create_plain(lab: HaLab) -> None:
 
 
 def _cpu(lab: HaLab, path: str) -> float:
-    """Seconds of CPU of the agent's command and all that it starts."""
-    before = resource.getrusage(resource.RUSAGE_CHILDREN)
+    """Seconds of CPU of the agent's command, all that it starts, and the node process."""
+    node_process = follower_of(lab, "n1")
+    before = _read_children_cpu() + cpu_seconds(lab, "n1", node_process)
     done = lab.machines.run("n1", STATUS[lab.agent.version].format(path=path).split())
     if done.code:
         raise ApplyError(f"n1: status of {path}: {done.words}")
-    after = resource.getrusage(resource.RUSAGE_CHILDREN)
-    return after.ru_utime - before.ru_utime + after.ru_stime - before.ru_stime
+    return _read_children_cpu() + cpu_seconds(lab, "n1", node_process) - before
+
+
+def _read_children_cpu() -> float:
+    used = resource.getrusage(resource.RUSAGE_CHILDREN)
+    return used.ru_utime + used.ru_stime
 
 
 def _idle(lab: HaLab, say: Say) -> tuple[tuple[float, ...], tuple[float, ...]]:
@@ -105,7 +112,7 @@ def _idle(lab: HaLab, say: Say) -> tuple[tuple[float, ...], tuple[float, ...]]:
     shares = tuple(100 * (cpu_seconds(lab, name, pid) - before[name]) / span for name, pid in followers.items())
     peaks = tuple(_resident(lab, name, pid) for name, pid in followers.items())
     told = ", ".join(f"{one:.2f} % and {peak:.0f} MB" for one, peak in zip(shares, peaks))
-    say(f"agent {lab.agent.version}: idle followers {told}")
+    say(f"agent {lab.agent.version}: idle node processes {told}")
     return shares, peaks
 
 

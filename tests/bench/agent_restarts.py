@@ -1,7 +1,7 @@
-"""HAProxy and its follower die under an agent.
+"""HAProxy and the node process die under an agent.
 
-By SIGKILL: HAProxy's master process on each node in turn, until a client of that node reaches Redis through it again; and the follower of
-the ingress, until the next one has checked.
+By SIGKILL: HAProxy's master process on each node in turn, until a client of that node reaches Redis through it again; and the node process,
+until the ingress's follower has checked in the next one.
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ while not said and time.monotonic() - began < 60:
 print(time.monotonic() - began if said else 60)
 """
 DOOR = {of: Case(f"agent {of}: HAProxy killed, until a client is served again", "s", (), 0.5) for of in ("2.1", "3")}
-FOLLOWER = {of: Case(f"agent {of}: follower killed, until the next one has checked", "s", ()) for of in ("2.1", "3")}
+FOLLOWER = {of: Case(f"agent {of}: node process killed, until a follower has checked in the next one", "s", ()) for of in ("2.1", "3")}
 FIGURES = (*DOOR.values(), *FOLLOWER.values())
 
 

@@ -40,7 +40,7 @@ mechanism with these timers".
 **The tables.** No run is repeated or left out; one that does not end fails its part. A *limit* without another word holds for every run.
 The *baseline* is the median of another way to the same end. The number in brackets is our time divided by the baseline, and a limit of
 `1.1 x baseline` bounds that. A figure over its limit has a remark in bold. A part has several tables when its figures were measured at
-different times.
+different times. Their machines' cores differ in speed by up to three times, so compare CPU only within one table.
 
 **From the fault to the next write.** An *outage* begins with the start of the last acknowledged write before the fault, and ends with the
 next acknowledgement. In a planned move the old server goes on acknowledging writes for a moment. *From the command to the next write*
