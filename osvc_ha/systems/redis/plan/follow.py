@@ -18,7 +18,7 @@ from osvc_ha.planner.types import Follows, Plan, Step
 from osvc_ha.systems.redis.state import Actual, Desired, Health, Seen, Sentinel
 
 from .roles import disagreement, foreign, masters_words, named_master
-from .settings import bound_users, monitor_step, sentinel_drift, sentinel_logins, server_drift, server_login, upgrade_users
+from .settings import bound_quorum, bound_users, monitor_step, sentinel_drift, sentinel_logins, server_drift, server_login, upgrade_users
 from .steps import at_sentinel, resolve
 
 APART = 30_000
@@ -69,16 +69,16 @@ def _servers(actual: Actual, desired: Desired) -> Iterator[Step]:
 
 def _sentinels(actual: Actual, desired: Desired) -> Iterator[Step]:
     quorum = wanted_quorum(actual, desired)
-    for node in desired.members:
-        if actual.sentinels[node].speaks:
-            yield from sentinel_drift(actual.sentinels[node], desired, quorum or actual.sentinels[node].quorum)
+    for sentinel in (actual.sentinels[node] for node in desired.members):
+        if sentinel.speaks:
+            yield from sentinel_drift(sentinel, desired, quorum or bound_quorum(sentinel, desired))
     yield from sentinel_logins(actual, desired)
 
 
 def wanted_quorum(actual: Actual, desired: Desired) -> int:
     """Return a majority of the Sentinels of the scope, without those that are down and that every other has forgotten.
 
-    0: do not change it now.
+    0: correct it now only where it is out of bounds, for which the member would warn.
     """
     if desired.config.quorum:
         return desired.config.quorum

@@ -38,6 +38,12 @@ def sentinel_settings(desired: Desired, quorum: int) -> Args:
     )
 
 
+def bound_quorum(sentinel: Sentinel, desired: Desired) -> int:
+    """Return its own quorum, unless that is out of bounds. FOLLOW chooses the number within them, once the group has settled."""
+    least = desired.config.quorum or len(desired.members) // 2 + 1
+    return sentinel.quorum if least <= sentinel.quorum <= desired.most_quorum else desired.most_quorum
+
+
 def server_drift(server: Server, desired: Desired) -> Iterator[Step]:
     """Yield CONFIG SET for settings that differ.
 

@@ -6,11 +6,11 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from osvc_ha.planner.types import Plan, Step
-from osvc_ha.systems.redis.state import Actual, Desired, Health, Sentinel
+from osvc_ha.systems.redis.state import Actual, Desired, Health
 
 from . import provision
 from .roles import Move, Part, named_master, part, related
-from .settings import bound_users, monitor_step, sentinel_drift, sentinel_logins, server_drift, server_login
+from .settings import bound_quorum, bound_users, monitor_step, sentinel_drift, sentinel_logins, server_drift, server_login
 from .status import missing, unready
 from .steps import at_sentinel, at_server, group_step, resolve
 
@@ -119,7 +119,7 @@ def _watch(role: Part, actual: Actual, desired: Desired) -> Iterator[Step]:
 
 def _sentinel_settings(actual: Actual, desired: Desired) -> Iterator[Step]:
     if actual.watcher.speaks:
-        yield from sentinel_drift(actual.watcher, desired, _quorum(actual.watcher, desired))
+        yield from sentinel_drift(actual.watcher, desired, bound_quorum(actual.watcher, desired))
     yield from sentinel_logins(actual, desired)
 
 
@@ -127,9 +127,3 @@ def _own_login(actual: Actual, desired: Desired) -> Iterator[Step]:
     """Always for a server that starts from an existing configuration: a person may have written it."""
     unknown = actual.here.health is Health.ABSENT and actual.disk.server_config and bool(desired.config.password_file)
     yield from server_login(replace(actual.here, logs_in=actual.here.logs_in and not unknown), desired)
-
-
-def _quorum(sentinel: Sentinel, desired: Desired) -> int:
-    """START corrects only a quorum that is out of bounds. FOLLOW chooses the number within them."""
-    least = desired.config.quorum or len(desired.members) // 2 + 1
-    return sentinel.quorum if least <= sentinel.quorum <= desired.most_quorum else desired.most_quorum
