@@ -16,8 +16,8 @@ pytestmark = pytest.mark.timeout(400)
 PROXY, FOLLOW = "app#1haproxy", "app#2follow"
 PID_FILE = "/run/osvc_ha/haproxy/haproxy.pid"
 MINUTE = 60.0
-# Of a core, over that minute.
-MOST_CPU = 0.2
+# Of a core, over that minute: a fifth for each of the node process's two followers.
+MOST_CPU = 0.4
 
 
 def test_what_a_follower_sees_is_told_to_every_node(serving: HaLab) -> None:
