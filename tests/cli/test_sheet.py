@@ -66,6 +66,8 @@ def test_many_services_are_shown_as_fast_as_in_json(osvc_ha: Command, tmp_path: 
             osvc_ha("status", "--snapshot", tmp_path / "many.json", *words)
         return sum(one.callcount for one in profile.getstats())
 
+    # The first run pays for imports and fills caches.
+    calls()
     assert calls() < 2 * calls("--format", "json")
 
 
