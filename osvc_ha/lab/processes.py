@@ -29,8 +29,10 @@ GUARD_PORT = 20999
 FIRST_PORT, LAST_PORT = 21000, 32000
 # Loopback networks tried, in order, after the preferred one.
 NETWORKS = tuple(f"127.0.{third}" for third in range(100, 200))
-# Each network looks for its ports from another one on, so a server that listens on every address meets no parallel run.
+# Each network looks for its ports from another one on, so that the first block is usually free.
 PORTS_APART = 48
+# So many ports share one guard.
+PORTS_A_GUARD = 8
 END_SECONDS = 2.0
 # A wait rests so many times as long as its condition has used the CPU, up to so many seconds.
 REST, LONGEST_REST = 4, 1.0
@@ -39,17 +41,18 @@ REST, LONGEST_REST = 4, 1.0
 class Reserved:
     """Loopback addresses and a block of free ports, reserved until closed.
 
-    addresses: as many as asked, such as 127.0.100.1, .2, .3. ports: consecutive, free on each address.
+    addresses: as many as asked, such as 127.0.100.1, .2, .3. ports: consecutive, free on each address, and in no other reservation.
     """
 
-    def __init__(self, addresses: Tuple[str, ...], ports: Tuple[int, ...], guard: socket.socket) -> None:
+    def __init__(self, addresses: Tuple[str, ...], ports: Tuple[int, ...], *guards: socket.socket) -> None:
         self.addresses = addresses
         self.ports = ports
-        self._guard = guard
+        self._guards = guards
 
     def close(self) -> None:
         """Release the reservation."""
-        self._guard.close()
+        for guard in self._guards:
+            guard.close()
 
     def __enter__(self) -> Reserved:
         return self
@@ -69,19 +72,31 @@ def reserve(addresses: int = 3, ports: int = 16, prefer: str = "") -> Reserved:
         if guard is None:
             continue
         names = tuple(f"{network}.{last}" for last in range(1, addresses + 1))
-        block = _free_block(names, ports, FIRST_PORT + PORTS_APART * int(network.rpartition(".")[2]))
-        if block is not None:
-            return Reserved(names, block, guard)
+        for block in _list_blocks(ports, FIRST_PORT + PORTS_APART * int(network.rpartition(".")[2])):
+            guards = _guard_ports(block) if all(_free(address, port) for port in block for address in names) else None
+            if guards is not None:
+                return Reserved(names, block, guard, *guards)
         guard.close()
     raise ApplyError(f"no free loopback network from {NETWORKS[0]}.1 to {NETWORKS[-1]}.1 (guard port {GUARD_PORT}); end another run first")
 
 
-def _free_block(addresses: Sequence[str], count: int, own: int) -> Optional[Tuple[int, ...]]:
+def _list_blocks(count: int, own: int) -> Iterator[Tuple[int, ...]]:
     for first in (*range(own, LAST_PORT - count, count), *range(FIRST_PORT, min(own, LAST_PORT - count), count)):
-        block = tuple(range(first, first + count))
-        if all(_free(address, port) for port in block for address in addresses):
-            return block
-    return None
+        yield tuple(range(first, first + count))
+
+
+def _guard_ports(ports: Sequence[int]) -> Optional[List[socket.socket]]:
+    """Keep other reservations from these ports, for a server may listen on every address. None if one has some of them."""
+    guards: List[socket.socket] = []
+    with contextlib.ExitStack() as opened:
+        for group in {port // PORTS_A_GUARD for port in ports}:
+            guards.append(opened.enter_context(socket.socket(socket.AF_UNIX)))
+            try:
+                guards[-1].bind(f"\0osvc_ha-lab-ports-{group}")
+            except OSError:
+                return None
+        opened.pop_all()
+    return guards
 
 
 def _free(address: str, port: int) -> bool:

@@ -50,6 +50,12 @@ def test_parallel_runs_share_no_address_and_no_port() -> None:
             assert again.addresses == one.addresses
 
 
+def test_a_large_block_leaves_the_ports_of_the_next_network_alone() -> None:
+    """Nobody listens yet, and a server of either run may listen on every address."""
+    with reserve(1, 200) as large, reserve(1, 40) as small:
+        assert not {*large.ports} & {*small.ports}
+
+
 def test_reserved_ports_are_free_on_every_address(reserved: Reserved) -> None:
     """A block with a port that somebody listens on is passed over, and none is one that clients get."""
     network = reserved.addresses[0].rpartition(".")[0]
