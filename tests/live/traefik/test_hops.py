@@ -174,9 +174,13 @@ def test_an_allow_list_holds_on_every_node(lab, containers, doors) -> None:
 def test_t7_a_service_with_tls_options_of_its_own_is_reached(lab, containers, doors) -> None:
     """Traefik refuses a request whose name has other options than the name of the connection."""
     rule, options = {"traefik.http.routers.shop.rule": f"Host(`{SHOP}`)"}, {"traefik.http.routers.shop.tls.options": "strict@file"}
-    containers.run("shop", "n1", **rule, **options)
     lab.service("shop", ["n1"], **rule, **options)
+    doors["n3"].do(Verb.FOLLOW)
+    # A connection keeps the options that its name had at the handshake, and n1 does not know the name yet.
+    wait_until("n3 asks n1 in vain", lambda: doors["n3"].ask(SHOP).status == 503, PATIENCE)
+    containers.run("shop", "n1", **rule, **options)
     follow(doors)
+    wait_until("n1 serves it", answered_by(doors["n1"], "n1"), PATIENCE)
     wait_until("n3 leads to n1", answered_by(doors["n3"], "n1"), PATIENCE)
 
 

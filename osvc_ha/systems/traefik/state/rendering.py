@@ -426,7 +426,10 @@ class _File:
         if transport not in self.transports:
             # A connection of HTTP/2 whose other end has gone silent stays in use until a ping finds that out.
             timeouts = {"dialTimeout": dial, "readIdleTimeout": "1s", "pingTimeout": answer}
-            self.transports[transport] = self._transport({"forwardingTimeouts": timeouts} if grpc else {"disableHTTP2": True}, sni)
+            # A connection keeps the TLS options that its name had at the handshake. After they change, it only gets 421.
+            single_use = {"maxIdleConnsPerHost": -1} if sni and not checked and not grpc else {}
+            protocol: Entry = {"forwardingTimeouts": timeouts} if grpc else {"disableHTTP2": True}
+            self.transports[transport] = self._transport({**protocol, **single_use}, sni)
         check: Dict[str, Any] = {"path": "/", "hostname": checked, "interval": CHECK_EVERY, "timeout": answer}
         check.update({"status": TEAPOT} if self._version >= MATCHERS_OF_3 else {"followRedirects": False})
         servers = [{"url": f"{scheme}://{joined(self._addresses[node], port)}"} for node in nodes]
