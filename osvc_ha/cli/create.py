@@ -22,12 +22,13 @@ from osvc_ha.doctor.used import used_here
 from osvc_ha.host import Host
 from osvc_ha.install.places import find_places
 from osvc_ha.machine.parallel import of_each
-from osvc_ha.operations.creation import CONTAINER, KINDS, Creation, creations, with_ports
+from osvc_ha.operations import images
+from osvc_ha.operations.creation import CONTAINER, ENGINES, KINDS, Creation, creations, with_ports
 from osvc_ha.operations.orders import Orders, refuse_unready
 from osvc_ha.planner.errors import ApplyError, ConfigError, UnsafePlan
 from osvc_ha.planner.types import Verb
 from osvc_ha.plugins.findings import Verdict
-from osvc_ha.registry import load_system
+from osvc_ha.registry import find_systems, load_system
 from osvc_ha.terminal import options, shape, targets
 from osvc_ha.terminal.service import evaluate_snapshot, read_service_keywords
 
@@ -40,15 +41,18 @@ ENGINE_SECONDS = 20.0
 @click.argument("service")
 @click.option("--env", "pairs", multiple=True, metavar="NAME=VALUE", help="Set a value of the template, as with `om create`.")
 @click.option("--here", is_flag=True, hidden=True)
+@click.option("--stopped", is_flag=True, hidden=True)
 @shape.within(300, "The time limit for each step.", click.IntRange(20, 3600))
 @shape.via
 @shape.confirmed
 @shape.output
-def command(kind: str, service: str, pairs: Tuple[str, ...], here: bool, seconds: int, via: str, yes: bool, form: str) -> None:
+def command(
+    kind: str, service: str, pairs: Tuple[str, ...], here: bool, stopped: bool, seconds: int, via: str, yes: bool, form: str
+) -> None:
     """Create SERVICE on all nodes, with what it needs. KIND is app, redis, mongodb, postgres, ingress, traefik, dns or etcd.
 
     \b
-    osvc-ha create postgres prod/svc/pg
+    osvc-ha create postgres prod/svc/pg --env image=postgres:17
     osvc-ha create redis prod/svc/redis --env redis.maxmemory=1gb --yes
     osvc-ha create app prod/svc/shop --env image=example/shop:1.4 --env osvc.bind.db=prod/svc/pg --yes
 
@@ -69,15 +73,28 @@ def command(kind: str, service: str, pairs: Tuple[str, ...], here: bool, seconds
     words = ("create", kind, path, *(f"--env={pair}" for pair in pairs), "--here", "--format=json")
     wanted = list(with_ports(wanted, cluster, templates, _examine_all(planned, words, via, seconds, say, host)))
     commands = {creation.path: _commands(creation, cluster, folder) for creation in wanted}
+    if stopped:
+        commands[path] = [argv for argv in commands[path] if argv[2] == "create"]
     lines = [shlex.join(argv) for several in commands.values() for argv in several]
     for creation in wanted if yes else ():
         orders = Orders(seconds, say, host)
+        _supply_image(creation, cluster, orders)
         for argv in commands[creation.path]:
             orders.give(argv)
+        if stopped and creation.path == path:
+            return None
         orders.await_up(creation.path)
     url = _working_url(path, reader.read(), seconds, host) if yes else ""
     last = (url or _describe_running(path, reader.read())) if yes else shape.UNCONFIRMED
     return shape.show(form, {"commands": lines, "url": url, "done": yes}, [*(() if yes else lines), last])
+
+
+def _supply_image(creation: Creation, cluster: Cluster, orders: Orders) -> None:
+    """The members of a store run one image, and a tag may mean another one on each node."""
+    image, engine = creation.values.get("image"), creation.values.get("engine", ENGINES[0])
+    if image and not creation.exists and creation.kind.system in find_systems("adoption"):
+        images.pull_missing_image(engine, image, orders)
+        images.copy_image(engine, image, cluster.nodes.keys() - {cluster.local}, orders)
 
 
 def _examine_here(planned: Cluster, host: Host) -> Dict[str, Any]:

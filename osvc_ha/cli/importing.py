@@ -6,7 +6,7 @@ import json
 import os
 import sys
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, redirect_stdout, suppress
 from functools import partial
 from pathlib import Path
@@ -14,18 +14,20 @@ from typing import Any, Dict, List, Optional, Tuple
 
 import click
 
+from osvc_ha import PROGRAM
 from osvc_ha.agents.sockets import local_name
 from osvc_ha.cli import audit, create, doctor
 from osvc_ha.cli.doctor import template_of
 from osvc_ha.cluster.imported import DIGEST, PROJECT
 from osvc_ha.cluster.types import Cluster, Node, Sections, full_path
-from osvc_ha.compose import proxy
-from osvc_ha.compose.client import edits, output, reading, trial
+from osvc_ha.compose import own_image, proxy
+from osvc_ha.compose.client import adopting, edits, output, reading, trial
 from osvc_ha.compose.client.cutover import Cutover
 from osvc_ha.compose.client.deploying import Deployment
 from osvc_ha.compose.containers import Mount
 from osvc_ha.compose.project import CHANGED, KEPT, REFUSED, Choices, allowed
-from osvc_ha.compose.services import REPORT, Import, deployed, imported, refuse_deploy
+from osvc_ha.compose.services import REPORT, Import, choose_own_images, deployed, imported, refuse_deploy
+from osvc_ha.compose.stores import Store
 from osvc_ha.doctor.checks.cluster import takeover
 from osvc_ha.doctor.facts import Facts
 from osvc_ha.doctor.gather import gather
@@ -36,6 +38,7 @@ from osvc_ha.machine.parallel import of_each
 from osvc_ha.machine.port_holders import who_listens
 from osvc_ha.operations import filling, folders
 from osvc_ha.operations.creation import PATH, ingress_of
+from osvc_ha.operations.file_copies import LONGEST
 from osvc_ha.operations.filling import Filling
 from osvc_ha.operations.obstacles import find_obstacles, find_unreached
 from osvc_ha.operations.orders import Orders, refuse_unready
@@ -51,6 +54,7 @@ SECOND_NODE = "second-node"
 PATIENCE = shape.within(600, "The time limit for each step, except for copies.", click.IntRange(20, 86400))
 FOLDER = click.option("--to", "folder", type=click.Path(path_type=Path), default="opensvc", show_default=True, help="The import's folder.")
 KEEP_TIMERS = click.option("--keep-timers", is_flag=True, help="Do not shorten the time for which the agents wait for a lost node.")
+OWN_IMAGES = click.Choice((*own_image.DEFAULT, own_image.NONE))
 # The checks of the doctor. The wait for a node at a boot follows from the heartbeat's time-out.
 TIMERS = ("takeover", "blackout")
 
@@ -65,6 +69,7 @@ def command() -> None:
 @FOLDER
 @click.option("--replicate", multiple=True, metavar="[NAME=]WAY", help="Let writable folders move: copies, drbd:SIZE, or no.")
 @click.option("--keep", multiple=True, metavar="NAME", help="Keep this store or Traefik as a container.")
+@click.option("--own-image", multiple=True, type=OWN_IMAGES, help="The stores that keep their image. Default for a first import: postgres.")
 @click.option("--proxy", metavar="NAME", help="Run this Traefik on every node. Default for a first import: the project's own.")
 @click.option("--without", multiple=True, metavar="NAME", help="Leave this Compose service out.")
 @click.option("--together", multiple=True, metavar="NAME,NAME", help="The first one calls the others by name.")
@@ -110,7 +115,7 @@ def compose(
         shape.show(form, {}, [*difference, *edited, *lines])
     if not deploy or dry_run:
         return shape.show(form, {**document, "messages": [], "done": False}, ())
-    deployment = _prepared(result, seconds, host)
+    deployment = _prepared(result, folder, seconds, host)
     if deployment.waits:
         lines = [f"the services wait for the data and containers of Compose; go on with `osvc-ha import data --to {folder}`"]
         return shape.show(form, {**document, "messages": lines, "done": False}, lines)
@@ -145,7 +150,7 @@ def data(folder: Path, keep_timers: bool, seconds: int, yes: bool, form: str) ->
     output.write(result, choices, folder, True, host)
     if output.has_changed(result, folder, host) or result.stores.keys() - orders.read().objects.keys():
         raise ConfigError("the project has changed, or its stores are missing; run `osvc-ha import compose --deploy` first")
-    deployment = _prepared(result, seconds, host) if yes else Deployment(result, orders)
+    deployment = _prepared(result, folder, seconds, host) if yes else Deployment(result, orders)
     lines, obstacles = trial.rehearse(deployment)
     _refuse(obstacles)
     copied = (one for one in deployment.fillings if folders.way_of(one.folder) == folders.COPIES)
@@ -281,30 +286,55 @@ def _converted(choices: Choices, folder: Path, cluster: Optional[Cluster], host:
         raise ConfigError("no agent answers here; add --agent 2.1 or --agent 3")
     if choices.namespace and allowed(choices.namespace) != choices.namespace:
         raise ConfigError(f"--namespace {choices.namespace}: is not allowed; write {allowed(choices.namespace)}")
-    files = [Path(os.path.normpath(folder / file)) for file in choices.files]
+    files = _list_files(choices, folder)
     project = reading.read_project(files, choices.profile, host)
     choices = choices._replace(agent=agent, home=home, namespace=choices.namespace or allowed(project.name))
     cluster = cluster or Cluster("", "", home, {name: Node(name, True) for name in (home, SECOND_NODE)}, {})
+    choices = choices._replace(own_image=choose_own_images(project, choices, cluster))
     # Compose has checked what it prints, and nobody has checked a file.
     with suppress(*([LookupError, TypeError, AttributeError, ValueError] if files[0].suffix == ".json" else [])):
         return imported(project, choices, cluster, _templates(agent, host))
     raise ConfigError(f"{files[0]}: {reading.NOT_RESOLVED}")
 
 
-def _prepared(result: Import, seconds: int, host: Host) -> Deployment:
+def _list_files(choices: Choices, folder: Path) -> List[Path]:
+    return [Path(os.path.normpath(folder / file)) for file in choices.files]
+
+
+def _prepared(result: Import, folder: Path, seconds: int, host: Host) -> Deployment:
     """Do what disturbs nothing that runs."""
     deployment = Deployment(result, _orders(seconds, host))
     deployment.supply_images()
     cluster = deployment.orders.read()
-    needed = {path: (store.kind, store.values) for path, store in result.stores.items()}
-    if not needed and not ingress_of(cluster) and any("osvc.l4.enable" in service.config["env"] for service in result.services):
-        needed[f"{result.choices.namespace}/svc/ingress"] = ("ingress", {})
-    for path, (kind, values) in needed.items():
-        with redirect_stdout(sys.stderr):
-            pairs = tuple(map("=".join, values.items()))
-            click.get_current_context().invoke(create.command, kind=kind, service=path, pairs=pairs, seconds=seconds, yes=True)
+    if not result.stores and not ingress_of(cluster) and any("osvc.l4.enable" in service.config["env"] for service in result.services):
+        _create("ingress", f"{result.choices.namespace}/svc/ingress", {}, seconds)
+    for path, store in result.stores.items():
+        if store.adopted:
+            _prepare_adopted(path, store, deployment, seconds)
+        else:
+            _create(store.kind, path, store.values, seconds)
+    for store in deployment.unborn:
+        adopting.initialise_server(store, _list_files(result.choices, folder), deployment)
     deployment.store_objects()
     return deployment
+
+
+def _create(kind: str, path: str, values: Mapping[str, str], seconds: int, stopped: bool = False) -> None:
+    with redirect_stdout(sys.stderr):
+        pairs, context = tuple(map("=".join, values.items())), click.get_current_context()
+        context.invoke(create.command, kind=kind, service=path, pairs=pairs, stopped=stopped, seconds=seconds, yes=True)
+
+
+def _prepare_adopted(path: str, store: Store, deployment: Deployment, seconds: int) -> None:
+    """Create a store without starting it, or bring one that serves to the project's image."""
+    orders, values = deployment.orders, adopting.choose_values(path, store, deployment)
+    exists = path in orders.read().objects
+    _create(store.kind, path, {} if exists else values, seconds, stopped=True)
+    if os.path.exists(values["settings"]):
+        adopting.spread_file(values["settings"], path, orders, "--ignore-existing")
+    if exists and adopting.change_image(path, store, values["image"], orders) and path not in adopting.list_unfinished(deployment):
+        orders.say(f"{path}: restarting its members with the new image")
+        orders.run([PROGRAM, "restart", path, "--yes"], seconds=LONGEST)
 
 
 def _explain_kept_timers(finding: Finding) -> List[str]:

@@ -14,7 +14,7 @@ from osvc_ha.cluster.bindings import Access
 from osvc_ha.cluster.our_resources import read_config
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
-from osvc_ha.logins import read_login, try_login
+from osvc_ha.logins import find_silence, read_login, try_login
 from osvc_ha.machine.mount_sources import refuse_leaving_mounts
 from osvc_ha.machine.parallel import of_each, run_together
 from osvc_ha.operations.folders import data_of
@@ -75,6 +75,8 @@ def prepare_container(
 
 def _is_answering(access: Access, host: Host) -> bool:
     """A login that has yet to be made is not waited for, because making it tries it. A refusal is an answer too."""
+    if not access.binding.login:
+        return not find_silence(access.store)
     if login := read_login(access.binding, host):
         try:
             try_login(access, login, host)

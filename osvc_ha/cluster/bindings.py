@@ -40,6 +40,7 @@ OPTIONS: Mapping[str, Callable[[str], Any]] = {
     "extensions": lambda text: tuple(map(WORD, _words(text))),
     "read_only": truth,
     "password": truth,
+    "login": truth,
     "variable": shaped(re.compile(r"[A-Za-z_]\w*\Z", re.ASCII), "the name of a variable"),
     "share": lambda text: tuple(map(PATH, _words(text))),
     "drop_on_purge": truth,
@@ -50,6 +51,7 @@ class Binding(NamedTuple):
     """Holds the labels of one binding. path: the application. database: "" for the default. share: who else may use its databases.
 
     databases, rights: what the login gets beside ``database`` and the default rights.
+    login: false where the application has logins of its own, and gets only the store's name.
     """
 
     path: str
@@ -64,6 +66,7 @@ class Binding(NamedTuple):
     drop_on_purge: bool = False
     databases: Tuple[str, ...] = ()
     rights: Tuple[str, ...] = ()
+    login: bool = True
 
     @property
     def label(self) -> str:
@@ -209,13 +212,15 @@ def _list_databases(binding: Binding, store: Store) -> Tuple[str, ...]:
 
 
 def _database(binding: Binding, store: Store) -> str:
-    if binding.database or store.kind is REDIS:
+    if binding.database or store.kind is REDIS or not binding.login:
         return binding.database
     namespace, _, name = binding.path.split("/")
     return re.sub(r"\W", "_", _fitted(name if store.path.startswith(f"{namespace}/") else f"{namespace}_{name}", 48))
 
 
 def _unfit(binding: Binding, store: Store) -> Iterator[str]:
+    if not binding.login and (store.kind is not POSTGRES or binding != Binding(binding.path, binding.name, binding.store, login=False)):
+        yield f"{binding.label}.login is false, and only a binding to PostgreSQL without another option takes that; remove one"
     if binding.extensions and (store.kind is not POSTGRES or binding.read_only):
         yield f"{binding.label}.extensions: only a binding that writes to PostgreSQL takes it; remove it"
     if not binding.password and store.kind is not REDIS:

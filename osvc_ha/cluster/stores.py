@@ -34,6 +34,7 @@ class Store(NamedTuple):
     """Describes a store from this node. at: this node's listener. members: node -> the server's own port, where an instance runs.
 
     admin, password_file, database: the login with all rights. identity: changes when the service is purged and made again.
+    client: the engine and the image with the store's own client, where it runs in an image.
     """
 
     path: str
@@ -45,6 +46,7 @@ class Store(NamedTuple):
     database: str
     tls: bool
     identity: str
+    client: Tuple[str, ...] = ()
 
     def uri(self, at: Endpoint, user: str, password: str, database: str) -> str:
         """Return the URI of a login. The password has to be percent-encoded."""
@@ -82,6 +84,7 @@ def store_of(path: str, cluster: Cluster, listeners: Mapping[str, Listener]) -> 
         database={REDIS: "0", POSTGRES: "postgres", MONGODB: keyword("auth_source") or "admin"}[kind],
         tls=listener.check_tls,
         identity=identity_of(service),
+        client=(keyword("engine") or "docker", keyword("image")) if keyword("image") else (),
     )
 
 

@@ -13,7 +13,7 @@ from osvc_ha.audit.profiles import STORE_IMAGE
 from osvc_ha.operations.folders import WAY, data_of
 from osvc_ha.planner.errors import ConfigError
 
-from . import stores
+from . import own_image, stores
 from .containers import Container, containers_of
 from .project import CHANGED, KEPT, REFUSED, Choices, Entry, Project, allowed, digest
 from .stores import Store
@@ -56,7 +56,7 @@ def groups_of(containers: Mapping[str, Container], project: Project, choices: Ch
     for name in sorted(containers, key=lambda name: allowed(name) != name):
         names[name] = allowed(name, taken)
         taken.add(names[name])
-    replaced = _replaced(containers, names, choices, report)
+    replaced = _replaced(containers, names, project, choices, report)
     left = {name: container for name, container in containers.items() if name not in replaced}
     users, ages = _users_of_folders(left), {name: age for age, name in enumerate(choices.services)}
     ties = [[name, *(other for other in container.calls if other in left)] for name, container in left.items()]
@@ -93,31 +93,59 @@ def choose_containers(project: Project, choices: Choices, report: List[Entry]) -
     return containers_of(project, services)
 
 
-def _replaced(containers: Mapping[str, Container], names: Mapping[str, str], choices: Choices, report: List[Entry]) -> Dict[str, Store]:
+def _replaced(
+    containers: Mapping[str, Container], names: Mapping[str, str], project: Project, choices: Choices, report: List[Entry]
+) -> Dict[str, Store]:
+    kinds, adoptable = _find_stores(containers, project, choices, report)
     callers: Dict[str, List[Container]] = {name: [] for name in containers}
     for container in containers.values():
         for name in container.calls - {container.name}:
             callers[name].append(container)
+    for name in (name for name in adoptable if not callers[name]):
+        # Some image has this name built in.
+        callers[name] = [other for other in containers.values() if other.reaches(containers[name]) and other.name not in kinds]
+        for caller in callers[name]:
+            caller.calls.add(name)
     shared = {source for source, users in _users_of_folders(containers).items() if len(set(users)) > 1}
-    kinds = {name: stores.KINDS[container.product] for name, container in containers.items() if container.product in stores.KINDS}
     servers, found = {name for name in kinds if callers[name]}, dict[str, Store]()
     for name, container in containers.items():
         try:
-            if name in kinds and "build" not in container.fields and name not in choices.keep:
+            if name in kinds and (name in adoptable or "build" not in container.fields) and name not in choices.keep:
                 if any(mount.source in shared and re.match("/data|/var/|/run/|/tmp", mount.target) for mount in container.mounts):
                     raise stores.Kept("another container mounts its data or its socket")
                 # Only the binding of an application makes a store, so one that only other stores name would vanish.
                 if all(other.name in servers for other in callers[name]):
                     raise stores.Kept(f"no container names it; name one with {choices.advise('together', f'SERVICE,{name}')}")
-                rivals = {other for other in servers - {name} if kinds[other] == kinds[name]}
-                found[name] = stores.replace(container, names[name], [other for other in callers[name] if other.name not in found], rivals)
-                _account(found[name], choices, report)
+                clients = [other for other in callers[name] if other.name not in found]
+                if name in adoptable:
+                    found[name] = own_image.adopt(container, names[name], clients)
+                    report += own_image.account_for_keys(found[name], choices)
+                else:
+                    rivals = {other for other in servers - {name} if kinds[other] == kinds[name]}
+                    found[name] = stores.replace(container, names[name], clients, rivals)
+                    _account(found[name], choices, report)
         except stores.Kept as why:
             report.append(Entry(f"services.{name}", KEPT, f"it stays a container, because {why}"))
         if STORE_IMAGE.match(container.image) and not callers[name]:
             # Some image has this name built in.
             container.calls.update(other.name for other in containers.values() if other.reaches(container))
     return found
+
+
+def _find_stores(
+    containers: Mapping[str, Container], project: Project, choices: Choices, report: List[Entry]
+) -> Tuple[Dict[str, str], List[str]]:
+    """Return the kind of each store, and the stores that can keep their image."""
+    kinds = {name: stores.KINDS[container.product] for name, container in containers.items() if container.product in stores.KINDS}
+    if own_image.POSTGRES not in choices.own_image:
+        return kinds, []
+    servers = [name for name, container in containers.items() if own_image.is_postgres_server(container, project)]
+    kinds = {name: kind for name, kind in kinds.items() if kind != own_image.POSTGRES or name in servers}
+    adoptable = [name for name in servers if not own_image.needs_no_password(containers[name])]
+    for name in sorted({*servers} - {*adoptable}):
+        why = "a store keeps its image only if it asks for passwords; remove this variable, and the rule `trust` from its pg_hba.conf"
+        report.append(Entry(f"services.{name}.environment.POSTGRES_HOST_AUTH_METHOD", REFUSED, why))
+    return {**kinds, **dict.fromkeys(adoptable, own_image.POSTGRES)}, adoptable
 
 
 def _account(store: Store, choices: Choices, report: List[Entry]) -> None:

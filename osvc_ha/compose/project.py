@@ -56,7 +56,7 @@ class Project(NamedTuple):
 class Choices(NamedTuple):
     """Holds the options of an import, which the next one repeats. services: the names given so far, the oldest first.
 
-    proxy: the Traefik that runs on every node.
+    proxy: the Traefik that runs on every node. own_image: the kinds of store that keep their image.
     """
 
     files: Tuple[str, ...] = ()
@@ -70,6 +70,7 @@ class Choices(NamedTuple):
     together: Tuple[str, ...] = ()
     services: Tuple[str, ...] = ()
     proxy: str = ""
+    own_image: Tuple[str, ...] = ()
 
     def advise(self, option: str, value: str) -> str:
         """Return the options that add a value. An option replaces its remembered values, so these are repeated."""

@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from copy import deepcopy
 from functools import cache
-from typing import Dict, List, NamedTuple, Optional
+from typing import Dict, List, NamedTuple, Optional, Tuple
 
 from osvc_ha.cluster import bindings
 from osvc_ha.cluster.config_text import text_of
@@ -21,6 +21,7 @@ from osvc_ha.planner.errors import ConfigError, UnsafePlan
 
 from .containers import SYSTEM, Container
 from .groups import Group, choose_containers, groups_of
+from .own_image import DEFAULT, NONE
 from .placement import find_databases, place
 from .project import CHANGED, KEPT, Choices, Entry, Keys, Project, allowed, digest
 from .proxy import TEMPLATE, Proxy, take_over
@@ -64,7 +65,8 @@ class Import(NamedTuple):
 
     def places(self) -> Iterator[str]:
         """Yield one sentence for each service."""
-        yield from (f"{path} ({store.container.name}): replicated {store.kind}" for path, store in self.stores.items())
+        for path, store in self.stores.items():
+            yield f"{path} ({store.container.name}): replicated {store.kind}" + ", with its own image and logins" * store.adopted
         if self.proxy:
             yield f"{self.proxy.path} ({self.proxy.container.name}): runs on every node"
         for group in (service.group for service in self.services):
@@ -209,7 +211,10 @@ def _bindings(group: Group, users: Mapping[str, List[str]]) -> Dict[str, str]:
     found = {}
     for store in group.stores:
         owner, *others = users[store.name]
-        options, label = {**store.options, "share": " ".join(others) * (owner == group.name)}, bindings.PREFIX + store.name
+        options, label = (
+            {**store.options, "share": " ".join(others) * (owner == group.name and not store.adopted)},
+            bindings.PREFIX + store.name,
+        )
         found.update({label: store.name, **{f"{label}.{option}": value for option, value in options.items() if value}})
     return found
 
@@ -257,6 +262,14 @@ def deployed(project: Project, choices: Choices, cluster: Cluster) -> Dict[str, 
     }
 
 
+def choose_own_images(project: Project, choices: Choices, cluster: Cluster) -> Tuple[str, ...]:
+    """Return the kinds of store that keep their image. A project keeps the way of its first import, also if that folder is lost."""
+    if choices.own_image or choices.services:
+        return choices.own_image
+    earlier = [binding for service in deployed(project, choices, cluster).values() for binding in bindings.bindings_of(service)[0]]
+    return DEFAULT if not deployed(project, choices, cluster) or not all(binding.login for binding in earlier) else (NONE,)
+
+
 def refuse_deploy(result: Import, cluster: Cluster) -> None:
     """Raise UnsafePlan where a deploy would replace somebody's service, lose commits, or lead a container back to older data."""
     if cluster.node(result.choices.home) and result.choices.agent != cluster.agent:
@@ -267,6 +280,10 @@ def refuse_deploy(result: Import, cluster: Cluster) -> None:
     for group in (group for group in groups if group.path not in earlier or DIGEST not in earlier[group.path].env):
         for found in (found for found in find_databases(group, result.project) if found.database.product == SQLITE_WAL):
             raise UnsafePlan(found.loss)
+    for path, store in result.stores.items():
+        if path in cluster.objects and store.adopted != bool(cluster.objects[path].env.get("image")):
+            has, option = ("the nodes' packages", NONE) if store.adopted else ("an image of its own", store.kind)
+            raise UnsafePlan(f"{path} exists, and runs {has}; add --own-image {option}, or purge that store if it has no data")
     holders = {name: group for group in groups for name in group.folders.values()}
     containers = {allowed(container.name) for group in groups for container in group.containers}
     remedy = "undo that change, or copy the data by hand and purge that service"

@@ -38,6 +38,7 @@ class Store(NamedTuple):
     """Describes a replaced container. name: of the new service and its bindings. user, password, old_database: in the old server.
 
     doubtful: (caller, variable or file) that has the old password, and was not changed.
+    adopted: it keeps its image, data and logins (own_image.py). run_args: for its members then.
     """
 
     container: Container
@@ -47,6 +48,8 @@ class Store(NamedTuple):
     password: str
     old_database: str
     doubtful: Tuple[Tuple[str, str], ...] = ()
+    adopted: bool = False
+    run_args: Tuple[str, ...] = ()
 
     @property
     def database(self) -> str:
@@ -57,11 +60,15 @@ class Store(NamedTuple):
     @property
     def values(self) -> Dict[str, str]:
         """What `osvc-ha create` gets as --env."""
+        if self.adopted:
+            return {"run_args": " ".join(self.run_args)} if self.run_args else {}
         return {f"redis.{key}": value for key, value in REDIS_SETTING.findall(" ".join(self.container.words))}
 
     @property
     def options(self) -> Dict[str, str]:
         """The options of a binding."""
+        if self.adopted:
+            return {"login": "false"}
         extensions = EXTENSIONS.get(self.container.product, "")
         return {"password": "false"} if self.kind == "redis" else {"database": self.database, "extensions": extensions}
 
@@ -87,13 +94,15 @@ def replace(container: Container, name: str, callers: Sequence[Container], rival
     return store
 
 
-def _described(container: Container, name: str, settings: str, callers: Sequence[Container]) -> Store:
-    def value(variable: str) -> str:
-        file = container.files.get(container.variables.get(f"{variable}_FILE", ""))
-        return file.text.rstrip("\n") if file else container.variables.get(variable, "")
+def read_variable(container: Container, variable: str) -> str:
+    """Return a value as the official images read it: from the variable, or from the file that VARIABLE_FILE names."""
+    file = container.files.get(container.variables.get(f"{variable}_FILE", ""))
+    return file.text.rstrip("\n") if file else container.variables.get(variable, "")
 
+
+def _described(container: Container, name: str, settings: str, callers: Sequence[Container]) -> Store:
     kind = KINDS[container.product]
-    user, password, database = map(value, LOGINS[kind])
+    user, password, database = (read_variable(container, variable) for variable in LOGINS[kind])
     if kind == "redis":
         words = dict(zip(container.words, container.words[1:]))
         password = words.get("--requirepass") or next(iter(re.findall(r"""requirepass\s+["']?([^\s"']+)""", settings)), "")

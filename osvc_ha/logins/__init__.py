@@ -11,13 +11,16 @@ from osvc_ha.agents import service_login
 from osvc_ha.cluster.bindings import Access, Binding, Login
 from osvc_ha.cluster.stores import Store
 from osvc_ha.host import Host
+from osvc_ha.machine import distance
+from osvc_ha.machine.connect import reach
 from osvc_ha.machine.output import note
 from osvc_ha.machine.secret_files import read_password
 from osvc_ha.planner.errors import ApplyError, ObserveError
 
 # The key of a binding's sec object that has its Login.
 RECORD = "osvc_ha"
-AGAIN_SECONDS = 0.5
+AGAIN_SECONDS, ANSWER_SECONDS = 0.5, 3.0
+SSL_REQUEST = bytes.fromhex("0000000804d2162f")
 
 
 class Dialect(Protocol):
@@ -69,6 +72,16 @@ def try_login(access: Access, login: Login, host: Host) -> str:
     return load_dialect(access.store).find_refusal(
         access.store, access.binding.user(login.generation), login.password, access.database, host
     )
+
+
+def find_silence(store: Store) -> str:
+    """Return why PostgreSQL does not answer through the listener; "" if it does. The question for TLS needs no login."""
+    try:
+        with reach(*store.at, distance.allow(ANSWER_SECONDS, 2, *(address for address, _ in store.members.values()))) as connection:
+            connection.sendall(SSL_REQUEST)
+            return "" if connection.recv(1) else "its listener has no leader"
+    except OSError as error:
+        return error.strerror or "no answer in time"
 
 
 def repeat_action(path: str, action: Callable[[], None], seconds: float, host: Host) -> None:

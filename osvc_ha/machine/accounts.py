@@ -14,7 +14,9 @@ PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
 
 def account(user: str) -> pwd.struct_passwd:
-    """Return the account of that name. ApplyError when there is none."""
+    """Return the account of that name. A number is a uid and a gid that need no account. ApplyError when there is none."""
+    if user.isdecimal():
+        return pwd.struct_passwd((user, "x", int(user), int(user), "", "/", "/bin/false"))
     try:
         return pwd.getpwnam(user)
     except KeyError:
@@ -34,7 +36,8 @@ def run_as(user: str) -> Tuple[str, ...]:
     moved = ("/usr/bin/env", "-C", "/")
     if os.geteuid() != 0 or not user:
         return moved
-    return (*moved, "setpriv", f"--reuid={user}", f"--regid={account(user).pw_gid}", "--init-groups", "--")
+    groups = "--clear-groups" if user.isdecimal() else "--init-groups"
+    return (*moved, "setpriv", f"--reuid={user}", f"--regid={account(user).pw_gid}", groups, "--")
 
 
 def plain_environment(user: str) -> Dict[str, str]:

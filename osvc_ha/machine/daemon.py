@@ -43,9 +43,13 @@ class Start:
         """Start the process, as ``Host.launch`` does."""
         self.pid, self._watched = self._host.launch(argv, log, env, user), True
 
+    def watch(self, pid: int) -> None:
+        """Wait for a process that another program has just started; 0 for one that has ended."""
+        self.pid, self._watched = pid, True
+
     def adopt(self, pid: int) -> None:
         """Wait for a process that runs already; 0 for one that has just ended."""
-        self.pid, self._watched = pid, True
+        self.watch(pid)
         self.logs.include_earlier()
 
     def wait(self, ready: Callable[[], bool], given_up: Callable[[], bool], every: float = QUICK_POLL) -> bool:

@@ -7,7 +7,7 @@ import re
 import signal
 from collections.abc import Mapping
 from pathlib import Path
-from typing import NamedTuple
+from typing import NamedTuple, Tuple
 
 from osvc_ha.host import Host
 from osvc_ha.machine import scratch
@@ -26,6 +26,7 @@ class Scratch(NamedTuple):
     """Runs a PostgreSQL for one verification.
 
     data: where the backup is restored. The socket and the settings are beside it. programs, user, role: as the keywords.
+    inside: the words that run a program of an image as that account.
     """
 
     data: Path
@@ -33,6 +34,7 @@ class Scratch(NamedTuple):
     user: str
     role: str
     host: Host
+    inside: Tuple[str, ...] = ()
 
     @property
     def home(self) -> Path:
@@ -50,7 +52,7 @@ class Scratch(NamedTuple):
     def run(self, program: str, *words: str) -> str:
         """Return what one of PostgreSQL's programs prints."""
         variables = {**plain_environment(self.user), "PGHOST": str(self.home), "PGUSER": self.role, "PGDATABASE": "template1"}
-        done = self.host.run([*run_as(self.user), f"{self.programs}/{program}", *words], scratch.SECONDS, env=variables)
+        done = self.host.run([*(self.inside or run_as(self.user)), f"{self.programs}/{program}", *words], scratch.SECONDS, env=variables)
         if done.code:
             raise ApplyError(f"{program}: {done.words}")
         return done.out.strip()
@@ -64,8 +66,11 @@ class Scratch(NamedTuple):
         lines = "".join("{} = '{}'\n".format(name, re.sub(r"(['\\])", r"\1\1", value)) for name, value in settings.items())
         for name in ("postgresql.auto.conf", "standby.signal"):
             self.host.remove(self.data / name)
-        argv = (f"{self.programs}/postgres", "-D", str(self.data), "-c", f"config_file={self._write('scratch.conf', lines)}")
-        with scratch.server(argv, self.home, self._is_ready, self.host, self.user, matters=_error_in, gentle=signal.SIGQUIT):
+        argv = (*self.inside, f"{self.programs}/postgres", "-D", str(self.data), "-c", f"config_file={self._write('scratch.conf', lines)}")
+        user = "" if self.inside else self.user
+        with scratch.server(
+            argv, self.home, lambda: is_ready(self.data, self.host), self.host, user, matters=find_error, gentle=signal.SIGQUIT
+        ):
             self.run("pg_dumpall", "--no-sync", f"--file={os.devnull}")
             return self.run("psql", "-XAtc", SIZES)
 
@@ -80,10 +85,12 @@ class Scratch(NamedTuple):
         self.host.replace(self.home / name, text, 0o644)
         return self.home / name
 
-    def _is_ready(self) -> bool:
-        return (self.host.read(self.data / "postmaster.pid", lossy=True) or "").split()[-1:] == ["ready"]
+
+def is_ready(data: Path, host: Host) -> bool:
+    """Does the server of this data directory take connections?"""
+    return (host.read(data / "postmaster.pid", lossy=True) or "").split()[-1:] == ["ready"]
 
 
-def _error_in(line: str) -> str:
-    """Of PostgreSQL, or of its restore_command."""
+def find_error(line: str) -> str:
+    """Return a line of the log if it is an error of PostgreSQL, or of its restore_command."""
     return line if re.search(r"FATAL|PANIC|ERROR|DETAIL", line) else ""

@@ -4,8 +4,11 @@ from __future__ import annotations
 
 import os
 import shlex
+import tempfile
+from functools import partial
 
 from osvc_ha.machine.confinement import SOURCE, TARGET, VANISHED, confine_folder
+from osvc_ha.machine.parallel import run_together
 from osvc_ha.machine.ssh import ssh_to
 from osvc_ha.planner.errors import ApplyError
 
@@ -14,6 +17,8 @@ from .orders import Orders
 RSYNC = ("rsync", "-aHAXs", "--no-devices", "--numeric-ids")
 # Seconds for a program that reads or writes all files.
 LONGEST = 86400.0
+# The kernel dates a change by a coarse clock.
+DATE_SLACK = 2.0
 
 
 def run_rsync(source: str, root: str, name: str, node: str, orders: Orders, *options: str) -> None:
@@ -31,3 +36,16 @@ def run_rsync(source: str, root: str, name: str, node: str, orders: Orders, *opt
     if (done := orders.attempt(argv, seconds=LONGEST)).code not in (0, VANISHED):
         words = " ".join(done.words.splitlines()[:2]).replace(SOURCE, folder).replace(TARGET, root)
         raise ApplyError(f"rsync of {source} to {node}: {words}")
+
+
+def copy_changes(source: str, root: str, name: str, node: str, orders: Orders, since: float, *options: str) -> None:
+    """Copy what differs in a folder. A changed file may have its old size and date, so the kernel's own date of the change decides too.
+
+    since: the time at which the first copy began, less DATE_SLACK.
+    """
+    copy = partial(run_rsync, source, root, name, node, orders, *options)
+    with tempfile.NamedTemporaryFile() as names:
+        find = ["find", source, "-type", "f", "-newerct", f"@{since:.0f}", "-fprintf", names.name, "./%P\\0"]
+        run_together(partial(copy, "--delete", "--modify-window=-1"), partial(orders.run, find, seconds=LONGEST))
+        if os.path.getsize(names.name):
+            copy("--ignore-times", "--from0", f"--files-from={names.name}")

@@ -5,11 +5,9 @@ from __future__ import annotations
 import json
 import os
 import stat
-import tempfile
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor, wait
-from functools import partial
 from pathlib import Path
 from typing import Dict
 
@@ -17,12 +15,12 @@ from osvc_ha.cluster.conventions import OPEN_FOLDER
 from osvc_ha.cluster.imported import PROJECT
 from osvc_ha.cluster.types import Sections, short_name
 from osvc_ha.host import Host
-from osvc_ha.machine.parallel import of_each, run_together
+from osvc_ha.machine.parallel import of_each
 from osvc_ha.machine.untrusted import leaves_folder, walk_entries
 from osvc_ha.planner.errors import ApplyError, NotConverged, UnsafePlan
 from osvc_ha.plugins.copies import load_copies
 
-from .file_copies import LONGEST, run_rsync
+from .file_copies import DATE_SLACK, LONGEST, copy_changes, run_rsync
 from .folders import COPIES, data_of, way_of
 from .orders import AT_ONCE, Orders
 
@@ -30,8 +28,6 @@ MARKS = Path("/var/lib/osvc_ha/imports")
 PROGRESS_SECONDS = 10.0
 # A sender repeats a failed copy after a second. One that fails again has no passing trouble.
 FAILURES = 2
-# The kernel dates a change by a coarse clock.
-DATE_SLACK = 2.0
 
 
 class Mark:
@@ -140,7 +136,7 @@ class Filling:
                 orders.run(["sync", "--file-system", source], seconds=LONGEST)
                 run_rsync(source, data, name, node, orders, "--sparse", "--delete", "--ignore-times")
             else:
-                self._copy_changes(source, name, node, since)
+                copy_changes(source, data, name, node, orders, since, "--sparse")
 
         if since is None:
             orders.run(["sh", "-c", f'mkdir -p -m {OPEN_FOLDER:o} "$0" && mkdir -p "$1"', os.path.dirname(data), data], node)
@@ -148,15 +144,6 @@ class Filling:
             list(pool.map(copy_folder, self.sources))
         orders.run(["sync", "--file-system", data], node, LONGEST)
         self._begun.setdefault(node, begun)
-
-    def _copy_changes(self, source: str, name: str, node: str, since: float) -> None:
-        """Copy what differs. A changed file may have its old size and date, so the kernel's own date of the change decides too."""
-        copy = partial(run_rsync, source, data_of(self.path), name, node, self._orders, "--sparse")
-        with tempfile.NamedTemporaryFile() as names:
-            find = ["find", source, "-type", "f", "-newerct", f"@{since:.0f}", "-fprintf", names.name, "./%P\\0"]
-            run_together(partial(copy, "--delete", "--modify-window=-1"), partial(self._orders.run, find, seconds=LONGEST))
-            if os.path.getsize(names.name):
-                copy("--ignore-times", "--from0", f"--files-from={names.name}")
 
     def _show_progress(self, work: Callable[[], object], nodes: Sequence[str]) -> None:
         with ThreadPoolExecutor(1) as pool:

@@ -109,7 +109,7 @@ class Orders:
     def act(self, path: str, what: str, node: str = "", *options: str) -> None:
         """Have one node's agent act on its instance, without waiting for the cluster to agree. what: a key of WORDS."""
         argv = ["om", path, *WORDS[self.agent][what], *options]
-        self._await_copied(path, {self.local, node or self.local})
+        self.await_copied(path, {self.local, node or self.local})
         self.say(f"{node or self.local}: {shlex.join(argv)}")
         self.finish(argv, node)
         self.given.append(f"{spelled(self.agent, what, *options, path=path)}  # on {node or self.local}")
@@ -247,7 +247,7 @@ class Orders:
         self.extend(path, config)
         nodes = config.get("env", {}).get("nodes", "").split()
         scope = nodes if nodes and cluster.nodes.keys() >= set(nodes) else cluster.alive()
-        self._await_copied(path, scope)
+        self.await_copied(path, scope)
         of_each(lambda node: self.attempt(["om", path, *WORDS[cluster.agent]["instance_status"]], node), scope)
         self.host.wait(lambda: self.read().object(path).instances.keys() == set(scope), SETTLE_SECONDS, EVERY)
         return None
@@ -276,9 +276,9 @@ class Orders:
             kept.put(key, values[key])
         if not self.host.wait(lambda: not wrong(), SETTLE_SECONDS, EVERY):
             raise ApplyError(f"{path}: the agent returns other values for {', '.join(wrong())}; repeat this command")
-        self._await_copied(path, self.read().alive())
+        self.await_copied(path, self.read().alive())
 
-    def _await_copied(self, path: str, nodes: Collection[str]) -> None:
+    def await_copied(self, path: str, nodes: Collection[str]) -> None:
         """An agent starts a container without a word about a key or a change that it has not got yet."""
         file = config_file(path)
 

@@ -29,7 +29,7 @@ from osvc_ha.operations.orders import AT_ONCE, WAITING_AT_ONCE, Orders
 from osvc_ha.operations.undoing import Undoing
 from osvc_ha.planner.errors import NotConverged
 
-from . import handover, moving
+from . import adopting, handover, moving
 from .deploying import DOCKER, MOVED, Deployment, name_of
 
 LISTENS = "osvc.l4.enable"
@@ -53,6 +53,7 @@ class Cutover:
         self._whole: Set[str] = set()
         self._launched: Dict[str, str] = {}
         self._moves: List[moving.StoreMove] = []
+        self._adoptions: List[adopting.StoreAdoption] = []
         self._released = False
         self._served: List[Answer] = []
 
@@ -65,8 +66,8 @@ class Cutover:
             self._replace_containers()
             self._await_serving()
         orders.for_each(self._open_listeners, sorted(self._held), "opening the listeners")
-        self._release()
-        self._stop_containers(deployment.running(True))
+        run_together(self._release, partial(orders.for_each, _add_members, adopting.list_unfinished(deployment), "adding members"))
+        self._stop_containers([old for old in deployment.running(True) if old not in (one.server for one in self._adoptions)])
         for filling in deployment.fillings:
             filling.await_standbys()
         return [f"{path} is no longer in the project, and is stopped; `om {path} purge` removes it" for path in self._gone]
@@ -80,12 +81,17 @@ class Cutover:
             self._whole = {path for path in new if path not in deployment.earlier and not self._services[path].folder}
         run_together(partial(orders.for_each, self._create, new, "creating", WAITING_AT_ONCE), self._prepare_proxy)
         self._moves = moving.plan_moves(deployment)
+        self._adoptions = [moving.plan_adoption(deployment, path) for path, store in deployment.stores.items() if store.adopted]
         for move in self._moves:
             move.clear()
+        for adoption in self._adoptions:
+            adoption.clear()
         moving.make_logins(deployment, new)
         # Last, so that little changes between this copy and the stop.
         for filling in deployment.fillings:
             filling.copy_ahead()
+        for adoption in self._adoptions:
+            adoption.copy_ahead()
 
     def _replace_containers(self) -> None:
         """Stop the old containers, move the data, and start the new ones. Traefik needs no data, so it is replaced meanwhile."""
@@ -168,9 +174,22 @@ class Cutover:
         self._stop_containers(deployment.running(False))
         waiting = [filling.path for filling in deployment.fillings if filling.path not in self._held]
         orders.for_each(self._hold, waiting, "creating")
-        run_together(*(move.copy for move in self._moves), *(filling.copy_rest for filling in deployment.fillings))
+        run_together(self._adopt_stores, *(move.copy for move in self._moves), *(filling.copy_rest for filling in deployment.fillings))
         for mark in self._list_marks():
             mark.write(MOVED)
+
+    def _adopt_stores(self) -> None:
+        """Each store begins with one member, which the agents leave alone. So its data is on one node if the import is taken back."""
+        for adoption in self._adoptions:
+            adoption.flush()
+        self._stop_containers([adoption.server for adoption in self._adoptions])
+        run_together(*(adoption.copy for adoption in self._adoptions))
+        # An earlier run may have been killed after its copy.
+        resting = (path for path in adopting.list_unfinished(self._deployment) if not self._orders.read().object(path).placed())
+        paths = {*resting, *(adoption.path for adoption in self._adoptions)}
+        for path in paths:
+            self._undoing.note(partial(Orders.act, path=path, what="stop_instance"))
+        self._orders.for_each(lambda orders, path: orders.act(path, "provision_leader"), paths, "starting the stores")
 
     def _list_marks(self) -> Iterator[Mark]:
         yield from (Mark(path, "store", self._orders.host) for path in self._deployment.stores)
@@ -283,6 +302,14 @@ class Cutover:
     def _open_listeners(self, orders: Orders, path: str) -> None:
         env = self._changed[path]["env"]
         orders.set_values(path, {key: env[key] for key in (LISTENS, DIGEST) if key in env})
+
+
+def _add_members(orders: Orders, path: str) -> None:
+    """The other nodes copy an adopted store from its first member, which serves meanwhile."""
+    lacking = [node for node, instance in orders.read().object(path).instances.items() if not instance.provisioned]
+    of_each(lambda node: orders.act(path, "provision_leader", node), lacking)
+    orders.await_up(path)
+    orders.thaw(path)
 
 
 def _choose_node(cluster: Cluster, path: str) -> str:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import os
-import shlex
 from collections.abc import Iterator, Sequence
 from typing import Any, Dict, List
 
@@ -14,15 +13,13 @@ from osvc_ha.cluster.types import Sections
 from osvc_ha.compose.containers import SYSTEM, Container
 from osvc_ha.compose.project import digest
 from osvc_ha.compose.services import Import, Service, deployed
-from osvc_ha.machine.parallel import of_each
-from osvc_ha.machine.ssh import ssh_to
+from osvc_ha.operations import images
 from osvc_ha.operations.filling import Filling, Mark
 from osvc_ha.operations.orders import Orders
 from osvc_ha.planner.errors import ConfigError, UnsafePlan
 from osvc_ha.sources.containers import inspect
 
 DOCKER = "docker"
-IMAGE_SECONDS = 3600.0
 MOVED = "moved"
 
 
@@ -30,7 +27,7 @@ class Deployment:
     """Knows what the cluster has of an import, and what is still on this node.
 
     old: the containers of Compose, by service. folders: service -> name -> original, of those that are not replicated yet.
-    stores: those whose data has not moved yet.
+    stores: those whose data has not moved yet. unborn: those that keep their image, and have never run.
     """
 
     def __init__(self, result: Import, orders: Orders) -> None:
@@ -43,6 +40,7 @@ class Deployment:
         bound = {binding.store for service in self.earlier.values() for binding in bindings_of(service)[0]}
         unbound = {path: store for path, store in result.stores.items() if path not in bound and not self._has_moved(path, "store")}
         self.stores = {path: store for path, store in unbound.items() if self.server_of(store.container) or self._has_data(store.container)}
+        self.unborn = [store for path, store in unbound.items() if store.adopted and path not in self.stores]
         if (self.folders or unbound or not self.earlier) and orders.local != result.choices.home:
             raise UnsafePlan(f"{result.choices.home} may have data that has not moved yet; run this there, or add --home {orders.local}")
 
@@ -120,35 +118,21 @@ class Deployment:
             for container in group.containers:
                 self._supply(container, [] if group.pinned or container.image in supplied else others)
                 supplied.update(() if group.pinned else [container.image])
+        for store in (store for store in self.result.stores.values() if store.adopted):
+            self._supply(store.container, others)
         if self.result.proxy:
             self._supply(self.result.proxy.container, others)
 
-    def _image_id(self, image: str, node: str = "") -> str:
-        if not node:
-            return str(inspect(DOCKER, "image", image, self._host).get("Id", ""))
-        return self.orders.attempt([DOCKER, "image", "inspect", "--format={{.Id}}", image], node).out.strip()
-
     def _supply(self, container: Container, nodes: List[str]) -> None:
         image, orders = container.image, self.orders
-        if not self._image_id(image):
-            if "build" in container.fields:
-                raise ConfigError(f"services.{container.name}: its image {image} is not built; run `docker compose build`")
-            orders.say(f"pulling {image}")
-            orders.run([DOCKER, "pull", image], seconds=IMAGE_SECONDS)
+        if "build" in container.fields and not images.read_image_id(DOCKER, image, orders):
+            raise ConfigError(f"services.{container.name}: its image {image} is not built; run `docker compose build`")
+        images.pull_missing_image(DOCKER, image, orders)
         system = (f"--volume={mount.source}:{mount.target}:ro" for mount in container.mounts if SYSTEM.match(mount.source))
         shell = [DOCKER, "run", "--rm", "--net=none", *system, "--entrypoint=/bin/sh", image, "-c", ":"]
         if container.fields.get("healthcheck", {}).get("test", [""])[0] == "CMD" and orders.attempt(shell).code == 127:
             raise ConfigError(f"services.{container.name}.healthcheck: {image} has no /bin/sh to run it; move the check into the image")
-        own = inspect(DOCKER, "image", image, self._host)
-
-        def supply(node: str) -> None:
-            if self._image_id(image, node) != own.get("Id") and own.get("RepoDigests"):
-                orders.attempt([DOCKER, "pull", image], node, IMAGE_SECONDS)
-            if self._image_id(image, node) != own.get("Id"):
-                orders.say(f"copying the image {image} to {node}")
-                orders.run(["sh", "-c", f'{DOCKER} save "$0" | {shlex.join(ssh_to(node))} {DOCKER} load', image], seconds=IMAGE_SECONDS)
-
-        of_each(supply, nodes)
+        images.copy_image(DOCKER, image, nodes, orders)
 
     def store_objects(self) -> None:
         """Write the cfg and sec objects."""
@@ -171,7 +155,7 @@ class Deployment:
 
     def _with_images(self, config: Sections, containers: Sequence[Container]) -> Sections:
         """An image that was built or pulled anew is a change too."""
-        env, ids = config["env"], (self._image_id(container.image) for container in containers)
+        env, ids = config["env"], (images.read_image_id(DOCKER, container.image, self.orders) for container in containers)
         return {**config, "env": {**env, DIGEST: digest(" ".join((env[DIGEST], *ids)), 16)}}
 
 

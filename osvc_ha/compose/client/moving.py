@@ -7,7 +7,7 @@ import json
 import secrets
 from collections.abc import Sequence
 from dataclasses import asdict, replace
-from typing import List, Optional, cast
+from typing import Any, List, Optional, cast
 
 from osvc_ha import logins
 from osvc_ha.cluster.bindings import Binding, Login, access_of, bindings_of
@@ -23,6 +23,7 @@ from osvc_ha.planner.reconcile import reconcile
 from osvc_ha.planner.types import Verb
 from osvc_ha.registry import load_system
 
+from .adopting import StoreAdoption, escape_controls
 from .copying import Copied, Copying, Mover
 from .deploying import DOCKER, Deployment
 
@@ -56,11 +57,11 @@ class StoreMove:
         try:
             copied = self._mover.copy(copying, user, password)
         except ApplyError as error:
-            raise ApplyError(_escape_controls(str(error))) from error
+            raise ApplyError(escape_controls(str(error))) from error
         except (ValueError, TypeError, LookupError, AttributeError) as error:
             # A container may answer anything.
-            raise ApplyError(f"an answer of {name} cannot be read ({_escape_controls(str(error))}); {copying.keep}") from error
-        return Copied(copied.amount, list(map(_escape_controls, copied.notes)))
+            raise ApplyError(f"an answer of {name} cannot be read ({escape_controls(str(error))}); {copying.keep}") from error
+        return Copied(copied.amount, list(map(escape_controls, copied.notes)))
 
     def rehearse(self) -> Copied:
         """Do the steps of the real move, and delete the copy."""
@@ -91,26 +92,32 @@ class StoreMove:
         self._mark.remove()
 
 
-def _escape_controls(text: str) -> str:
-    """Return a container's text without the characters that a terminal would obey."""
-    return "".join(letter if letter.isprintable() else ascii(letter)[1:-1] for letter in text)
-
-
 def plan_moves(deployment: Deployment) -> List[StoreMove]:
-    """Return the real move of each store."""
+    """Return the real move of each store that gets the nodes' packages."""
     cluster = plan_cluster(deployment)
-    return [plan_move(deployment, cluster, path, trial=False) for path in deployment.stores]
+    return [plan_move(deployment, cluster, path, trial=False) for path, store in deployment.stores.items() if not store.adopted]
 
 
-def plan_move(deployment: Deployment, cluster: Cluster, path: str, trial: bool) -> StoreMove:
-    """Find the old server and the new store. cluster: from ``plan_cluster``."""
-    store, host = deployment.stores[path], deployment.orders.host
-    name, server = store.container.name, deployment.server_of(store.container)
+def plan_adoption(deployment: Deployment, path: str) -> StoreAdoption:
+    """Find and ask the old server of a store that keeps its image."""
+    return StoreAdoption(path, deployment.stores[path], _find_old_server(deployment, path), deployment.orders)
+
+
+def _find_old_server(deployment: Deployment, path: str) -> Any:
+    container = deployment.stores[path].container
+    name, server = container.name, deployment.server_of(container)
     if "com.opensvc.path" in server.get("Config", {}).get("Labels", {}):
         owner = server["Config"]["Labels"]["com.opensvc.path"]
         raise UnsafePlan(f"{owner} still writes to the old server; stop that service, and run `docker compose up -d {name}`")
     if not server or not server["State"]["Running"]:
         raise ApplyError(f"the old server does not run; start it with `docker compose up -d {name}`")
+    return server
+
+
+def plan_move(deployment: Deployment, cluster: Cluster, path: str, trial: bool) -> StoreMove:
+    """Find the old server and the new store. cluster: from ``plan_cluster``."""
+    store, host = deployment.stores[path], deployment.orders.host
+    server = _find_old_server(deployment, path)
     address = next(iter(server["NetworkSettings"]["Networks"].values()))["IPAddress"]
     services = (cluster.objects[service.group.path] for service in deployment.result.services)
     bindings = [binding for service in services for binding in bindings_of(service)[0] if binding.store == path]

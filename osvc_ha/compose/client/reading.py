@@ -76,6 +76,14 @@ def read_project(files: Sequence[Path], profiles: Sequence[str], host: Host) -> 
     )
 
 
+def start_container(files: Sequence[Path], profiles: Sequence[str], name: str, seconds: float, host: Host) -> None:
+    """Have Compose start one service without those that it depends on."""
+    argv = [*_program(host), f"--project-directory={files[0].absolute().parent.resolve()}", *(f"--file={file}" for file in files)]
+    done = host.run([*argv, *(f"--profile={profile}" for profile in profiles), "up", "--detach", "--no-deps", name], seconds)
+    if done.code:
+        raise ConfigError(f"Compose has not started {name}: {done.words.splitlines()[-1]}")
+
+
 def _read_all_profiles(documents: Sequence[Any], argv: Sequence[str], host: Host) -> Dict[str, str]:
     """Map each service, active or not, to its first profile."""
     services = [pair for document in documents for pair in (document.get("services") or {}).items() if isinstance(pair[1], dict)]

@@ -15,7 +15,7 @@ from osvc_ha.operations.obstacles import ask_node, examine_fillings
 from osvc_ha.planner.errors import HaError
 
 from .deploying import Deployment, name_of
-from .moving import plan_cluster, plan_move
+from .moving import plan_adoption, plan_cluster, plan_move
 
 LISTENER_PORT = re.compile(r"osvc\.l4\.port\d+\.(?:target_)?port\Z")
 
@@ -29,7 +29,8 @@ def rehearse(deployment: Deployment) -> Tuple[List[str], List[str]]:
     # A copy into a store on a full disk would harm that store.
     for path in () if findings.lacks_room else deployment.stores:
         try:
-            copied = plan_move(deployment, cluster, path, trial=True).rehearse()
+            adopted = deployment.stores[path].adopted
+            copied = (plan_adoption(deployment, path) if adopted else plan_move(deployment, cluster, path, trial=True)).rehearse()
             lines += (f"{path}: {line}" for line in (f"would get {copied.amount}", *copied.notes))
         except HaError as error:
             obstacles.append(f"{path}: {error}")

@@ -25,16 +25,18 @@ def rotate(target: Target, finish: bool, yes: bool, seconds: int, say: Callable[
     """Make the next logins, or with ``finish`` end the earlier ones. An interrupted run is completed by the same command."""
     config, host, cluster = target.config, target.host, target.read()
     wanted, lines = desired(config, cluster, Verb.START), []
-    if wanted.mistakes or not wanted.accesses:
-        raise ConfigError(next(iter(wanted.mistakes), f"{target.path}: has no binding; name an application with one, or a store"))
-    known = {name: login for name, access in wanted.accesses.items() if (login := read_login(access.binding, host))}
-    if known.keys() != wanted.accesses.keys():
+    if wanted.mistakes or not wanted.with_login:
+        raise ConfigError(
+            next(iter(wanted.mistakes), f"{target.path}: has no binding with a login; name an application with one, or a store")
+        )
+    known = {name: login for name, access in wanted.with_login.items() if (login := read_login(access.binding, host))}
+    if known.keys() != wanted.with_login.keys():
         raise UnsafePlan(f"{target.path} has a binding without a login; start the service first")
     due = {name: login for name, login in known.items() if login.rotating == finish}
     if finish and not due:
         raise UnsafePlan(f"--finish: {target.path} has no old login; run this command without --finish first")
     for name, login in due.items():
-        access, other = wanted.accesses[name], login.generation + 1
+        access, other = wanted.with_login[name], login.generation + 1
         lines.append(f"{access.store.path} {'ends' if finish else 'gets'} the login {access.binding.user(other)}")
         if yes and not finish:
             known[name] = replace(login, generation=other, password=secrets.token_hex(20), rotating=True)
@@ -44,8 +46,8 @@ def rotate(target: Target, finish: bool, yes: bool, seconds: int, say: Callable[
         say(f"writing the files on {node}")
         target.ask(node, ("rotate-password", target.path, "--step", "use"), _generations(known.values()), seconds)
     for name, login in due.items() if yes and finish else ():
-        logins.retire(wanted.accesses[name], login.generation - 1, config, host)
-        logins.publish(wanted.accesses[name], replace(login, rotating=False), config, host)
+        logins.retire(wanted.with_login[name], login.generation - 1, config, host)
+        logins.publish(wanted.with_login[name], replace(login, rotating=False), config, host)
     restart = "restart the application" if config.engine == NONE else f"run `osvc-ha switchover {target.path} --yes`"
     then = f"the old logins work until you repeat this with --finish; before that, {restart}, unless the application reads its files again"
     return Result({"bindings": sorted(due)}, lines, "" if finish else then)

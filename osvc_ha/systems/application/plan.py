@@ -107,7 +107,7 @@ def _close_ports(actual: Actual, desired: Desired) -> Iterator[Step]:
 
 
 def _logins(actual: Actual, desired: Desired) -> Iterator[Step]:
-    for name, access in desired.accesses.items():
+    for name, access in desired.with_login.items():
         binding, (login, published, refused, _) = access.binding, actual.bound[name]
         if login.key != binding.key if login else any(published.values()):
             yield Step(

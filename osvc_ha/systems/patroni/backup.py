@@ -15,6 +15,9 @@ from osvc_ha.planner.errors import ApplyError, ObserveError, UnsafePlan
 from osvc_ha.planner.types import Verb
 
 from .client import observe, repository
+from .client.container import enter_image, supply_scripts
+from .client.images import find_data_image
+from .client.process import program
 from .client.store import open_keys
 from .config import DATA, Config
 from .plan import desired
@@ -61,9 +64,12 @@ def verify(config: Config, label: str, folder: Path, host: Host) -> str:
     there = replace(config, directory=str(folder))
     server = Scratch(there.file(DATA), config.programs, config.user, config.role, host)
     server.prepare(folder, config.file(DATA))
+    if config.image:
+        image, loan = find_data_image(config, host), supply_scripts(there, program(config), host)
+        server = server._replace(programs=image.programs, inside=enter_image(there, image, host, *loan))
     number = next((backup.repository for backup in stanza.backups if backup.label == label), 1)
     # pgBackRest allows one restore or backup of a stanza at a time.
-    own = f"--lock-path={folder}/lock", "--log-level-file=off"
+    own = f"--lock-path={server.home}/lock", "--log-level-file=off"
     which = f"--set={label}", f"--repo={number}", f"--tablespace-map-all={folder}/tablespaces", "--no-link-all"
     # A restore empties the spool path, and the real server needs its own.
     repository.run(there, host, "restore", *own, f"--spool-path={folder}/spool", *which, seconds=SECONDS)

@@ -16,7 +16,6 @@ from osvc_ha.systems.patroni.client.store import keys_of
 from osvc_ha.systems.patroni.config import DATA
 from osvc_ha.systems.patroni.plan.differences import turns
 from osvc_ha.systems.patroni.state.keys import FIRST, HAS
-from osvc_ha.systems.patroni.state.rendering import REPLICATOR
 from osvc_ha.terminal import options, shape
 from osvc_ha.terminal.backups import describe_turn, take_here
 
@@ -69,6 +68,8 @@ def import_(asked: options.Asked, directory: Path, config_file: Optional[Path], 
     """
     actual, wanted = with_etcd(asked.config, asked.cluster, asked.host)
     config, file = wanted.config, config_file or directory / "postgresql.conf"
+    if config.image:
+        raise ConfigError(f"{config.path} has image={config.image}; `osvc-ha import compose` adopts the data of a container")
     if actual.given.trouble:
         raise ConfigError(actual.given.trouble)
     if actual.disk.filled or actual.stored.is_begun or actual.answers or actual.pid:
@@ -79,7 +80,7 @@ def import_(asked: options.Asked, directory: Path, config_file: Optional[Path], 
     warnings = importing.examine(config, actual.given, directory, file, asked.host)
     lines = [
         f"{directory} is copied to {config.file(DATA)}, with the settings of {file}",
-        f"in the copy, {config.role} and {REPLICATOR} get the password of password_file, and the keyword clients replaces pg_hba.conf",
+        f"in the copy, {config.role} and {config.replicator} get the password of password_file; the keyword clients replaces pg_hba.conf",
         *(f"! {line}" for line in warnings),
     ]
     weak = importing.copy(config, actual.given, directory, file, asked.host) if yes else []

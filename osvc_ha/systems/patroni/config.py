@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import zlib
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -20,6 +21,11 @@ YML, LOG, STARTED, ETCD_CA, ETCD_CERT = "patroni.yml", "patroni.log", "started",
 TLS_CA, TLS_CERT, BACKUP_LOG = "ca.pem", "server.pem", "backup.log"
 # The account owns HOME, because Patroni renames and removes the data directory itself.
 HOME, DATA = "postgres", "postgres/data"
+# With an image: which one runs here, and the folder of the files that its container needs.
+IMAGE, SCRIPTS = "image.json", "scripts"
+REFERENCE = re.compile(r"\w[\w.:/@-]{0,400}\Z", re.ASCII)
+# No distribution gives these uids to accounts or to user namespaces.
+UIDS = range(1_900_000_000, 2_100_000_000)
 # Seconds. A replica asks the leader for a word after half of them, so an idle one hears nothing for two seconds.
 SILENCE = 4.0
 
@@ -49,8 +55,18 @@ class Config:
     )
     socket_dir: str = keyword.folder("Where PostgreSQL's socket is.", "/var/run/postgresql")
     user: str = keyword.account("The account that runs Patroni and PostgreSQL.", "postgres")
+    image: str = keyword.text(
+        "An image with PostgreSQL. Patroni then runs in its container, and `programs`, `socket_dir` and `user` are not used.",
+        REFERENCE,
+        "an image, such as postgres:17",
+    )
+    engine: str = keyword.program("What runs the image.", "docker")
+    uid: int = keyword.number(
+        "The uid and gid of the container and its files. 0: one of its own, from the service's name.", 0, 0, 2**31 - 1
+    )
+    run_args: Tuple[str, ...] = keyword.many("More options for the container, such as --shm-size=1g, separated by spaces.", str)
     role: str = keyword.text("PostgreSQL's superuser.", ACCOUNT, "a role", "postgres")
-    password_file: str = keyword.file("A file (mode 0600) with the password of that role and of `replicator`.", required=True)
+    password_file: str = keyword.file("A file (mode 0600) with the password of that role and of the one for replication.", required=True)
     clients: Tuple[str, ...] = keyword.many(
         "Who may log in by password beside the cluster's nodes, as addresses of pg_hba.conf, separated by spaces.",
         shaped(CLIENT, "an address, such as samenet or 10.0.0.0/8"),
@@ -101,6 +117,15 @@ class Config:
         """Return one of the files named above."""
         return Path(self.directory, name)
 
+    def program(self, name: str) -> str:
+        """Return one of PostgreSQL's programs. A container has them on its PATH."""
+        return name if self.image else f"{self.programs}/{name}"
+
+    @property
+    def replicator(self) -> str:
+        """The role for replication. Data that comes with an image may have its own `replicator`."""
+        return "osvc_ha_replicator" if self.image else "replicator"
+
     def patronictl(self, words: str) -> str:
         """Return a command for a message."""
         return f"`patronictl -c {self.file(YML)} {words}`" if self.launch else f"`patronictl {words}`"
@@ -117,12 +142,18 @@ def parse(keywords: Mapping[str, str]) -> Config:
         raise ConfigError(f"{who}: ttl={config.ttl} is below loop_wait + 2 * retry_timeout; set it to {least} or more")
     if config.node_silence and not config.synchronous:
         raise ConfigError(f"{who}: node_silence={config.node_silence:g} would let two nodes take writes; set synchronous=true")
+    if config.image and not config.launch:
+        raise ConfigError(f"{who}: image={config.image} needs launch=true; with launch=false, name the image in the container's resource")
+    directory = config.directory or f"/var/lib/osvc_ha/patroni/{name}"
+    if config.image:
+        uid = config.uid or UIDS[zlib.crc32(name.encode()) % len(UIDS)]
+        config = replace(config, user=str(uid), socket_dir=f"{directory}/{HOME}", programs="")
     return replace(
         config,
         tls_ca=config.tls_ca if config.tls else "",
         tls_cert=config.tls_cert if config.tls else "",
         scope=config.scope or name,
         stanza=config.stanza or config.scope or name,
-        directory=config.directory or f"/var/lib/osvc_ha/patroni/{name}",
+        directory=directory,
         etcd=full_path(config.etcd or f"{full_path(config.path).partition('/')[0]}/svc/etcd"),
     )

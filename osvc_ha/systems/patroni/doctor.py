@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import shutil
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from typing import Optional
@@ -17,7 +18,7 @@ from osvc_ha.systems.patroni.client import parse_here
 from osvc_ha.systems.patroni.client.process import program
 from osvc_ha.systems.patroni.config import Config
 
-NEEDED = ("patroni", "user", "launch", "password_file", "programs")
+NEEDED = ("patroni", "user", "launch", "password_file", "programs", "image", "engine", "uid")
 
 
 def examine(resources: Iterable[Mapping[str, str]], agent: str, host: Host) -> Optional[Finding]:
@@ -32,7 +33,9 @@ def examine(resources: Iterable[Mapping[str, str]], agent: str, host: Host) -> O
 
 
 def _version(config: Config, host: Host) -> Finding:
-    if not major_of(config.programs, host):
+    if config.image and not shutil.which(config.engine):
+        return fail(f"engine={config.engine}: is not installed, and image={config.image} needs it", "apt-get install docker.io")
+    if not config.image and not major_of(config.programs, host):
         return fail(f"programs={config.programs}: PostgreSQL is not there", "apt-get install postgresql  # or set programs=auto")
     try:
         reported = host.run([*run_as(config.user), program(config) or config.patroni, "--version"]).words

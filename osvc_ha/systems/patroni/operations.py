@@ -68,15 +68,19 @@ def restore(
     return Result({"backup": source.label, "timeline": timeline, "gap": missing}, lines, "start the service")
 
 
-def upgrade_node(config: Config, cluster: Cluster, host: Host, yes: bool, programs: Optional[str]) -> Result:
-    """--from brings the data to the major version of the keyword `programs`. Stop the service first. The last leader runs pg_upgrade, and
-    the other nodes copy from it at their next start. The old data is kept beside the new.
+def upgrade_node(config: Config, cluster: Cluster, host: Host, yes: bool, programs: Optional[str], new_image: bool = False) -> Result:
+    """--from brings the data to the major version of the keyword `programs`, by pg_upgrade. --new-image brings it to the image of the
+    keyword `image`, by a dump. Stop the service first. The last leader upgrades, and the other nodes copy from it at their next start.
+    The old data is kept beside the new.
     """
-    if not (programs and Path(programs).is_dir()):
+    if new_image != bool(config.image):
+        raise ConfigError(f"{config.path} has {'an image; use --new-image' if config.image else 'no image; use --from'} alone")
+    if not (new_image or (programs and Path(programs).is_dir())):
         raise ConfigError(f"--from {programs or 'is missing'}: name the directory with the old version's programs")
     actual, wanted = with_etcd(config, cluster, host)
-    old = replace(config, programs=programs)
-    before, newer = upgrade.versions(config, old, host)
+    old = replace(config, programs=programs or "")
+    images = upgrade.find_images(config, host) if new_image else None
+    before, newer = (images[0].major, images[1].major) if images else upgrade.versions(config, old, host)
     aside = config.file(f"{DATA}.{before}")
     if aside.exists():
         raise UnsafePlan(f"{aside} exists, and is never overwritten; move it away")
@@ -85,14 +89,18 @@ def upgrade_node(config: Config, cluster: Cluster, host: Host, yes: bool, progra
     leads = upgrade.led_last(actual, wanted, old, host)
     if leads:
         _refuse_running(actual, wanted)
-        upgrade.upgrade(actual, wanted, old, aside, yes, host)
+        if not images:
+            upgrade.upgrade(actual, wanted, old, aside, yes, host)
+        elif yes:
+            upgrade.move_to_image(actual, wanted, *images, aside, host)
     elif yes:
         host.move(config.file(DATA), aside)
-    what = f"pg_upgrade makes a copy for version {newer}" if leads else f"{wanted.local} copies from the leader at its next start"
+    tool = "a dump and its reload make" if images else "pg_upgrade makes"
+    what = f"{tool} a copy for version {newer}" if leads else f"{wanted.local} copies from the leader at its next start"
     return Result({"from": before, "to": newer}, [what, f"the data of version {before} moves to {aside}"])
 
 
-def upgrade_cluster(config: Config, cluster: Cluster, on: OnNode, yes: bool, programs: str) -> Result:
+def upgrade_cluster(config: Config, cluster: Cluster, on: OnNode, yes: bool, programs: Optional[str], new_image: bool = False) -> Result:
     """Every node refuses until the last leader has upgraded, so the one that does not refuse goes first."""
     scope, previews, refusals = cluster.object(config.path).scope, {}, []
     for node in scope:
@@ -134,4 +142,5 @@ RESTORING = (
     click.Option(["--accept-gap"], is_flag=True, help="patroni: end at a gap in the WAL archive, and lose the later commits."),
 )
 OLD = click.Option(["--from", "programs"], type=click.Path(resolve_path=True), help="patroni: the directory of the old programs.")
-OPERATIONS = Operations(switchover, rotation.STEPS, Action(restore, RESTORING), Action(upgrade_node, (OLD,), upgrade_cluster))
+NEW_IMAGE = click.Option(["--new-image"], is_flag=True, help="patroni: bring the data to the image of the keyword.")
+OPERATIONS = Operations(switchover, rotation.STEPS, Action(restore, RESTORING), Action(upgrade_node, (OLD, NEW_IMAGE), upgrade_cluster))

@@ -10,7 +10,7 @@ from typing import Dict
 from osvc_ha.agents import service_login
 from osvc_ha.cluster.bindings import Access, Binding, Login
 from osvc_ha.host import Host
-from osvc_ha.logins import AGAIN_SECONDS, RECORD, load_dialect, read_admin_password, read_login, repeat_action, try_login
+from osvc_ha.logins import AGAIN_SECONDS, RECORD, find_silence, load_dialect, read_admin_password, read_login, repeat_action, try_login
 from osvc_ha.machine.output import note
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.planner.errors import ApplyError
@@ -23,7 +23,10 @@ def observe(desired: Desired, tried: bool, host: Host) -> Dict[str, Bound]:
     """Read each binding's sec object. tried: log in too."""
 
     def bound(binding: Binding) -> Bound:
-        sec, access, login = service_login.Sec(binding.sec, host), desired.accesses.get(binding.name), read_login(binding, host)
+        access = desired.accesses.get(binding.name)
+        if not binding.login:
+            return Bound(silent=find_silence(access.store) if tried and access else "")
+        sec, login = service_login.Sec(binding.sec, host), read_login(binding, host)
         found = Bound(login, {key: sec.read_plain(key) for key in rendering.KEYS})
         try:
             return found._replace(refused=try_login(access, login, host)) if tried and access and login else found

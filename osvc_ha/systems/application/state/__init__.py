@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import NamedTuple, Optional, Tuple
+from typing import Dict, NamedTuple, Optional, Tuple
 
 from osvc_ha.cluster.bindings import Access, Binding, Login
 from osvc_ha.cluster.given_files import GivenFile
@@ -91,3 +91,8 @@ class Desired:
     """The wrong labels that hold up nothing."""
     aliased: bool = False
     """A container has the service's name as an alias."""
+
+    @property
+    def with_login(self) -> Dict[str, Access]:
+        """Those of ``accesses`` for which osvc_ha makes a login."""
+        return {name: access for name, access in self.accesses.items() if access.binding.login}

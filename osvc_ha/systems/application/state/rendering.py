@@ -9,7 +9,7 @@ from __future__ import annotations
 import json
 from collections.abc import Iterator, Mapping
 from dataclasses import asdict
-from typing import Dict
+from typing import Dict, Optional
 
 from osvc_ha.cluster import given_files
 from osvc_ha.cluster.bindings import MOST, Access, Login
@@ -66,7 +66,7 @@ def files(actual: Actual, desired: Desired) -> Dict[str, str]:
     """Map each file of the application and of the proxy to its text. Every binding has its login by now."""
     config, found, variables = desired.config, {}, {}
     logins = {name: bound.login for name, bound in actual.bound.items() if bound.login}
-    for name, access in desired.accesses.items():
+    for name, access in desired.with_login.items():
         own = values(access, logins[name], access.store.at) if config.engine == NONE else published(access, logins[name], config)
         found.update({f"{BINDINGS}/{name}/{key}": value for key, value in own.items()})
         variables.update({f"{name}_{key.replace('uri', 'url')}".upper().replace("-", "_"): value for key, value in own.items()})
@@ -80,7 +80,7 @@ def files(actual: Actual, desired: Desired) -> Dict[str, str]:
     if desired.accesses:
         lua = not all(binding.password for binding in desired.bindings)
         lines = (
-            line for name, access in desired.accesses.items() for line in _listen(access, logins[name], addresses[name], prefix, config)
+            line for name, access in desired.accesses.items() for line in _listen(access, logins.get(name), addresses[name], prefix, config)
         )
         found.update({LUA: LOGIN, PROXY: HEAD.format(lua=f"    lua-load {config.file(LUA)}\n" * lua) + "\n".join((*lines, ""))})
     return found
@@ -99,7 +99,7 @@ def _render_hosts(stores: Mapping[str, str], network: Network, desired: Desired)
 
 def given(text: str, files: Mapping[str, str], actual: Actual, desired: Desired) -> str:
     """Fill in the placeholders of a given file. files: the result of ``files``."""
-    known = {placeholder(name, key): files[f"{BINDINGS}/{name}/{key}"] for name in desired.accesses for key in KEYS}
+    known = {placeholder(name, key): files[f"{BINDINGS}/{name}/{key}"] for name in desired.with_login for key in KEYS}
     if actual.network:
         known.update({placeholder(name, "address"): at for name, at in _addresses(actual.network.prefix, actual, desired).items()})
         known[given_files.GATEWAY] = f"{actual.network.prefix}.{GATEWAY}"
@@ -115,12 +115,12 @@ def _addresses(prefix: str, actual: Actual, desired: Desired) -> Dict[str, str]:
     return {name: known.get(name) or next(free) for name in desired.accesses}
 
 
-def _listen(access: Access, login: Login, address: str, prefix: str, config: Config) -> Iterator[str]:
+def _listen(access: Access, login: Optional[Login], address: str, prefix: str, config: Config) -> Iterator[str]:
     yield f"\nlisten {access.binding.name}"
     yield f"    bind {address}:{access.store.kind.port} namespace {config.network}"
     # The node's own programs, and containers of other networks, arrive from the gateway.
     yield f"    tcp-request connection reject if {{ src {prefix}.{GATEWAY} }} || !{{ src {prefix}.0/25 }}"
-    if not access.binding.password:
+    if login and not access.binding.password:
         words = f"{access.binding.user(login.generation)} {login.password} {access.database or access.store.database}"
         yield "    tcp-request inspect-delay 24d"
         yield f"    tcp-request content lua.log_in {words} if {{ req.len gt 0 }}"

@@ -15,10 +15,11 @@ from osvc_ha.planner.errors import ObserveError
 from osvc_ha.planner.types import Step, Verb
 from osvc_ha.systems.patroni.config import DATA, LOG, Config, parse
 from osvc_ha.systems.patroni.plan import desired
-from osvc_ha.systems.patroni.state import Actual
+from osvc_ha.systems.patroni.state import Actual, Server
+from osvc_ha.systems.patroni.state.image import Choice
 from osvc_ha.systems.patroni.state.keys import Stored
 
-from . import disk, handover, members, process, repository, store
+from . import disk, handover, images, members, process, repository, store
 from .given import read_given
 
 DO = {**disk.DO, **handover.DO, **members.DO, **process.DO, **repository.DO, **store.DO}
@@ -27,7 +28,7 @@ DO = {**disk.DO, **handover.DO, **members.DO, **process.DO, **repository.DO, **s
 def parse_here(keywords: Mapping[str, str]) -> Config:
     """Run ``parse``, with this node's directory for `programs = auto`."""
     config = parse(keywords)
-    return replace(config, programs=programs_for(config.programs, config.file(DATA)))
+    return config if config.image else replace(config, programs=programs_for(config.programs, config.file(DATA)))
 
 
 def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
@@ -42,6 +43,9 @@ def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
         actual = replace(actual, no_etcd=str(error))
     if wanted.local in answers and answers[wanted.local].state == "running":
         actual = replace(actual, server=members.ask_server(wanted, wanted.local, host))
+    elif wanted.local in answers and answers[wanted.local].state == "unknown":
+        # That is also all that Patroni says when its login is refused.
+        actual = replace(actual, server=Server(members.ask_server(wanted, wanted.local, host).trouble or actual.server.trouble))
     if actual.server.writable and actual.stored.leader == wanted.local:
         actual = replace(actual, etcd_heir=store.heir(wanted, given), strays=members.strays(wanted, answers, host))
         actual = replace(actual, others=members.others(wanted, answers, host))
@@ -52,7 +56,8 @@ def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
         actual,
         pid=pid,
         age=age_of(pid, host),
-        major=major_of(config.programs, host) if answers.keys() - {wanted.local} and actual.server.trouble else 0,
+        major=major_of(config.programs, host) if config.programs and answers.keys() - {wanted.local} and actual.server.trouble else 0,
+        choice=images.choose_image(config, actual.stored, bool(pid), host) if config.image else Choice(),
         postmaster=process.postmaster(config, host),
         files={name: text for name in disk.WRITTEN if (text := host.read(config.file(name), lossy=True)) is not None},
         last_error=process.last_error(config),

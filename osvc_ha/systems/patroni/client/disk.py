@@ -6,22 +6,37 @@ import os
 import re
 import shutil
 import signal
+import sys
 from pathlib import Path
-from typing import Dict
+from typing import Dict, Tuple
 
 from osvc_ha.host import Host
-from osvc_ha.machine import extras, processes
+from osvc_ha.machine import extras, processes, untrusted
 from osvc_ha.machine.accounts import own_folder, plain_environment, run_as
 from osvc_ha.machine.port_holders import who_listens
 from osvc_ha.machine.secret_files import write_secret
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.planner.types import Step
-from osvc_ha.systems.patroni.config import BACKUP_LOG, DATA, ETCD_CA, ETCD_CERT, HOME, LOG, STARTED, TLS_CA, TLS_CERT, YML, Config
+from osvc_ha.systems.patroni.config import (
+    BACKUP_LOG,
+    DATA,
+    ETCD_CA,
+    ETCD_CERT,
+    HOME,
+    IMAGE,
+    LOG,
+    SCRIPTS,
+    STARTED,
+    TLS_CA,
+    TLS_CERT,
+    YML,
+    Config,
+)
 from osvc_ha.systems.patroni.state import Actual, Desired, Disk
 from osvc_ha.systems.patroni.state.archive import SEGMENT, position
 from osvc_ha.systems.patroni.state.keys import Position
 
-from . import process
+from . import container, process
 
 # How new the data of a stopped PostgreSQL is.
 
@@ -29,15 +44,22 @@ LSN = r"[0-9A-F]+/[0-9A-F]+"
 WAL_SECONDS = "15"
 
 
+def _enter(config: Config, host: Host) -> Tuple[str, ...]:
+    """The node's programs run as root, because data that is to be imported has another owner."""
+    return container.enter_programs(config, host) if config.image else ()
+
+
 def read_control(config: Config, data: Path, host: Host) -> Dict[str, str]:
     """Return the control file of a data directory, in the words of pg_controldata; {} when it has none."""
-    reported = host.run([f"{config.programs}/pg_controldata", str(data)], env=plain_environment("")).out
+    reported = host.run([*_enter(config, host), config.program("pg_controldata"), str(data)], env=plain_environment("")).out
     return {key: value.strip() for key, _, value in (line.partition(":") for line in reported.splitlines())}
 
 
 def read_position(config: Config, exactly: bool, host: Host) -> Position:
     """The control file knows only the last checkpoint. exactly: read the WAL from there to its end."""
     data, variables = config.file(DATA), plain_environment("")
+    if config.image and not exactly:
+        return Position(_read_system(data))
     control = read_control(config, data, host)
     system = control.get("Database system identifier", "")
     timelines = [int(name[:8], 16) for name in host.names(data / "pg_wal") if SEGMENT.match(name)] if system and exactly else []
@@ -48,13 +70,23 @@ def read_position(config: Config, exactly: bool, host: Host) -> Position:
     begin = max(control["Latest checkpoint location"], *forks, "0/0", key=position)
     # pg_waldump ends with 1 at the end of the WAL. Its last record does not count when `timeout` has ended it.
     script = '{ timeout "$@"; echo "code $?"; } | tail -n 2'
-    dump = [f"{config.programs}/pg_waldump", "-p", str(data / "pg_wal"), "-t", str(timeline), "-s", begin]
-    end = host.run(["sh", "-c", script, "sh", WAL_SECONDS, *dump], float(WAL_SECONDS) + 2, env=variables).out
+    dump = [config.program("pg_waldump"), "-p", str(data / "pg_wal"), "-t", str(timeline), "-s", begin]
+    end = host.run(
+        [*_enter(config, host), "sh", "-c", script, "sh", WAL_SECONDS, *dump],
+        float(WAL_SECONDS) + (10 if config.image else 2),
+        env=variables,
+    ).out
     last = re.search(rf"lsn: ({LSN}).*\ncode 1\n", end)
     return Position(system, timeline, position(last[1]) if last else 0, "standby.signal" not in host.names(data))
 
 
-WRITTEN = (ETCD_CA, ETCD_CERT, TLS_CA, TLS_CERT, STARTED, YML)
+def _read_system(data: Path) -> str:
+    """The identifier is the first field of the control file. A container for pg_controldata would slow each check of a start."""
+    first = untrusted.read_start(data, "global/pg_control", 8)
+    return str(int.from_bytes(first, sys.byteorder)) if len(first) == 8 else ""
+
+
+WRITTEN = (ETCD_CA, ETCD_CERT, TLS_CA, TLS_CERT, IMAGE, STARTED, YML)
 RULES, KEPT = ("pg_hba.conf", "pg_ident.conf"), ".before-patroni"
 ELSEWHERE = re.compile(r"^\s*(data_directory|hba_file|ident_file)\b", re.MULTILINE)
 GUIDE = "move it away, and let `osvc-ha patroni import` copy it"
@@ -66,7 +98,7 @@ def read_disk(actual: Actual, desired: Desired, host: Host) -> Disk:
     names = host.names(data)
     space = shutil.disk_usage(data.parent) if names else None
     free = space.free / (space.used + space.free or 1) if space else 1.0
-    missing = "" if actual.pid else _missing(config, host)
+    missing = "" if actual.pid else _missing(config, host) or ("" if actual.choice.image.id else actual.choice.trouble)
     if actual.pid or missing:
         return Disk(bool(names), obstacle=missing, free=free)
     position = read_position(config, not actual.no_etcd and not actual.stored.is_begun, host) if names else Position()
@@ -85,6 +117,8 @@ def read_disk(actual: Actual, desired: Desired, host: Host) -> Disk:
 def _missing(config: Config, host: Host) -> str:
     if not process.program(config):
         return f"patroni={config.patroni}: not found; install it: {extras.command('patroni')}"
+    if config.image:
+        return ""
     if not shutil.which(f"{config.programs}/pg_controldata"):
         return f"programs={config.programs}: PostgreSQL is not there; install it, or name its directory"
     if lacks_locale(config.locale, host):
@@ -147,6 +181,9 @@ def _remove(desired: Desired, step: Step, host: Host) -> None:
 
 
 def _tidy(desired: Desired, step: Step, host: Host) -> None:
+    if desired.config.image:
+        container.remove_container(desired.config, host)
+        host.remove_tree(desired.config.file(SCRIPTS))
     for name in (f"{HOME}/pgpass", LOG, f"{LOG}.1", BACKUP_LOG, process.LOCK, *WRITTEN):
         host.remove(desired.config.file(name))
     for name in (DATA, HOME, ""):

@@ -10,7 +10,7 @@ import shutil
 import stat
 import sys
 import tempfile
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import Dict, List, NamedTuple, Set, Tuple
 
@@ -25,7 +25,6 @@ from osvc_ha.systems.patroni.config import DATA, HOME, Config
 from osvc_ha.systems.patroni.state import Given
 from osvc_ha.systems.patroni.state.archive import SEGMENT
 from osvc_ha.systems.patroni.state.parameters import place, spelled
-from osvc_ha.systems.patroni.state.rendering import REPLICATOR
 
 from .disk import lacks_locale, read_control
 from .rotation import QUIET
@@ -88,13 +87,13 @@ def _copy_as_owner(source: Path, names: Iterable[str], target: Path, host: Host)
         return
     rights: Tuple[str, ...] = ()
     if os.geteuid() == 0:
-        _run(host, "chown", "-R", str(owner.st_uid), str(target))
+        run_program(host, "chown", "-R", str(owner.st_uid), str(target))
         # A container could also give its directory to a group such as shadow.
         rights = "setpriv", f"--reuid={owner.st_uid}", f"--regid={account('nobody').pw_gid}", "--clear-groups", "--"
     # The owner may be unable to pass the folders above these two, so root opens them.
     opened = "sh", "-c", 'exec 3<"$1" && cd "$0" && shift && exec "$@"', str(source.absolute()), str(target)
     try:
-        _run(host, *opened, *rights, *COPY, "-Lt", "/proc/self/fd/3/", "--", text="\0".join(names))
+        run_program(host, *opened, *rights, *COPY, "-Lt", "/proc/self/fd/3/", "--", text="\0".join(names))
     except ApplyError as error:
         raise ApplyError(f"{error}; the copy needs room, and the owner of {source} must be able to read each file") from error
 
@@ -104,7 +103,7 @@ def _copy_without_links(source: Path, names: Iterable[str], target: Path, host: 
         if stat.S_ISLNK(facts.st_mode):
             raise ApplyError(f"{name!r} is a symbolic link, which root does not follow; give {source} to the account of its server")
     inside = *confine_folder(SOURCE, source.absolute()), "env", "-C", SOURCE
-    _run(host, *inside, *COPY, "-Lt", str(target), "--", text="\0".join(names))
+    run_program(host, *inside, *COPY, "-Lt", str(target), "--", text="\0".join(names))
 
 
 def _templates(source: Path, host: Host) -> Set[str]:
@@ -225,11 +224,11 @@ def copy(config: Config, given: Given, source: Path, file: Path, host: Host) -> 
     try:
         host.make_directory(half, 0o700)
         _copy_as_owner(source, host.names(source), half, host)
-        _run(host, "chown", "-R", f"{config.user}:", str(half))
+        run_program(host, "chown", "-R", f"{config.user}:", str(half))
         if read_control(config, source, host) != before:
             raise UnsafePlan(f"{source}: PostgreSQL was started during the copy; stop it, and keep it from starting")
         weak = _prepare(config, given, half, source, file, host)
-        _run(host, "sync", "-f", str(half))
+        run_program(host, "sync", "-f", str(half))
         host.move(half, config.file(DATA))
     finally:
         host.remove_tree(half)
@@ -245,7 +244,7 @@ def _open(config: Config, given: Given, data: Path, file: Path, host: Host, *mor
     """Set the passwords in a copy, and read its settings."""
     options = (f"--{setting}" for setting in (f"data_directory={data}", f"config_file={file}", "exit_on_error=on", *QUIET, *more))
     argv = [*run_as(config.user), f"{config.programs}/postgres", "--single", "-D", str(data), *options, "template1"]
-    statements = STATEMENTS.format(replicator=REPLICATOR, role=config.role, password=_quoted(given.password))
+    statements = STATEMENTS.format(replicator=config.replicator, role=config.role, password=quote_text(given.password))
     done = host.run(argv, SINGLE_SECONDS, statements, english_environment(config.user))
     found = re.search(r'found = "(\w+)"', done.out)
     if done.code or not found:
@@ -259,19 +258,26 @@ def _open(config: Config, given: Given, data: Path, file: Path, host: Host, *mor
 
 def _prepare(config: Config, given: Given, data: Path, source: Path, file: Path, host: Host) -> List[str]:
     settings, weak, _ = _open(config, given, data, _within(file, source, data), host)
-    lines = "".join(f"{name} = {_quoted(value)}\n" for name, value in settings.items() if name not in DROPPED)
-    # What ALTER SYSTEM has set is among them. Left in its own file, it would overrule Patroni.
-    for name, text in {"postgresql.conf": f"# The settings of {file}.\n{lines}", "postgresql.auto.conf": ""}.items():
-        host.replace(data / name, text, 0o600)
-        give(str(data / name), config.user)
+    write_settings(config, data, settings, str(file), host)
     return list(weak)
 
 
-def _quoted(text: str) -> str:
+def write_settings(config: Config, data: Path, settings: Mapping[str, str], origin: str, host: Host) -> None:
+    """Give a copy the settings of all files of the original, in its own postgresql.conf."""
+    lines = "".join(f"{name} = {quote_text(value)}\n" for name, value in settings.items() if name not in DROPPED)
+    # What ALTER SYSTEM has set is among them. Left in its own file, it would overrule Patroni.
+    for name, text in {"postgresql.conf": f"# The settings of {origin}.\n{lines}", "postgresql.auto.conf": ""}.items():
+        host.replace(data / name, text, 0o600)
+        give(str(data / name), config.user)
+
+
+def quote_text(text: str) -> str:
+    """Return a string for postgresql.conf, or after an E for SQL."""
     return "'" + text.replace("\\", "\\\\").replace("'", "''").replace("\n", "\\n") + "'"
 
 
-def _run(host: Host, *argv: str, text: str = "") -> None:
+def run_program(host: Host, *argv: str, text: str = "") -> None:
+    """Run a program that may read or write all data. ApplyError with its words."""
     done = host.run(argv, COPY_SECONDS, text)
     if done.code:
         raise ApplyError(done.words)

@@ -12,18 +12,20 @@ from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.machine.http_api import Api, Closed
 from osvc_ha.machine.parallel import of_each
-from osvc_ha.machine.psql import Login
+from osvc_ha.machine.psql import CONTAINER_SECONDS, Login
 from osvc_ha.machine.secret_files import read_password
 from osvc_ha.planner.errors import ApplyError, HaError, ObserveError
 from osvc_ha.planner.types import Neighbours, Step, Verb
 from osvc_ha.planner.values import Tls, joined
-from osvc_ha.systems.patroni.config import LOG, Config
+from osvc_ha.systems.patroni.config import LOG, TLS_CA, Config
 from osvc_ha.systems.patroni.plan import desired
 from osvc_ha.systems.patroni.state import Actual, Answer, Desired, Given, Server, parameters, parse_answer
 from osvc_ha.systems.patroni.state.keys import LEADER
 from osvc_ha.systems.patroni.state.parameters import InForce
 
+from .container import enter_programs, enter_running
 from .given import in_force
+from .images import find_data_image
 from .store import open_keys
 
 STRAY_SECONDS = 1.0
@@ -32,7 +34,7 @@ QUESTION = """
 SELECT NOT pg_is_in_recovery(), CASE WHEN last_failed_time > coalesce(last_archived_time, '-infinity') THEN last_failed_wal END,
   (SELECT split_part(min(name), '.ready', 1) FROM pg_ls_archive_statusdir()
     WHERE name LIKE '%.ready' AND modification < now() - interval '1 minute' AND current_setting('archive_mode') <> 'off'),
-  last_archived_wal
+  last_archived_wal, EXISTS (SELECT FROM pg_roles WHERE rolname = '{replicator}' AND rolcanlogin AND (rolreplication OR rolsuper))
 FROM pg_stat_archiver
 """
 
@@ -69,18 +71,24 @@ def ask_all(desired: Desired, given: Given) -> Tuple[Dict[str, Answer], Tuple[st
 
 def login(config: Config, host: Host) -> Login:
     """Return the login as the superuser, at a member's own port. HaError when its password cannot be read."""
-    return Login(f"{config.programs}/psql", config.role, read_password(config.password_file, host), ca=config.tls_ca)
+    password = read_password(config.password_file, host)
+    if not config.image:
+        return Login(config.program("psql"), config.role, password, ca=config.tls_ca)
+    psql, ca = f"{find_data_image(config, host).programs}/psql", str(config.file(TLS_CA)) * config.tls
+    if inside := enter_running(config, host):
+        return Login(psql, config.role, password, ca=ca, inside=inside)
+    return Login(psql, config.role, password, ca=ca, inside=enter_programs(config, host), delay=CONTAINER_SECONDS)
 
 
 def ask_server(desired: Desired, node: str, host: Host) -> Server:
     """Return a node's PostgreSQL, by the way that clients take. One that cannot tell its settings serves all the same."""
-    both = f"{QUESTION};\n\\set ON_ERROR_STOP off\n{parameters.QUESTION}"
+    both = f"{QUESTION.format(replicator=desired.config.replicator)};\n\\set ON_ERROR_STOP off\n{parameters.QUESTION}"
     try:
         reported, _, row = login(desired.config, host).ask(desired.addresses[node], desired.config.port, both, host).partition("\n")
     except HaError as error:
         return Server(f"PostgreSQL takes no login with password_file: {error}")
-    writable, unarchived, overdue, archived = reported.split("|")
-    server = Server("", True, unarchived, overdue, archived) if writable == "t" else Server("")
+    writable, unarchived, overdue, archived, replicates = reported.split("|")
+    server = Server("", True, unarchived, overdue, archived, replicates=replicates == "t") if writable == "t" else Server("")
     return server._replace(in_force=parameters.in_force_of(row))
 
 

@@ -7,6 +7,7 @@ import re
 import shutil
 import signal
 import sys
+from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import List
@@ -21,7 +22,9 @@ from osvc_ha.planner.types import Step
 from osvc_ha.systems.patroni.config import DATA, HOME, LOG, STARTED, YML, Config
 from osvc_ha.systems.patroni.state import Answer, Desired
 
+from . import container
 from .given import read_given
+from .images import read_own_image
 from .members import ask
 from .store import first_contact
 
@@ -43,11 +46,20 @@ def find(config: Config, host: Host) -> int:
     found = processes.search(
         lambda process: process.argv[-1] == file and len(process.argv) > 1 and Path(process.argv[-2]).name in names, host
     )
+    return _find_eldest(found)
+
+
+def _find_eldest(found: Sequence[processes.Process]) -> int:
     return next((process.pid for process in found if processes.parent_of(process.pid) not in (0, *(other.pid for other in found))), 0)
 
 
 def postmaster(config: Config, host: Host) -> int:
     """Return the pid of the server of our data; 0 when it does not run."""
+    if config.image:
+        # postmaster.pid counts as the container does. The server's children have rewritten their command lines, but not at once.
+        data = str(config.file(DATA))
+        found = processes.search(lambda process: process.has(data, "-D"), host, ("postgres",))
+        return _find_eldest(found)
     noted = processes.pid_in(config.file(DATA) / "postmaster.pid", host)
     return processes.confirm(noted, lambda process: _works_on_data(config, process), host)
 
@@ -71,15 +83,20 @@ def _matters(line: str) -> str:
 def _launch(desired: Desired, step: Step, host: Host) -> None:
     config, given = desired.config, read_given(desired.config, host)
     start = Start(config.patroni, host, Logs(host, config.file(LOG), matters=_matters, port=config.rest_port))
-    variables = {**plain_environment(config.user), "HOME": str(config.file(HOME)), **first_contact(desired)}
+    variables = first_contact(desired)
     # The agent and the follower may both start it, and a stop may have begun since the check.
     with host.lock(config.file(LOCK), LOCK_SECONDS):
         if find(config, host) or host.read(config.file(STARTED)) is None:
             return
-        if not os.path.isdir(config.socket_dir):
-            own_folder(Path(config.socket_dir), config.user)
-        argv = ("env", "-C", str(config.file(HOME)), program(config), str(config.file(YML)))
-        start.launch(argv, config.file(LOG), variables, config.user)
+        if config.image:
+            start.watch(container.run_patroni(config, read_own_image(config, host), program(config), variables, host))
+        else:
+            if not os.path.isdir(config.socket_dir):
+                own_folder(Path(config.socket_dir), config.user)
+            argv = ("env", "-C", str(config.file(HOME)), program(config), str(config.file(YML)))
+            start.launch(
+                argv, config.file(LOG), {**plain_environment(config.user), "HOME": str(config.file(HOME)), **variables}, config.user
+            )
     if not start.wait(lambda: isinstance(ask(desired, given, desired.local), Answer), after(config.ready_timeout, host), POLL):
         raise ApplyError(f"Patroni has not answered within {config.ready_timeout:g} s: {start.logs.last_words()}")
 

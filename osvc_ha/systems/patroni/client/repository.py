@@ -20,7 +20,7 @@ from osvc_ha.systems.patroni.config import BACKUP_LOG, DATA, Config
 from osvc_ha.systems.patroni.state import Actual, Desired, archive
 from osvc_ha.systems.patroni.state.archive import HISTORY, SEGMENT, Backup, Timeline
 from osvc_ha.systems.patroni.state.keys import ARCHIVE, INITIALIZE, Checked, Source
-from osvc_ha.systems.patroni.state.rendering import pgbackrest
+from osvc_ha.systems.patroni.state.rendering import pgbackrest, pgbackrest_variables
 
 from .store import open_keys
 
@@ -37,11 +37,15 @@ def run(config: Config, host: Host, word: str, *more: str, seconds: float = READ
         raise ConfigError(f"service {config.path}: pgbackrest_config is empty; name pgBackRest's configuration")
     argv, given_up = [*run_as(config.user), *pgbackrest(config, word), *more], after(LOCK_SECONDS, host)
     # PostgreSQL's first archiving creates the stanza too, and has its lock for a moment.
-    while (done := host.run(argv, seconds, env=plain_environment(config.user))).code == LOCKED and not given_up():
+    while (done := host.run(argv, seconds, env=_list_variables(config))).code == LOCKED and not given_up():
         host.sleep(0.5)
     if done.code:
         raise ApplyError(f"pgbackrest {word}: {done.words}")
     return done.out
+
+
+def _list_variables(config: Config) -> Dict[str, str]:
+    return {**plain_environment(config.user), **pgbackrest_variables(config)}
 
 
 def backup_options(desired: Desired, kind: str, host: Host) -> Tuple[str, ...]:
@@ -158,7 +162,7 @@ def _back_up(desired: Desired, step: Step, host: Host) -> None:
     config = desired.config
     open_keys(desired, host).put(ARCHIVE, Checked(*json.loads(step.payload))._replace(launched=host.now()).text)
     argv = ("env", "-C", "/", *pgbackrest(config, "backup"), *backup_options(desired, "incr", host), "--log-level-console=info")
-    host.launch(argv, config.file(BACKUP_LOG), plain_environment(config.user), config.user)
+    host.launch(argv, config.file(BACKUP_LOG), _list_variables(config), config.user)
 
 
 # Chooses what a restore reads, and refuses one that would end early or would write to the archive of another service.

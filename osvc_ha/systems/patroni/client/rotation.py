@@ -9,7 +9,6 @@ from osvc_ha.host import Host
 from osvc_ha.machine.psql import Login
 from osvc_ha.planner.errors import ApplyError, UnsafePlan
 from osvc_ha.systems.patroni.state import Desired
-from osvc_ha.systems.patroni.state.rendering import REPLICATOR
 
 from .members import login
 
@@ -37,8 +36,8 @@ def _check(desired: Desired, password: str, host: Host) -> None:
 
 def _accept(desired: Desired, password: str, host: Host) -> None:
     """On the leader. A replica may get the change between any two logins."""
-    roles = "".join(f"ALTER ROLE \"{role}\" PASSWORD '{password}';" for role in (desired.config.role, REPLICATOR))
-    change = "".join(f"SET {setting};" for setting in QUIET) + f"BEGIN; {roles} COMMIT;"
+    roles = "".join(f"ALTER ROLE \"{role}\" PASSWORD '{password}';" for role in (desired.config.role, desired.config.replicator))
+    change = "".join(f"SET {setting};" for setting in QUIET) + f"SET password_encryption='scram-sha-256'; BEGIN; {roles} COMMIT;"
     try:
         _ask(desired, login(desired.config, host), f"SELECT NOT pg_is_in_recovery() AS leads \\gset\n\\if :leads\n{change}\n\\endif", host)
     except ApplyError:

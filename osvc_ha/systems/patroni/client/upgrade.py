@@ -1,4 +1,4 @@
-"""pg_upgrade on the last leader's data. It works on a copy, so the old data is the way back."""
+"""A new major version for the last leader's data. It works on a copy, so the old data is the way back."""
 
 from __future__ import annotations
 
@@ -11,11 +11,14 @@ from osvc_ha.host import Host
 from osvc_ha.machine.accounts import english_environment, run_as
 from osvc_ha.machine.postgres_programs import major_of
 from osvc_ha.planner.errors import ApplyError, ConfigError, UnsafePlan
-from osvc_ha.systems.patroni.config import DATA, HOME, Config
+from osvc_ha.systems.patroni.config import DATA, HOME, IMAGE, Config
 from osvc_ha.systems.patroni.state import Actual, Desired
-from osvc_ha.systems.patroni.state.keys import BEGIN, FIRST, HAS, INITIALIZE
+from osvc_ha.systems.patroni.state.image import Image
+from osvc_ha.systems.patroni.state.keys import BEGIN, FIRST, HAS, INITIALIZE, PINNED
 
 from .disk import read_control, read_position
+from .images import examine_image, read_own_image
+from .reloading import reload_data
 from .store import keys_of
 
 SECONDS = 86400.0
@@ -40,6 +43,18 @@ def versions(config: Config, old: Config, host: Host) -> Tuple[int, int]:
     if host.names(config.file(DATA) / "pg_tblspc"):
         raise ConfigError(f"{config.file(DATA)} has tablespaces, which the replicas could not copy anew; upgrade by hand")
     return before, after
+
+
+def find_images(config: Config, host: Host) -> Tuple[Image, Image]:
+    """Return the image that has served the data, and that of the keyword. ConfigError unless the step needs an upgrade."""
+    old, new = read_own_image(config, host), examine_image(config, config.image, host)
+    if not old.id or (host.read(config.file(DATA) / "PG_VERSION") or "").strip() != str(old.major):
+        raise ConfigError(f"{config.file(DATA)} has no data of an earlier image; nothing is to upgrade")
+    if new.major < old.major:
+        raise ConfigError(f"image={config.image} has PostgreSQL {new.major}, which is older than {old.major}; name a newer image")
+    if (new.major, new.libc) == (old.major, old.libc):
+        raise ConfigError(f"image={config.image} can serve the data as it is; name a newer major version, or run `osvc-ha restart`")
+    return old, new
 
 
 def led_last(actual: Actual, wanted: Desired, old: Config, host: Host) -> bool:
@@ -92,6 +107,18 @@ def upgrade(actual: Actual, wanted: Desired, old: Config, aside: Path, really: b
     _begin_anew(actual, wanted, old, host)
     host.move(data, aside)
     host.move(new, data)
+
+
+def move_to_image(actual: Actual, wanted: Desired, old: Image, new: Image, aside: Path, host: Host) -> None:
+    """Load a dump into a data directory of the new image, and exchange the two."""
+    config = wanted.config
+    data, made = config.file(DATA), config.file(f"{DATA}.upgrading")
+    reload_data(config, old, new, made, [data / name for name in ("postgresql.conf", *SETTINGS) if name in host.names(data)], host)
+    _begin_anew(actual, wanted, config, host)
+    host.move(data, aside)
+    host.move(made, data)
+    keys_of(wanted, actual.given).put(PINNED, new.text)
+    host.remove(config.file(IMAGE))
 
 
 def _cause(output: str, host: Host) -> str:

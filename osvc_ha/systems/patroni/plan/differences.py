@@ -25,7 +25,7 @@ from osvc_ha.systems.patroni.state.parameters import (
     rules_in,
     spelled,
 )
-from osvc_ha.systems.patroni.state.rendering import REPLICATOR, by_hand, dynamic, postgresql
+from osvc_ha.systems.patroni.state.rendering import by_hand, dynamic, postgresql
 
 # Those resources -> Patroni's default.
 LIMITS = {"max_connections": 100, "max_locks_per_transaction": 64, "max_prepared_transactions": 0, "max_wal_senders": 10}
@@ -34,7 +34,8 @@ LIMITS |= {"max_worker_processes": 8}
 BY_ROLE = re.compile(
     r"(archive_cleanup_command|hot_standby|primary_.*|promote_trigger_file|recovery_(end|min|target).*|restore_command|wal_keep_segments)\Z"
 )
-BY_PATRONI = ("cluster_name", "listen_addresses", "port", "synchronous_standby_names")
+STANDBYS = "synchronous_standby_names"
+BY_PATRONI = ("cluster_name", "listen_addresses", "port", STANDBYS)
 BY_CITUS = ("max_prepared_transactions", "shared_preload_libraries", "wal_level")
 # Members may differ in these. wal_sender_timeout goes when all have quorum commit, which each learns at its own time.
 OF_A_NODE = (*BY_PATRONI, "unix_socket_directories", "data_directory", "hot_standby_feedback", "wal_sender_timeout")
@@ -91,7 +92,7 @@ def differences(wanted: Mapping[str, str], server: InForce) -> List[Difference]:
 
 def _cause(name: str, text: str, parameter: Parameter) -> str:
     if parameter.altered and not parameter.equal(text, parameter.filed):
-        return f"ALTER SYSTEM overrules it; on this member run `ALTER SYSTEM RESET {name}` and `SELECT pg_reload_conf()`"
+        return _cause_altered(name)
     if name in BY_PATRONI:
         return "Patroni sets it itself; remove it from the settings"
     if not parameter.kind and "." not in name:
@@ -100,6 +101,10 @@ def _cause(name: str, text: str, parameter: Parameter) -> str:
     if parameter.is_number and not float(least) <= parameter.number(text) <= float(parameter.most):
         return f"it takes {least} to {parameter.most}{f' (in {parameter.unit})' if parameter.unit else ''}; correct the value"
     return RESTART if parameter.at_start else ""
+
+
+def _cause_altered(name: str) -> str:
+    return f"ALTER SYSTEM overrules it; on this member run `ALTER SYSTEM RESET {name}` and `SELECT pg_reload_conf()`"
 
 
 def turns(due: Mapping[str, Sequence[Difference]], leader: str) -> List[str]:
@@ -124,6 +129,8 @@ def of_settings(actual: Actual, desired: Desired) -> Iterator[str]:
         return
     found = differences(wanted_parameters(actual, desired), server)
     untaken = f"if that lasts, {config.file(LOG) if config.launch else 'the log of Patroni'} says why"
+    if config.synchronous and server.parameters.get(STANDBYS, Parameter()).altered:
+        yield f"{STANDBYS} is not Patroni's, so a failover can lose commits; {_cause_altered(STANDBYS)}"
     yield from (f"{difference}; {difference.cause or untaken}" for difference in found if difference.cause != RESTART)
     due = [difference for difference in found if difference.cause == RESTART]
     if due:
@@ -179,7 +186,7 @@ def _overruled(actual: Actual, desired: Desired) -> Iterator[str]:
         lost = [*(["the rules below bootstrap"] if rules else ()), *(["the keyword clients"] if config.clients else ())]
         yield from (f"postgresql.pg_hba in the settings replaces all rules, also {rule}; remove one" for rule in lost)
         return
-    for role in (config.role, REPLICATOR):
+    for role in (config.role, config.replicator):
         if any(_rejects(rule) == role for rule in rules):
             yield f"a pg_hba rule rejects {role}, which osvc_ha needs, so it does not hold for the nodes and their listeners; remove it"
 

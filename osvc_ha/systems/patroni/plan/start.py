@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from osvc_ha.planner.types import Plan
-from osvc_ha.systems.patroni.config import DATA, STARTED, YML
+from osvc_ha.systems.patroni.config import DATA, IMAGE, STARTED, YML
 from osvc_ha.systems.patroni.state import Actual, Desired
-from osvc_ha.systems.patroni.state.keys import CONFIG, FIRST, HAS, INITIALIZE, RESTORE, Position
+from osvc_ha.systems.patroni.state.keys import CONFIG, FIRST, HAS, INITIALIZE, PINNED, RESTORE, Position
 from osvc_ha.systems.patroni.state.rendering import MARK
 
 from .steps import change, resolve, step, stranger, upkeep, write
@@ -88,7 +88,8 @@ def start(actual: Actual, desired: Desired) -> Plan:
     error = f"; its log says: {actual.last_error}" if actual.last_error else ""
     if config.launch and not actual.pid:
         launch = step("launch", "patroni", f"Patroni does not run{'' if mark else error}", desired)
-        return _before_launch(actual, desired) or (() if actual.given.trouble else write(actual, desired)) + mark + launch
+        files = (() if actual.given.trouble else write(actual, desired)) + _note_image(actual, desired)
+        return _before_launch(actual, desired) or files + mark + launch
     if desired.local not in actual.answers:
         return step("wait", "patroni", f"Patroni does not answer on port {config.rest_port}{error}", desired, patience=config.ready_timeout)
     if other := _other_version(actual, desired):
@@ -114,11 +115,29 @@ def _before_launch(actual: Actual, desired: Desired) -> Plan:
         return step("wait", "etcd", why, desired, patience=config.ready_timeout)
     if other := _other_version(actual, desired):
         return resolve(other, desired)
+    if config.image and not actual.choice.image.id:
+        return resolve(actual.choice.trouble, desired)
     if disk.unfinished:
         return step("set-aside", DATA, "an earlier copy from the leader was interrupted", desired)
     interrupted = keys.get(FIRST) == desired.local and keys.get(INITIALIZE) == ""
-    found = resolve("" if interrupted else disk.obstacle or stranger(actual, desired), desired) or first(actual, desired)
+    found = resolve("" if interrupted else disk.obstacle or stranger(actual, desired), desired)
+    found = found or _pin_image(actual, desired) or first(actual, desired)
     return found or (step("keep", "pg_hba.conf", "Patroni writes its own rules, so a copy is kept", desired) if disk.own_rules else ())
+
+
+def _pin_image(actual: Actual, desired: Desired) -> Plan:
+    """Another member may be quicker, so the launch waits for the next check."""
+    image = actual.choice.image
+    if not desired.config.image or image == actual.stored.image:
+        return ()
+    return change(PINNED, image.text, f"all members are to run the image {image}", actual, desired)
+
+
+def _note_image(actual: Actual, desired: Desired) -> Plan:
+    text = f"{MARK}{actual.choice.image.text}\n"
+    if not desired.config.image or actual.files.get(IMAGE) == text:
+        return ()
+    return step("write", IMAGE, f"this member is to run the image {actual.choice.image}", desired, payload=text)
 
 
 def _other_version(actual: Actual, desired: Desired) -> str:
@@ -146,6 +165,8 @@ def _unready(actual: Actual, desired: Desired) -> str:
         return f"no majority of etcd answers, so no failover is possible ({actual.no_etcd})"
     if not stored.leader:
         return _leaderless(actual, desired)
+    if here.state == "unknown" and actual.postmaster and desired.config.role in server.trouble:
+        return f"{server.trouble}; if somebody has dropped the role {desired.config.role}, create it again as a superuser"
     if here.state != "running" or server.trouble:
         return server.trouble if here.state == "running" else f"PostgreSQL does not serve: Patroni calls it {here.state!r}"
     if stored.leader == local:

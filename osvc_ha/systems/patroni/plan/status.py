@@ -8,8 +8,9 @@ from typing import Tuple
 from osvc_ha.planner.measures import Group, Measures
 from osvc_ha.planner.secrecy import in_document
 from osvc_ha.planner.types import Facts
-from osvc_ha.systems.patroni.config import BACKUP_LOG, LOG
+from osvc_ha.systems.patroni.config import BACKUP_LOG, IMAGE, LOG
 from osvc_ha.systems.patroni.state import Actual, Desired
+from osvc_ha.systems.patroni.state.image import parse_image
 from osvc_ha.systems.patroni.state.keys import CONFIG, PAUSED
 from osvc_ha.systems.patroni.state.parameters import OF_THE_SESSION
 from osvc_ha.systems.patroni.state.rendering import OURS
@@ -22,7 +23,7 @@ LITTLE_SPACE = 0.05
 
 def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
     """Return warnings of a member that runs."""
-    parts = (_of_cluster, _of_member, _of_archive, of_settings) if desired.local in actual.answers else ()
+    parts = (_of_cluster, _of_member, _of_image, _of_archive, of_settings) if desired.local in actual.answers else ()
     return tuple(line for part in parts for line in part(actual, desired))
 
 
@@ -59,8 +60,19 @@ def _of_member(actual: Actual, desired: Desired) -> Iterator[str]:
         yield f"synchronous_commit is {reported['synchronous_commit']}, so a failover can lose acknowledged commits; set it to on"
     if config.synchronous and reported.get("client_min_messages") == "error":
         yield "client_min_messages is error, which hides from a client that no replica has its cancelled commit; set it to warning"
+    if config.launch and not actual.server.replicates:
+        remedy = f"create it with LOGIN REPLICATION and the password of {config.role}"
+        yield f"the role {config.replicator} is gone or may not replicate, so no replica can connect again; {remedy}"
     if actual.disk.free < LITTLE_SPACE:
         yield f"only {actual.disk.free:.0%} of the disk of {config.directory} is free; PostgreSQL stops when it is full"
+
+
+def _of_image(actual: Actual, desired: Desired) -> Iterator[str]:
+    config, own, (wanted, trouble) = desired.config, parse_image(actual.files.get(IMAGE, "")), actual.choice
+    if trouble:
+        yield f"{trouble}; until then this member runs {own}"
+    elif config.image and wanted.id != own.id:
+        yield f"this member runs the image {own} in place of {wanted}; run `osvc-ha restart {config.path} --yes`"
 
 
 def _of_archive(actual: Actual, desired: Desired) -> Iterator[str]:
@@ -96,6 +108,7 @@ def facts(actual: Actual, desired: Desired) -> Facts:
         ("lag", ", ".join(lags) or "no replica"),
         ("timeline", str(here.timeline or "unknown")),
         ("paused", "yes" if actual.paused else "no"),
+        *((("image", str(parse_image(actual.files.get(IMAGE, "")))), ("uid", desired.config.user)) if desired.config.image else ()),
     )
 
 

@@ -9,6 +9,7 @@ from typing import Any, NamedTuple, Tuple
 from osvc_ha.planner.types import Verb
 from osvc_ha.systems.patroni.config import Config
 
+from .image import Choice
 from .keys import CONFIG, Position, Stored
 from .parameters import InForce
 
@@ -54,6 +55,7 @@ class Server(NamedTuple):
     """What this node's PostgreSQL says itself. trouble: why it says nothing.
 
     WAL files: unarchived, which it fails to archive; overdue, which has waited for that too long; archived, the last one that it has.
+    replicates: the role for replication can log in.
     """
 
     trouble: str = "PostgreSQL does not run"
@@ -62,6 +64,7 @@ class Server(NamedTuple):
     overdue: str = ""
     archived: str = ""
     in_force: InForce = InForce()
+    replicates: bool = True
 
 
 @dataclass(frozen=True, repr=False)
@@ -108,7 +111,7 @@ class Actual:
     etcd_heir: the node to which etcd's leader should move, if any.
     strays: as the leader finds: living nodes whose Patroni does not answer, and whose PostgreSQL runs as a primary. now: the time.
     others: as the leader finds: what the other members run with. major: of this node's programs, read while it does not serve.
-    round_trips: milliseconds to each node.
+    round_trips: milliseconds to each node. choice: of the image.
     """
 
     pid: int = 0
@@ -129,6 +132,7 @@ class Actual:
     now: float = 0.0
     others: Mapping[str, InForce] = field(default_factory=dict, repr=False)
     major: int = 0
+    choice: Choice = field(default_factory=Choice)
     round_trips: Mapping[str, int] = field(default_factory=dict, compare=False)
 
     @property

@@ -7,12 +7,16 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any, Dict, NamedTuple, Optional, Tuple
 
+from .image import Image, parse_image
+
 LEADER, INITIALIZE, CONFIG = "leader", "initialize", "config"
 # Until there is a first leader: what each node has, who starts first, to which time it restores a backup, and which.
 BEGIN = "osvc_ha/begin/"
 HAS, FIRST, RESTORE, SOURCE = f"{BEGIN}has/", f"{BEGIN}first", f"{BEGIN}restore", f"{BEGIN}source"
 # What the leader found in the WAL archive. Status reads it here, because a repository may be slow or away.
 ARCHIVE = "osvc_ha/archive"
+# The image that all members run.
+PINNED = "osvc_ha/image"
 # The poolers are paused. The second key expires, so the first one alone means that nobody will resume them.
 PAUSED, MOVING = "osvc_ha/poolers/paused", "osvc_ha/poolers/moving"
 
@@ -113,6 +117,11 @@ class Stored:
     def checked(self) -> Checked:
         """Of timeline 0 before the first check."""
         return Checked(**self.document(ARCHIVE)) if set(self.document(ARCHIVE)) == set(Checked._fields) else Checked()
+
+    @property
+    def image(self) -> Image:
+        """An empty one where the members run the node's packages."""
+        return parse_image(self.raw.get(PINNED, ""))
 
     def _below(self, folder: str) -> Dict[str, Dict[str, Any]]:
         return {key[len(folder) :]: self.document(key) for key in self.raw if key.startswith(folder)}

@@ -20,7 +20,8 @@ from .keys import CONFIG, FIRST, RESTORE
 from .parameters import Document, Placed, merged, place
 
 MARK = "# Written by osvc_ha. Edits are lost; use the keyword `settings`.\n"
-REPLICATOR = "replicator"
+# In a rule of the settings, in place of an address.
+NODES = "osvc_ha.nodes"
 # In the dynamic configuration: what osvc_ha set last. So a setting that is taken back goes, and those of a person stay.
 OURS = "osvc_ha"
 # In the data directory, while a restore has read its last WAL file and has not ended yet.
@@ -125,11 +126,11 @@ def _postgresql(password: str, placed: Placed, desired: Desired) -> Document:
         "use_unix_socket": True,
         "authentication": {
             "superuser": {"username": config.role, "password": password},
-            "replication": {"username": REPLICATOR, "password": password},
+            "replication": {"username": config.replicator, "password": password},
         },
         "basebackup": {"checkpoint": "fast"},
         "pg_hba": _rules(placed.rules, desired),
-        "pg_ident": [f"own {config.user} {config.role}", *placed.maps],
+        "pg_ident": [f"own {'postgres' if config.image else config.user} {config.role}", *placed.maps],
         "parameters": {"unix_socket_directories": config.socket_dir, "password_encryption": "scram-sha-256"},
     }
     if not config.pgbackrest_config:
@@ -146,7 +147,7 @@ def _rules(theirs: List[str], desired: Desired) -> List[str]:
     def allow(database: str, role: str, places: Iterable[str]) -> List[str]:
         return [f"{'hostssl' if config.tls else 'host'} {database} {role} {who} scram-sha-256" for who in places]
 
-    own, replicas = f"local all {config.role} peer map=own", allow("replication", REPLICATOR, nodes)
+    own, replicas = f"local all {config.role} peer map=own", allow("replication", config.replicator, nodes)
     clients = allow("all", "all", map(hba_range, config.clients))
     if not theirs:
         return [own, "local all all peer", *replicas, *allow("all", "all", nodes), *clients]
@@ -154,7 +155,8 @@ def _rules(theirs: List[str], desired: Desired) -> List[str]:
     # Rules that let somebody in from the network are a whole list, as in Patroni. Others only make exceptions.
     whole = any(words[0].startswith("host") and "reject" not in words for rule in theirs if (words := rule.partition("#")[0].split()))
     rest = ["local all all peer", *(() if whole else allow("all", "all", nodes)), *clients]
-    return [own, *replicas, *allow("all", config.role, nodes), *plain, *theirs, *rest]
+    spelled = [rule.replace(NODES, node) for rule in theirs for node in (nodes if NODES in rule.split() else [NODES])]
+    return [own, *replicas, *allow("all", config.role, nodes), *plain, *spelled, *rest]
 
 
 def pgbackrest(config: Config, command: str) -> Tuple[str, ...]:
@@ -165,6 +167,11 @@ def pgbackrest(config: Config, command: str) -> Tuple[str, ...]:
     if command in ("stanza-create", "backup"):
         found += [f"--pg1-port={config.port}", f"--pg1-socket-path={config.socket_dir}", f"--pg1-user={config.role}"]
     return (*found, command)
+
+
+def pgbackrest_variables(config: Config) -> Dict[str, str]:
+    """Return the variables of pgBackRest. Its usual folders belong to the account postgres, and a container does not see them."""
+    return {f"PGBACKREST_{kind}_PATH": str(config.file(HOME)) for kind in ("LOCK", "LOG", "SPOOL")} if config.image else {}
 
 
 def _restore(actual: Actual, config: Config) -> Document:

@@ -1,0 +1,42 @@
+"""Gives nodes the very image that this node has."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Collection
+
+from osvc_ha.machine.parallel import of_each
+from osvc_ha.machine.ssh import ssh_to
+from osvc_ha.sources.containers import inspect
+
+from .orders import Orders
+
+SECONDS = 3600.0
+
+
+def read_image_id(engine: str, image: str, orders: Orders, node: str = "") -> str:
+    """Return the id that a name has on this node or another; "" without that image."""
+    if not node:
+        return str(inspect(engine, "image", image, orders.host).get("Id", ""))
+    return orders.attempt([engine, "image", "inspect", "--format={{.Id}}", image], node).out.strip()
+
+
+def pull_missing_image(engine: str, image: str, orders: Orders) -> None:
+    """Pull an image unless this node has it."""
+    if not read_image_id(engine, image, orders):
+        orders.say(f"pulling {image}")
+        orders.run([engine, "pull", image], seconds=SECONDS)
+
+
+def copy_image(engine: str, image: str, nodes: Collection[str], orders: Orders) -> None:
+    """A registry is asked first. Its tag may have moved on, or the image may be in none."""
+    own = inspect(engine, "image", image, orders.host)
+
+    def supply(node: str) -> None:
+        if read_image_id(engine, image, orders, node) != own.get("Id") and own.get("RepoDigests") and image != own.get("Id"):
+            orders.attempt([engine, "pull", image], node, SECONDS)
+        if read_image_id(engine, image, orders, node) != own.get("Id"):
+            orders.say(f"copying the image {image} to {node}")
+            orders.run(["sh", "-c", f'"$0" save "$1" | {shlex.join(ssh_to(node))} "$0" load', engine, image], seconds=SECONDS)
+
+    of_each(supply, nodes)

@@ -1,0 +1,88 @@
+"""A Docker engine of the test's own, without any network, and images of this machine's PostgreSQL."""
+
+import os
+import shutil
+import subprocess
+from contextlib import contextmanager
+from pathlib import Path
+
+from osvc_ha.lab.processes import Run, wait_until
+
+ENTRYPOINT = Path(__file__).with_name("gitea") / "postgres-entrypoint"
+# As Alpine's image, it has the uid 70, and no Python.
+MAKE_IMAGE = """engine=$1 image=$2 programs=$3 entrypoint=$4; shift 4
+root=$(mktemp -d); trap 'rm -r "$root"' EXIT; cd "$root"; chmod 755 .
+mkdir -p usr/{bin,sbin,lib,lib64} etc run var/lib/postgresql docker-entrypoint-initdb.d; mkdir -m 1777 tmp; ln -s ../run var/run
+for name in bin sbin lib lib64; do ln -s "usr/$name" "$name"; done
+set -- /usr/bin/{bash,install,setpriv} /usr/lib/locale/C.utf8 /usr/share/zoneinfo/{UTC,Asia} "$programs" "$@"
+cp -a --parents "$@" .; chmod -R a+rX .
+for library in $(ldd /usr/bin/{bash,install,setpriv} "$programs"/* 2>/dev/null | grep -oP '\\s\\K/\\S+' | sort -u)
+do install -D "$library" ".$library"; done
+cp /bin/busybox usr/bin; for name in $(busybox --list); do test -e "usr/bin/$name" || ln -s busybox "usr/bin/$name"; done
+install "$entrypoint" usr/bin/docker-entrypoint.sh
+printf 'root:x:0:0::/:/bin/sh\\npostgres:x:70:70::/:/bin/sh\\n' >etc/passwd; printf 'root:x:0:\\npostgres:x:70:\\n' >etc/group
+tar -c . | "$engine" import --change "ENV PATH=/usr/bin:$programs PGDATA=/var/lib/postgresql/data LANG=C.UTF-8" \\
+    --change 'ENTRYPOINT ["docker-entrypoint.sh"]' - "$image"
+"""
+
+
+def why_no_engine():
+    """The reason that no engine can run here; empty when one can."""
+    return (
+        ""
+        if os.geteuid() == 0 and shutil.which("dockerd", path="/usr/sbin:/usr/bin") and shutil.which("busybox")
+        else "needs root and Docker"
+    )
+
+
+class Engine:
+    """program: is called like `docker`."""
+
+    def __init__(self, program):
+        self.program = str(program)
+
+    def attempt(self, *words, text=""):
+        return subprocess.run([self.program, *map(str, words)], input=text, capture_output=True, text=True, timeout=300, check=False)
+
+    def must(self, *words, text=""):
+        done = self.attempt(*words, text=text)
+        assert done.returncode == 0, done.stderr
+        return done.stdout.strip()
+
+    def make_image(self, image, programs, *more):
+        """more: the other files and folders of that PostgreSQL."""
+        subprocess.run(["bash", "-euc", MAKE_IMAGE, "bash", self.program, image, programs, ENTRYPOINT, *more], check=True, timeout=300)
+
+    def derive_image(self, image, base, script):
+        """Another image with the same settings, after a script has changed its files."""
+        self.must("run", "--name=deriving", "--network=none", "--entrypoint=busybox", base, "sh", "-c", script)
+        self.must("commit", '--change=ENTRYPOINT ["docker-entrypoint.sh"]', '--change=CMD ["postgres"]', "deriving", image)
+        self.must("rm", "deriving")
+
+    def remove_containers(self):
+        if containers := self.must("ps", "-aq").split():
+            self.must("rm", "--force", "--volumes", *containers)
+
+
+@contextmanager
+def running_engine():
+    """Its mounts end with its namespace. Its files are in memory, where an overlay can be made of them."""
+    with Run("osvc-ha-") as run:
+        home = run.directory
+        (home / "root").mkdir()
+        (home / "daemon.json").write_text("{}")
+        (home / "docker").write_text(f'#!/bin/sh\nexec docker --host=unix://{home}/socket "$@"\n')
+        (home / "docker").chmod(0o755)
+        places = f"--host=unix://{home}/socket --data-root={home}/root --exec-root={home}/run --pidfile={home}/pid"
+        places += f" --config-file={home}/daemon.json --log-level=error"
+        alone = "--bridge=none --iptables=false --ip6tables=false --ip-forward=false --ip-masq=false"
+        script = (
+            f"mount -t tmpfs images {home}/root; PATH=$PATH:/usr/sbin exec dockerd {places} {alone} --exec-opt native.cgroupdriver=cgroupfs"
+        )
+        daemon, engine = run.start("dockerd", ["unshare", "--mount", "sh", "-ec", script]), Engine(home / "docker")
+        wait_until("the engine", lambda: engine.attempt("version").returncode == 0, 120, 0.2)
+        try:
+            yield engine
+        finally:
+            engine.remove_containers()
+            daemon.terminate()

@@ -1,0 +1,250 @@
+"""Members that run an image in real Docker: on the data of an old container, with a new minor and major version, and with backups."""
+
+import re
+import shutil
+from pathlib import Path
+
+import psycopg
+import pytest
+import yaml
+from operated import PATIENCE, other_version
+from private_engine import running_engine, why_no_engine
+
+from osvc_ha.host import Host
+from osvc_ha.lab.postgres_programs import find_programs
+from osvc_ha.lab.processes import wait_until
+from osvc_ha.planner.errors import ConfigError
+from osvc_ha.plugins.adoption import OldServer, load_adoption
+from osvc_ha.sources.cluster import Source
+from osvc_ha.systems.patroni import SYSTEM
+from osvc_ha.systems.patroni.client.images import examine_image
+from osvc_ha.systems.patroni.client.process import postmaster
+from osvc_ha.systems.patroni.config import parse
+
+pytestmark = [pytest.mark.timeout(600), pytest.mark.skipif(bool(why_no_engine()), reason=why_no_engine())]
+ADOPTION = load_adoption("patroni")
+COMMAND = "-c shared_preload_libraries=pg_stat_statements -N 150 --work-mem=7MB -c shop.edition=gold -c config_file=/run/outer.conf"
+PROJECT = """
+CREATE EXTENSION pg_stat_statements; CREATE TABLE orders AS SELECT 7 AS n; ALTER SYSTEM SET temp_buffers = '9MB';
+CREATE ROLE reader LOGIN PASSWORD 'reads'; GRANT SELECT ON orders TO reader;
+CREATE ROLE replicator LOGIN PASSWORD 'theirs'; CREATE ROLE barred LOGIN PASSWORD 'barred';
+SET password_encryption = md5; CREATE ROLE old LOGIN PASSWORD 'old'; CREATE SCHEMA AUTHORIZATION old CREATE TABLE own (n int);
+CREATE DATABASE second OWNER old LOCALE 'C' TEMPLATE template0;
+"""
+SETTINGS = ["max_connections", "work_mem", "temp_buffers", "shop.edition", "timezone", "shared_preload_libraries"]
+# (user, password, database, statement) -> the answer, or a part of the refusal.
+LOGINS = {
+    ("shop", "weak", "shop", "SELECT rolsuper FROM pg_roles WHERE rolname = user"): "True",
+    ("shop", "weak", "shop", "SELECT count(*) > 0 FROM pg_stat_statements"): "True",
+    ("shop", "weak", "shop", f"SELECT concat_ws(' ', {', '.join(f'current_setting({name!r})' for name in SETTINGS)})"): (
+        "150 7MB 9MB gold Asia/Tokyo pg_stat_statements"
+    ),
+    ("shop", "wrong", "shop", "SELECT 1"): "password authentication failed",
+    ("reader", "reads", "shop", "TABLE orders"): "7",
+    ("reader", "reads", "shop", "DELETE FROM orders"): "permission denied",
+    ("replicator", "theirs", "shop", "SELECT rolreplication FROM pg_roles WHERE rolname = user"): "False",
+    ("barred", "barred", "shop", "SELECT 1"): "pg_hba.conf rejects",
+    ("old", "old", "shop", "INSERT INTO own VALUES (1) RETURNING n"): "1",
+    ("old", "old", "second", "SELECT datcollate FROM pg_database WHERE datname = current_database()"): "C",
+}
+
+
+@pytest.fixture(scope="module")
+def images():
+    programs = find_programs()
+    libraries = [file for file in (programs.parent / "lib").glob("*.so") if "llvm" not in file.name]
+    with running_engine() as engine:
+        engine.make_image("postgres:old", programs, *libraries, f"/usr/share/postgresql/{programs.parent.name}")
+        yield engine
+
+
+@pytest.fixture
+def engine(images, lab):
+    lab.nodes = ("n1", "n2")
+    lab.give("patroni", image="postgres:old", engine=images.program, role="osvc_ha", loop_wait=1)
+    yield images
+    images.remove_containers()
+
+
+def read_config(lab, node):
+    return SYSTEM.parse(yaml.safe_load((lab.directory(node) / "settings.yaml").read_text())["patroni"])
+
+
+def ask(lab, node, user, password, database, statement):
+    try:
+        with psycopg.connect(
+            host=lab.addresses[node], port=lab.ports["postgres"], user=user, password=password, dbname=database
+        ) as session:
+            cursor = session.execute(statement)
+            return str(cursor.fetchone()[0]) if cursor.description else ""
+    except psycopg.Error as error:
+        return str(error)
+
+
+def assert_logins(lab, node):
+    for login, expected in LOGINS.items():
+        answer = ask(lab, node, *login)
+        assert answer == expected or (" " in expected and expected in answer), login
+
+
+def await_leader(lab, node):
+    wait_until(f"{node} leads", lambda: ask(lab, node, "shop", "weak", "shop", "SELECT pg_is_in_recovery()") == "False", PATIENCE, 0.2)
+
+
+def start_old_server(lab, engine):
+    """As Immich's image, it reads a file outside of its data that includes the one inside."""
+    data = lab.run.directory / "old"
+    outer = lab.write("outer.conf", "include '/var/lib/postgresql/data/postgresql.conf'\ntimezone = 'Asia/Tokyo'\n")
+    variables = "--env=POSTGRES_USER=shop", "--env=POSTGRES_PASSWORD=weak", "--env=POSTGRES_DB=shop"
+    mounts = f"--volume={data}:/var/lib/postgresql/data", f"--volume={outer}:/run/outer.conf"
+    engine.must("run", "--detach", "--name=old", "--network=none", *variables, *mounts, "postgres:old", "postgres", *COMMAND.split())
+
+    def is_ready():
+        done = engine.attempt("exec", "old", "pg_isready", "-h127.0.0.1")
+        assert not done.stderr, engine.attempt("logs", "old").stderr
+        return done.returncode == 0
+
+    wait_until("the old server", is_ready, PATIENCE, 0.2)
+    engine.must("exec", "-i", "old", "psql", "-vON_ERROR_STOP=1", "-Ushop", text=PROJECT)
+    rules = (data / "pg_hba.conf").read_text().replace("host all all all scram-sha-256", "host all barred all reject\nhost all all all md5")
+    (data / "pg_hba.conf").write_text(rules)
+    return data, OldServer((engine.program, "exec", "-i", "old"), "shop", "weak", ["172.18.0.0/16"])
+
+
+def adopt(lab, engine):
+    """The old server is killed, so the copy has to be recovered."""
+    data, old = start_old_server(lab, engine)
+    lab.give("patroni", settings=lab.run.directory / "settings.yml")
+    lab.start_etcd("n1")
+    config, cluster = read_config(lab, "n1"), Source(lab.snapshot, "n1", lab.host).read()
+    survey = ADOPTION.survey(config, old, lab.host)
+    assert survey.data == "/var/lib/postgresql/data" and not ADOPTION.has_data(config, cluster, lab.host)
+    for file, text in survey.files.items():
+        Path(file).write_text(text)
+    engine.must("kill", "old")
+    original = {file: file.stat().st_ctime_ns for file in data.rglob("*")}
+    place, owner = ADOPTION.make_place(config, lab.host)
+    assert lab.host.run(["rsync", "-a", f"--chown={owner}", f"{data}/", str(place)], PATIENCE).code == 0
+    ADOPTION.finish(config, cluster, survey, lab.host)
+    assert ADOPTION.has_data(config, cluster, lab.host) and original == {file: file.stat().st_ctime_ns for file in data.rglob("*")}
+
+
+def test_a_container_goes_on_as_a_cluster_with_all_its_logins(lab, engine):
+    """On the first member, after a kill, on a new minor version, and while its superuser harms the replication."""
+    adopt(lab, engine)
+    lab.start("n1")
+    assert_logins(lab, "n1")
+    # The tag means another image by now, and the second member still runs the first one's.
+    first = engine.must("image", "inspect", "--format={{.Id}}", "postgres:old")
+    engine.derive_image("postgres:minor", "postgres:old", "touch /minor")
+    engine.must("tag", "postgres:minor", "postgres:old")
+    try:
+        lab.start("n2")
+    finally:
+        engine.must("tag", first, "postgres:old")
+    members = engine.must("ps", "-q").split()
+    assert engine.must("inspect", "--format={{.Image}}", *members).split() == [first, first]
+    assert "! " not in lab.must("n1", "plan patroni start")
+
+    config, maps = read_config(lab, "n1"), Path(f"/proc/{lab.patroni('n1')}/maps").read_text()
+    assert all(path.startswith("/.node/") for path in re.findall(r"/\S+\.so\S*", maps)), "Patroni needs the image's libc"
+    assert (
+        ask(lab, "n1", "shop", "weak", "shop", f"COPY (SELECT) TO PROGRAM 'test $(id -u) = {config.user} -a ! -e {lab.password_file}'")
+        == ""
+    )
+
+    lab.kill(lab.patroni("n1"))
+    wait_until("the container has ended", lambda: not postmaster(config, lab.host), PATIENCE)
+    lab.must("n1", "apply patroni takeover")
+    await_leader(lab, "n2")
+    assert_logins(lab, "n2")
+
+    lab.give("patroni", image="postgres:minor")
+    lab.await_said("n2", "in place of postgres:minor")
+    for node in lab.nodes:
+        lab.stop(node)
+        lab.start(node)
+    await_leader(lab, "n1")
+    assert ask(lab, "n1", "shop", "weak", "shop", "SELECT size FROM pg_stat_file('/minor')") == "0"
+    assert "in place of" not in lab.must("n2", "plan patroni start")
+
+    with psycopg.connect(host=lab.addresses["n1"], port=lab.ports["postgres"], user="shop", password="weak", autocommit=True) as session:
+        for statement, words in {
+            "ALTER SYSTEM SET synchronous_standby_names = ''": "ALTER SYSTEM RESET synchronous_standby_names",
+            "DROP ROLE osvc_ha_replicator": "the role osvc_ha_replicator is gone",
+            "DROP ROLE osvc_ha": "if somebody has dropped the role osvc_ha,",
+        }.items():
+            session.execute(statement)
+            session.execute("SELECT pg_reload_conf()")
+            lab.await_said("n1", words)
+
+
+def test_a_new_major_version_is_refused_with_the_command_that_upgrades(lab, engine):
+    """Until then the members run the old image. All logins and settings outlive the upgrade, and so does the old data."""
+    newer = other_version("postgresql-17")
+    engine.make_image("postgres:new", newer, newer.parent / "share", *(newer.parent / "lib").glob("*.so*"))
+    adopt(lab, engine)
+    lab.give("patroni", image="postgres:old")
+    lab.start(*lab.nodes)
+    lab.stop("n2")
+    lab.give("patroni", image="postgres:new")
+    lab.start("n2")
+    said = lab.must("n2", "plan patroni start")
+    assert "has PostgreSQL 17, and the data is of 15" in said and "until then this member runs postgres:old" in said
+    command = re.search("`osvc-ha (upgrade [^`]+)`", said)[1]
+    assert "on all nodes first" in lab.cli("n1", command, lab.via()).err
+    lab.stop("n2")
+    lab.stop("n1")
+    assert "n1: a dump and its reload" in lab.must("n2", command, "--yes", lab.via())
+    lab.start(*lab.nodes)
+    lab.stop("n1")
+    await_leader(lab, "n2")
+    assert ask(lab, "n2", "shop", "weak", "shop", "SHOW server_version").startswith("17.")
+    assert_logins(lab, "n2")
+    assert all((lab.data(node).with_suffix(".15") / "PG_VERSION").exists() for node in lab.nodes)
+
+
+def test_a_new_database_is_backed_up_verified_and_restored(lab, engine):
+    """The node's pgBackRest archives and restores inside the image."""
+    lab.nodes = lab.scope = ("n1",)
+    repository = lab.run.directory / "repository"
+    repository.mkdir()
+    shutil.chown(repository, int(read_config(lab, "n1").user))
+    lab.give(
+        "patroni",
+        role="postgres",
+        pgbackrest_config=lab.write("pgbackrest.conf", f"[global]\nrepo1-path={repository}\ncompress-type=lz4\n"),
+    )
+    lab.start_etcd("n1")
+    lab.start("n1")
+    lab.must("n1", f"backup {lab.path}")
+    assert "1 databases" in lab.must("n1", f"backup {lab.path} --verify")
+    file = lab.sql("n1", "CREATE TABLE late AS SELECT 7; SELECT pg_walfile_name(pg_switch_wal() - 1)")
+    lab.await_sql("n1", f"SELECT left(last_archived_wal, 24) >= '{file}' FROM pg_stat_archiver", "t")
+    lab.stop("n1")
+    shutil.rmtree(lab.data("n1"))
+    lab.must("n1", f"restore {lab.path} --yes")
+    lab.start("n1")
+    assert lab.sql("n1", "TABLE late") == "7"
+    lab.stop("n1")
+    lab.must("n1", "apply patroni unprovision")
+    assert engine.must("ps", "-aq") == "" and [entry.name for entry in (lab.directory("n1") / "pg").iterdir()] == ["postgres"]
+
+
+@pytest.mark.parametrize(
+    ("script", "words"),
+    [
+        ("rm /bin/sh", "has no /bin/sh"),
+        ("rm $(which postgres)", "has no program `postgres`"),
+        ("rm $(which pg_rewind)", "lacks pg_rewind"),
+        ("", "run `.*docker pull postgres:absent`"),
+    ],
+)
+def test_an_image_that_cannot_be_a_member_is_named(images, script, words):
+    """With the remedy."""
+    name = "postgres:unfit" if script else "postgres:absent"
+    if script:
+        images.derive_image(name, "postgres:old", script)
+    config = parse({"path": "demo/svc/pg", "password_file": "/absent", "image": name, "engine": images.program})
+    with pytest.raises(ConfigError, match=words):
+        examine_image(config, name, Host())
