@@ -21,8 +21,8 @@ SUITES = {"12": "bookworm", "13": "trixie"}
 SYSTEM = "systemd systemd-sysv dbus iproute2 procps ca-certificates openssh-server curl"
 # The page names setuptools in its text. Debian 13's docker.io recommends its client, and a Compose project comes with Compose.
 BESIDE = {"12": "python3-setuptools", "13": "python3-setuptools docker-cli docker-compose"}
-# The tests make their images of it.
-FOR_IMAGES = "busybox-static"
+# The tests make their images of these. docs/postgres.md installs the second.
+FOR_IMAGES = "busybox-static postgresql"
 # Package -> the units that stay disabled until a test pastes the command that installs it.
 HELD = {"docker.io": "containerd docker.socket docker", "postgresql": "postgresql", "etcd-server": "etcd"}
 PROGRAMS = ("mmdebstrap", "systemd-nspawn", "mkfs.ext4")

@@ -44,6 +44,8 @@ def set_up(lab, node):
     lab.file(node, f"{HOME}/.env").write_text(f"DB_PASSWORD={DB_PASSWORD}\n")
     lab.file(node, f"{HOME}/certs/tls.yml").write_text(TLS)
     lab.shell(node, f"cd {HOME} && {CERTIFICATE} && docker compose up --detach --wait")
+    # From now on only Gitea's volume has the login.
+    lab.shell(node, f"cd {HOME} && sed -i /GITEA__database__/d compose.yaml && docker compose up --detach --wait")
     lab.shell(node, f"docker exec gitea entrypoint admin user create --username {USER} --password {PASSWORD} --email a@{NAME}; sync")
     user = User(lab.machines, lab.file(node, f"{HOME}/certs/cert.pem").read_text())
     lab.wait("Gitea behind Traefik", lambda: user.ask(node, "GET", "/")[0] == 200)

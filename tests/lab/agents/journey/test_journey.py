@@ -6,6 +6,7 @@ Each test begins where the last has ended. The seconds are printed beside their 
 import json
 import os
 import re
+import shlex
 import signal
 import subprocess
 import time
@@ -26,6 +27,23 @@ GITEA, TRAEFIK = "gitea/svc/server", "gitea/svc/traefik"
 OLD = "docker ps -qf label=com.docker.compose.project"
 POLICIES = f"docker inspect -f {{{{.HostConfig.RestartPolicy.Name}}}} $({OLD})"
 FOLDERS = "/var/lib/osvc_ha/folders"
+NOTES = """
+services:
+  index:
+    image: postgres:17
+    command: [postgres, -c, shared_preload_libraries=pg_stat_statements]
+    environment: {POSTGRES_USER: notes, POSTGRES_PASSWORD: notes, POSTGRES_DB: notes, POSTGRES_INITDB_ARGS: --locale=C}
+    volumes: [./init.sql:/docker-entrypoint-initdb.d/init.sql:ro, data:/var/lib/postgresql/data]
+  client:
+    image: postgres:17
+    restart: always
+    entrypoint: [sh, -c, 'while psql -At "host=index user=guest password=guest dbname=notes" -c "TABLE facts"; do sleep 1; done']
+volumes: {data: {}}
+"""
+INIT = """CREATE ROLE guest LOGIN PASSWORD 'guest' IN ROLE pg_read_all_data, pg_read_all_settings
+CREATE TABLE runs AS SELECT 1
+CREATE VIEW facts AS SELECT count(*), (SELECT min(datcollate) FROM pg_database), current_setting('shared_preload_libraries') FROM runs
+"""
 
 
 def tell(text):
@@ -47,6 +65,8 @@ def begin(lab):
     lab.start()
     lab.paste(blocks(lab.agent.version), "4. For a Compose project")
     lab.user = gitea_site.set_up(lab, "n1")
+    for node in NODES:
+        lab.shell(node, "dpkg --purge $(dpkg-query -Wf '${Package} ' 'postgresql*') && ! command -v psql")
     measure_own_times(lab)
     for line in PREPARE:
         done = attempt(lab, line)
@@ -151,7 +171,10 @@ def test_bad_input_a_sender_fails_after_the_trial(lab):
 
 @pytest.mark.parametrize(
     ("number", "words"),
-    [pytest.param(signal.SIGTERM, ": copying the data of db", marks=pytest.mark.only_on("3")), (signal.SIGHUP, f"n1: om {GITEA} ")],
+    [
+        pytest.param(signal.SIGTERM, ": copying the rest of the data of db", marks=pytest.mark.only_on("3")),
+        (signal.SIGHUP, f"n1: om {GITEA} "),
+    ],
 )
 def test_bad_input_a_signal_while_gitea_is_stopped(lab, number, words):
     """During the copy, and while the new container starts."""
@@ -223,6 +246,45 @@ def test_gitea_outlives_a_power_cut_and_the_node_serves_again(lab, lost):
     lab.user.assert_reads_all(*NODES)
     assert not lab.shell(lost, OLD)
     assert_ssh_only_by_the_listener(lab, witness)
+
+
+def change_image(lab, script):
+    """Give the tag of PostgreSQL another image on n1, as a pull would."""
+    settings = """-c 'ENTRYPOINT ["docker-entrypoint.sh"]' -c 'CMD ["postgres"]'"""
+    run = f"docker run --name next --entrypoint sh postgres:17 -c {shlex.quote(script)}"
+    lab.shell("n1", f"{run} && docker commit {settings} next postgres:17 && docker rm next")
+
+
+@pytest.mark.only_on("3")
+def test_a_new_minor_image_is_a_rolling_restart_and_a_major_one_is_refused(lab):
+    """The refusal changes nothing, and names the command that upgrades."""
+    change_image(lab, "touch /minor")
+    done = attempt(lab, PREPARE[-1])
+    assert done.code == 0 and "restarting its members" in done.out
+    for node in NODES:
+        lab.shell(node, "docker exec $(docker ps -qf name=osvc_ha.gitea.db) test -e /minor")
+    lab.user.assert_reads_all(*NODES)
+    lab.shell("n1", "docker tag postgres:17 postgres:minor")
+    change_image(lab, "printf '#!/bin/sh\\necho \"postgres (PostgreSQL) 18.0\"' >$(which postgres)")
+    done = attempt(lab, PREPARE[-1])
+    lab.shell("n1", "docker tag postgres:minor postgres:17")
+    assert done.code == 4 and "`osvc-ha upgrade gitea/svc/db --new-image`" in done.out
+    lab.await_serving()
+
+
+@pytest.mark.only_on("3")
+def test_a_new_project_runs_its_init_script_once(lab):
+    """Its database has the locale C and a preloaded library. The client has the server's image, and a role of the script."""
+    lab.shell("n1", "mkdir /root/notes")
+    lab.file("n1", "/root/notes/compose.yaml").write_text(NOTES)
+    lab.file("n1", "/root/notes/init.sql").write_text(INIT)
+    done = attempt(lab, f"cd /root/notes; {PREPARE[-1]}")
+    assert done.code == 0 and "notes/svc/index (index): replicated postgres, with its own image" in done.out
+    (home,) = lab.cluster("n1").object("notes/svc/client").placed()
+    lab.wait("the client's answer", lambda: "1|C|pg_stat_statements" in lab.shell(home, "docker logs notes.client 2>&1"))
+    for path in ("notes/svc/client", "notes/svc/index", "notes/svc/etcd"):
+        lab.shell("n1", f"om {path} purge --wait")
+    assert not [node for node in NODES if "notes.index" in lab.shell(node, "docker ps -a")]
 
 
 def leave_only_the_routes_up(lab, node):
