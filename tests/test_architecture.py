@@ -40,7 +40,7 @@ PURE = sorted(
 # A part with several jobs becomes a folder of the same name: the imports, and where to look, stay the same.
 FIVE_PARTS = {"__init__", "config", "state", "plan", "client"}
 # What a command or the node process finds in a system's folder.
-OPTIONAL_PARTS = "backup certificates commands copies doctor drill groups node operations questions recover strangers timeline"
+OPTIONAL_PARTS = "adoption backup certificates commands copies doctor drill groups node operations questions recover strangers timeline"
 # From the bottom up. A module imports only from its own layer and from those before it. No node needs the last three.
 LAYERS = (
     "__init__+version+former_names planner cluster registry machine+host jobs sentinel backups agents site_opensvc sources logins plugins "

@@ -83,6 +83,8 @@ MONGO_HELLO = f"{CONNECT}    tcp-check send-binary " + (
 MONGO_WRITABLE = "0869735772697461626C655072696D6172790001"  # bool isWritablePrimary = true, in BSON; HAProxy compares upper-case hex
 MONGO_SECONDARY = "087365636F6E646172790001"
 
+# PostgreSQL answers this without a login, and logs nothing for a client that leaves after it has asked for GSSAPI.
+POSTGRES_GREETING = bytes.fromhex("0000000804d21630")
 # StartupMessage of protocol 3.0 with user=osvc_ha. Once PostgreSQL takes clients it answers with a request to log in (R), or with
 # an error (E) of class 28 (login refused: pg_hba.conf need not know osvc_ha) or 53300 (no connection left: the client has to hear
 # that from the server). While it starts, stops or recovers it answers E with 57P03. The SQLSTATE (field C) is compared because the

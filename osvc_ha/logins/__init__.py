@@ -9,6 +9,7 @@ from typing import Optional, Protocol, cast
 
 from osvc_ha.agents import service_login
 from osvc_ha.cluster.bindings import Access, Binding, Login
+from osvc_ha.cluster.checks import POSTGRES_GREETING
 from osvc_ha.cluster.stores import Store
 from osvc_ha.host import Host
 from osvc_ha.machine import distance
@@ -20,7 +21,6 @@ from osvc_ha.planner.errors import ApplyError, ObserveError
 # The key of a binding's sec object that has its Login.
 RECORD = "osvc_ha"
 AGAIN_SECONDS, ANSWER_SECONDS = 0.5, 3.0
-SSL_REQUEST = bytes.fromhex("0000000804d2162f")
 
 
 class Dialect(Protocol):
@@ -75,10 +75,10 @@ def try_login(access: Access, login: Login, host: Host) -> str:
 
 
 def find_silence(store: Store) -> str:
-    """Return why PostgreSQL does not answer through the listener; "" if it does. The question for TLS needs no login."""
+    """Return why PostgreSQL does not answer through the listener; "" if it does."""
     try:
         with reach(*store.at, distance.allow(ANSWER_SECONDS, 2, *(address for address, _ in store.members.values()))) as connection:
-            connection.sendall(SSL_REQUEST)
+            connection.sendall(POSTGRES_GREETING)
             return "" if connection.recv(1) else "its listener has no leader"
     except OSError as error:
         return error.strerror or "no answer in time"

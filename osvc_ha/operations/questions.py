@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterator
 from ipaddress import ip_address, ip_network
 
 from osvc_ha.cluster.addresses import is_address
-from osvc_ha.cluster.checks import MONGO_HELLO
+from osvc_ha.cluster.checks import MONGO_HELLO, POSTGRES_GREETING
 from osvc_ha.cluster.labels import discover
 from osvc_ha.cluster.listeners import Listener, binds_of
 from osvc_ha.cluster.our_resources import fronts_of, values_of
@@ -14,13 +14,12 @@ from osvc_ha.cluster.types import Cluster, Object
 from osvc_ha.planner.errors import ConfigError
 from osvc_ha.plugins.questions import Question, find_address, list_asked_nodes
 
-# What a server answers without a login. PostgreSQL logs nothing for a client that leaves after it has asked for GSSAPI.
-POSTGRES = bytes.fromhex("0000000804d21630")
+# What a server answers without a login.
 GREETINGS = {
     "redis": b"PING\r\n",
     "mongo": bytes.fromhex(MONGO_HELLO.split()[-1]),
     "memcached": b"version\r\n",
-    **dict.fromkeys(("postgres", "patroni", "repmgr"), POSTGRES),
+    **dict.fromkeys(("postgres", "patroni", "repmgr"), POSTGRES_GREETING),
 }
 
 

@@ -45,6 +45,7 @@ NEAR = {
     "systems/dns/": "the provider, with the keyword's time-out",
     "systems/mongo/drill.py": "a client, with the time-outs of an application",
     "systems/postgres/": "this node's server",
+    "compose/client/adopting.py": "a container of this node",
     "systems/redis/client/process.py": "this node's servers",
 }
 

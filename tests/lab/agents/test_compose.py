@@ -88,7 +88,8 @@ def move_in(lab):
         if "--yes" in line:
             fail_a_copy(lab, line)
         assert_serves(lab, "n1", f"before{number}")
-        print(printed := typed(lab, line))
+        # The journey has the other way. This import remembers the option.
+        print(printed := typed(lab, line + " --own-image none" * (number == 0)))
     assert "none of 6 services would stop or lose data" in printed
 
 

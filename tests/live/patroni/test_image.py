@@ -159,7 +159,10 @@ def test_a_container_goes_on_as_a_cluster_with_all_its_logins(lab, engine):
     await_leader(lab, "n2")
     assert_logins(lab, "n2")
 
-    lab.give("patroni", image="postgres:minor")
+    for mistake, words in (({"uid": 70}, f"set the keyword uid to {config.user}"), ({"image": ""}, "name it again in the keyword image")):
+        lab.give("patroni", "n2", **mistake)
+        assert words in lab.must("n2", "apply patroni follow") + lab.must("n2", "plan patroni start")
+    lab.give("patroni", image="postgres:minor", uid=0)
     lab.await_said("n2", "in place of postgres:minor")
     for node in lab.nodes:
         lab.stop(node)

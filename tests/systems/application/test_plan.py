@@ -48,6 +48,8 @@ def wanted(labels, *more, verb=Verb.START, path=SHOP, **keywords):
         (labels_of("db", "pg", read_only="maybe"), "read_only=maybe"),
         (labels_of("db", "pg", password=False), "only a binding to Redis"),
         (labels_of("db", "redis", password=False), "only containers"),
+        (labels_of("db", "redis", login=False), "only a binding to PostgreSQL without another option"),
+        (labels_of("db", "pg", login=False, read_only=True), "only a binding to PostgreSQL without another option"),
         (labels_of("db", "redis", database=0), "write a number from 1"),
         ({"osvc.bind.db.database": "shop"}, "only its options are set"),
     ],

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import os
 from contextlib import suppress
 from pathlib import Path
 from typing import Any, Dict
@@ -15,7 +16,7 @@ from osvc_ha.planner import yaml_checks
 from osvc_ha.planner.errors import ConfigError, HaError, Unfit
 from osvc_ha.planner.secrecy import in_document
 from osvc_ha.planner.values import at
-from osvc_ha.systems.patroni.config import ETCD_CA, ETCD_CERT, TLS_CA, TLS_CERT, YML, Config
+from osvc_ha.systems.patroni.config import DATA, ETCD_CA, ETCD_CERT, IMAGE, TLS_CA, TLS_CERT, YML, Config
 from osvc_ha.systems.patroni.state import Given
 from osvc_ha.systems.patroni.state.parameters import MAPS, RULES
 from osvc_ha.systems.patroni.state.rendering import MARK
@@ -50,6 +51,7 @@ def read_given(config: Config, host: Host, address: str = "") -> Given:
         copies = {name: _text(keyword, file, host) for name, keyword, file in named if file}
         if address and config.launch:
             _refuse_unfit(config, copies, address, host)
+        _refuse_other_owner(config)
         password = read_password(config.password_file, host)
     except HaError as error:
         return Given(settings=in_force(config, host), trouble=str(error))
@@ -57,6 +59,18 @@ def read_given(config: Config, host: Host, address: str = "") -> Given:
         return Given(password, _settings(config, host), copies)
     except HaError as error:
         return Given(settings=in_force(config, host), trouble=str(error), only_settings=True)
+
+
+def _refuse_other_owner(config: Config) -> None:
+    """Members with an image have other roles and another uid than those from packages, so data cannot change between the two."""
+    data = config.file(DATA)
+    if not os.path.isdir(data):
+        return
+    if not config.image and os.path.exists(config.file(IMAGE)):
+        raise ConfigError(f"{data} was served by an image; name it again in the keyword image")
+    if config.image and (owner := str(data.stat().st_uid)) != config.user:
+        back = f"set the keyword uid to {owner}" if os.path.exists(config.file(IMAGE)) else "remove the keyword image"
+        raise ConfigError(f"{data} belongs to uid {owner}, and image={config.image} would run as {config.user}; {back}")
 
 
 def _refuse_unfit(config: Config, copies: Dict[str, str], address: str, host: Host) -> None:

@@ -53,7 +53,7 @@ def find_images(config: Config, host: Host) -> Tuple[Image, Image]:
     if new.major < old.major:
         raise ConfigError(f"image={config.image} has PostgreSQL {new.major}, which is older than {old.major}; name a newer image")
     if (new.major, new.libc) == (old.major, old.libc):
-        raise ConfigError(f"image={config.image} can serve the data as it is; name a newer major version, or run `osvc-ha restart`")
+        raise ConfigError(f"image={config.image} needs no upgrade; start the service, or name a newer major version")
     return old, new
 
 

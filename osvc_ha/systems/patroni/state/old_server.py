@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import suppress
 from ipaddress import ip_address, ip_network
 from typing import Any, Dict, List
 
@@ -116,7 +115,8 @@ def _translate_rule(rule: Mapping[str, Any], networks: Sequence[str]) -> List[st
 def _covers_callers(rule: Mapping[str, Any], networks: Sequence[str], where: str) -> bool:
     if rule["address"] in ("all", "samenet", "samehost", "localhost"):
         return rule["address"] in ("all", "samenet")
-    with suppress(ValueError):
+    # A host name has no netmask.
+    if rule["netmask"]:
         allowed = ip_network((rule["address"], bin(int(ip_address(rule["netmask"]))).count("1")), strict=False)
         touched = [network for network in map(ip_network, networks) if network.version == allowed.version and network.overlaps(allowed)]
         if all(network.prefixlen >= allowed.prefixlen for network in touched):

@@ -1,0 +1,101 @@
+"""A PostgreSQL that keeps its image: which containers become one, and that its callers stay as they are."""
+
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+import yaml
+from command_line import bare_node, osvc_ha  # noqa: F401
+from compose_project import bind, cluster_with, convert_resolved, importer, make_files, project, written  # noqa: F401
+
+from osvc_ha.cluster.types import Object
+from osvc_ha.compose.services import choose_own_images, refuse_deploy
+from osvc_ha.planner.errors import UnsafePlan
+
+LOGIN = {"POSTGRES_USER": "shop", "POSTGRES_PASSWORD": "old-Secret"}
+DB = {"image": "postgres:17", "environment": LOGIN}
+CALLER = {"environment": {"DSN": "host=db user=reader password=other dbname=second", "URL": "postgres://shop:old-Secret@db/shop"}}
+
+
+def convert(services, cluster=None):
+    return convert_resolved(services, cluster, own_image=("postgres",))
+
+
+def test_the_callers_keep_every_byte():
+    """Two logins and two databases, one of them in a command. Each service gets only the store's name."""
+    command = ["serve", "--db=postgres://shop:old-Secret@db/third"]
+    result = convert({"db": DB, "web": {**CALLER, "command": command}, "worker": CALLER})
+    assert "shop/svc/db (db): replicated postgres, with its own image and logins" in result.places()
+    for service in result.services:
+        (container,) = service.group.containers
+        assert container.variables == CALLER["environment"] and container.words in ([], command)
+        labels = {key: value for key, value in service.config["env"].items() if key.startswith("osvc.bind.")}
+        assert labels == {"osvc.bind.db": "db", "osvc.bind.db.login": "false"}
+    assert "old-Secret" not in "".join(result.files().values())
+
+
+@pytest.mark.parametrize(
+    ("fields", "is_store"),
+    [
+        ({"image": "ghcr.io/immich-app/postgres:14-vectorchord0.4.3"}, True),
+        ({"image": "timescale/timescaledb:2", "volumes": [("data", "/var/lib/postgresql/data")]}, True),
+        ({"image": "shop-db", "build": {"context": "."}, "volumes": [("data", "/pg")], "environment": {"PGDATA": "/pg/data"}}, True),
+        ({"image": "example/db", "volumes": [("files", "/srv")]}, True),
+        ({"command": ["-c", "max_connections=300"]}, True),
+        ({"command": ["sh", "-c", "chmod 600 /key; exec docker-entrypoint.sh postgres -c ssl=on"]}, True),
+        ({"command": ["sh", "-c", "pg_dump -U postgres shop >/backups/dump"], "volumes": [("data", "/backups")]}, False),
+        ({"image": "example/backup", "environment": {"POSTGRES_HOST": "other"}, "volumes": [("data", "/var/lib/postgresql/data")]}, False),
+        ({"image": "example/db", "volumes": [("data", "/srv")]}, False),
+    ],
+)
+def test_a_server_is_known_by_more_than_its_name(fields, is_store):
+    """A client with the server's image stays a container."""
+    make_files({"files/PG_VERSION": "17", "files/global/pg_control": ""})
+    volumes = [bind(source, target) for source, target in fields.get("volumes", ())]
+    result = convert({"db": {**DB, **fields, "volumes": volumes}, "web": CALLER})
+    assert [store.adopted for store in result.stores.values()] == [True] * is_store
+
+
+def test_a_name_that_is_built_into_an_image_leads_to_the_store():
+    """Nothing in the project names the database."""
+    (service,) = convert({"db": DB, "web": {}}).services
+    assert service.config["env"]["osvc.bind.db"] == "db"
+
+
+def test_the_members_get_the_limits_and_no_secret():
+    """The limit of memory grows by what Patroni takes."""
+    fields = {"shm_size": "134217728", "mem_limit": "1073741824", "environment": {**LOGIN, "TZ": "Asia/Tokyo"}}
+    (store,) = convert({"db": {**DB, **fields}, "web": CALLER}).stores.values()
+    assert store.values == {"run_args": "--memory=1140850688 --shm-size=134217728 --env=TZ=Asia/Tokyo"}
+
+
+def test_a_server_without_passwords_is_not_adopted():
+    """Every container of the nodes could log in as its superuser."""
+    result = convert({"db": {**DB, "environment": {"POSTGRES_HOST_AUTH_METHOD": "trust"}}, "web": CALLER})
+    assert not any(store.adopted for store in result.stores.values())
+    assert "only if it asks for passwords" in result.files()["report.txt"]
+
+
+def test_only_a_first_import_takes_this_way(run):
+    """The folder of an earlier release has services, and no such option."""
+    services = {"db": DB, "web": {"environment": {"URL": "postgres://shop:old-Secret@db/shop"}}}
+    assert "with its own image" in run(services).out
+    options = yaml.safe_load(written()["opensvc/import.yaml"])
+    assert options.pop("own_image") == ["postgres"]
+    Path("opensvc/import.yaml").write_text(yaml.safe_dump(options))
+    assert "replicated postgres\n" in run(services).out
+    assert "with its own image" in run(services, "--own-image=postgres").out
+    assert "replicated postgres\n" in run(services, "--own-image=none").out
+
+
+@pytest.mark.parametrize(("way", "other"), [("postgres", "none"), ("none", "postgres")])
+def test_a_deployed_store_keeps_its_way(way, other):
+    """Also when the import's folder is lost. The other way is refused with the option that fits."""
+    services = {"db": DB, "web": {"environment": {"URL": "postgres://shop:old-Secret@db/shop"}}}
+    first = convert_resolved(services, own_image=(way,))
+    cluster = cluster_with(first)
+    store = Object("shop/svc/db", ("n1",), {}, config={"env": {"image": "sha256:0" * (way == "postgres")}})
+    cluster = replace(cluster, objects={**cluster.objects, store.path: store})
+    assert choose_own_images(first.project, first.choices._replace(own_image=(), services=()), cluster) == (way,)
+    with pytest.raises(UnsafePlan, match=f"add --own-image {way}"):
+        refuse_deploy(convert_resolved(services, cluster, own_image=(other,)), cluster)
