@@ -109,7 +109,7 @@ def _traits(service: Object) -> Traits:
 
 def _ours(service: Object, rid: str, system: str) -> Traits:
     def keyword(name: str) -> str:
-        return next(values_of(service, system, name), "").strip('"')
+        return next(values_of(service, system, name), "")
 
     yield "systems", system
     yield from (("needs", f"file {file}") for file in map(keyword, FILES) if file.startswith("/") and "{" not in file)

@@ -21,7 +21,8 @@ SHOWN: Mapping[str, Tuple[str, ...]] = MappingProxyType(
 REDIS_PORT, HTTPS_PORT, HTTP_PORT = 6379, 443, 80
 DOWN_AFTER, LONGEST_DOWN_AFTER = 5000, 3_600_000
 EVERYWHERE = ("*",)
-SET = r"\bOSVC_HA_{}=(?:\"([^\"]*)\"|(\S*))"
+# A value with spaces has its quotes around the whole assignment, or after the equals sign.
+SET = r'"OSVC_HA_{0}=([^"]*)"|\bOSVC_HA_{0}=(?:"([^"]*)"|(\S*))'
 
 Binds = Tuple[str, ...]
 
@@ -65,7 +66,7 @@ def shown_of(keys: Mapping[str, str]) -> Dict[str, str]:
 def _value(keys: Mapping[str, str], keyword: str, node: str) -> str:
     said = re.search(SET.format(keyword.upper()), keys.get(f"environment@{node}", keys.get("environment", "")))
     if said:
-        return said.group(1) or said.group(2) or ""
+        return next(filter(None, said.groups()), "")
     return keys.get(f"{keyword}@{node}", keys.get(keyword, ""))
 
 

@@ -5,8 +5,13 @@ import json
 import pytest
 from patroni_looks import dead, wanted
 
+from osvc_ha.cli.doctor import template_of
+from osvc_ha.cluster.our_resources import read_config
+from osvc_ha.cluster.types import Object
+from osvc_ha.host import Host
 from osvc_ha.planner.errors import ConfigError
 from osvc_ha.planner.types import Verb
+from osvc_ha.systems.patroni import SYSTEM
 from osvc_ha.systems.patroni.plan import plan
 from osvc_ha.systems.patroni.state import old_server
 from osvc_ha.systems.patroni.state.image import Choice, Image, find_mismatch, parse_image
@@ -122,3 +127,12 @@ def test_a_server_that_would_not_stay_as_it_is_is_refused(changed, said):
     """Before anything is stopped."""
     (obstacle,) = old_server.list_obstacles({**FOUND, **changed}, ("osvc_ha",))
     assert said in obstacle
+
+
+@pytest.mark.parametrize("agent", ["2.1", "3"])
+def test_an_import_reads_values_with_spaces_from_the_template(agent):
+    """Each agent has the quotes in another place."""
+    template = template_of("postgres-patroni", Host(), agent)
+    env = {**template["env"], "image": "postgres:17", "run_args": "--cpus=1 --shm-size=1g", "clients": "samenet 10.0.0.0/8"}
+    config = read_config(SYSTEM, Object("shop/svc/db", ("n1",), {}, config={**template, "env": env}))
+    assert (config.run_args, config.clients, config.etcd_hosts) == (("--cpus=1", "--shm-size=1g"), ("samenet", "10.0.0.0/8"), ())
