@@ -41,7 +41,10 @@ class Mount(NamedTuple):
 
 @dataclass
 class Container:
-    """Describes one Compose service. files: by their path in the container. calls: the services that it needs or names."""
+    """Describes one Compose service. files: by their path in the container. calls: the services that it needs or names.
+
+    is_client: it has the image of a store, and runs no server.
+    """
 
     name: str
     fields: Mapping[str, Any]
@@ -52,6 +55,7 @@ class Container:
     files: Dict[str, File]
     aliases: List[str]
     calls: Set[str] = field(default_factory=set)
+    is_client: bool = False
 
     @property
     def product(self) -> str:

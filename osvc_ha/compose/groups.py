@@ -126,7 +126,7 @@ def _replaced(
                     _account(found[name], choices, report)
         except stores.Kept as why:
             report.append(Entry(f"services.{name}", KEPT, f"it stays a container, because {why}"))
-        if STORE_IMAGE.match(container.image) and not callers[name]:
+        if STORE_IMAGE.match(container.image) and not (callers[name] or container.is_client):
             # Some image has this name built in.
             container.calls.update(other.name for other in containers.values() if other.reaches(container))
     return found
@@ -140,10 +140,13 @@ def _find_stores(
     if own_image.POSTGRES not in choices.own_image:
         return kinds, []
     servers = [name for name, container in containers.items() if own_image.is_postgres_server(container, project)]
+    for name, container in containers.items():
+        container.is_client = kinds.get(name) == own_image.POSTGRES and own_image.is_postgres_client(container)
     kinds = {name: kind for name, kind in kinds.items() if kind != own_image.POSTGRES or name in servers}
     adoptable = [name for name in servers if not own_image.needs_no_password(containers[name])]
     for name in sorted({*servers} - {*adoptable}):
-        why = "a store keeps its image only if it asks for passwords; remove this variable, and the rule `trust` from its pg_hba.conf"
+        remedy = "give its roles and their callers passwords, and replace `trust` here and in its pg_hba.conf"
+        why = f"a replicated store keeps its image only if it asks for passwords; {remedy}"
         report.append(Entry(f"services.{name}.environment.POSTGRES_HOST_AUTH_METHOD", REFUSED, why))
     return {**kinds, **dict.fromkeys(adoptable, own_image.POSTGRES)}, adoptable
 

@@ -15,16 +15,25 @@ POSTGRES, NONE = "postgres", "none"
 DEFAULT = (POSTGRES,)
 DATA = "/var/lib/postgresql"
 RUNS_SERVER = re.compile(r"\Z|-|(?:.*(?:\bexec|entrypoint\S*) )?(?:\S*/)?postgres(?:\s|\Z)", re.DOTALL)
+RUNS_CLIENT = re.compile(r"\b(?:pg_dump|pg_dumpall|pg_restore|pg_basebackup|pg_isready|psql)\b")
 # The server reads these itself. The others are for the entrypoint, which has done its work.
 OF_THE_SERVER = re.compile(r"(?:TZ|LANG|LC_[A-Z]+|POSTGIS_\w+)=[\w./:+@-]+\Z", re.ASCII)
 PATRONI_BYTES = 64 << 20
 
 
+def is_postgres_client(container: Container) -> bool:
+    """A backup container has the server's image, and often its variables."""
+    # A server that shares a file of variables with its clients has its own name there.
+    hosts = {container.variables.get(name, "") for name in ("POSTGRES_HOST", "PGHOST")} - {"", "localhost", "127.0.0.1", *container.aliases}
+    command = " ".join(container.words)
+    return any(not host.startswith("/") for host in hosts) or bool(RUNS_CLIENT.search(command) and not RUNS_SERVER.match(command))
+
+
 def is_postgres_server(container: Container, project: Project) -> bool:
-    """Judge by its command, and by its image's name, its mounts or its files. A backup container has the image, and another command."""
-    if not RUNS_SERVER.match(" ".join(container.words)) or container.variables.keys() & {"POSTGRES_HOST", "PGHOST"}:
-        return False
-    return KINDS.get(container.product) == POSTGRES or any(_holds_data(mount, container, project) for mount in container.mounts)
+    """Two of three signs have to agree: the command, the image's name, and a mount for the data."""
+    has_data = any(_holds_data(mount, container, project) for mount in container.mounts)
+    signs = bool(RUNS_SERVER.match(" ".join(container.words))), KINDS.get(container.product) == POSTGRES, has_data
+    return sum(signs) >= 2 and not is_postgres_client(container)
 
 
 def _holds_data(mount: Mount, container: Container, project: Project) -> bool:
@@ -59,6 +68,8 @@ def _list_run_args(container: Container) -> Iterator[str]:
         yield f"--memory={int(memory) + PATRONI_BYTES if memory.isdecimal() else memory}"
     if cpus := limits.get("cpus") or fields.get("cpus"):
         yield f"--cpus={cpus}"
+    if pids := fields.get("pids_limit"):
+        yield f"--pids-limit={pids}"
     if size := fields.get("shm_size"):
         yield f"--shm-size={size}"
     yield from (f"--env={pair}" for pair in map("=".join, container.variables.items()) if OF_THE_SERVER.match(pair))
@@ -68,14 +79,15 @@ def account_for_keys(store: Store, choices: Choices) -> Iterator[Entry]:
     """Yield what becomes of each key of the container."""
     path, container = f"{choices.namespace}/svc/{store.name}", store.container
     limit = (KEPT, "")
+    image = (KEPT, f"it runs on every node, as {path}; {choices.advise('keep', container.name)} keeps the single container")
     special = {
-        "image": (KEPT, f"it runs on every node, as {path}; {choices.advise('keep', container.name)} keeps the single container"),
-        "build": (KEPT, ""),
+        **dict.fromkeys(("image", "build"), image),
+        **dict.fromkeys(("read_only", "tmpfs", "extra_hosts", "labels"), (REFUSED, f"add its option to env.run_args of {path}")),
         "volumes": (CHANGED, "`osvc-ha import data` copies the data and the settings; the members mount nothing else"),
         "environment": (CHANGED, "the data keeps its logins; the members get only TZ, LANG, LC_* and POSTGIS_*"),
         "command": (CHANGED, f"its settings move with the data; change them later in the file of env.settings of {path}"),
         "ports": (REFUSED, f"`osvc-ha url {path}` shows the new port, which only the nodes reach"),
-        **dict.fromkeys(("shm_size", "mem_limit", "cpus"), limit),
+        **dict.fromkeys(("shm_size", "mem_limit", "cpus", "pids_limit"), limit),
     }
     for key in (key for key, value in container.fields.items() if value is not None):
         yield Entry(f"services.{container.name}.{key}", *special.get(key, (CHANGED, f"{path} has its own")))

@@ -96,7 +96,8 @@ def _has_volume(container: Container) -> bool:
 
 
 def _is_server(container: Container) -> bool:
-    return bool(STORE_IMAGE.match(container.image) or any(SERVER_DATA.search(mount.target) for mount in container.mounts))
+    has_name = STORE_IMAGE.match(container.image) and not container.is_client
+    return bool(has_name or any(SERVER_DATA.search(mount.target) for mount in container.mounts))
 
 
 def _ties_to_node(container: Container) -> Iterator[str]:

@@ -41,6 +41,8 @@ def test_the_callers_keep_every_byte():
         ({"image": "timescale/timescaledb:2", "volumes": [("data", "/var/lib/postgresql/data")]}, True),
         ({"image": "shop-db", "build": {"context": "."}, "volumes": [("data", "/pg")], "environment": {"PGDATA": "/pg/data"}}, True),
         ({"image": "example/db", "volumes": [("files", "/srv")]}, True),
+        ({"environment": {**LOGIN, "POSTGRES_HOST": "db"}}, True),
+        ({"entrypoint": ["/own.sh"], "volumes": [("data", "/var/lib/postgresql/data")]}, True),
         ({"command": ["-c", "max_connections=300"]}, True),
         ({"command": ["sh", "-c", "chmod 600 /key; exec docker-entrypoint.sh postgres -c ssl=on"]}, True),
         ({"command": ["sh", "-c", "pg_dump -U postgres shop >/backups/dump"], "volumes": [("data", "/backups")]}, False),
@@ -54,6 +56,16 @@ def test_a_server_is_known_by_more_than_its_name(fields, is_store):
     volumes = [bind(source, target) for source, target in fields.get("volumes", ())]
     result = convert({"db": {**DB, **fields, "volumes": volumes}, "web": CALLER})
     assert [store.adopted for store in result.stores.values()] == [True] * is_store
+
+
+def test_a_backup_container_fails_over_by_itself():
+    """It has the server's image, and ties no other container to a node."""
+    dump = {**DB, "command": ["sh", "-c", "pg_dump -h db shop >/backups/dump"], "volumes": [bind("backups", "/backups")]}
+    result = convert_resolved({"db": DB, "web": CALLER, "dump": dump}, own_image=("postgres",), replicate=("copies",))
+    assert [place for place in result.places() if "fails over" in place] == [
+        "shop/svc/dump (dump): fails over, with its files by copies",
+        "shop/svc/web (web): fails over",
+    ]
 
 
 def test_a_name_that_is_built_into_an_image_leads_to_the_store():

@@ -56,6 +56,8 @@ def list_obstacles(found: Mapping[str, Any], roles: Sequence[str]) -> Iterator[s
         yield f"it has the replication slots {', '.join(found['slots'])}, which a failover would lose; drop them"
     if running["archive_mode"] != "off":
         yield "it archives WAL, and a member lacks the mounts for that; set archive_mode=off, and set up backups after the import"
+    if running.get("cron.use_background_workers") == "off":
+        yield "the jobs of pg_cron connect to localhost, where a member does not listen; set cron.use_background_workers=on"
     for name in ("ssl_cert_file", "ssl_key_file", "ssl_ca_file") if running["ssl"] == "on" else ():
         if running[name].startswith(("/", "..")):
             yield f"{name} is outside of its data; put the file into the data directory, and name it without a path"
