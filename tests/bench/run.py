@@ -52,6 +52,7 @@ import page
 import patroni_cut
 import patroni_etcd
 import patroni_faults
+import patroni_image
 import patroni_start
 import paused_master
 import planned_handover
@@ -106,6 +107,7 @@ MODULES = (
     patroni_cut,
     patroni_etcd,
     patroni_start,
+    patroni_image,
     drbd_partitions,
     drbd_promotion,
     drbd_guard,

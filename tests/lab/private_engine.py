@@ -6,6 +6,7 @@ import subprocess
 from contextlib import contextmanager
 from pathlib import Path
 
+from osvc_ha.lab.postgres_programs import find_programs
 from osvc_ha.lab.processes import Run, wait_until
 
 ENTRYPOINT = Path(__file__).with_name("gitea") / "postgres-entrypoint"
@@ -51,7 +52,18 @@ class Engine:
 
     def make_image(self, image, programs, *more):
         """more: the other files and folders of that PostgreSQL."""
-        subprocess.run(["bash", "-euc", MAKE_IMAGE, "bash", self.program, image, programs, ENTRYPOINT, *more], check=True, timeout=300)
+        subprocess.run(
+            ["bash", "-euc", MAKE_IMAGE, "bash", self.program, image, programs, ENTRYPOINT, *more],
+            check=True,
+            timeout=300,
+            stdout=subprocess.DEVNULL,
+        )
+
+    def make_postgres(self, image):
+        """Debian's PostgreSQL, without the JIT, whose library is larger than all the rest."""
+        programs = find_programs()
+        libraries = [file for file in (programs.parent / "lib").glob("*.so") if "llvm" not in file.name]
+        self.make_image(image, programs, *libraries, f"/usr/share/postgresql/{programs.parent.name}")
 
     def derive_image(self, image, base, script):
         """Another image with the same settings, after a script has changed its files."""
@@ -65,8 +77,11 @@ class Engine:
 
 
 @contextmanager
-def running_engine():
-    """Its mounts end with its namespace. Its files are in memory, where an overlay can be made of them."""
+def running_engine(inside=()):
+    """Its mounts end with its namespace. Its files are in memory, where an overlay can be made of them.
+
+    inside: the words that enter the network of a node.
+    """
     with Run("osvc-ha-") as run:
         home = run.directory
         (home / "root").mkdir()
@@ -79,7 +94,7 @@ def running_engine():
         script = (
             f"mount -t tmpfs images {home}/root; PATH=$PATH:/usr/sbin exec dockerd {places} {alone} --exec-opt native.cgroupdriver=cgroupfs"
         )
-        daemon, engine = run.start("dockerd", ["unshare", "--mount", "sh", "-ec", script]), Engine(home / "docker")
+        daemon, engine = run.start("dockerd", [*inside, "unshare", "--mount", "sh", "-ec", script]), Engine(home / "docker")
         wait_until("the engine", lambda: engine.attempt("version").returncode == 0, 120, 0.2)
         try:
             yield engine

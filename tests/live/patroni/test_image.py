@@ -11,7 +11,6 @@ from operated import PATIENCE, other_version
 from private_engine import running_engine, why_no_engine
 
 from osvc_ha.host import Host
-from osvc_ha.lab.postgres_programs import find_programs
 from osvc_ha.lab.processes import wait_until
 from osvc_ha.planner.errors import ConfigError
 from osvc_ha.plugins.adoption import OldServer, load_adoption
@@ -51,10 +50,8 @@ LOGINS = {
 
 @pytest.fixture(scope="module")
 def images():
-    programs = find_programs()
-    libraries = [file for file in (programs.parent / "lib").glob("*.so") if "llvm" not in file.name]
     with running_engine() as engine:
-        engine.make_image("postgres:old", programs, *libraries, f"/usr/share/postgresql/{programs.parent.name}")
+        engine.make_postgres("postgres:old")
         yield engine
 
 
