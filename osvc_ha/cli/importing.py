@@ -332,7 +332,8 @@ def _prepare_adopted(path: str, store: Store, deployment: Deployment, seconds: i
     _create(store.kind, path, {} if exists else values, seconds, stopped=True)
     if os.path.exists(values["settings"]):
         adopting.spread_file(values["settings"], path, orders, "--ignore-existing")
-    if exists and adopting.change_image(path, store, values["image"], orders) and path not in adopting.list_unfinished(deployment):
+    is_changed = exists and adopting.change_image(path, store, values["image"], orders)
+    if is_changed and path not in deployment.stores and orders.read().object(path).placed():
         orders.say(f"{path}: restarting its members with the new image")
         orders.run([PROGRAM, "restart", path, "--yes"], seconds=LONGEST)
 

@@ -194,7 +194,7 @@ def change_image(path: str, store: Store, image: str, orders: Orders) -> bool:
 
 
 def list_unfinished(deployment: Deployment) -> List[str]:
-    """Return the adopted stores that do not have all members yet."""
+    """Return the adopted stores that do not run on all of their nodes."""
     cluster = deployment.orders.read()
     adopted = (cluster.object(path) for path, store in deployment.result.stores.items() if store.adopted)
-    return [service.path for service in adopted if not all(instance.provisioned for instance in service.instances.values())]
+    return [service.path for service in adopted if set(service.scope) - set(service.placed())]

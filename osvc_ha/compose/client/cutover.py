@@ -306,8 +306,8 @@ class Cutover:
 
 def _add_members(orders: Orders, path: str) -> None:
     """The other nodes copy an adopted store from its first member, which serves meanwhile."""
-    lacking = [node for node, instance in orders.read().object(path).instances.items() if not instance.provisioned]
-    of_each(lambda node: orders.act(path, "provision_leader", node), lacking)
+    service = orders.read().object(path)
+    of_each(lambda node: orders.act(path, "provision_leader", node), set(service.scope) - set(service.placed()))
     orders.await_up(path)
     orders.thaw(path)
 
