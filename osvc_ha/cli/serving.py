@@ -21,6 +21,7 @@ from osvc_ha.operations.asking import Answer
 from osvc_ha.planner.errors import HaError, NotConverged, ObserveError
 from osvc_ha.planner.measures import UNITS, Group, spoken
 from osvc_ha.planner.types import System, Verb
+from osvc_ha.planner.values import is_address, joined
 from osvc_ha.registry import find_systems, load_system
 from osvc_ha.terminal import listing
 from osvc_ha.terminal.service import is_disabled, read_service_keywords
@@ -186,7 +187,9 @@ def _url(path: str, listeners: Sequence[Listener], cluster: Cluster) -> str:
     for listener in listeners:
         scheme = SCHEMES.get(listener.check.name.partition("-")[0])
         if listener.path == path and scheme and not listener.check.replicas:
-            return f"{scheme}{'s' * (scheme == 'redis' and listener.check_tls)}://{cluster.local}:{listener.port}"
+            # A listener with an address of its own may not be at the node's name.
+            at = joined(next(filter(is_address, listener.bind), cluster.local), listener.port)
+            return f"{scheme}{'s' * (scheme == 'redis' and listener.check_tls)}://{at}"
     return ""
 
 

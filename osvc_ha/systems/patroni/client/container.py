@@ -88,16 +88,9 @@ def enter_running(config: Config, host: Host) -> Tuple[str, ...]:
     noted = processes.pid_in(config.file(SCRIPTS) / PID, host)
     if not processes.confirm(noted, lambda process: process.argv[-1] == str(config.file(YML)), host):
         return ()
-    return (
-        "setpriv",
-        "--no-new-privs",
-        "nsenter",
-        f"--target={noted}",
-        "--mount",
-        f"--setuid={config.user}",
-        f"--setgid={config.user}",
-        "--",
-    )
+    # Without the container's pids there is no /proc/self, by which a relocatable psql finds its libraries.
+    namespaces, account = (f"--target={noted}", "--mount", "--pid"), (f"--setuid={config.user}", f"--setgid={config.user}")
+    return "setpriv", "--no-new-privs", "nsenter", *namespaces, *account, "--"
 
 
 def run_patroni(config: Config, image: Image, patroni: str, variables: Mapping[str, str], host: Host) -> int:

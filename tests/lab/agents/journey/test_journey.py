@@ -196,6 +196,7 @@ def test_the_import_ends_with_gitea_at_every_node(lab):
     lab.user.assert_reads_all(*NODES)
     lab.user.commit("n3", "imported")
     assert not lab.shell("n1", OLD)
+    assert "postgresql://127.0.0.1:15432" in lab.osvc_ha("n2", "status").out
     fixes = json.loads(lab.osvc_ha("n1", "doctor", "--fix", "--format=json").out)["fixes"]
     assert [fix for fix in fixes if fix["check"] not in BEYOND] == []
 
