@@ -22,6 +22,9 @@ STORE_IMAGE = re.compile(
     r"(?:.*/)?(redis|valkey|keydb|mongo(?:db)?|postgres(?:ql)?|postgis|pgvector|timescaledb|mariadb|mysql|percona|rabbitmq|minio|clickhouse"
     r"|elasticsearch|opensearch|influxdb|couchdb|cassandra|kafka)(?:-community|-stack)?(?:-server)?(?:[:@]|\Z)"
 )
+# The command of a container with an image of PostgreSQL.
+RUNS_SERVER = re.compile(r"(?:.*(?:\bexec|entrypoint\S*) )?(?:\S*/)?postgres(?:\s|\Z)", re.DOTALL)
+RUNS_CLIENT = re.compile(r"\b(?:pg_dump|pg_dumpall|pg_restore|pg_basebackup|pg_isready|psql)\b")
 # Nothing there outlives a boot.
 VOLATILE = ("/run/", "/var/run/", "/tmp/", "/dev/", "/proc/", "/sys/")  # noqa: S108
 # A start makes these files.
@@ -155,6 +158,11 @@ def _any_resource(service: Object, rid: str, keys: Mapping[str, str]) -> Traits:
     yield from (("calls", host) for host in CALLED.findall(text))
 
 
+def runs_only_client(command: str) -> bool:
+    """Is this the command of a backup or a job, which has the image of PostgreSQL and no data?"""
+    return bool(RUNS_CLIENT.search(command) and not RUNS_SERVER.match(command))
+
+
 def _container(service: Object, rid: str, keys: Mapping[str, str], watched: bool) -> Traits:
     try:
         words = arguments(keys.get("run_args", ""))
@@ -164,7 +172,7 @@ def _container(service: Object, rid: str, keys: Mapping[str, str], watched: bool
     options, engine, image = options_in(words), "podman" if keys.get("type") == "podman" else "docker", keys.get("image", "")
     network = keys.get("netns") or next(iter(options.get("--net", ())), "")
     flags = {
-        "stores": STORE_IMAGE.match(image),
+        "stores": STORE_IMAGE.match(image) and not runs_only_client(keys.get("command", "")),
         "floating": image and "@" not in image and image.rpartition("/")[2].partition(":")[2] in ("", "latest"),
         "engine_restarts": {*options.get("--restart", ())} & {"always", "unless-stopped"} and service.topology != "flex",
         "no_network": not network and options.keys() & {"--network", "-p", "--publish"},

@@ -6,6 +6,8 @@ import re
 from collections.abc import Iterator, Sequence
 from pathlib import PurePath
 
+from osvc_ha.audit.profiles import RUNS_SERVER, runs_only_client
+
 from .containers import Container, Mount
 from .project import CHANGED, KEPT, REFUSED, Choices, Entry, Project
 from .stores import KINDS, Kept, Store, read_variable
@@ -14,8 +16,6 @@ POSTGRES, NONE = "postgres", "none"
 # The kinds that a first import takes this way.
 DEFAULT = (POSTGRES,)
 DATA = "/var/lib/postgresql"
-RUNS_SERVER = re.compile(r"\Z|-|(?:.*(?:\bexec|entrypoint\S*) )?(?:\S*/)?postgres(?:\s|\Z)", re.DOTALL)
-RUNS_CLIENT = re.compile(r"\b(?:pg_dump|pg_dumpall|pg_restore|pg_basebackup|pg_isready|psql)\b")
 # The server reads these itself. The others are for the entrypoint, which has done its work.
 OF_THE_SERVER = re.compile(r"(?:TZ|LANG|LC_[A-Z]+|POSTGIS_\w+)=[\w./:+@-]+\Z", re.ASCII)
 PATRONI_BYTES = 64 << 20
@@ -25,14 +25,15 @@ def is_postgres_client(container: Container) -> bool:
     """A backup container has the server's image, and often its variables."""
     # A server that shares a file of variables with its clients has its own name there.
     hosts = {container.variables.get(name, "") for name in ("POSTGRES_HOST", "PGHOST")} - {"", "localhost", "127.0.0.1", *container.aliases}
-    command = " ".join(container.words)
-    return any(not host.startswith("/") for host in hosts) or bool(RUNS_CLIENT.search(command) and not RUNS_SERVER.match(command))
+    return any(not host.startswith("/") for host in hosts) or runs_only_client(" ".join(container.words))
 
 
 def is_postgres_server(container: Container, project: Project) -> bool:
     """Two of three signs have to agree: the command, the image's name, and a mount for the data."""
     has_data = any(_holds_data(mount, container, project) for mount in container.mounts)
-    signs = bool(RUNS_SERVER.match(" ".join(container.words))), KINDS.get(container.product) == POSTGRES, has_data
+    command = " ".join(container.words)
+    # The entrypoint puts the server in front of options.
+    signs = command[:1] in ("", "-") or bool(RUNS_SERVER.match(command)), KINDS.get(container.product) == POSTGRES, has_data
     return sum(signs) >= 2 and not is_postgres_client(container)
 
 

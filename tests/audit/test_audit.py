@@ -89,6 +89,11 @@ def test_the_templates_have_no_weakness(world):
     assert list(map(str, world.report().effects[SHOP].values())) == ["moves, 16 s", "goes on, waits 7 s", "goes on, waits 3 s", "goes on"]
 
 
+def test_a_backup_container_with_the_image_of_postgresql_is_no_store(world):
+    """Its command runs a client, so it has no data to lose."""
+    assert world.set("shop env.image=postgres:17", "shop container#1main.command=-c 'pg_dump -h db shop'").said() == ""
+
+
 @pytest.mark.parametrize(
     ("changes", "fault", "outcome", "said"),
     [

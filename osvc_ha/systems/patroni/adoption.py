@@ -126,7 +126,7 @@ def _add_roles(config: Config, image: Image, found: Survey, host: Host) -> None:
     options = (f"--{setting}" for setting in (*(f"{name}={value}" for name, value in commanded.items()), *ALONE))
     inside = container.enter_image(config, image, host, f"--volume={copy}:{copy}")
     password = importing.quote_text(read_password(config.password_file, host))
-    statements = ROLES.format(role=config.role, replicator=config.replicator, password=password)
+    statements = (ROLES + importing.AS_TEXT).format(role=config.role, replicator=config.replicator, password=password)
     done = host.run([*inside, "postgres", "--single", "-D", str(copy), *options, "postgres"], importing.COPY_SECONDS, statements)
     if done.code:
         causes = re.findall(r"(?:FATAL|PANIC|ERROR|DETAIL): +(.+)", done.words)

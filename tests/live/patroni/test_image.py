@@ -28,7 +28,7 @@ CREATE EXTENSION pg_stat_statements; CREATE TABLE orders AS SELECT 7 AS n; ALTER
 CREATE ROLE reader LOGIN PASSWORD 'reads'; GRANT SELECT ON orders TO reader;
 CREATE ROLE replicator LOGIN PASSWORD 'theirs'; CREATE ROLE barred LOGIN PASSWORD 'barred';
 SET password_encryption = md5; CREATE ROLE old LOGIN PASSWORD 'old'; CREATE SCHEMA AUTHORIZATION old CREATE TABLE own (n int);
-CREATE DATABASE second OWNER old LOCALE 'C' TEMPLATE template0;
+CREATE DATABASE second OWNER old LOCALE 'C.UTF-8' ENCODING UTF8 TEMPLATE template0;
 """
 SETTINGS = ["max_connections", "work_mem", "temp_buffers", "shop.edition", "timezone", "shared_preload_libraries"]
 # (user, password, database, statement) -> the answer, or a part of the refusal.
@@ -44,7 +44,8 @@ LOGINS = {
     ("replicator", "theirs", "shop", "SELECT rolreplication FROM pg_roles WHERE rolname = user"): "False",
     ("barred", "barred", "shop", "SELECT 1"): "pg_hba.conf rejects",
     ("old", "old", "shop", "INSERT INTO own VALUES (1) RETURNING n"): "1",
-    ("old", "old", "second", "SELECT datcollate FROM pg_database WHERE datname = current_database()"): "C",
+    ("old", "old", "second", "SELECT datcollate FROM pg_database WHERE datname = current_database()"): "C.UTF-8",
+    ("old", "old", "shop", "SELECT datcollate FROM pg_database WHERE datname = current_database()"): "C",
 }
 
 
@@ -67,11 +68,14 @@ def read_config(lab, node):
     return SYSTEM.parse(yaml.safe_load((lab.directory(node) / "settings.yaml").read_text())["patroni"])
 
 
+def connect(lab, node, user, password, database):
+    where = {"host": lab.addresses[node], "port": lab.ports["postgres"], "dbname": database}
+    return psycopg.connect(**where, user=user, password=password, client_encoding="UTF8", autocommit=True)
+
+
 def ask(lab, node, user, password, database, statement):
     try:
-        with psycopg.connect(
-            host=lab.addresses[node], port=lab.ports["postgres"], user=user, password=password, dbname=database
-        ) as session:
+        with connect(lab, node, user, password, database) as session:
             cursor = session.execute(statement)
             return str(cursor.fetchone()[0]) if cursor.description else ""
     except psycopg.Error as error:
@@ -89,10 +93,15 @@ def await_leader(lab, node):
 
 
 def start_old_server(lab, engine):
-    """As Immich's image, it reads a file outside of its data that includes the one inside."""
+    """As Immich's image, it reads a file outside of its data that includes the one inside. Its encoding is SQL_ASCII."""
     data = lab.run.directory / "old"
     outer = lab.write("outer.conf", "include '/var/lib/postgresql/data/postgresql.conf'\ntimezone = 'Asia/Tokyo'\n")
-    variables = "--env=POSTGRES_USER=shop", "--env=POSTGRES_PASSWORD=weak", "--env=POSTGRES_DB=shop"
+    variables = (
+        "--env=POSTGRES_USER=shop",
+        "--env=POSTGRES_PASSWORD=weak",
+        "--env=POSTGRES_DB=shop",
+        "--env=POSTGRES_INITDB_ARGS=--locale=C",
+    )
     mounts = f"--volume={data}:/var/lib/postgresql/data", f"--volume={outer}:/run/outer.conf"
     engine.must("run", "--detach", "--name=old", "--network=none", *variables, *mounts, "postgres:old", "postgres", *COMMAND.split())
 
@@ -141,7 +150,7 @@ def test_a_container_goes_on_as_a_cluster_with_all_its_logins(lab, engine):
         engine.must("tag", first, "postgres:old")
     members = engine.must("ps", "-q").split()
     assert engine.must("inspect", "--format={{.Image}}", *members).split() == [first, first]
-    assert "! " not in lab.must("n1", "plan patroni start")
+    assert not [node for node in lab.nodes if re.search("wait|! ", lab.must(node, "plan patroni start"))]
 
     config, maps = read_config(lab, "n1"), Path(f"/proc/{lab.patroni('n1')}/maps").read_text()
     assert all(path.startswith("/.node/") for path in re.findall(r"/\S+\.so\S*", maps)), "Patroni needs the image's libc"
@@ -168,7 +177,7 @@ def test_a_container_goes_on_as_a_cluster_with_all_its_logins(lab, engine):
     assert ask(lab, "n1", "shop", "weak", "shop", "SELECT size FROM pg_stat_file('/minor')") == "0"
     assert "in place of" not in lab.must("n2", "plan patroni start")
 
-    with psycopg.connect(host=lab.addresses["n1"], port=lab.ports["postgres"], user="shop", password="weak", autocommit=True) as session:
+    with connect(lab, "n1", "shop", "weak", "shop") as session:
         for statement, words in {
             "ALTER SYSTEM SET synchronous_standby_names = ''": "ALTER SYSTEM RESET synchronous_standby_names",
             "DROP ROLE osvc_ha_replicator": "the role osvc_ha_replicator is gone",

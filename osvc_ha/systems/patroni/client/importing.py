@@ -127,6 +127,11 @@ IN_ETCD = {
 }
 # They lead to the original, or to its standbys.
 DROPPED = ("data_directory", "hba_file", "ident_file", "external_pid_file", "stats_temp_directory", "synchronous_standby_names")
+# In a database with the encoding SQL_ASCII, psycopg would give Patroni bytes for text, and no replica would become synchronous.
+AS_TEXT = """\
+DO $$BEGIN IF (SELECT encoding = 0 FROM pg_database WHERE datname = 'postgres') THEN \
+ALTER ROLE "{role}" IN DATABASE postgres SET client_encoding = UTF8; END IF; END$$
+"""
 # One statement a line. The server reads its own files, with all that they include.
 STATEMENTS = """\
 SET password_encryption = 'scram-sha-256'
@@ -244,7 +249,7 @@ def _open(config: Config, given: Given, data: Path, file: Path, host: Host, *mor
     """Set the passwords in a copy, and read its settings."""
     options = (f"--{setting}" for setting in (f"data_directory={data}", f"config_file={file}", "exit_on_error=on", *QUIET, *more))
     argv = [*run_as(config.user), f"{config.programs}/postgres", "--single", "-D", str(data), *options, "template1"]
-    statements = STATEMENTS.format(replicator=config.replicator, role=config.role, password=quote_text(given.password))
+    statements = (AS_TEXT + STATEMENTS).format(replicator=config.replicator, role=config.role, password=quote_text(given.password))
     done = host.run(argv, SINGLE_SECONDS, statements, english_environment(config.user))
     found = re.search(r'found = "(\w+)"', done.out)
     if done.code or not found:

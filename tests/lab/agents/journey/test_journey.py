@@ -117,6 +117,8 @@ def moving_until(lab, words):
             yield command
         finally:
             command.wait(600)
+            # After a boot the node's files are at another path.
+            log = lab.file("n1", "/root/import.log")
             lab.seen = log.read_text()
             log.unlink()
             tell(f"{MOVE}: exit code {command.returncode}\n{lab.seen}")
@@ -182,6 +184,18 @@ def test_bad_input_a_signal_while_gitea_is_stopped(lab, number, words):
         lab.shell("n1", f"kill -{number} $(cat /run/import.pid)")
     assert command.returncode == 130 and "stopping gitea" in lab.seen and "everything runs as before" in lab.seen
     assert_under_compose(lab, f"after-{number.name}")
+
+
+@pytest.mark.only_on("3")
+def test_bad_input_a_power_cut_in_the_middle_of_the_adoption(lab):
+    """The old server has stopped, and its copy is not whole. The original serves again after the boot."""
+    with moving_until(lab, ": copying the rest of the data of db") as command:
+        lab.cut_power("n1")
+        command.wait(60)
+        lab.boot("n1")
+        lab.file("n1", "/root/import.log").touch()
+    lab.wait("the agents", lambda: lab.osvc_ha("n1", "status", "gitea/svc/redis").code == 0)
+    assert_under_compose(lab, "after-the-power-cut")
 
 
 def test_the_import_ends_with_gitea_at_every_node(lab):
@@ -281,6 +295,8 @@ def test_a_new_project_runs_its_init_script_once(lab):
     lab.file("n1", "/root/notes/init.sql").write_text(INIT)
     done = attempt(lab, f"cd /root/notes; {PREPARE[-1]}")
     assert done.code == 0 and "notes/svc/index (index): replicated postgres, with its own image" in done.out
+    assert "none of 9 services would stop or lose data" in done.out
+    lab.await_serving()
     (home,) = lab.cluster("n1").object("notes/svc/client").placed()
     lab.wait("the client's answer", lambda: "1|C|pg_stat_statements" in lab.shell(home, "docker logs notes.client 2>&1"))
     for path in ("notes/svc/client", "notes/svc/index", "notes/svc/etcd"):
