@@ -84,13 +84,12 @@ class Cutover:
         self._adoptions = [moving.plan_adoption(deployment, path) for path, store in deployment.stores.items() if store.adopted]
         for move in self._moves:
             move.clear()
-        for adoption in self._adoptions:
-            adoption.clear()
         moving.make_logins(deployment, new)
         # Last, so that little changes between this copy and the stop.
         for filling in deployment.fillings:
             filling.copy_ahead()
         for adoption in self._adoptions:
+            adoption.clear()
             adoption.copy_ahead()
 
     def _replace_containers(self) -> None:

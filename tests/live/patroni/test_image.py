@@ -214,7 +214,7 @@ def test_a_new_major_version_is_refused_with_the_command_that_upgrades(lab, engi
 
 
 def test_a_new_database_is_backed_up_verified_and_restored(lab, engine):
-    """The node's pgBackRest archives and restores inside the image."""
+    """The node's pgBackRest archives and restores inside the image. The member has TLS, and gets a new password."""
     lab.nodes = lab.scope = ("n1",)
     repository = lab.run.directory / "repository"
     repository.mkdir()
@@ -224,8 +224,10 @@ def test_a_new_database_is_backed_up_verified_and_restored(lab, engine):
         role="postgres",
         pgbackrest_config=lab.write("pgbackrest.conf", f"[global]\nrepo1-path={repository}\ncompress-type=lz4\n"),
     )
+    lab.give("patroni", tls="true", **dict(zip(("tls_ca", "tls_cert"), lab.certify("n1"))))
     lab.start_etcd("n1")
     lab.start("n1")
+    assert lab.rotate("n3w-secret").code == 0 and lab.password_file.read_text().strip() == "n3w-secret"
     lab.must("n1", f"backup {lab.path}")
     assert "1 databases" in lab.must("n1", f"backup {lab.path} --verify")
     file = lab.sql("n1", "CREATE TABLE late AS SELECT 7; SELECT pg_walfile_name(pg_switch_wal() - 1)")
