@@ -228,6 +228,13 @@ class BootLab(HaLab):
         assert failed == [] and (done.code == 0 or BEYOND), done
         return done.out
 
+    def _try_first_write(self, name: str, command: str) -> bool:
+        """A cluster whose set-up fails is powered off before its logs are printed, so the failure has to tell the cause."""
+        done = self.machines.run(name, ["sh", "-c", command])
+        if "OK" not in done.out:
+            self.seen = f"{done.out}{done.err}{self.osvc_ha(name, 'status').out}"
+        return "OK" in done.out
+
     def _on_each(self, block: Block, command: str) -> str:
         if command == "reboot":
             # Not in the pool: a node ends with the thread that has booted it.
@@ -242,7 +249,7 @@ class BootLab(HaLab):
                 return self.install_packages(name, *packages_in(command))
             if command.endswith("set hello world"):
                 # The page says to repeat it.
-                self.wait("the first write", lambda: "OK" in self.machines.run(name, ["sh", "-c", command]).out)
+                self.wait("the first write", lambda: self._try_first_write(name, command))
             if command.startswith(("om ", "/opt/osvc-ha/bin/osvc-ha ")):
                 # Nobody types as quickly as this: a daemon may just have started.
                 self.wait(f"the agent of {name}", lambda: self.machines.run(name, ["sh", "-c", READY[self.agent.version]]).code == 0)
