@@ -189,6 +189,8 @@ def test_bad_input_a_signal_while_gitea_is_stopped(lab, number, words):
 @pytest.mark.only_on("3")
 def test_bad_input_a_power_cut_in_the_middle_of_the_adoption(lab):
     """The old server has stopped, and its copy is not whole. The original serves again after the boot."""
+    # Under Compose a power cut would take the session and the last files, with or without an import.
+    lab.shell("n1", "docker exec gitea-redis-1 redis-cli save && sync")
     with moving_until(lab, ": copying the rest of the data of db") as command:
         lab.cut_power("n1")
         command.wait(60)
