@@ -25,6 +25,7 @@ ADOPTION = load_adoption("patroni")
 COMMAND = "-c shared_preload_libraries=pg_stat_statements -N 150 --work-mem=7MB -c shop.edition=gold -c config_file=/run/outer.conf"
 PROJECT = """
 CREATE EXTENSION pg_stat_statements; CREATE TABLE orders AS SELECT 7 AS n; ALTER SYSTEM SET temp_buffers = '9MB';
+CREATE TABLE notes AS SELECT 'CREATE ROLE shop;' AS line;
 CREATE ROLE reader LOGIN PASSWORD 'reads'; GRANT SELECT ON orders TO reader;
 CREATE ROLE replicator LOGIN PASSWORD 'theirs'; CREATE ROLE barred LOGIN PASSWORD 'barred';
 SET password_encryption = md5; CREATE ROLE old LOGIN PASSWORD 'old'; CREATE SCHEMA AUTHORIZATION old CREATE TABLE own (n int);
@@ -38,6 +39,7 @@ LOGINS = {
     ("shop", "weak", "shop", f"SELECT concat_ws(' ', {', '.join(f'current_setting({name!r})' for name in SETTINGS)})"): (
         "150 7MB 9MB gold Asia/Tokyo pg_stat_statements"
     ),
+    ("shop", "weak", "shop", "SELECT count(*) FROM notes"): "1",
     ("shop", "wrong", "shop", "SELECT 1"): "password authentication failed",
     ("reader", "reads", "shop", "TABLE orders"): "7",
     ("reader", "reads", "shop", "DELETE FROM orders"): "permission denied",
@@ -205,7 +207,7 @@ def test_a_new_major_version_is_refused_with_the_command_that_upgrades(lab, engi
     lab.stop("n1")
     assert "n1: a dump and its reload" in lab.must("n2", command, "--yes", lab.via())
     lab.start(*lab.nodes)
-    assert "takes no login" not in lab.must("n1", "plan patroni start")
+    assert not [node for node in lab.nodes if "wait" in lab.must(node, "plan patroni start")]
     lab.stop("n1")
     await_leader(lab, "n2")
     assert ask(lab, "n2", "shop", "weak", "shop", "SHOW server_version").startswith("17.")
@@ -228,6 +230,7 @@ def test_a_new_database_is_backed_up_verified_and_restored(lab, engine):
     lab.start_etcd("n1")
     lab.start("n1")
     assert lab.rotate("n3w-secret").code == 0 and lab.password_file.read_text().strip() == "n3w-secret"
+    lab.password_file.write_text("n3w-secret")
     lab.must("n1", f"backup {lab.path}")
     assert "1 databases" in lab.must("n1", f"backup {lab.path} --verify")
     file = lab.sql("n1", "CREATE TABLE late AS SELECT 7; SELECT pg_walfile_name(pg_switch_wal() - 1)")

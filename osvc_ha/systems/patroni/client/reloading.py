@@ -24,10 +24,14 @@ from .container import enter_image, supply_scripts
 DUMP = f"{HOME}/upgrade.sql"
 # No client connects, no job runs, and no commit waits for a replica.
 ALONE = ("listen_addresses=", "archive_mode=off", "synchronous_standby_names=", "max_worker_processes=0", "logging_collector=off")
-# initdb makes the first superuser and the databases that a dump does not create.
+# What initdb has to know.
 FIRST = """SELECT json_build_array(pg_get_userbyid(10), quote_ident(pg_get_userbyid(10)), pg_encoding_to_char(encoding), datcollate,
     datctype) FROM pg_database WHERE datname = 'template1'"""
-LOAD = 'grep -avxF "CREATE ROLE $1;" "$0" | psql -Xqw -v ON_ERROR_STOP=1 -U "$2" -o /dev/null'
+# The first superuser exists already. Only the part with the roles is filtered, because a row of a table may have the same text.
+LOAD = r"""{ while IFS= read -r line; do
+    case $line in "CREATE ROLE $1;" | "DROP ROLE IF EXISTS $1;") ;; *) printf '%s\n' "$line" ;; esac
+    case $line in '\connect '*) break ;; esac
+done; cat; } <"$0" | psql -Xqw -v ON_ERROR_STOP=1 -U "$2" -o /dev/null"""
 
 
 def reload_data(config: Config, old: Image, new: Image, target: Path, settings: list[Path], host: Host) -> None:
@@ -38,7 +42,8 @@ def reload_data(config: Config, old: Image, new: Image, target: Path, settings: 
     try:
         with _serving(config, old, config.file(DATA), host):
             owner, quoted, encoding, collate, ctype = json.loads(_run(config, old, host, "psql", "-XAtwc", FIRST))
-            _run(config, old, host, "pg_dumpall", "-w", f"--file={dump}")
+            # Only with --clean does a dump have the settings and rights of the database postgres.
+            _run(config, old, host, "pg_dumpall", "-w", "--clean", "--if-exists", f"--file={dump}")
         locale = f"--encoding={encoding}", f"--lc-collate={collate}", f"--lc-ctype={ctype}"
         _run(config, new, host, "initdb", "--data-checksums", "--auth=reject", f"--username={owner}", *locale, f"--pgdata={target}")
         _run(config, new, host, "cp", *map(str, settings), str(target))
