@@ -5,11 +5,13 @@ from __future__ import annotations
 import importlib.util
 import os
 import sys
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, Tuple
 
 import osvc_ha.systems
 from osvc_ha.planner.errors import ConfigError
+from osvc_ha.planner.store_kind import StoreKind
 from osvc_ha.planner.types import Keyword, System
 
 # Their keywords by system, in YAML, for commands; not for resources, whose keywords OpenSVC has.
@@ -53,3 +55,13 @@ def load_keywords(name: str) -> Tuple[Keyword, ...]:
 def load_part(name: str, part: str) -> Any:
     """Import a file of a system that only commands need."""
     return importlib.import_module(f"osvc_ha.systems.{name}.{part}")
+
+
+def load_store_kinds() -> Iterator[StoreKind]:
+    """Yield the record of each kind of store. Its file is run by itself, because its folder's ``__init__`` imports the whole system."""
+    for file in sorted(file for root in osvc_ha.systems.__path__ for file in Path(root).glob("*/store.py")):
+        spec = importlib.util.spec_from_file_location(f"osvc_ha.systems.{file.parent.name}.store", file)
+        assert spec and spec.loader
+        module = importlib.util.module_from_spec(spec)
+        spec.loader.exec_module(module)
+        yield module.STORE

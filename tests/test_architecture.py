@@ -20,7 +20,7 @@ TESTS = sorted((TREE / "tests").rglob("test_*.py"))
 PURE = sorted(
     [PACKAGE / "__init__.py", PACKAGE / "systems" / "__init__.py"]
     + [*(PACKAGE / "planner").rglob("*.py"), *(PACKAGE / "cluster").rglob("*.py")]
-    + [folder / f"{name}.py" for folder in SLICES for name in ("config", "state", "plan") if (folder / f"{name}.py").exists()]
+    + [folder / f"{name}.py" for folder in SLICES for name in ("config", "state", "plan", "store") if (folder / f"{name}.py").exists()]
     + [file for folder in SLICES for name in ("state", "plan") for file in (folder / name).glob("*.py")]
     + [PACKAGE / "sentinel" / "authority.py", PACKAGE / "sentinel" / "protocol.py", PACKAGE / "machine" / "mounts.py"]
     + [PACKAGE / "backups" / "verdict.py", PACKAGE / "operations" / "creation.py", PACKAGE / "operations" / "folders.py"]
@@ -40,10 +40,12 @@ PURE = sorted(
 # A part with several jobs becomes a folder of the same name: the imports, and where to look, stay the same.
 FIVE_PARTS = {"__init__", "config", "state", "plan", "client"}
 # What a command or the node process finds in a system's folder.
-OPTIONAL_PARTS = "adoption backup certificates commands copies doctor drill groups node operations questions recover strangers timeline"
+OPTIONAL_PARTS = (
+    "adoption backup certificates commands copies doctor drill groups node operations questions recover store strangers timeline"
+)
 # From the bottom up. A module imports only from its own layer and from those before it. No node needs the last three.
 LAYERS = (
-    "__init__+version+former_names planner cluster registry machine+host jobs sentinel backups agents site_opensvc sources logins plugins "
+    "__init__+version+former_names planner registry cluster machine+host jobs sentinel backups agents site_opensvc sources logins plugins "
     "terminal systems follower node operations install doctor audit compose drill cli testing lab conformance"
 )
 # What a pure file may import beside its own kind: no clock, no chance, no file, no network.
@@ -132,6 +134,8 @@ def test_pure_files_import_no_way_out() -> None:
     """Planning can be tested, replayed and trusted because it cannot reach a clock, a file or a network."""
     # The version is a constant, which only a source tree has to look up.
     allowed = {PACKAGE / "__init__.py": {"sys", "osvc_ha.version", "osvc_ha.former_names"}}
+    # So are the records of the stores, which the registry finds among the sources.
+    allowed[PACKAGE / "cluster" / "stores.py"] = {"osvc_ha.registry"}
     assert broken(PURE, lambda path: sorted(module for module in imported(path) - allowed.get(path, set()) if not is_pure(module))) == {}
 
 

@@ -133,6 +133,8 @@ class Resource:
         if verb in (Verb.STOP, Verb.UNPROVISION):
             servers.forget(self.path, self.rid, self.host)
         cluster = self._cluster(verb)
+        if verb is Verb.START and self.system.reporting.group:
+            self._close_private_ports(cluster)
         try:
             outcome = reconcile(self.system, config, cluster, verb, self.host, report)
         except HaError as error:
@@ -150,6 +152,16 @@ class Resource:
             history.forget(self.system, config, self.host)
         if verb is Verb.START and not mistake:
             self._memory.keep(self._said())
+
+    def _close_private_ports(self, cluster: Cluster) -> None:
+        """Such a store may ask for no password, so it does not start before its firewall rules. The ingress keeps them right later."""
+        # Not at the top, because a status check closes nothing.
+        from osvc_ha.cluster.node_ports import is_private, read_restriction
+        from osvc_ha.machine.firewall import close_ports
+
+        service = cluster.objects.get(self.path)
+        if service and is_private(service) and (restriction := read_restriction(service, cluster, ())):
+            close_ports([restriction], self.host)
 
     def _await_purge(self, before: Cluster) -> Optional[Cluster]:
         """Return the cluster if the other instances have turned out to go too; None otherwise.

@@ -162,8 +162,12 @@ def wanted(service: str, env: Mapping[str, str]) -> Dict[str, Tuple[str, str]]:
     """Return the files that the service names in its [env]."""
     namespace, _, name = full_path(service).split("/")
     named = {value.replace("{namespace}", namespace).replace("{name}", name) for value in env.values()}
+    files = files_of(service)
+    if env.get("image") and env.get("server_username"):
+        # The default user of such a store may be its application's.
+        files[f"{PROXY}/{namespace}.{name}"] = PASSWORD, f"{env['server_username']}:"
     # HAProxy expects the Sentinels' file next to the one that is named.
-    return {file: what for file, what in files_of(service).items() if file.removesuffix(".sentinel") in named}
+    return {file: what for file, what in files.items() if file.removesuffix(".sentinel") in named}
 
 
 def pem_of(service: str) -> str:

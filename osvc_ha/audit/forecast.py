@@ -17,8 +17,6 @@ from .profiles import GROUPS, Names, is_silence_off
 GOES_ON, MOVES, STOPS, LOSES, DOWN = "goes on", "moves", "stops", "loses data", "is down"
 # From the mildest.
 OUTCOMES = (DOWN, GOES_ON, MOVES, STOPS, LOSES)
-# Seconds without a leader after a power cut, with the templates' node_silence and without (docs/guarantees.md).
-ELECTION = {"redis": (3, 7), "mongo": (3, 7), "patroni": (7, 22), "etcd": (2, 2)}
 START_SECONDS = 8
 # Before a start, agent 3 asks each other node for a flag by ssh, and waits so long for a dead one.
 FLAG_SECONDS = 10
@@ -181,7 +179,7 @@ class Forecast:
             return Effect(GOES_ON, left)
         # The profile in an older snapshot lacks the trait. Without synchronous commits, `auto` means off.
         off_in_env = "node_silence" in service.env and is_silence_off(system, service.env["node_silence"])
-        seconds = ELECTION[system][bool(profile.no_silence or profile.asynchronous or off_in_env)]
+        seconds = GROUPS[system][bool(profile.no_silence or profile.asynchronous or off_in_env)]
         if profile.asynchronous and not self._planned:
             return Effect(
                 LOSES, left, seconds, "its leader confirms commits before a replica has them", self.set(path, "env.synchronous=true")

@@ -10,21 +10,20 @@ from osvc_ha.cluster.bindings import beside
 from osvc_ha.cluster.containers import RESOURCE_PREFIX, arguments, is_on, mounts_in, options_in
 from osvc_ha.cluster.label_sources import label_args
 from osvc_ha.cluster.our_resources import values_of
+from osvc_ha.cluster.stores import BY_SYSTEM, KINDS
 from osvc_ha.cluster.types import Object, filled
 from osvc_ha.operations.folders import data_of
 
 Names = Tuple[str, ...]
 Traits = Iterator[Tuple[str, str]]
 
-GROUPS = ("redis", "mongo", "patroni", "etcd")
+# The systems whose members elect a leader -> seconds without one after a power cut, with node_silence and without.
+GROUPS = {**{kind.system: kind.group.election for kind in KINDS.values()}, "etcd": (2, 2)}
 SYSTEM = re.compile(r"\Aha(\w+) | resource (\w+) ")
 STORE_IMAGE = re.compile(
     r"(?:.*/)?(redis|valkey|keydb|mongo(?:db)?|postgres(?:ql)?|postgis|pgvector|timescaledb|mariadb|mysql|percona|rabbitmq|minio|clickhouse"
     r"|elasticsearch|opensearch|influxdb|couchdb|cassandra|kafka)(?:-community|-stack)?(?:-server)?(?:[:@]|\Z)"
 )
-# The command of a container with an image of PostgreSQL.
-RUNS_SERVER = re.compile(r"(?:.*(?:\bexec|entrypoint\S*) )?(?:\S*/)?postgres(?:\s|\Z)", re.DOTALL)
-RUNS_CLIENT = re.compile(r"\b(?:pg_dump|pg_dumpall|pg_restore|pg_basebackup|pg_isready|psql)\b")
 # Nothing there outlives a boot.
 VOLATILE = ("/run/", "/var/run/", "/tmp/", "/dev/", "/proc/", "/sys/")  # noqa: S108
 # A start makes these files.
@@ -129,7 +128,7 @@ def _ours(service: Object, rid: str, system: str) -> Traits:
         yield "no_silence", rid
     if system == "haproxy" and keyword("relay_port") in ("", "0"):
         yield "no_relay", rid
-    if system in ("redis", "mongo", "patroni", "postgres"):
+    if system in BY_SYSTEM:
         if system == "patroni" and not keyword("pgbackrest_config"):
             yield "no_repository", rid
         elif service.env.get("backup_schedule", "@0") == "@0":
@@ -139,8 +138,8 @@ def _ours(service: Object, rid: str, system: str) -> Traits:
 
 
 def is_silence_off(system: str, written: str) -> bool:
-    """Tell whether a value of ``node_silence`` turns it off. Only Patroni's default does."""
-    return not written.strip("0") if written else system == "patroni"
+    """Tell whether a value of ``node_silence`` turns it off."""
+    return not written.strip("0") if written else system in BY_SYSTEM and BY_SYSTEM[system].group.waits_by_default
 
 
 def _any_resource(service: Object, rid: str, keys: Mapping[str, str]) -> Traits:
@@ -158,11 +157,6 @@ def _any_resource(service: Object, rid: str, keys: Mapping[str, str]) -> Traits:
     yield from (("calls", host) for host in CALLED.findall(text))
 
 
-def runs_only_client(command: str) -> bool:
-    """Is this the command of a backup or a job, which has the image of PostgreSQL and no data?"""
-    return bool(RUNS_CLIENT.search(command) and not RUNS_SERVER.match(command))
-
-
 def _container(service: Object, rid: str, keys: Mapping[str, str], watched: bool) -> Traits:
     try:
         words = arguments(keys.get("run_args", ""))
@@ -172,7 +166,7 @@ def _container(service: Object, rid: str, keys: Mapping[str, str], watched: bool
     options, engine, image = options_in(words), "podman" if keys.get("type") == "podman" else "docker", keys.get("image", "")
     network = keys.get("netns") or next(iter(options.get("--net", ())), "")
     flags = {
-        "stores": STORE_IMAGE.match(image) and not runs_only_client(keys.get("command", "")),
+        "stores": STORE_IMAGE.match(image) and not any(kind.signs.runs_only_client(keys.get("command", "")) for kind in KINDS.values()),
         "floating": image and "@" not in image and image.rpartition("/")[2].partition(":")[2] in ("", "latest"),
         "engine_restarts": {*options.get("--restart", ())} & {"always", "unless-stopped"} and service.topology != "flex",
         "no_network": not network and options.keys() & {"--network", "-p", "--publish"},

@@ -14,7 +14,8 @@ from osvc_ha.agents.siblings import list_resources
 from osvc_ha.cli.doctor import template_of
 from osvc_ha.cli.url import urls_of
 from osvc_ha.cluster.labels import discover
-from osvc_ha.cluster.stores import POSTGRES, store_listeners, store_of
+from osvc_ha.cluster.stores import BY_SYSTEM, store_listeners, store_of
+from osvc_ha.cluster.stores import KINDS as STORES
 from osvc_ha.cluster.types import Cluster, full_path
 from osvc_ha.doctor import examine
 from osvc_ha.doctor.gather import gather
@@ -28,7 +29,7 @@ from osvc_ha.operations.orders import Orders, refuse_unready
 from osvc_ha.planner.errors import ApplyError, ConfigError, UnsafePlan
 from osvc_ha.planner.types import Verb
 from osvc_ha.plugins.findings import Verdict
-from osvc_ha.registry import find_systems, load_system
+from osvc_ha.registry import load_system
 from osvc_ha.terminal import options, shape, targets
 from osvc_ha.terminal.service import evaluate_snapshot, read_service_keywords
 
@@ -65,12 +66,15 @@ def command(
     cluster = reader.read_joined()
     folder = f"{find_places().share}/service_templates/{cluster.agent}"
     templates = {made.template: template_of(made.template, host) for made in KINDS.values()}
-    wanted = creations(kind, path, dict(pair.partition("=")[::2] for pair in pairs), cluster, templates)
+    values = dict(pair.partition("=")[::2] for pair in pairs)
+    if values.get("image") and kind in STORES and not STORES[kind].group.agrees_on_image and not here:
+        values["image"] = _fix_image(values["image"], values.get("engine", ENGINES[0]), yes, Orders(seconds, say, host))
+    wanted = creations(kind, path, values, cluster, templates)
     new = [creation.planned(templates[creation.kind.template], cluster.nodes) for creation in wanted if not creation.exists]
     planned = replace(cluster, objects={made.path: made for made in new})
     if here:
         return shape.show("json", _examine_here(planned, host), ())
-    words = ("create", kind, path, *(f"--env={pair}" for pair in pairs), "--here", "--format=json")
+    words = ("create", kind, path, *(f"--env={key}={value}" for key, value in values.items()), "--here", "--format=json")
     wanted = list(with_ports(wanted, cluster, templates, _examine_all(planned, words, via, seconds, say, host)))
     commands = {creation.path: _commands(creation, cluster, folder) for creation in wanted}
     if stopped:
@@ -89,10 +93,17 @@ def command(
     return shape.show(form, {"commands": lines, "url": url, "done": yes}, [*(() if yes else lines), last])
 
 
+def _fix_image(image: str, engine: str, yes: bool, orders: Orders) -> str:
+    """Return the id of an image, which means the same on every node. A dry run pulls none."""
+    if yes:
+        images.pull_missing_image(engine, image, orders)
+    return images.read_image_id(engine, image, orders) or image
+
+
 def _supply_image(creation: Creation, cluster: Cluster, orders: Orders) -> None:
     """The members of a store run one image, and a tag may mean another one on each node."""
     image, engine = creation.values.get("image"), creation.values.get("engine", ENGINES[0])
-    if image and not creation.exists and creation.kind.system in find_systems("adoption"):
+    if image and not creation.exists and creation.kind.system in BY_SYSTEM:
         images.pull_missing_image(engine, image, orders)
         images.copy_image(engine, image, cluster.nodes.keys() - {cluster.local}, orders)
 
@@ -174,7 +185,7 @@ def _working_url(path: str, cluster: Cluster, seconds: int, host: Host) -> str:
         if refusal := logins.load_dialect(store).find_refusal(store, store.admin, password, store.database, host):
             raise ApplyError(refusal)
 
-    if store.tls and store.kind is not POSTGRES:
+    if store.needs_certificate:
         click.echo("the URL was not tried, because a client needs a certificate", err=True)
     else:
         logins.repeat_action(path, log_in, seconds, host)

@@ -69,7 +69,7 @@ def command() -> None:
 @FOLDER
 @click.option("--replicate", multiple=True, metavar="[NAME=]WAY", help="Let writable folders move: copies, drbd:SIZE, or no.")
 @click.option("--keep", multiple=True, metavar="NAME", help="Keep this store or Traefik as a container.")
-@click.option("--own-image", multiple=True, type=OWN_IMAGES, help="The stores that keep their image. Default for a first import: postgres.")
+@click.option("--own-image", multiple=True, type=OWN_IMAGES, help="The stores that keep their image. Default for a first import: all.")
 @click.option("--proxy", metavar="NAME", help="Run this Traefik on every node. Default for a first import: the project's own.")
 @click.option("--without", multiple=True, metavar="NAME", help="Leave this Compose service out.")
 @click.option("--together", multiple=True, metavar="NAME,NAME", help="The first one calls the others by name.")
@@ -326,15 +326,15 @@ def _create(kind: str, path: str, values: Mapping[str, str], seconds: int, stopp
 
 
 def _prepare_adopted(path: str, store: Store, deployment: Deployment, seconds: int) -> None:
-    """Create a store without starting it, or bring one that serves to the project's image."""
+    """Create a store without starting it, or bring one that serves to the project's image and limits."""
     orders, values = deployment.orders, adopting.choose_values(path, store, deployment)
     exists = path in orders.read().objects
     _create(store.kind, path, {} if exists else values, seconds, stopped=True)
     if os.path.exists(values["settings"]):
         adopting.spread_file(values["settings"], path, orders, "--ignore-existing")
-    is_changed = exists and adopting.change_image(path, store, values["image"], orders)
+    is_changed = exists and adopting.update_store(path, store, values["image"], orders)
     if is_changed and path not in deployment.stores and orders.read().object(path).placed():
-        orders.say(f"{path}: restarting its members with the new image")
+        orders.say(f"{path}: restarting its members with the new image or limits")
         orders.run([PROGRAM, "restart", path, "--yes"], seconds=LONGEST)
 
 

@@ -13,6 +13,7 @@ from osvc_ha.backups.verdict import BACKUP
 from osvc_ha.cluster.freezes import Reports
 from osvc_ha.cluster.listeners import Listener
 from osvc_ha.cluster.reasons import DEGRADED, DOWN, SERVING, STOPPED, Reason, of_instances, of_nodes, state_of
+from osvc_ha.cluster.stores import BY_SYSTEM, choose_scheme
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.machine.extras import missing
@@ -117,8 +118,6 @@ def reason_lines(reasons: Sequence[Row]) -> Iterator[str]:
 # For `status`: what this node's resources find when they ask their servers. One row for each data service, and HAProxy's listeners.
 
 StoreRow = Dict[str, Any]
-# The beginning of a check's name -> the scheme of its clients.
-SCHEMES = {"redis": "redis", "mongo": "mongodb", "patroni": "postgresql", "postgres": "postgresql"}
 # The fact of backups/verdict.py. Only the node that took a backup has its record, and the agents carry the fact to the others.
 LAST_BACKUP = re.compile(rf"last good {BACKUP}: (\d+) (\w+) ago")
 
@@ -185,11 +184,11 @@ def _backup_ages(path: str, reports: Reports) -> Iterator[int]:
 def _url(path: str, listeners: Sequence[Listener], cluster: Cluster) -> str:
     """Of the listener for writers, on this node. Every node has the same port."""
     for listener in listeners:
-        scheme = SCHEMES.get(listener.check.name.partition("-")[0])
-        if listener.path == path and scheme and not listener.check.replicas:
+        kind = BY_SYSTEM.get(listener.check.name.partition("-")[0])
+        if listener.path == path and kind and not listener.check.replicas:
             # A listener with an address of its own may not be at the node's name.
             at = joined(next(filter(is_address, listener.bind), cluster.local), listener.port)
-            return f"{scheme}{'s' * (scheme == 'redis' and listener.check_tls)}://{at}"
+            return f"{choose_scheme(kind, listener.check_tls)[0]}://{at}"
     return ""
 
 

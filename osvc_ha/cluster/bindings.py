@@ -10,8 +10,7 @@ from typing import Any, Dict, NamedTuple, Tuple
 
 from osvc_ha.cluster.alphabets import shown
 from osvc_ha.cluster.listeners import Listener
-from osvc_ha.cluster.rights import FORMS
-from osvc_ha.cluster.stores import POSTGRES, REDIS, Store, store_of
+from osvc_ha.cluster.stores import KINDS, Store, name_kinds, store_of
 from osvc_ha.cluster.types import Cluster, Object, settings_of, short_name
 from osvc_ha.planner.errors import ConfigError, Unfit
 from osvc_ha.planner.keyword import SERVICE, shaped
@@ -90,7 +89,7 @@ class Binding(NamedTuple):
 
 
 class Access(NamedTuple):
-    """Holds a binding with its store. database: "" for all of a Redis. owner: the application that the database belongs to.
+    """Holds a binding with its store. database: "" for all numbered ones. owner: the application that the database belongs to.
 
     more: each further database, with its owner.
     """
@@ -117,7 +116,7 @@ class Access(NamedTuple):
     def taken(self, owner: str) -> ConfigError:
         """Return the refusal of a database that is somebody else's. owner: "" where no binding has made it."""
         what, label = f"the database {self.database} of {self.store.path}" if self.database else self.store.path, self.binding.label
-        other = "give each application its own number with" if self.store.kind is REDIS else "choose another name with"
+        other = "give each application its own number with" if self.store.kind.grants.numbered else "choose another name with"
         option = "databases" if self.database in self.binding.databases else "database"
         if not owner:
             return ConfigError(f"{label}: {what} was not made by a binding, and stays as it is; {other} {label}.{option}")
@@ -212,33 +211,37 @@ def _list_databases(binding: Binding, store: Store) -> Tuple[str, ...]:
 
 
 def _database(binding: Binding, store: Store) -> str:
-    if binding.database or store.kind is REDIS or not binding.login:
+    if binding.database or store.kind.grants.numbered or not binding.login:
         return binding.database
     namespace, _, name = binding.path.split("/")
     return re.sub(r"\W", "_", _fitted(name if store.path.startswith(f"{namespace}/") else f"{namespace}_{name}", 48))
 
 
 def _unfit(binding: Binding, store: Store) -> Iterator[str]:
-    if not binding.login and (store.kind is not POSTGRES or binding != Binding(binding.path, binding.name, binding.store, login=False)):
-        yield f"{binding.label}.login is false, and only a binding to PostgreSQL without another option takes that; remove one"
-    if binding.extensions and (store.kind is not POSTGRES or binding.read_only):
-        yield f"{binding.label}.extensions: only a binding that writes to PostgreSQL takes it; remove it"
-    if not binding.password and store.kind is not REDIS:
-        yield f"{binding.label}.password is false, and only a binding to Redis takes it; remove it"
-    if store.kind is REDIS and binding.databases and not binding.database:
-        yield f"{binding.label}.databases: without {binding.label}.database the login has all of Redis; set that to the first number"
+    grants = store.kind.grants
+    if not binding.login and binding != Binding(binding.path, binding.name, binding.store, login=False):
+        yield f"{binding.label}.login is false, and such a binding takes no other option; remove one"
+    if binding.extensions and ("extensions" not in grants.options or binding.read_only):
+        yield f"{binding.label}.extensions: only a binding that writes to {_name_takers('extensions')} takes it; remove it"
+    if not binding.password and "password" not in grants.options:
+        yield f"{binding.label}.password is false, and only a binding to {_name_takers('password')} takes it; remove it"
+    if grants.numbered and binding.databases and not binding.database:
+        yield f"{binding.label}.databases: without {binding.label}.database the login has all databases; set that to the first number"
     for place, database in enumerate(_list_databases(binding, store)):
         label = f"{binding.label}.{'databases' if place else 'database'}"
-        if store.kind is REDIS and not re.fullmatch("([1-9][0-9]{0,3})?", database):
-            yield f"{label}={database}: write a number from 1, because every client can reach Redis' database 0"
+        if grants.numbered and not re.fullmatch("([1-9][0-9]{0,3})?", database):
+            yield f"{label}={database}: write a number from 1, because every client can reach database 0"
         if database.lower() in RESERVED:
             yield f"{binding.label}: {database} is the name of a server's own database; choose another with {label}"
-    form, example = FORMS[store.kind]
     for right in binding.rights:
-        if not form.fullmatch(right):
-            yield f"{binding.label}.rights: {shown(right)} is no right in {store.path}; write {example}"
-    if store.tls and store.kind is not POSTGRES:
+        if not grants.rights.fullmatch(right):
+            yield f"{binding.label}.rights: {shown(right)} is no right in {store.path}; write {grants.example}"
+    if store.needs_certificate and binding.login:
         yield f"{binding.label}: {store.path} has tls=true, and a binding has no certificate for it; give the application a login by hand"
+
+
+def _name_takers(option: str) -> str:
+    return name_kinds(kind for kind in KINDS.values() if option in kind.grants.options)
 
 
 def _words(text: str) -> list[str]:

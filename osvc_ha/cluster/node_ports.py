@@ -6,24 +6,35 @@ from collections.abc import Iterable, Sequence
 from typing import List, NamedTuple, Optional, Tuple
 
 from osvc_ha.cluster.alphabets import shown
+from osvc_ha.cluster.bindings import PREFIX, bindings_of, forbidden
 from osvc_ha.cluster.listeners import Listener
+from osvc_ha.cluster.our_resources import values_of
 from osvc_ha.cluster.types import Cluster, Object, filled
 from osvc_ha.planner import values
 from osvc_ha.planner.errors import ConfigError, Unfit
 
 NODES_ONLY = "osvc.nodes_only"
 ALLOW = f"{NODES_ONLY}.allow"
+# With BOUND, a container on a node does not count as that node.
+CONTAINERS, ALL, BOUND = f"{NODES_ONLY}.containers", "all", "bound"
 # The value by which a person says that the ports are open on purpose.
 OPEN = "none"
 
 
 class Restriction(NamedTuple):
-    """Says who may reach some TCP ports. cluster: its id. sources: addresses, networks and host names."""
+    """Says who may reach some TCP ports. cluster: its id. sources: addresses, networks and host names.
+
+    With BOUND only: nodes: their addresses, at which no container reaches these ports, or the ingress's relays that lead to them.
+    guests: the applications whose containers may reach the ports all the same.
+    """
 
     cluster: str
     path: str
     ports: Sequence[int]
     sources: Sequence[str]
+    nodes: Sequence[str] = ()
+    relays: Sequence[int] = ()
+    guests: Sequence[str] = ()
 
 
 def read_words(service: Object, label: str) -> List[str]:
@@ -44,8 +55,33 @@ def read_restriction(service: Object, cluster: Cluster, listeners: Iterable[List
         if listener.port in ports:
             why = f"which is the clients' port of {listener.key}; choose another port, or write {OPEN}"
             raise ConfigError(f"{service.path}: {NODES_ONLY} has {listener.port}, {why}")
-    nodes = filter(None, (node.address or cluster.resolved.get(name) for name, node in cluster.nodes.items()))
-    return Restriction(cluster.id, service.path, ports, sorted({*nodes, *_read_allowed(service)}))
+    nodes = sorted(filter(None, (node.address or cluster.resolved.get(name) for name, node in cluster.nodes.items())))
+    found = Restriction(cluster.id, service.path, ports, sorted({*nodes, *_read_allowed(service)}))
+    if not is_private(service):
+        return found
+    if (written := read_words(service, CONTAINERS)) != [BOUND]:
+        raise ConfigError(f"{service.path}: {CONTAINERS} has {shown(' '.join(written))}; write {ALL} or {BOUND}")
+    relays = {
+        int(port) for other in cluster.objects.values() for port in values_of(other, "haproxy", "relay_port") if values.is_whole(port)
+    }
+    return found._replace(nodes=nodes, relays=sorted(relays - {0}), guests=sorted(_list_guests(service, cluster)))
+
+
+def is_private(service: Object) -> bool:
+    """Do its labels keep the nodes' containers out? A wrong value counts, so that it opens nothing."""
+    return read_words(service, CONTAINERS) not in ([], [ALL]) and read_words(service, NODES_ONLY) not in ([], [OPEN])
+
+
+def label_private(ports: Iterable[str]) -> dict[str, str]:
+    """Return the labels that close ports to all but the nodes' own programs. ports: their names in [env]."""
+    return {NODES_ONLY: ",".join(f"{{env.{port}}}" for port in ports), CONTAINERS: BOUND}
+
+
+def _list_guests(store: Object, cluster: Cluster) -> Iterable[str]:
+    for path, service in cluster.objects.items():
+        bindings = bindings_of(service)[0] if PREFIX in service.label_text else ()
+        if any(binding.store == store.path and not binding.login and not any(forbidden(binding, cluster)) for binding in bindings):
+            yield path
 
 
 def read_restrictions(cluster: Cluster, listeners: Sequence[Listener]) -> Tuple[List[Restriction], dict[str, str]]:

@@ -1,12 +1,9 @@
-"""What the login of a binding may do in each kind of store. Pure."""
+"""The rights that a binding's login gets, where its store's system has to know them too. Pure."""
 
 from __future__ import annotations
 
 import hashlib
-import re
 from collections.abc import Iterable
-
-from osvc_ha.cluster.stores import MONGODB, POSTGRES, REDIS
 
 # PostgreSQL's attributes of a role, with their columns in pg_roles.
 ATTRIBUTES = {
@@ -15,12 +12,6 @@ ATTRIBUTES = {
     "replication": "rolreplication",
     "bypassrls": "rolbypassrls",
     "superuser": "rolsuper",
-}
-# The words that ``rights`` takes. None of them needs quoting.
-FORMS = {
-    REDIS: (re.compile(r"@?\w[\w.-]*(\|[\w-]+)?", re.ASCII), "a command or a category, such as flushall, config|get or @admin"),
-    MONGODB: (re.compile(r"\w[\w-]*(@\w[\w-]*)?", re.ASCII), "a role, such as dbAdmin or clusterMonitor@admin"),
-    POSTGRES: (re.compile("|".join((*ATTRIBUTES, "pg_[a-z_]{1,60}"))), f"{', '.join(ATTRIBUTES)}, or a role such as pg_monitor"),
 }
 # Redis calls these dangerous because they tell about the server. Job queues find their workers by CLIENT LIST, and clients check the ROLE.
 # A user without a fingerprint lacks them.

@@ -1,4 +1,4 @@
-"""The stores of a cluster, as a client sees them: services whose listener leads to a writable Redis, MongoDB or PostgreSQL. Pure."""
+"""The stores of a cluster, as a client sees them: services whose listener leads to a server that takes writes. Pure."""
 
 from __future__ import annotations
 
@@ -11,23 +11,15 @@ from osvc_ha.cluster.needed_ports import ANY
 from osvc_ha.cluster.our_resources import EVERYWHERE, fronts_of, values_of
 from osvc_ha.cluster.types import Cluster, Object
 from osvc_ha.planner.errors import ConfigError
+from osvc_ha.planner.store_kind import StoreKind
 from osvc_ha.planner.values import joined
+from osvc_ha.registry import load_store_kinds
 
 Endpoint = Tuple[str, int]
-
-
-class Kind(NamedTuple):
-    """Describes one protocol. port: where clients usually expect it. keyword: names the administrator. admin: the default of that."""
-
-    scheme: str
-    port: int
-    keyword: str
-    admin: str = ""
-
-
-REDIS, MONGODB, POSTGRES = Kind("redis", 6379, "username"), Kind("mongodb", 27017, "username"), Kind("postgresql", 5432, "role", "postgres")
-# By the type of the listener's check, whose first word is the system.
-KINDS = {"redis": REDIS, "mongo-primary": MONGODB, "patroni": POSTGRES, "postgres": POSTGRES}
+# The records are constants of the source, so reading them leaves this module pure.
+KINDS = {kind.name: kind for kind in load_store_kinds()}
+BY_CHECK = {check: kind for kind in KINDS.values() for check in kind.checks}
+BY_SYSTEM = {system: kind for kind in KINDS.values() for system in kind.systems}
 
 
 class Store(NamedTuple):
@@ -38,7 +30,7 @@ class Store(NamedTuple):
     """
 
     path: str
-    kind: Kind
+    kind: StoreKind
     at: Endpoint
     members: Mapping[str, Endpoint]
     admin: str
@@ -48,40 +40,55 @@ class Store(NamedTuple):
     identity: str
     client: Tuple[str, ...] = ()
 
+    @property
+    def needs_certificate(self) -> bool:
+        """A client that has none cannot log in."""
+        return self.tls and not self.kind.clients.negotiates_tls
+
     def uri(self, at: Endpoint, user: str, password: str, database: str) -> str:
         """Return the URI of a login. The password has to be percent-encoded."""
-        scheme = self.kind.scheme + "s" * (self.tls and self.kind is REDIS)
+        scheme, query = choose_scheme(self.kind, self.tls)
         login = f"{user}:{password}@" if password else ""
-        # A driver would otherwise leave the listener for the members' own names, which a container cannot resolve.
-        query = "?directConnection=true" + "&tls=true" * self.tls if self.kind is MONGODB else ""
         return f"{scheme}://{login}{joined(*at)}/{database}{query}"
+
+
+def choose_scheme(kind: StoreKind, tls: bool) -> Tuple[str, str]:
+    """Return the scheme and the query of a store's URLs."""
+    clients = kind.clients
+    return clients.with_tls if tls and not clients.negotiates_tls else (clients.scheme, clients.query)
+
+
+def name_kinds(kinds: Iterable[StoreKind]) -> str:
+    """Return their titles for a message, such as "MongoDB or Redis"."""
+    *others, last = sorted(kind.title for kind in kinds)
+    return f"{', '.join(others)} or {last}" if others else last
 
 
 def store_listeners(listeners: Iterable[Listener]) -> Dict[str, Listener]:
     """Map each store to its listener for writers."""
-    return {listener.path: listener for listener in reversed(tuple(listeners)) if listener.check.name in KINDS}
+    return {listener.path: listener for listener in reversed(tuple(listeners)) if listener.check.name in BY_CHECK}
 
 
 def store_of(path: str, cluster: Cluster, listeners: Mapping[str, Listener]) -> Store:
     """Describe a store. listeners: from ``store_listeners``. ConfigError for another service."""
     if path not in listeners or path not in cluster.objects:
-        wrong = "has no listener for Redis, MongoDB or PostgreSQL" if path in cluster.objects else "does not exist"
+        wrong = f"has no listener for {name_kinds(KINDS.values())}" if path in cluster.objects else "does not exist"
         others = f", or name one of {', '.join(sorted(listeners))}" if listeners else ""
         raise ConfigError(f"{path} {wrong}; make a store with `osvc-ha create`{others}")
     listener, service = listeners[path], cluster.object(path)
-    kind, system = KINDS[listener.check.name], listener.check.name.partition("-")[0]
+    kind, system = BY_CHECK[listener.check.name], listener.check.name.partition("-")[0]
 
     def keyword(name: str) -> str:
-        return next(values_of(service, system, name, cluster.local), "")
+        return name and next(values_of(service, system, name, cluster.local), "")
 
     return Store(
         path=path,
         kind=kind,
         at=reached_at(listener, cluster, cluster.local),
         members={node: (address_of(cluster.node(node), cluster.resolved), listener.target_port) for node in cluster.members(path)},
-        admin=keyword(kind.keyword) or kind.admin,
+        admin=keyword(kind.clients.admin_keyword) or kind.clients.admin,
         password_file=keyword("password_file"),
-        database={REDIS: "0", POSTGRES: "postgres", MONGODB: keyword("auth_source") or "admin"}[kind],
+        database=keyword(kind.clients.database_keyword) or kind.clients.database,
         tls=listener.check_tls,
         identity=identity_of(service),
         client=(keyword("engine") or "docker", keyword("image")) if keyword("image") else (),

@@ -10,6 +10,7 @@ from pathlib import PurePath
 from typing import Dict, List, Set, Tuple
 
 from osvc_ha.audit.profiles import STORE_IMAGE
+from osvc_ha.cluster.stores import KINDS
 from osvc_ha.operations.folders import WAY, data_of
 from osvc_ha.planner.errors import ConfigError
 
@@ -96,7 +97,7 @@ def choose_containers(project: Project, choices: Choices, report: List[Entry]) -
 def _replaced(
     containers: Mapping[str, Container], names: Mapping[str, str], project: Project, choices: Choices, report: List[Entry]
 ) -> Dict[str, Store]:
-    kinds, adoptable = _find_stores(containers, project, choices, report)
+    kinds, adoptable = _find_stores(containers, project, choices)
     callers: Dict[str, List[Container]] = {name: [] for name in containers}
     for container in containers.values():
         for name in container.calls - {container.name}:
@@ -118,7 +119,7 @@ def _replaced(
                     raise stores.Kept(f"no container names it; name one with {choices.advise('together', f'SERVICE,{name}')}")
                 clients = [other for other in callers[name] if other.name not in found]
                 if name in adoptable:
-                    found[name] = own_image.adopt(container, names[name], clients)
+                    found[name] = own_image.adopt(container, KINDS[kinds[name]], names[name], clients)
                     report += own_image.account_for_keys(found[name], choices)
                 else:
                     rivals = {other for other in servers - {name} if kinds[other] == kinds[name]}
@@ -132,23 +133,18 @@ def _replaced(
     return found
 
 
-def _find_stores(
-    containers: Mapping[str, Container], project: Project, choices: Choices, report: List[Entry]
-) -> Tuple[Dict[str, str], List[str]]:
-    """Return the kind of each store, and the stores that can keep their image."""
-    kinds = {name: stores.KINDS[container.product] for name, container in containers.items() if container.product in stores.KINDS}
-    if own_image.POSTGRES not in choices.own_image:
-        return kinds, []
-    servers = [name for name, container in containers.items() if own_image.is_postgres_server(container, project)]
+def _find_stores(containers: Mapping[str, Container], project: Project, choices: Choices) -> Tuple[Dict[str, str], List[str]]:
+    """Return the kind of each store, and the stores that keep their image."""
+    kinds, adoptable = {}, []
     for name, container in containers.items():
-        container.is_client = kinds.get(name) == own_image.POSTGRES and own_image.is_postgres_client(container)
-    kinds = {name: kind for name, kind in kinds.items() if kind != own_image.POSTGRES or name in servers}
-    adoptable = [name for name in servers if not own_image.needs_no_password(containers[name])]
-    for name in sorted({*servers} - {*adoptable}):
-        remedy = "give its roles and their callers passwords, and replace `trust` here and in its pg_hba.conf"
-        why = f"a replicated store keeps its image only if it asks for passwords; {remedy}"
-        report.append(Entry(f"services.{name}.environment.POSTGRES_HOST_AUTH_METHOD", REFUSED, why))
-    return {**kinds, **dict.fromkeys(adoptable, own_image.POSTGRES)}, adoptable
+        if kind := own_image.recognise_server(container, project, choices.own_image):
+            kinds[name] = kind.name
+            adoptable.append(name)
+        elif (named := stores.KINDS.get(container.product)) and named in choices.own_image:
+            container.is_client = own_image.is_client(container, KINDS[named].signs)
+        elif named:
+            kinds[name] = named
+    return kinds, adoptable
 
 
 def _account(store: Store, choices: Choices, report: List[Entry]) -> None:

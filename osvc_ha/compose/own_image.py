@@ -4,76 +4,92 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Sequence
+from fnmatch import fnmatchcase
 from pathlib import PurePath
+from typing import Optional
 
-from osvc_ha.audit.profiles import RUNS_SERVER, runs_only_client
+from osvc_ha.cluster.stores import KINDS
+from osvc_ha.planner.store_kind import Signs, StoreKind
 
 from .containers import Container, Mount
 from .project import CHANGED, KEPT, REFUSED, Choices, Entry, Project
-from .stores import KINDS, Kept, Store, read_variable
+from .stores import Kept, Store, read_variable, refuse_joined
 
-POSTGRES, NONE = "postgres", "none"
+NONE = "none"
 # The kinds that a first import takes this way.
-DEFAULT = (POSTGRES,)
-DATA = "/var/lib/postgresql"
-# The server reads these itself. The others are for the entrypoint, which has done its work.
-OF_THE_SERVER = re.compile(r"(?:TZ|LANG|LC_[A-Z]+|POSTGIS_\w+)=[\w./:+@-]+\Z", re.ASCII)
-PATRONI_BYTES = 64 << 20
+DEFAULT = tuple(sorted(KINDS))
+# A value that needs no quotes in run_args.
+PLAIN = re.compile(r"[\w./:+@-]+\Z", re.ASCII)
 
 
-def is_postgres_client(container: Container) -> bool:
+def is_client(container: Container, signs: Signs) -> bool:
     """A backup container has the server's image, and often its variables."""
     # A server that shares a file of variables with its clients has its own name there.
-    hosts = {container.variables.get(name, "") for name in ("POSTGRES_HOST", "PGHOST")} - {"", "localhost", "127.0.0.1", *container.aliases}
-    return any(not host.startswith("/") for host in hosts) or runs_only_client(" ".join(container.words))
+    hosts = {container.variables.get(name, "") for name in signs.hosts} - {"", "localhost", "127.0.0.1", *container.aliases}
+    return any(not host.startswith("/") for host in hosts) or signs.runs_only_client(" ".join(container.words))
 
 
-def is_postgres_server(container: Container, project: Project) -> bool:
-    """Two of three signs have to agree: the command, the image's name, and a mount for the data."""
-    has_data = any(_holds_data(mount, container, project) for mount in container.mounts)
-    command = " ".join(container.words)
+def recognise_server(container: Container, project: Project, kinds: Sequence[str]) -> Optional[StoreKind]:
+    """Return which of these kinds of store a container runs."""
+    return next((KINDS[name] for name in kinds if name in KINDS and _is_server(container, KINDS[name].signs, project)), None)
+
+
+def _is_server(container: Container, signs: Signs, project: Project) -> bool:
+    """The command is the server's program, or two of three signs agree: the command, the image's name, and a mount for the data."""
+    command, is_named = " ".join(container.words), container.product in signs.products
+    folders = (*signs.folders, *(signs.common_folders if is_named else ()))
+    has_data = any(_holds_data(mount, container, signs, folders, project) for mount in container.mounts)
     # The entrypoint puts the server in front of options.
-    signs = command[:1] in ("", "-") or bool(RUNS_SERVER.match(command)), KINDS.get(container.product) == POSTGRES, has_data
-    return sum(signs) >= 2 and not is_postgres_client(container)
+    runs = command[:1] in ("", "-") or bool(signs.server.search(command))
+    is_program = PurePath(command.partition(" ")[0]).name in signs.programs
+    return (is_program or sum((runs, is_named, has_data)) >= 2) and not is_client(container, signs)
 
 
-def _holds_data(mount: Mount, container: Container, project: Project) -> bool:
+def _holds_data(mount: Mount, container: Container, signs: Signs, folders: Sequence[str], project: Project) -> bool:
     if not (mount.writable and mount.is_data):
         return False
     target = PurePath(mount.target)
-    if target.is_relative_to(DATA) or PurePath(container.variables.get("PGDATA", "")).is_relative_to(target):
+    if any(map(target.is_relative_to, folders)) or PurePath(container.variables.get(signs.data_variable, "")).is_relative_to(target):
         return True
-    found = project.find_database(mount.source) if "POSTGRES_PASSWORD" in container.variables else None
-    return found is not None and found.product == "PostgreSQL"
+    found = project.find_database(mount.source) if signs.files and container.variables.keys() & signs.passwords else None
+    return found is not None and found.product == signs.files
 
 
-def needs_no_password(container: Container) -> bool:
-    """Everything that runs on a node can reach a member, so only a password keeps other projects out."""
-    return container.variables.get("POSTGRES_HOST_AUTH_METHOD") == "trust"
-
-
-def adopt(container: Container, name: str, callers: Sequence[Container]) -> Store:
+def adopt(container: Container, kind: StoreKind, name: str, callers: Sequence[Container]) -> Store:
     """Describe the store. Raises Kept."""
-    if "network_mode" in container.fields or container.variables.get("PGPORT", "5432") != "5432":
-        raise Kept("it has its own port or network")
-    for caller in (caller for caller in callers if container.name in caller.joins):
-        raise Kept(f"{caller.name} shares its namespaces or volumes")
-    user, password = read_variable(container, "POSTGRES_USER") or "postgres", read_variable(container, "POSTGRES_PASSWORD")
-    return Store(container, POSTGRES, name, user, password, "", run_args=tuple(_list_run_args(container)), adopted=True)
+    signs, variables = kind.signs, map("=".join, container.variables.items())
+    texts = (" ".join(container.words), *variables, *(file.text for file in container.files.values()))
+    if "network_mode" in container.fields or any(map(signs.unfit.search, texts)):
+        raise Kept("it has its own port, network or replication")
+    for caller in callers:
+        refuse_joined(caller, container)
+    user, password = (next(filter(None, (read_variable(container, one) for one in names)), "") for names in (signs.users, signs.passwords))
+    return Store(
+        container, kind.name, name, user or signs.user, password, "", run_args=tuple(_list_run_args(container, signs)), adopted=True
+    )
 
 
-def _list_run_args(container: Container) -> Iterator[str]:
+def merge_run_args(had: Sequence[str], wanted: Sequence[str]) -> list[str]:
+    """Return a store's options with the project's present values. Those that a person has added stay."""
+    names = {word.rpartition("=")[0] for word in wanted}
+    return list(had) if {*wanted} <= {*had} else [*(word for word in had if word.rpartition("=")[0] not in names), *wanted]
+
+
+def _list_run_args(container: Container, signs: Signs) -> Iterator[str]:
     fields = container.fields
     limits = fields.get("deploy", {}).get("resources", {}).get("limits", {})
     if memory := str(limits.get("memory") or fields.get("mem_limit") or ""):
-        yield f"--memory={int(memory) + PATRONI_BYTES if memory.isdecimal() else memory}"
+        yield f"--memory={int(memory) + signs.overhead if memory.isdecimal() else memory}"
     if cpus := limits.get("cpus") or fields.get("cpus"):
         yield f"--cpus={cpus}"
     if pids := fields.get("pids_limit"):
         yield f"--pids-limit={pids}"
     if size := fields.get("shm_size"):
         yield f"--shm-size={size}"
-    yield from (f"--env={pair}" for pair in map("=".join, container.variables.items()) if OF_THE_SERVER.match(pair))
+    # The other variables are for the entrypoint, which has done its work.
+    for name, value in container.variables.items():
+        if PLAIN.match(name + value) and any(fnmatchcase(name, pattern) for pattern in signs.variables):
+            yield f"--env={name}={value}"
 
 
 def account_for_keys(store: Store, choices: Choices) -> Iterator[Entry]:
@@ -85,8 +101,8 @@ def account_for_keys(store: Store, choices: Choices) -> Iterator[Entry]:
         **dict.fromkeys(("image", "build"), image),
         **dict.fromkeys(("read_only", "tmpfs", "extra_hosts", "labels"), (REFUSED, f"add its option to env.run_args of {path}")),
         "volumes": (CHANGED, "`osvc-ha import data` copies the data and the settings; the members mount nothing else"),
-        "environment": (CHANGED, "the data keeps its logins; the members get only TZ, LANG, LC_* and POSTGIS_*"),
-        "command": (CHANGED, f"its settings move with the data; change them later in the file of env.settings of {path}"),
+        "environment": (CHANGED, f"it keeps its logins; the members get only {', '.join(KINDS[store.kind].signs.variables)}"),
+        "command": (CHANGED, f"its settings move with the data; docs/compose.md says where to change them in {path}"),
         "ports": (REFUSED, f"`osvc-ha url {path}` shows the new port, which only the nodes reach"),
         **dict.fromkeys(("shm_size", "mem_limit", "cpus", "pids_limit"), limit),
     }

@@ -13,7 +13,9 @@ from osvc_ha.cluster.config_text import text_of
 from osvc_ha.cluster.databases import SQLITE_WAL
 from osvc_ha.cluster.fencing import STOP_WITHOUT_AGENT
 from osvc_ha.cluster.imported import DIGEST, FOLDERS, ORIGINALS, PROJECT
+from osvc_ha.cluster.labels import list_listeners
 from osvc_ha.cluster.spreading import ALL_NODES, Spreader
+from osvc_ha.cluster.stores import BY_CHECK, store_listeners
 from osvc_ha.cluster.types import Cluster, Object, Sections
 from osvc_ha.operations.creation import claimed_ports
 from osvc_ha.operations.folders import Folders, merged, way_of
@@ -266,8 +268,11 @@ def choose_own_images(project: Project, choices: Choices, cluster: Cluster) -> T
     """Return the kinds of store that keep their image. A project keeps the way of its first import, also if that folder is lost."""
     if choices.own_image or choices.services:
         return choices.own_image
-    earlier = [binding for service in deployed(project, choices, cluster).values() for binding in bindings.bindings_of(service)[0]]
-    return DEFAULT if not deployed(project, choices, cluster) or not all(binding.login for binding in earlier) else (NONE,)
+    if not (earlier := deployed(project, choices, cluster)):
+        return DEFAULT
+    paths = {binding.store for service in earlier.values() for binding in bindings.bindings_of(service)[0] if not binding.login}
+    kinds = {BY_CHECK[listener.check.name].name for path, listener in store_listeners(list_listeners(cluster)).items() if path in paths}
+    return tuple(sorted(kinds)) or (NONE,)
 
 
 def refuse_deploy(result: Import, cluster: Cluster) -> None:
@@ -282,8 +287,10 @@ def refuse_deploy(result: Import, cluster: Cluster) -> None:
             raise UnsafePlan(found.loss)
     for path, store in result.stores.items():
         if path in cluster.objects and store.adopted != bool(cluster.objects[path].env.get("image")):
-            has, option = ("the nodes' packages", NONE) if store.adopted else ("an image of its own", store.kind)
-            raise UnsafePlan(f"{path} exists, and runs {has}; add --own-image {option}, or purge that store if it has no data")
+            kinds = ({*result.choices.own_image} ^ {store.kind}) - {NONE}
+            has, options = "the nodes' packages" if store.adopted else "an image of its own", sorted(kinds) or [NONE]
+            remedy = f"add {' '.join(f'--own-image {kind}' for kind in options)}, or purge that store if it has no data"
+            raise UnsafePlan(f"{path} exists, and runs {has}; {remedy}")
     holders = {name: group for group in groups for name in group.folders.values()}
     containers = {allowed(container.name) for group in groups for container in group.containers}
     remedy = "undo that change, or copy the data by hand and purge that service"

@@ -1,6 +1,7 @@
-"""Replaces the container of a store by a replicated service. Pure.
+"""Replaces the container of a store by a replicated service from the nodes' packages, as earlier imports have. Pure.
 
 A binding has a login of its own, so each caller's old login becomes placeholders. Where that login is not found, the container stays.
+No other kind of store will get this way, so its tables are not in the records.
 """
 
 from __future__ import annotations
@@ -94,6 +95,12 @@ def replace(container: Container, name: str, callers: Sequence[Container], rival
     return store
 
 
+def refuse_joined(caller: Container, container: Container) -> None:
+    """Raise Kept for a store that has to be on its caller's node."""
+    if container.name in caller.joins:
+        raise Kept(f"{caller.name} shares its namespaces or volumes")
+
+
 def read_variable(container: Container, variable: str) -> str:
     """Return a value as the official images read it: from the variable, or from the file that VARIABLE_FILE names."""
     file = container.files.get(container.variables.get(f"{variable}_FILE", ""))
@@ -136,8 +143,7 @@ def _rewritten(caller: Container, store: Store, rivals: Collection[str]) -> Tupl
 
     variables = {name: change_text(name, value) for name, value in caller.variables.items()}
     texts = {target: change_text(names[target], file.text) for target, file in caller.files.items()}
-    if store.container.name in caller.joins:
-        raise Kept(f"{caller.name} shares its namespaces or volumes")
+    refuse_joined(caller, store.container)
     if store.kind == "redis" and not store.password:
         return caller.variables, {target: file.text for target, file in caller.files.items()}, []
     whole, different = "\n".join((*variables.values(), *texts.values())), dict(variables.items() - caller.variables.items())

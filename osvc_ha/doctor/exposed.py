@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from typing import Tuple
 
 from osvc_ha.cluster.addresses import address_of, is_loopback
+from osvc_ha.cluster.node_ports import is_private
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.doctor.used import Keywords
 from osvc_ha.host import Host
@@ -52,6 +53,8 @@ def open_to_strangers(cluster: Cluster, found: Mapping[str, Mapping[str, Tuple[K
         for system, services in found.items()
         if system in SYSTEMS
         for service, resources in services.items()
+        # This node is let in there. The check of the node ports looks at those firewall rules.
+        if not (service in cluster.objects and is_private(cluster.objects[service]))
         for keywords in resources
         for server_port in server_ports(system, service, keywords)
     }

@@ -184,7 +184,9 @@ def _programs(used: Used, host: Host) -> Dict[str, Tuple[Program, ...]]:
     """By usual name. For containers, this is the program that a command on this machine would use, if there is one."""
     found = {}
     for system, program in ((name, keyword) for name in SYSTEMS for keyword in load_system(name).requires.programs):
-        names = [resource.get(program.keyword, program.usual) for resource in used.resources.get(system, ()) if node.launches(resource)]
+        names = [
+            resource.get(program.keyword, program.usual) for resource in used.resources.get(system, ()) if node.runs_packages(resource)
+        ]
         asked = dict.fromkeys(names or [used.by_command(system)[program.keyword]])
         found[program.usual] = tuple(Program(name, _version(name, program.option, host), bool(names)) for name in asked)
     return found

@@ -48,7 +48,7 @@ def taken(used: Used, host: Host) -> Tuple[Taken, ...]:
 
 def missing_accounts(used: Used) -> Iterator[str]:
     """Yield the accounts that a server would run as, and that this node lacks."""
-    users = {keywords.get("user", "") for several in used.resources.values() for keywords in several if launches(keywords)}
+    users = {keywords.get("user", "") for several in used.resources.values() for keywords in several if runs_packages(keywords)}
     for user in sorted(name for name in users if name and not name.isdecimal()):
         try:
             account(user)
@@ -62,6 +62,11 @@ def launches(keywords: Keywords) -> bool:
         return truth(keywords.get("launch", "true"))
     except ConfigError:
         return True
+
+
+def runs_packages(keywords: Keywords) -> bool:
+    """Does the resource run a program of this node, under an account of this node?"""
+    return launches(keywords) and not keywords.get("image")
 
 
 def own_name(host: Host, address: str) -> Tuple[str, str]:

@@ -11,14 +11,13 @@ from osvc_ha.agents.siblings import list_resources
 from osvc_ha.backups.verdict import MAX_AGE
 from osvc_ha.cluster.imported import MARKS
 from osvc_ha.cluster.label_sources import FAMILY
+from osvc_ha.cluster.stores import BY_SYSTEM
 from osvc_ha.cluster.types import Cluster, Object
 
 # Agent 2.1 stores the comments of a section under this name.
 COMMENT = "comment"
 # What osvc_ha reads there itself.
 READ = (MAX_AGE, "metrics_dir", *MARKS)
-# System -> the beginning of the names of its server's settings.
-SETTINGS = {"redis": "redis.", "mongo": "mongod."}
 REFERENCE = re.compile(r"\{(?:#)?env\.([^{}@]+)(?:@[^{}]*)?\}")
 
 
@@ -33,7 +32,9 @@ def _unused(owner: Object) -> Iterator[str]:
     names = {key.partition("@")[0]: value for key, value in owner.env.items()}
     used = {name for keys in owner.config.values() for value in keys.values() for name in REFERENCE.findall(value)}
     # Such as redis.maxmemory. The system itself reports one that its server does not know.
-    settings = [SETTINGS[system] for system in list_resources(owner.config).values() if system in SETTINGS]
+    settings = [
+        prefix for system in BY_SYSTEM.keys() & list_resources(owner.config).values() if (prefix := BY_SYSTEM[system].group.settings)
+    ]
     for name, value in names.items():
         if name not in used and name not in (COMMENT, *READ) and not name.lower().startswith((FAMILY, *settings)):
             # The correct name usually exists too, because the template has it.

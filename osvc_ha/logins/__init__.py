@@ -9,7 +9,6 @@ from typing import Optional, Protocol, cast
 
 from osvc_ha.agents import service_login
 from osvc_ha.cluster.bindings import Access, Binding, Login
-from osvc_ha.cluster.checks import POSTGRES_GREETING
 from osvc_ha.cluster.stores import Store
 from osvc_ha.host import Host
 from osvc_ha.machine import distance
@@ -44,7 +43,7 @@ class Dialect(Protocol):
 
 def load_dialect(store: Store) -> Dialect:
     """Import the client for a store, so that a node needs only the libraries of the stores in use."""
-    return cast(Dialect, importlib.import_module(f"{__package__}.{store.kind.scheme}_logins"))
+    return cast(Dialect, importlib.import_module(f"{__package__}.{store.kind.clients.scheme}_logins"))
 
 
 def read_admin_password(store: Store, host: Host) -> str:
@@ -75,10 +74,10 @@ def try_login(access: Access, login: Login, host: Host) -> str:
 
 
 def find_silence(store: Store) -> str:
-    """Return why PostgreSQL does not answer through the listener; "" if it does."""
+    """Return why a store does not answer through the listener; "" if it does."""
     try:
         with reach(*store.at, distance.allow(ANSWER_SECONDS, 2, *(address for address, _ in store.members.values()))) as connection:
-            connection.sendall(POSTGRES_GREETING)
+            connection.sendall(store.kind.clients.greeting)
             return "" if connection.recv(1) else "its listener has no leader"
     except OSError as error:
         return error.strerror or "no answer in time"

@@ -18,6 +18,7 @@ from collections.abc import Iterable
 from typing import Dict, Set
 
 from osvc_ha.cluster.bindings import OURS, Access
+from osvc_ha.cluster.own_images import CONFINED
 from osvc_ha.cluster.rights import ATTRIBUTES
 from osvc_ha.cluster.stores import Store
 from osvc_ha.host import Host
@@ -40,7 +41,7 @@ def _make_login(store: Store, user: str, password: str, database: str) -> Login:
     if not store.client or shutil.which(PSQL, path=PATH):
         return Login(PSQL, user, password, database)
     engine, image = store.client
-    confined = "--user=65534:65534", "--cap-drop=ALL", "--security-opt=no-new-privileges", "--pull=never", "--env=PGCONNECT_TIMEOUT=10"
+    confined = "--user=65534:65534", *CONFINED, "--env=PGCONNECT_TIMEOUT=10"
     inside = engine, "run", "--rm", "-i", "--network=host", *confined, *(f"--env={name}" for name in VARIABLES), "--entrypoint=", image
     return Login(PSQL, user, password, database, inside=inside, delay=CONTAINER_SECONDS)
 

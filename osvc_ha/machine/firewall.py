@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import hashlib
 import json
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from ipaddress import ip_network
 from pathlib import Path
@@ -30,13 +30,19 @@ SECONDS, RESOLVE_SECONDS = 20.0, 2.0
 
 
 class Record(NamedTuple):
-    """Describes the rules of one service. networks: those of each source. bridge: of the service's containers, or ""."""
+    """Describes the rules of one service. networks: those of each source. bridge: of the service's containers, or "".
+
+    nodes, relays: as in Restriction. guests: the bridges of its guests on this node.
+    """
 
     cluster: str
     path: str
     ports: Sequence[int] = ()
     networks: Mapping[str, Sequence[str]] = {}
     bridge: str = ""
+    nodes: Sequence[str] = ()
+    relays: Sequence[int] = ()
+    guests: Sequence[str] = ()
 
 
 def close_ports(restrictions: Sequence[Restriction], host: Host, bridge: str = "") -> None:
@@ -48,6 +54,26 @@ def close_ports(restrictions: Sequence[Restriction], host: Host, bridge: str = "
         for record in records:
             if record != _read_record(_file_of(record.path), host):
                 host.replace(_file_of(record.path), json.dumps(record._asdict()))
+
+
+def admit_bridge(path: str, bridge: str, stores: Sequence[Restriction], host: Host) -> None:
+    """Note the bridge of an application, and let it reach the stores that have it as a guest."""
+    host.replace(_bridge_file_of(path), bridge)
+    try:
+        close_ports(stores, host)
+    except ApplyError:
+        forget_bridge(path, host)
+        raise
+
+
+def read_bridge(path: str, host: Host) -> str:
+    """Return what ``admit_bridge`` has noted since the boot."""
+    return host.read(_bridge_file_of(path)) or ""
+
+
+def forget_bridge(path: str, host: Host) -> None:
+    """Remove that note."""
+    host.remove(_bridge_file_of(path))
 
 
 def open_ports(path: str, host: Host) -> None:
@@ -80,6 +106,10 @@ def _file_of(path: str) -> Path:
     return RECORDS / f"{short_name(path)}.json"
 
 
+def _bridge_file_of(path: str) -> Path:
+    return RECORDS / f"{short_name(path)}.bridge"
+
+
 def _read_record(file: Path, host: Host) -> Optional[Record]:
     with suppress(ValueError, TypeError):
         return Record(**json.loads(host.read(file) or ""))
@@ -88,10 +118,11 @@ def _read_record(file: Path, host: Host) -> Optional[Record]:
 
 def _make_record(restriction: Restriction, resolved: Mapping[str, Sequence[str]], bridge: str, host: Host) -> Record:
     """Join a restriction with the last record. A name that does not resolve just now keeps its addresses."""
-    cluster, path, ports, sources = restriction
+    cluster, path, ports, sources, nodes, relays, guests = restriction
     last = _read_record(_file_of(path), host) or Record(cluster, path)
     networks = {source: resolved[source] or last.networks.get(source, []) for source in sources}
-    return Record(cluster, path, ports, networks, bridge or last.bridge)
+    bridges = [found for guest in guests if (found := read_bridge(guest, host))]
+    return Record(cluster, path, ports, networks, bridge or last.bridge, list(nodes), list(relays), bridges)
 
 
 def _resolve_sources(restrictions: Sequence[Restriction], host: Host) -> Dict[str, List[str]]:
@@ -110,17 +141,28 @@ def _resolve_source(source: str, host: Host) -> List[str]:
 
 def _render_rules(record: Record, version: int, hook: str) -> Iterator[str]:
     """Yield the rules of one chain, spelled as iptables lists them."""
-    if not record.ports or (hook == "FORWARD" and not record.bridge):
+    if not record.ports or (hook == "FORWARD" and not (record.bridge or record.nodes)):
         return
+
+    def list_networks(sources: Iterable[str]) -> List[str]:
+        named = sorted({network for source in sources for network in record.networks[source]})
+        return [str(network) for network in map(ip_network, named) if network.version == version]
+
+    def drop_forwarded(ports: Sequence[int]) -> List[str]:
+        # The engine gives a container's packets the address of its node, so only this node can tell them from its own.
+        return [f"-d {node} -p tcp -m tcp --dport {port} -j DROP" for node in list_networks(record.nodes) for port in ports]
+
     yield from (f"-i {device} -j RETURN" for device in ("lo", record.bridge) if device)
-    for network in map(ip_network, sorted({network for networks in record.networks.values() for network in networks})):
-        if network.version == version:
-            yield f"-s {network} -j RETURN" if network.prefixlen else "-j RETURN"
-    if hook == "FORWARD":
+    yield from ("-j RETURN" if network.endswith("/0") else f"-s {network} -j RETURN" for network in list_networks(record.networks))
+    yield from drop_forwarded(record.relays) if hook == "FORWARD" else ()
+    yield from (f"-i {device} -j RETURN" for device in record.guests)
+    if hook == "PREROUTING":
+        yield from (f"-p tcp -m tcp --dport {port} -m addrtype --dst-type LOCAL -j DROP" for port in record.ports)
+        return
+    yield from drop_forwarded(record.ports)
+    if record.bridge:
         # Before Docker 28, a neighbour on the provider's network reaches a published port by a route to the container's own address.
         yield f"-o {record.bridge} -m conntrack ! --ctstate DNAT -j DROP"
-    else:
-        yield from (f"-p tcp -m tcp --dport {port} -m addrtype --dst-type LOCAL -j DROP" for port in record.ports)
 
 
 def _plan_changes(record: Record, version: int, table: Sequence[str]) -> Iterator[str]:

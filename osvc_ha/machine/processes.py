@@ -128,6 +128,11 @@ def parent_of(pid: int) -> int:
     return read(pid, lambda process: process.ppid(), 0)
 
 
+def read_owner(pid: int) -> str:
+    """Return the uid that a process runs under; "" when it has ended."""
+    return read(pid, lambda process: str(process.uids().real), "") if pid else ""
+
+
 def waits_for_device(pid: int) -> bool:
     """Is the process in the kernel's uninterruptible sleep (state D)?"""
     return read(pid, lambda process: process.status() == "disk-sleep", False)

@@ -60,13 +60,18 @@ def server(
     variables: Optional[Mapping[str, str]] = None,
     matters: Matters = lambda line: "",
     gentle: Optional[Signals] = None,
+    patience: float = END_SECONDS,
+    inside: Sequence[str] = (),
 ) -> Iterator[None]:
-    """Run a server in that folder while the context lasts. gentle: ends it, where SIGKILL would leave something behind."""
+    """Run a server in that folder while the context lasts. gentle: ends it, where SIGKILL would leave something behind.
+
+    patience: the seconds that it has for that. inside: the words in front of a program that is in an image.
+    """
     log = home / "scratch.log"
     start = Start(argv[0], host, Logs(host, log, matters=matters))
     # The kernel ends it if this process is killed.
     tied = ("/usr/bin/env", "-C", str(home), "setpriv", f"--pdeathsig={(gentle or Signals.SIGKILL).name}", "--")
-    start.launch((*tied, *argv), log, variables or plain_environment(user), user)
+    start.launch((*tied, *inside, *argv), log, variables or plain_environment(user), user)
     try:
         # If memory runs out, the kernel is to end this one, and not the real server.
         with suppress(OSError):
@@ -75,4 +80,4 @@ def server(
             raise ApplyError(f"{argv[0]} has not answered within {SECONDS:g} s: {start.logs.last_words()}")
         yield
     finally:
-        end(argv[0], lambda: [start.pid] if host.alive(start.pid) else [], host, *([(gentle, END_SECONDS)] if gentle else []))
+        end(argv[0], lambda: [start.pid] if host.alive(start.pid) else [], host, *([(gentle, patience)] if gentle else []))

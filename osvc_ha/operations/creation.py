@@ -12,13 +12,14 @@ from osvc_ha.cluster.labels import discover
 from osvc_ha.cluster.needed_ports import covers
 from osvc_ha.cluster.our_resources import front_of, is_of, values_of
 from osvc_ha.cluster.spreading import ALL_NODES, Spreader
+from osvc_ha.cluster.stores import KINDS as STORES
 from osvc_ha.cluster.stores import store_listeners
 from osvc_ha.cluster.types import Cluster, Object, Sections, filled, short_name
 from osvc_ha.planner.errors import ConfigError
 
 PATH = re.compile(r"(?=.{,60}\Z)[a-z]([a-z0-9-]*[a-z0-9])?/svc/[a-z]([a-z0-9-]*[a-z0-9])?\Z")
 # The values that a template takes without listing them: labels, and the servers' settings.
-OPEN = ("osvc.", "redis.", "mongod.")
+OPEN = ("osvc.", *filter(None, (store.group.settings for store in STORES.values())))
 ENGINES = ("docker", "podman")
 # The section of an application's template whose `type` is the engine. The agents take no reference there.
 CONTAINER = "container#1main"
@@ -38,9 +39,9 @@ class Kind(NamedTuple):
 
 
 KINDS = {
-    "redis": Kind("redis", "redis", ("osvc.l4.port", "port", "sentinel_port"), ("ingress",)),
-    "mongodb": Kind("mongodb", "mongo", ("osvc.l4.port", "port"), ("ingress",)),
-    "postgres": Kind("postgres-patroni", "patroni", ("osvc.l4.port", "port", "rest_port"), ("ingress", "etcd")),
+    **{
+        name: Kind(store.group.template, store.system, store.group.ports, ("ingress", *store.group.needs)) for name, store in STORES.items()
+    },
     "ingress": Kind("l4-ingress", "haproxy", ("relay_port",)),
     "dns": Kind("dns", "dns", needs=("ingress",)),
     "etcd": Kind("etcd", "etcd", ("port", "peer_port")),

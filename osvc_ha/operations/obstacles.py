@@ -52,6 +52,12 @@ def ask_node(node: str, words: Sequence[str], orders: Orders) -> Dict[str, Any]:
     return found
 
 
+def read_free_bytes(folder: str, node: str, orders: Orders) -> int:
+    """Return the room that a node has for a folder, which need not exist yet."""
+    script = 'folder=$0; until test -d "$folder"; do folder=$(dirname "$folder"); done; df -B1 --output=avail "$folder" || echo 0'
+    return int(orders.run(["sh", "-c", script, folder], node).split()[-1])
+
+
 def find_obstacles(fillings: Sequence[Filling], orders: Orders) -> List[str]:
     """Return what would fail these fillings."""
     return examine_fillings(fillings, orders).obstacles
@@ -81,7 +87,7 @@ def _examine_node(node: str, fillings: Sequence[Filling], needed: float, orders:
     if ways - {COPIES}:
         checks = ask_node(node, ("doctor", *(f"--template={template}" for template in TEMPLATES)), orders)["checks"]
         found += (f"{node}: {check['found']} ({check['fix']})" for check in checks if check["verdict"] == "fail")
-    free = int(orders.run(["sh", "-c", 'mkdir -p "$0"; df -B1 --output=avail "$0" || echo 0', FOLDERS], node).split()[-1])
+    free = read_free_bytes(FOLDERS, node, orders)
     if needed > free:
         found.append(f"{node} has {free >> 20} MB free in {FOLDERS}, and the files need {needed / 2**20:.1f} MB; make room")
     for filling in fillings:

@@ -11,6 +11,7 @@ from typing import Any, List
 import redis
 
 from osvc_ha.machine import distance
+from osvc_ha.machine.connect import connect
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.sentinel.connections import Command, Peer
 from osvc_ha.sentinel.endpoints import context
@@ -37,9 +38,15 @@ class _Connection(redis.Connection):
     peer: Peer
 
     def _connect(self) -> socket.socket:
+        if not self.peer.port:
+            return self._connect_to_file()
         plain: socket.socket = super()._connect()  # type: ignore[no-untyped-call]
         distance.note(self.peer.host, distance.of_connection(plain))
         return context(self.peer.tls).wrap_socket(plain, server_hostname=self.peer.host) if self.peer.tls else plain
+
+    def _connect_to_file(self) -> socket.socket:
+        """Without a port, the host is the path of a unix socket."""
+        return connect(self.peer.host, self.socket_timeout or 0.0)
 
 
 class Session:

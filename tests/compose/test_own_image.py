@@ -1,4 +1,4 @@
-"""A PostgreSQL that keeps its image: which containers become one, and that its callers stay as they are."""
+"""Stores that keep their image: which containers become one, and that their callers stay as they are."""
 
 from dataclasses import replace
 from pathlib import Path
@@ -9,16 +9,18 @@ from command_line import bare_node, osvc_ha  # noqa: F401
 from compose_project import bind, cluster_with, convert_resolved, importer, make_files, project, written  # noqa: F401
 
 from osvc_ha.cluster.types import Object
+from osvc_ha.compose.own_image import DEFAULT, merge_run_args
 from osvc_ha.compose.services import choose_own_images, refuse_deploy
 from osvc_ha.planner.errors import UnsafePlan
 
 LOGIN = {"POSTGRES_USER": "shop", "POSTGRES_PASSWORD": "old-Secret"}
 DB = {"image": "postgres:17", "environment": LOGIN}
+LISTENER = {"osvc.l4.enable": "true", "osvc.l4.check": "patroni", "osvc.l4.port": "15432"}
 CALLER = {"environment": {"DSN": "host=db user=reader password=other dbname=second", "URL": "postgres://shop:old-Secret@db/shop"}}
 
 
 def convert(services, cluster=None):
-    return convert_resolved(services, cluster, own_image=("postgres",))
+    return convert_resolved(services, cluster, own_image=DEFAULT)
 
 
 def test_the_callers_keep_every_byte():
@@ -81,11 +83,38 @@ def test_the_members_get_the_limits_and_no_secret():
     assert store.values == {"run_args": "--memory=1140850688 --shm-size=134217728 --env=TZ=Asia/Tokyo"}
 
 
-def test_a_server_without_passwords_is_not_adopted():
-    """Every container of the nodes could log in as its superuser."""
-    result = convert({"db": {**DB, "environment": {"POSTGRES_HOST_AUTH_METHOD": "trust"}}, "web": CALLER})
-    assert not any(store.adopted for store in result.stores.values())
-    assert "only if it asks for passwords" in result.files()["report.txt"]
+def test_a_later_limit_replaces_the_earlier_one():
+    """An option that a person has added stays."""
+    assert merge_run_args(["--memory=1", "--env=TZ=UTC", "--env=A=b", "--init"], ["--memory=2", "--env=TZ=UTC"]) == (
+        ["--env=A=b", "--init", "--memory=2", "--env=TZ=UTC"]
+    )
+
+
+@pytest.mark.parametrize(
+    ("fields", "kind"),
+    [
+        ({"image": "postgres:14-alpine", "environment": {"POSTGRES_HOST_AUTH_METHOD": "trust"}}, "postgres"),
+        ({"image": "redis:7-alpine"}, "redis"),
+        ({"image": "valkey/valkey:8", "command": ["sh", "-c", "valkey-server --requirepass $REDIS_PASSWORD"]}, "redis"),
+        ({"image": "bitnami/valkey", "environment": {"VALKEY_EXTRA_FLAGS": "--requirepass x --loadmodule /m.so"}}, "redis"),
+        ({"image": "example/cache", "command": ["redis-server", "--aclfile", "/users.acl"]}, "redis"),
+        ({"image": "mongo:8.0", "command": ["mongod", "--noauth"]}, "mongodb"),
+        ({"image": "example/documents", "volumes": [("data", "/data/db")]}, "mongodb"),
+        ({"image": "example/app", "volumes": [("data", "/data")]}, ""),
+        ({"image": "redis", "command": ["redis-cli", "-h", "cache", "--rdb", "/data/dump.rdb"], "volumes": [("data", "/data")]}, ""),
+        ({"image": "redis", "command": ["redis-server", "--replicaof", "cache", "6379"]}, ""),
+        ({"image": "redis", "command": ["--port", "6380"]}, ""),
+        ({"image": "mongo", "command": ["sh", "-c", "mongodump --host main"], "volumes": [("data", "/data/db")]}, ""),
+    ],
+)
+def test_every_kind_of_store_keeps_its_image(fields, kind):
+    """Its caller keeps its URL. A client, a replica and an application with a folder of the same name are no stores."""
+    volumes = [bind(source, target) for source, target in fields.get("volumes", ())]
+    result = convert({"db": {**fields, "volumes": volumes}, "web": CALLER})
+    assert [(store.kind, store.adopted) for store in result.stores.values()] == [(kind, True)] * bool(kind)
+    assert [one.variables for service in result.services for one in service.group.containers if one.name == "web"] == [
+        CALLER["environment"]
+    ]
 
 
 def test_only_a_first_import_takes_this_way(run):
@@ -93,7 +122,7 @@ def test_only_a_first_import_takes_this_way(run):
     services = {"db": DB, "web": {"environment": {"URL": "postgres://shop:old-Secret@db/shop"}}}
     assert "with its own image" in run(services).out
     options = yaml.safe_load(written()["opensvc/import.yaml"])
-    assert options.pop("own_image") == ["postgres"]
+    assert options.pop("own_image") == ["mongodb", "postgres", "redis"]
     Path("opensvc/import.yaml").write_text(yaml.safe_dump(options))
     assert "replicated postgres\n" in run(services).out
     assert "with its own image" in run(services, "--own-image=postgres").out
@@ -106,7 +135,7 @@ def test_a_deployed_store_keeps_its_way(way, other):
     services = {"db": DB, "web": {"environment": {"URL": "postgres://shop:old-Secret@db/shop"}}}
     first = convert_resolved(services, own_image=(way,))
     cluster = cluster_with(first)
-    store = Object("shop/svc/db", ("n1",), {}, config={"env": {"image": "sha256:0" * (way == "postgres")}})
+    store = Object("shop/svc/db", ("n1",), {}, config={"env": {**LISTENER, "image": "sha256:0" * (way == "postgres")}})
     cluster = replace(cluster, objects={**cluster.objects, store.path: store})
     assert choose_own_images(first.project, first.choices._replace(own_image=(), services=()), cluster) == (way,)
     with pytest.raises(UnsafePlan, match=f"add --own-image {way}"):

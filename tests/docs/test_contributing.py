@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import subprocess
 import sys
 from collections.abc import Iterator
 from pathlib import Path
@@ -23,6 +24,24 @@ TREE = Path(__file__).parents[2]
 PAGE = (TREE / "docs" / "contributing.md").read_text(encoding="utf-8")
 PARTS = dict(re.findall(r"^`(\w+\.py)`[^\n]*\n(?:[^\n`]+\n)*\n```python\n(.*?)^```", PAGE, re.M | re.S))
 FILE, PATH = "/run/osvc_ha/marker", "prod/svc/web"
+ASK_ABOUT_KV = """
+import sys, osvc_ha.systems
+osvc_ha.systems.__path__.append(sys.argv[1])
+from osvc_ha.audit.profiles import GROUPS
+from osvc_ha.cli.serving import _url
+from osvc_ha.cluster import bindings, labels, stores
+from osvc_ha.cluster.types import Cluster, Node, Object
+from osvc_ha.compose import containers, own_image, project
+from osvc_ha.operations.creation import KINDS
+
+env = {"osvc.l4.enable": "true", "osvc.l4.check": "memcached", "osvc.l4.port": "7"}
+nodes = {"n1": Node("n1", True, labels={"osvc_ha_address": "10.0.0.1"})}
+cluster = Cluster("", "", "n1", nodes, {"a/svc/kv": Object("a/svc/kv", ("n1",), {}, config={"env": env})})
+listeners, empty = labels.discover(cluster).listeners, project.Project({"name": "a"}, "/")
+store = bindings.access_of(bindings.Binding("a/svc/web", "kv", "a/svc/kv"), cluster, stores.store_listeners(listeners)).store
+found = own_image.recognise_server(containers.containers_of(empty, {"db": {"image": "kv"}})["db"], empty, own_image.DEFAULT)
+print(KINDS["kv"].template, store.uri(store.at, "", "", store.database), found.name, GROUPS["kv"][0], _url(store.path, listeners, cluster))
+"""
 
 
 @pytest.fixture
@@ -86,3 +105,12 @@ def test_agent_2_gets_a_driver_for_it(marker: System[Any, Any, Any], monkeypatch
     driver: Any = module["AppHamarker"]
     assert (driver.system_name, driver.group) == ("marker", "app")
     assert [one["keyword"] for one in told["app.hamarker"]] == ["path", "file"]
+
+
+def test_a_store_needs_only_its_record(tmp_path: Path) -> None:
+    """With one file in a new folder, `create`, bindings, the importer, the audit and the status know it."""
+    record = (TREE / "osvc_ha/systems/redis/store.py").read_text(encoding="utf-8")
+    (tmp_path / "kv").mkdir()
+    (tmp_path / "kv/store.py").write_text(re.sub("(?i)redis|valkey", "kv", record).replace('checks=("kv",)', 'checks=("memcached",)'))
+    done = subprocess.run([sys.executable, "-c", ASK_ABOUT_KV, str(tmp_path)], capture_output=True, text=True, timeout=60, check=False)
+    assert done.stdout.split() == ["kv", "kv://10.0.0.1:7/0", "kv", "3", "kv://n1:7"], done.stderr

@@ -1,4 +1,4 @@
-"""A Docker engine of the test's own, without any network, and images of this machine's PostgreSQL."""
+"""A Docker engine of the test's own, without any network, and images of this machine's servers."""
 
 import os
 import shutil
@@ -24,6 +24,12 @@ install "$entrypoint" usr/bin/docker-entrypoint.sh
 printf 'root:x:0:0::/:/bin/sh\\npostgres:x:70:70::/:/bin/sh\\n' >etc/passwd; printf 'root:x:0:\\npostgres:x:70:\\n' >etc/group
 tar -c . | "$engine" import --change "ENV PATH=/usr/bin:$programs PGDATA=/var/lib/postgresql/data LANG=C.UTF-8" \\
     --change 'ENTRYPOINT ["docker-entrypoint.sh"]' - "$image"
+"""
+# It has only these programs and their libraries, so no shell.
+MAKE_BARE_IMAGE = """engine=$1 image=$2; shift 2
+root=$(mktemp -d); trap 'rm -r "$root"' EXIT; cd "$root"; chmod 755 .; mkdir -m 1777 tmp data
+for file in "$@" $(ldd "$@" 2>/dev/null | grep -oP '\\s\\K/\\S+' | sort -u); do install -D "$file" ".$file"; done
+tar -c . | "$engine" import --change "ENV PATH=$(dirname "$@" | paste -sd:)" --change 'WORKDIR /data' - "$image"
 """
 
 
@@ -64,6 +70,11 @@ class Engine:
         programs = find_programs()
         libraries = [file for file in (programs.parent / "lib").glob("*.so") if "llvm" not in file.name]
         self.make_image(image, programs, *libraries, f"/usr/share/postgresql/{programs.parent.name}")
+
+    def make_bare_image(self, image, *programs):
+        """Returns its id."""
+        argv = ["bash", "-euc", MAKE_BARE_IMAGE, "bash", self.program, image, *programs]
+        return subprocess.run(argv, check=True, timeout=300, capture_output=True, text=True).stdout.strip()
 
     def derive_image(self, image, base, script):
         """Another image with the same settings, after a script has changed its files."""

@@ -40,7 +40,7 @@ def serving(kind, scripts):
             folder = tempfile.mkdtemp()
             os.chmod(folder, 0o777)
             started[folder] = subprocess.Popen(["unshare", "--mount", "sh", "-ec", script], cwd=folder, stdout=subprocess.DEVNULL)
-        wait_until("the servers", lambda: {(address, kind.port) for address in scripts} <= Host().listening(), 120)
+        wait_until("the servers", lambda: {(address, kind.clients.port) for address in scripts} <= Host().listening(), 120)
         yield
     finally:
         for folder, server in started.items():
@@ -73,8 +73,8 @@ class Project:
     """Has one store. Its methods do what the trial and the cutover do."""
 
     def __init__(self, kind, database="", user="", inside=(), admin=("", ""), new=NEW):
-        at = (new, kind.port)
-        store = stores.Store("shop/svc/db", kind, at, {"n1": at}, admin[0] or kind.admin, "", "admin", False, "")
+        at = (new, kind.clients.port)
+        store = stores.Store("shop/svc/db", kind, at, {"n1": at}, admin[0] or kind.clients.admin, "", "admin", False, "")
         self.access = Access(Binding("shop/svc/web", "db", store.path), store, database, "shop/svc/web")
         old = Store(SimpleNamespace(name="db", words=()), "", "db", user, "", database)
         self.copying, self.stored = Copying(old, inside, OLD, self.access, admin[1], False, Host()), {}

@@ -5,65 +5,83 @@ from __future__ import annotations
 import os
 import stat
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from ipaddress import ip_interface
 from pathlib import Path, PurePath
-from typing import Any, Dict, List
+from typing import Any, Dict, List, Tuple
 
 from osvc_ha import PROGRAM
 from osvc_ha.cluster.agent_words import spelled
+from osvc_ha.cluster.node_ports import label_private
 from osvc_ha.cluster.our_resources import read_config
-from osvc_ha.cluster.stores import POSTGRES
+from osvc_ha.cluster.stores import KINDS
+from osvc_ha.compose.own_image import merge_run_args
 from osvc_ha.compose.stores import Store
 from osvc_ha.machine.connect import reach
 from osvc_ha.machine.output import note
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.machine.untrusted import walk_entries
 from osvc_ha.operations import images
-from osvc_ha.operations.creation import KINDS
 from osvc_ha.operations.file_copies import DATE_SLACK, LONGEST, copy_changes, run_rsync
 from osvc_ha.operations.filling import Mark
+from osvc_ha.operations.obstacles import read_free_bytes
 from osvc_ha.operations.orders import Orders
 from osvc_ha.planner.errors import ApplyError, ConfigError, NotConverged, UnsafePlan
-from osvc_ha.plugins.adoption import OldServer, load_adoption
+from osvc_ha.plugins.adoption import COPY, OldServer, load_adoption
 from osvc_ha.registry import load_system
+from osvc_ha.sources.containers import inspect
 
 from . import reading
 from .copying import Copied
 from .deploying import DOCKER, Deployment
 
-FREE = 'folder=$0; until test -d "$folder"; do folder=$(dirname "$folder"); done; df -B1 --output=avail "$folder"'
+LIST_FILES = 'for folder; do test ! -e "$folder" || ls -A "$folder"; done'
 
 
 class StoreAdoption:
     """Moves the data of one store. server: what the engine knows of its old container, which runs."""
 
     def __init__(self, path: str, store: Store, server: Any, orders: Orders) -> None:
-        self.path, self.server, self._orders, self._name = path, server, orders, store.container.name
+        self.path, self.server, self._orders, self._store, self._name = path, server, orders, store, store.container.name
         self._adoption, self._config = load_adoption(KINDS[store.kind].system), read_store_config(path, store, orders)
         self._mark, self._begun = Mark(path, "store", orders.host), 0.0
         note(store.password)
-        self._old = OldServer((DOCKER, "exec", "-i", server["Id"]), store.user, store.password, list(_list_networks(server)))
+        words = (server["Path"], *server["Args"], *(server["Config"]["Env"] or ()))
+        inside, at = (DOCKER, "exec", "-i", server["Id"]), _locate_server(server, store)
+        self._old = OldServer(inside, store.user, store.password, list(_list_networks(server)), at, words)
+        other = f"Or add `--keep {self._name}`, which keeps the container"
         try:
             self._survey = self._adoption.survey(self._config, self._old, orders.host)
-            self._source = _locate_data(server, self._survey.data)
+            self._source = "" if self._survey.parts else _locate_data(server, self._survey.data)
         except (ConfigError, ApplyError) as error:
-            other = f"Or add `--keep {self._name}`, which keeps the container"
             raise ConfigError(f"{self._name} cannot be adopted: {escape_controls(str(error))}. {other}") from error
+        except (ValueError, TypeError, LookupError, AttributeError) as error:
+            # A container may answer anything.
+            raise ConfigError(f"{self._name} cannot be adopted: its answer cannot be read ({type(error).__name__}). {other}") from error
 
     def rehearse(self) -> Copied:
         """Check what the move needs. Nothing is copied."""
         orders, size, folder = self._orders, self._survey.size, self._config.directory
         self._refuse_other_data()
-        answers = of_each(lambda node: orders.run(["sh", "-c", FREE, folder], node), orders.read().object(self.path).scope)
-        for node, free in ((node, int(answer.split()[-1])) for node, answer in answers.items()):
+        for node, free in of_each(lambda node: read_free_bytes(folder, node, orders), self._list_nodes()).items():
             if free < size:
                 raise UnsafePlan(f"{node} has {free >> 20} MB free for {folder}, and the data needs {size >> 20} MB; make room")
-        return Copied(f"a copy of {self._source}, {size >> 20} MB", list(self._survey.notes))
+        source = self._source or f"{escape_controls(self._survey.data)} in {self._name}"
+        return Copied(f"a copy of {source}, {size >> 20} MB", list(self._survey.notes))
+
+    def _list_nodes(self) -> Sequence[str]:
+        return self._orders.read().object(self.path).scope
 
     def _refuse_other_data(self) -> None:
-        if not self._mark.read() and self._adoption.has_data(self._config, self._orders.read(), self._orders.host):
+        orders, folders = self._orders, list(map(str, self._adoption.list_folders(self._config)))
+
+        def has_files(node: str) -> bool:
+            return bool(folders and orders.run(["sh", "-c", LIST_FILES, "sh", *folders], node).strip())
+
+        if self._mark.read():
+            return
+        if any(of_each(has_files, self._list_nodes()).values()) or self._adoption.has_data(self._config, orders.read(), orders.host):
             raise UnsafePlan(f"it has data already, which may be newer; purge {self.path} and delete {self._config.directory} on all nodes")
 
     def clear(self) -> None:
@@ -72,9 +90,13 @@ class StoreAdoption:
         self._refuse_other_data()
         orders.freeze(self.path)
         if self._mark.read():
-            orders.act(self.path, "stop_instance")
+            stop_members(self.path, self._store, orders)
         self._mark.write()
         self._adoption.discard(self._config, orders.read(), orders.host)
+        folders = (*self._adoption.list_folders(self._config), Path(self._config.directory, COPY))
+        of_each(lambda node: orders.run(["rm", "-rf", "--", *map(str, folders)], node), self._list_nodes())
+        change_values(self.path, {**_close_ports(self._store), **self._survey.values}, orders)
+        self._config = read_store_config(self.path, self._store, orders)
         orders.run([PROGRAM, "password", self.path, "--write"])
         for file, text in self._survey.files.items():
             orders.host.replace(Path(file), text, 0o600)
@@ -82,6 +104,8 @@ class StoreAdoption:
 
     def copy_ahead(self) -> None:
         """Copy while the old server runs. A copy that a power cut has interrupted cannot be trusted, so ``clear`` has deleted it."""
+        if not self._source:
+            return
         orders, (place, owner) = self._orders, self._adoption.make_place(self._config, self._orders.host)
         orders.say(f"{self.path}: copying the data of {self._name}, while it serves")
         self._adoption.flush(self._old, orders.host)
@@ -96,11 +120,14 @@ class StoreAdoption:
         self._adoption.flush(self._old, self._orders.host)
 
     def copy(self) -> None:
-        """Copy the rest, after the old server has stopped."""
+        """Copy the rest, after the old server has stopped. The engine also reads files that are in no volume."""
         orders, (place, owner) = self._orders, self._adoption.make_place(self._config, self._orders.host)
         orders.say(f"{self.path}: copying the rest of the data of {self._name}")
         self._refuse_running()
-        copy_changes(self._source, str(place.parent), place.name, orders.local, orders, self._begun, f"--chown={owner}")
+        if self._source:
+            copy_changes(self._source, str(place.parent), place.name, orders.local, orders, self._begun, f"--chown={owner}")
+        for part in self._survey.parts:
+            orders.run([DOCKER, "cp", f"{self.server['Id']}:{self._survey.data}/{part}", str(place)], seconds=LONGEST)
         self._refuse_running()
         self._adoption.finish(self._config, orders.read(), self._survey, orders.host)
 
@@ -119,6 +146,10 @@ def _list_networks(server: Any) -> Iterator[str]:
     for network in server["NetworkSettings"]["Networks"].values():
         if network["IPAddress"]:
             yield str(ip_interface(f"{network['IPAddress']}/{network['IPPrefixLen']}").network)
+
+
+def _locate_server(server: Any, store: Store) -> Tuple[str, int]:
+    return next(iter(server["NetworkSettings"]["Networks"].values()))["IPAddress"], KINDS[store.kind].clients.port
 
 
 def _locate_data(server: Any, inside: str) -> str:
@@ -152,26 +183,32 @@ def spread_file(file: str, path: str, orders: Orders, *options: str) -> None:
     of_each(copy, set(orders.read().object(path).scope) - {orders.local})
 
 
+def _close_ports(store: Store) -> Dict[str, str]:
+    """Only the project's network has reached the old server, so it may have weak passwords, or none."""
+    ports = (port for port in KINDS[store.kind].group.ports if not port.startswith("osvc."))
+    return {"osvc.l4.bind": "127.0.0.1", **label_private(ports)}
+
+
 def choose_values(path: str, store: Store, deployment: Deployment) -> Dict[str, str]:
     """Return the values of a store's template. Data is adopted with the image that has served it, whatever its tag means by now."""
     server = deployment.server_of(store.container) if path in deployment.stores else {}
     image = server.get("Image") or images.read_image_id(DOCKER, store.container.image, deployment.orders)
     images.copy_image(DOCKER, image, set(deployment.orders.read().alive()) - {deployment.orders.local}, deployment.orders)
-    return {**load_adoption(KINDS[store.kind].system).choose_values(path), **store.values, "image": image}
+    return {**load_adoption(KINDS[store.kind].system).choose_values(path), **_close_ports(store), **store.values, "image": image}
 
 
 def initialise_server(store: Store, files: Sequence[Path], deployment: Deployment) -> None:
-    """Let the image's own entrypoint make the data of a new project. Its init scripts run on a server without TCP."""
+    """Let the image's own entrypoint make the data of a new project. Its init scripts run on a server that no other container reaches."""
     orders, name = deployment.orders, store.container.name
     orders.say(f"starting {name} under Compose, so that it makes its data")
     reading.start_container(files, deployment.result.choices.profile, name, orders.seconds, orders.host)
+    started = Deployment(deployment.result, orders).server_of(store.container)["Id"]
 
     def listens() -> bool:
-        server = Deployment(deployment.result, orders).server_of(store.container)
-        if not server["State"]["Running"] or server["RestartCount"]:
+        server = inspect(DOCKER, "container", started, orders.host)
+        if not server or not server["State"]["Running"] or server["RestartCount"]:
             raise ApplyError(f"{name} has ended while it made its data; see `docker compose logs {name}`, and delete that data")
-        address = next(iter(server["NetworkSettings"]["Networks"].values()))["IPAddress"]
-        with suppress(OSError), reach(address, POSTGRES.port, 1.0):
+        with suppress(OSError), reach(*_locate_server(server, store), 1.0):
             return True
         return False
 
@@ -179,18 +216,50 @@ def initialise_server(store: Store, files: Sequence[Path], deployment: Deploymen
         raise NotConverged(f"{name} takes no connection after {orders.seconds:g} s; when it does, go on with `osvc-ha import data`")
 
 
-def change_image(path: str, store: Store, image: str, orders: Orders) -> bool:
-    """Give an existing store an image, and return whether it had another. UnsafePlan for an image that cannot serve its data."""
-    config = read_store_config(path, store, orders)
-    if config.image == image:
-        return False
-    if refusal := load_adoption(KINDS[store.kind].system).judge_image(config, image, orders.read(), orders.host):
+def update_store(path: str, store: Store, image: str, orders: Orders) -> bool:
+    """Give an existing store the project's image and limits, and return whether it had others. UnsafePlan for an unfit image."""
+    config, adoption = read_store_config(path, store, orders), load_adoption(KINDS[store.kind].system)
+    if config.image != image and (refusal := adoption.judge_image(config, image, orders.read(), orders.host)):
         first = spelled(orders.agent, "service_set", f"env.image={image}", path=path)
         raise UnsafePlan(f"{path} keeps its image, because {store.container.image} needs more than a restart. Run `{first}`. {refusal}")
-    orders.set_values(path, {"image": image})
+    return change_values(path, {"image": image, "run_args": " ".join(merge_run_args(config.run_args, store.run_args))}, orders)
+
+
+def change_values(path: str, values: Mapping[str, str], orders: Orders) -> bool:
+    """Set those values of a service's [env] that differ, and return whether any did."""
+
+    def find_different() -> Dict[str, str]:
+        env = orders.read().object(path).env
+        return {key: value for key, value in values.items() if env.get(key, "").split() != value.split()}
+
+    if not (different := find_different()):
+        return False
+    orders.set_values(path, different)
     orders.await_copied(path, orders.read().object(path).scope)
-    orders.host.wait(lambda: read_store_config(path, store, orders).image == image, orders.seconds, 0.5)
+    if not orders.host.wait(lambda: not find_different(), orders.seconds, 0.5):
+        raise NotConverged(
+            f"{path}: the agent does not show the new {', '.join(different)} after {orders.seconds:g} s; repeat this command"
+        )
     return True
+
+
+def _list_first_nodes(path: str, store: Store, orders: Orders) -> List[str]:
+    """Return the nodes without which an adopted store takes no write, the one with the data first."""
+    others = [node for node in orders.read().object(path).scope if node != orders.local]
+    return [orders.local, *others[: 0 if load_adoption(KINDS[store.kind].system).begins_alone else (len(others) + 1) // 2]]
+
+
+def start_members(path: str, store: Store, orders: Orders) -> None:
+    """Start as few members as serve. The agents leave the frozen service alone, so the import can still be taken back."""
+    first, *others = _list_first_nodes(path, store, orders)
+    orders.act(path, "provision_leader", first)
+    of_each(lambda node: orders.act(path, "provision_leader", node), others)
+
+
+def stop_members(path: str, store: Store, orders: Orders) -> None:
+    """Stop those members, the leader last."""
+    for node in reversed(_list_first_nodes(path, store, orders)):
+        orders.act(path, "stop_instance", node)
 
 
 def list_unfinished(deployment: Deployment) -> List[str]:

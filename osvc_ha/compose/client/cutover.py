@@ -54,6 +54,7 @@ class Cutover:
         self._launched: Dict[str, str] = {}
         self._moves: List[moving.StoreMove] = []
         self._adoptions: List[adopting.StoreAdoption] = []
+        self._adopted: Set[str] = set()
         self._released = False
         self._served: List[Answer] = []
 
@@ -66,7 +67,8 @@ class Cutover:
             self._replace_containers()
             self._await_serving()
         orders.for_each(self._open_listeners, sorted(self._held), "opening the listeners")
-        run_together(self._release, partial(orders.for_each, _add_members, adopting.list_unfinished(deployment), "adding members"))
+        unfinished = sorted({*self._adopted, *adopting.list_unfinished(deployment)})
+        run_together(self._release, partial(orders.for_each, _add_members, unfinished, "adding members"))
         self._stop_containers([old for old in deployment.running(True) if old not in (one.server for one in self._adoptions)])
         for filling in deployment.fillings:
             filling.await_standbys()
@@ -178,17 +180,16 @@ class Cutover:
             mark.write(MOVED)
 
     def _adopt_stores(self) -> None:
-        """Each store begins with one member, which the agents leave alone. So its data is on one node if the import is taken back."""
-        for adoption in self._adoptions:
-            adoption.flush()
+        stores = self._deployment.result.stores
+        run_together(*(adoption.flush for adoption in self._adoptions))
         self._stop_containers([adoption.server for adoption in self._adoptions])
         run_together(*(adoption.copy for adoption in self._adoptions))
         # An earlier run may have been killed after its copy.
         resting = (path for path in adopting.list_unfinished(self._deployment) if not self._orders.read().object(path).placed())
-        paths = {*resting, *(adoption.path for adoption in self._adoptions)}
-        for path in paths:
-            self._undoing.note(partial(Orders.act, path=path, what="stop_instance"))
-        self._orders.for_each(lambda orders, path: orders.act(path, "provision_leader"), paths, "starting the stores")
+        self._adopted = {*resting, *(adoption.path for adoption in self._adoptions)}
+        for path in self._adopted:
+            self._undoing.note(partial(adopting.stop_members, path, stores[path]))
+        self._orders.for_each(lambda orders, path: adopting.start_members(path, stores[path], orders), self._adopted, "starting the stores")
 
     def _list_marks(self) -> Iterator[Mark]:
         yield from (Mark(path, "store", self._orders.host) for path in self._deployment.stores)
@@ -304,7 +305,7 @@ class Cutover:
 
 
 def _add_members(orders: Orders, path: str) -> None:
-    """The other nodes copy an adopted store from its first member, which serves meanwhile."""
+    """The other nodes copy an adopted store from its first members, which serve meanwhile."""
     service = orders.read().object(path)
     of_each(lambda node: orders.act(path, "provision_leader", node), set(service.scope) - set(service.placed()))
     orders.await_up(path)

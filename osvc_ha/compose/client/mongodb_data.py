@@ -17,7 +17,6 @@ from bson.raw_bson import RawBSONDocument
 from pymongo import WriteConcern
 from pymongo.errors import OperationFailure
 
-from osvc_ha.cluster.stores import MONGODB
 from osvc_ha.logins.mongodb_logins import open_client
 from osvc_ha.planner.errors import ApplyError
 
@@ -55,7 +54,9 @@ def has_data(copying: Copying) -> bool:
 def copy(copying: Copying, user: str, password: str) -> Copied:
     """Copy and compare each collection and view, with its options and indexes."""
     store, name = copying.access.store, copying.access.database
-    source = open_client(store._replace(at=(copying.address, MONGODB.port)), copying.old.user, copying.old.password, "admin", SECONDS)
+    source = open_client(
+        store._replace(at=(copying.address, store.kind.clients.port)), copying.old.user, copying.old.password, "admin", SECONDS
+    )
     with source as old, open_client(store, user, password, name, SECONDS) as new, _open_as_admin(copying) as admin:
         try:
             return _copy_database(Databases(old[copying.old.old_database], new[name], admin), copying)

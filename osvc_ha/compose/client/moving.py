@@ -35,7 +35,7 @@ class StoreMove:
         store = copying.access.store
         self._copying, self._bindings, self._orders = copying, bindings, orders
         self._mark, self._dialect = Mark(store.path, "store", copying.host), logins.load_dialect(store)
-        self._mover = cast(Mover, importlib.import_module(f"{__package__}.{store.kind.scheme}_data"))
+        self._mover = cast(Mover, importlib.import_module(f"{__package__}.{store.kind.clients.scheme}_data"))
 
     def clear(self) -> None:
         """Delete what an unfinished import has left in the target. UnsafePlan if it has other data."""

@@ -53,11 +53,9 @@ def read_project(files: Sequence[Path], profiles: Sequence[str], host: Host) -> 
     texts, directory = {file: _text(file, host) for file in files}, files[0].absolute().parent.resolve()
     if [file.suffix for file in files] == [".json"]:
         return _project(texts[files[0]], str(files[0]), directory)
-    written = {file: _parsed(file, text) for file, text in texts.items()}
+    written = [_parsed(file, text) for file, text in texts.items()]
     with tempfile.TemporaryDirectory() as folder:
-        named = [_current(file, texts[file], written[file], Path(folder, f"{number}.{file.name}")) for number, file in enumerate(files)]
-        argv = [*_program(host), f"--project-directory={directory}", *(f"--file={file}" for file in named)]
-        argv += [*(f"--profile={profile}" for profile in profiles), "config"]
+        argv = [*_name_project(files, profiles, Path(folder), host), "config"]
         done = host.run([*argv, "--format=json"], SECONDS)
         if unset := sorted(set(UNSET.findall(done.err))):
             raise ConfigError(f"{files[0]}: {', '.join(unset)} not set; add each to .env, if only as {unset[0]}=")
@@ -70,7 +68,7 @@ def read_project(files: Sequence[Path], profiles: Sequence[str], host: Host) -> 
         every = _read_all_profiles(documents, argv, host)
     return project._replace(
         variables={**project.variables, **variables},
-        written=literals.list_values(literals.list_strings(list(written.values()), set())),
+        written=literals.list_values(literals.list_strings(written, set())),
         literals=literals.list_literals(documents),
         inactive={name: profile for name, profile in every.items() if name not in ("<<", *project.document["services"])},
     )
@@ -78,10 +76,18 @@ def read_project(files: Sequence[Path], profiles: Sequence[str], host: Host) -> 
 
 def start_container(files: Sequence[Path], profiles: Sequence[str], name: str, seconds: float, host: Host) -> None:
     """Have Compose start one service without those that it depends on."""
-    argv = [*_program(host), f"--project-directory={files[0].absolute().parent.resolve()}", *(f"--file={file}" for file in files)]
-    done = host.run([*argv, *(f"--profile={profile}" for profile in profiles), "up", "--detach", "--no-deps", name], seconds)
+    with tempfile.TemporaryDirectory() as folder:
+        done = host.run([*_name_project(files, profiles, Path(folder), host), "up", "--detach", "--no-deps", name], seconds)
     if done.code:
         raise ConfigError(f"Compose has not started {name}: {done.words.splitlines()[-1]}")
+
+
+def _name_project(files: Sequence[Path], profiles: Sequence[str], folder: Path, host: Host) -> List[str]:
+    """Return Compose with the options that name a project. folder: for the files that have to be converted."""
+    texts = ((file, _text(file, host), folder / f"{number}.{file.name}") for number, file in enumerate(files))
+    named = [_current(file, text, _parsed(file, text), to) for file, text, to in texts]
+    options = (*(f"--file={file}" for file in named), *(f"--profile={profile}" for profile in profiles))
+    return [*_program(host), f"--project-directory={files[0].absolute().parent.resolve()}", *options]
 
 
 def _read_all_profiles(documents: Sequence[Any], argv: Sequence[str], host: Host) -> Dict[str, str]:

@@ -11,7 +11,7 @@ from typing import Any, ContextManager, Dict, List
 
 import redis
 
-from osvc_ha.cluster.stores import REDIS, Endpoint
+from osvc_ha.cluster.stores import Endpoint
 from osvc_ha.machine import distance
 from osvc_ha.planner.errors import ApplyError
 
@@ -38,7 +38,7 @@ def _connect(at: Endpoint, user: str, password: str, database: int = 0) -> Itera
 
 
 def _connect_old(copying: Copying, database: int = 0) -> ContextManager[Any]:
-    return _connect((copying.address, REDIS.port), "", copying.old.password, database)
+    return _connect((copying.address, copying.access.store.kind.clients.port), "", copying.old.password, database)
 
 
 def _connect_as_admin(copying: Copying) -> ContextManager[Any]:

@@ -18,7 +18,7 @@ from osvc_ha.cluster.containers import find_retried_containers, has_alias, lasti
 from osvc_ha.cluster.fencing import find_wrong_label
 from osvc_ha.cluster.given_files import GivenFile, given_files_of
 from osvc_ha.cluster.labels import list_listeners
-from osvc_ha.cluster.node_ports import NODES_ONLY, read_restriction
+from osvc_ha.cluster.node_ports import NODES_ONLY, Restriction, is_private, read_restriction
 from osvc_ha.cluster.stores import identity_of, store_listeners
 from osvc_ha.cluster.types import GOING, Cluster
 from osvc_ha.planner.errors import ConfigError
@@ -60,10 +60,23 @@ def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
     if config.engine != NONE:
         retried, ignored = find_retried_containers(service)
         found = replace(found, retried=retried, ignored=ignored + find_wrong_label(service), aliased=has_alias(service, service.name))
+        found = replace(found, hosts=tuple(_list_hosts(accesses, cluster)))
     try:
         return replace(found, restriction=read_restriction(service, cluster, discovered))
     except ConfigError as error:
         return replace(found, wrong_ports=str(error))
+
+
+def _list_hosts(accesses: Mapping[str, Access], cluster: Cluster) -> Iterator[Restriction]:
+    """Yield the restriction of each private store whose members the application's own driver connects to."""
+    for access in accesses.values():
+        store = cluster.object(access.store.path)
+        if access.store.kind.clients.finds_members and not access.binding.login and is_private(store):
+            try:
+                yield from filter(None, [read_restriction(store, cluster, ())])
+            except ConfigError:
+                # The store's own start names a wrong label.
+                continue
 
 
 def _is_dropped(access: Access, cluster: Cluster) -> bool:
@@ -88,7 +101,7 @@ def _prepare(actual: Actual, desired: Desired) -> Plan:
     if desired.mistakes and ENV not in actual.files:
         return tuple(Step("resolve", "bindings", mistake) for mistake in desired.mistakes)
     first = (*(() if desired.mistakes else _logins(actual, desired)), *_network(actual, desired.config))
-    return first or (*_files(actual, desired), *_close_ports(actual, desired))
+    return first or (*_files(actual, desired), *_close_ports(actual, desired), *_admit(actual, desired))
 
 
 def _close_ports(actual: Actual, desired: Desired) -> Iterator[Step]:
@@ -104,6 +117,12 @@ def _close_ports(actual: Actual, desired: Desired) -> Iterator[Step]:
         yield Step("close", "ports", f"only the nodes may reach those of {NODES_ONLY}", payload=text, patience=CLOSE_SECONDS)
     elif not desired.restriction and CLOSED in actual.files:
         yield Step("open", "ports", f"{NODES_ONLY} names no port any more")
+
+
+def _admit(actual: Actual, desired: Desired) -> Iterator[Step]:
+    if desired.hosts and actual.network and actual.admitted != actual.network.bridge:
+        why = f"its drivers connect to the members of {' and '.join(store.path for store in desired.hosts)}"
+        yield Step("admit", "network", why, payload=json.dumps([desired.hosts, actual.network.bridge]))
 
 
 def _logins(actual: Actual, desired: Desired) -> Iterator[Step]:

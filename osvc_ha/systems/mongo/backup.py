@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
 from pathlib import Path
 
 from osvc_ha.backups.files import by_look, in_files
@@ -12,7 +11,8 @@ from osvc_ha.planner.errors import ApplyError
 
 from . import SYSTEM
 from .client import backups
-from .client.link import Peer, Trouble, session
+from .client.link import Peer, session
+from .client.scratch import run_server
 from .config import Config
 
 OWN = ("admin", "config", "local")
@@ -21,18 +21,8 @@ OWN = ("admin", "config", "local")
 def verify(config: Config, file: Path, folder: Path, host: Host) -> str:
     """Verify a backup by restoring it as `osvc-ha restore` does. Then each collection is compared with its indexes."""
     backups.refuse_unfit(file)
-    peer = Peer(str(folder / "mongod.sock"), 0)
-
-    def answers() -> bool:
-        with suppress(Trouble), session(peer) as talk:
-            return bool(talk.hello())
-        return False
-
-    where = f"--dbpath={folder}", f"--bind_ip={peer}", "--nounixsocket"
-    argv = (config.mongod, *where, "--wiredTigerCacheSizeGB=0.5", "--setParameter=ttlMonitorEnabled=false")
-    user = scratch.lend_folder(folder, config.user, config.launch, host)
-    with scratch.server(argv, folder, answers, host, user, matters=lambda line: line if '"s":"F"' in line or '"s":"E"' in line else ""):
-        backups.load(peer, file, host)
+    with run_server(config, folder, folder, (), host) as peer:
+        backups.load(config, peer, file, host)
         return _read_all(peer)
 
 

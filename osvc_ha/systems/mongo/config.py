@@ -5,8 +5,9 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
-from typing import Optional
+from typing import Optional, Tuple
 
+from osvc_ha.cluster import own_images
 from osvc_ha.cluster.seedlist import SEEDLISTS
 from osvc_ha.planner import keyword
 from osvc_ha.planner.errors import ConfigError
@@ -47,7 +48,9 @@ class Config:
         DOMAIN,
         "a domain, such as db.example.com",
     )
-    allow_addresses: bool = keyword.flag("true: a member may be named by an IP address. MongoDB advises against it; for tests.")
+    allow_addresses: bool = keyword.flag(
+        "true: a member may be named by an IP address. It then has to be renamed when that address changes."
+    )
     bind: str = keyword.text(
         "Where mongod listens, separated by commas.",
         BIND,
@@ -78,6 +81,13 @@ class Config:
         "root. Not with launch=false."
     )
     mongod: str = keyword.program("The mongod program.", "mongod")
+    image: str = own_images.declare_image(
+        "The id of an image with `mongod`. It then runs in a container, and `user` is not used.", "sha256:…"
+    )
+    engine: str = own_images.declare_engine()
+    uid: int = own_images.declare_uid()
+    run_args: Tuple[str, ...] = own_images.declare_run_args()
+    settings: str = keyword.file("A YAML file in the form of mongod.conf, for what no keyword sets. It holds from the next start on.")
     cache_mb: Optional[int] = keyword.number_or_auto(
         "WiredTiger's cache in MB. auto: mongod's own choice, half of the machine's memory less 1 GB; name a number "
         "where other programs run.",
@@ -140,9 +150,14 @@ class Config:
         return f"{self.directory}/data"
 
     @property
+    def home(self) -> str:
+        """Where mongod writes beside its data. A container cannot change the rest of the directory, in which root works."""
+        return f"{self.directory}/container" if self.image else self.directory
+
+    @property
     def log(self) -> str:
         """systemLog.path."""
-        return f"{self.directory}/mongod.log"
+        return f"{self.home}/mongod.log"
 
     def named(self, keyword: str) -> str:
         """Return the path of a file of that keyword as mongod has it: a copy where it runs as a user who cannot read root's;
@@ -178,7 +193,7 @@ def parse(keywords: Mapping[str, str]) -> Config:
         bind=config.bind.translate(NO_BRACKETS),
         directory=config.directory or f"/var/lib/osvc_ha/mongo/{replica_set}",
         # Whoever runs a container decides on its account.
-        user=config.user if config.launch else "",
+        user=(own_images.choose_user(config.path, config.uid) if config.image else config.user) if config.launch else "",
         srv=config.srv.rstrip("."),
     )
     _refuse_contradictions(config)
@@ -187,6 +202,8 @@ def parse(keywords: Mapping[str, str]) -> Config:
 
 def _refuse_contradictions(config: Config) -> None:
     who = f"service {config.path}"
+    if config.image and not config.launch:
+        raise ConfigError(f"{who}: image={config.image} needs launch=true; with launch=false, name the image in the container's resource")
     if config.username and not config.password_file:
         raise ConfigError(f"{who}: username={config.username} without password_file; name the file with its password")
     if config.username and not config.keyfile:

@@ -15,7 +15,7 @@ from osvc_ha.host import Host
 from osvc_ha.machine.accounts import own_folder
 from osvc_ha.machine.secret_files import read_password
 from osvc_ha.planner.errors import ApplyError, ConfigError, UnsafePlan
-from osvc_ha.plugins.adoption import Adoption, OldServer, Survey
+from osvc_ha.plugins.adoption import COPY, LOGIN, Adoption, OldServer, Survey, keep_copy, place_copy
 
 from .client import container, importing
 from .client.images import examine_image
@@ -27,7 +27,6 @@ from .state import old_server
 from .state.image import Image, find_mismatch
 from .state.keys import FIRST, HAS, Position
 
-ROLE, COPY = "osvc_ha", "adopting"
 SECONDS = 300.0
 HEAD = "# The command's settings and the login rules of the container that this store has replaced. Keep the file equal on all nodes.\n"
 # So the password is in no argument.
@@ -44,25 +43,22 @@ ALONE = ("exit_on_error=on", "archive_mode=off", "synchronous_standby_names=", *
 
 
 def choose_values(path: str) -> Dict[str, str]:
-    """Only the project's network has reached the old server, so its passwords may be weak. The listener is for the nodes alone."""
-    return {"role": ROLE, "settings": f"/etc/osvc_ha/{short_name(path)}.yml", "osvc.l4.bind": "127.0.0.1"}
+    """Return our role, and the file of the settings."""
+    return {"role": LOGIN, "settings": f"/etc/osvc_ha/{short_name(path)}.yml"}
 
 
 def survey(config: Config, old: OldServer, host: Host) -> Survey:
     """Ask the old server as its superuser."""
     image = examine_image(config, config.image, host)
-    try:
-        found = json.loads(_ask(old, old_server.QUESTION, host))
-        obstacles = list(old_server.list_obstacles(found, (config.role, config.replicator)))
-        if (major := int(found["running"]["server_version_num"]) // 10000) != image.major:
-            obstacles.append(f"it is PostgreSQL {major}, and the image {image} has {image.major}; give the service the server's image")
-        if obstacles:
-            raise ConfigError("; ".join(obstacles))
-        settings = old_server.write_settings(found, old.networks)
-        filed = {str(name): str(value) for name, value in found["filed"].items() if name not in old_server.REPLACED}
-        data, size = str(found["running"]["data_directory"]), int(found["size"])
-    except (ValueError, TypeError, LookupError, AttributeError) as error:
-        raise ApplyError(f"its answer cannot be read ({type(error).__name__})") from error
+    found = json.loads(_ask(old, old_server.QUESTION, host))
+    obstacles = list(old_server.list_obstacles(found, (config.role, config.replicator)))
+    if (major := int(found["running"]["server_version_num"]) // 10000) != image.major:
+        obstacles.append(f"it is PostgreSQL {major}, and the image {image} has {image.major}; give the service the server's image")
+    if obstacles:
+        raise ConfigError("; ".join(obstacles))
+    settings = old_server.write_settings(found, old.networks)
+    filed = {str(name): str(value) for name, value in found["filed"].items() if name not in old_server.REPLACED}
+    data, size = str(found["running"]["data_directory"]), int(found["size"])
     notes = [f"PostgreSQL {major} of {image} would serve it, with the command's settings and the login rules in {config.settings}"]
     return Survey(data, size, {config.settings: HEAD + yaml.safe_dump(settings, sort_keys=False)}, filed, notes)
 
@@ -86,17 +82,15 @@ def discard(config: Config, cluster: Cluster, host: Host) -> None:
     actual, wanted = with_etcd(config, cluster, host)
     if running := sorted({*actual.answers, *([wanted.local] if actual.pid else ())}):
         raise UnsafePlan(f"it runs on {' '.join(running)}; stop it")
-    for name in (DATA, COPY):
-        host.remove_tree(config.file(name))
+    host.remove_tree(config.file(DATA))
     host.remove(config.file(IMAGE))
     keys_of(wanted, actual.given).clear()
 
 
 def make_place(config: Config, host: Host) -> Tuple[Path, str]:
-    """The copy is outside of the folder that a container may write, until it is whole."""
+    """The containers of ``finish`` work in the member's home."""
     own_folder(config.file(HOME), config.user)
-    own_folder(config.file(COPY), config.user)
-    return config.file(COPY), f"{config.user}:{config.user}"
+    return place_copy(config, host)
 
 
 def flush(old: OldServer, host: Host) -> None:
@@ -111,8 +105,7 @@ def finish(config: Config, cluster: Cluster, found: Survey, host: Host) -> None:
         host.remove(copy / name)
     importing.write_settings(config, copy, found.settings, "the old container", host)
     _add_roles(config, image, found, host)
-    importing.run_program(host, "sync", "-f", str(copy))
-    host.move(copy, config.file(DATA))
+    keep_copy(config, config.file(DATA), host)
     actual, wanted = with_etcd(config, cluster, host)
     keys = keys_of(wanted, actual.given)
     keys.put(HAS + wanted.local, Position(actual.disk.position.system).text)
@@ -141,4 +134,4 @@ def judge_image(config: Config, image: str, cluster: Cluster, host: Host) -> str
     return find_mismatch(new, actual.stored.image, 0, changed) if actual.stored.is_begun else ""
 
 
-ADOPTION = Adoption(choose_values, survey, has_data, discard, make_place, flush, finish, judge_image)
+ADOPTION = Adoption(choose_values, survey, make_place, flush, finish, judge_image, has_data=has_data, discard=discard)

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import re
-import zlib
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, Tuple
 
+from osvc_ha.cluster import own_images
 from osvc_ha.cluster.types import full_path, short_name
 from osvc_ha.planner import keyword
 from osvc_ha.planner.errors import ConfigError
@@ -23,9 +23,6 @@ TLS_CA, TLS_CERT, BACKUP_LOG = "ca.pem", "server.pem", "backup.log"
 HOME, DATA = "postgres", "postgres/data"
 # With an image: which one runs here, and the folder of the files that its container needs.
 IMAGE, SCRIPTS = "image.json", "scripts"
-REFERENCE = re.compile(r"\w[\w.:/@-]{0,400}\Z", re.ASCII)
-# No distribution gives these uids to accounts or to user namespaces.
-UIDS = range(1_900_000_000, 2_100_000_000)
 # Seconds. A replica asks the leader for a word after half of them, so an idle one hears nothing for two seconds.
 SILENCE = 4.0
 
@@ -55,16 +52,12 @@ class Config:
     )
     socket_dir: str = keyword.folder("Where PostgreSQL's socket is.", "/var/run/postgresql")
     user: str = keyword.account("The account that runs Patroni and PostgreSQL.", "postgres")
-    image: str = keyword.text(
-        "An image with PostgreSQL. Patroni then runs in its container, and `programs`, `socket_dir` and `user` are not used.",
-        REFERENCE,
-        "an image, such as postgres:17",
+    image: str = own_images.declare_image(
+        "An image with PostgreSQL. Patroni then runs in its container, and `programs`, `socket_dir` and `user` are not used.", "postgres:17"
     )
-    engine: str = keyword.program("What runs the image.", "docker")
-    uid: int = keyword.number(
-        "The uid and gid of the container and its files. 0: one of its own, from the service's name.", 0, 0, 2**31 - 1
-    )
-    run_args: Tuple[str, ...] = keyword.many("More options for the container, such as --shm-size=1g, separated by spaces.", str)
+    engine: str = own_images.declare_engine()
+    uid: int = own_images.declare_uid()
+    run_args: Tuple[str, ...] = own_images.declare_run_args()
     role: str = keyword.text("PostgreSQL's superuser.", ACCOUNT, "a role", "postgres")
     password_file: str = keyword.file("A file (mode 0600) with the password of that role and of the one for replication.", required=True)
     clients: Tuple[str, ...] = keyword.many(
@@ -146,8 +139,7 @@ def parse(keywords: Mapping[str, str]) -> Config:
         raise ConfigError(f"{who}: image={config.image} needs launch=true; with launch=false, name the image in the container's resource")
     directory = config.directory or f"/var/lib/osvc_ha/patroni/{name}"
     if config.image:
-        uid = config.uid or UIDS[zlib.crc32(name.encode()) % len(UIDS)]
-        config = replace(config, user=str(uid), socket_dir=f"{directory}/{HOME}", programs="")
+        config = replace(config, user=own_images.choose_user(config.path, config.uid), socket_dir=f"{directory}/{HOME}", programs="")
     return replace(
         config,
         tls_ca=config.tls_ca if config.tls else "",

@@ -4,40 +4,30 @@ from __future__ import annotations
 
 import re
 import shutil
-from contextlib import suppress
 from pathlib import Path
 
 from osvc_ha.backups.files import by_look, in_files
 from osvc_ha.host import Host
 from osvc_ha.machine import scratch
 from osvc_ha.machine.accounts import give
-from osvc_ha.planner.errors import ApplyError, ObserveError
+from osvc_ha.planner.errors import ApplyError
 
 from . import SYSTEM
 from .client import backups
-from .client.log import error_in
+from .client.scratch import read_info, run_server
 from .config import Config
 
 # The settings without which a dump may not load.
-NEEDED = re.compile(r"^(?:databases|loadmodule) .*\n", re.MULTILINE | re.IGNORECASE)
-OWN = 'port 0\nunixsocket socket\nsave ""\ndbfilename dump.rdb\nsanitize-dump-payload yes\n'
+NEEDED = re.compile(r"^(?:databases|loadmodule) .*", re.MULTILINE | re.IGNORECASE)
+OWN = ('save ""', "dbfilename dump.rdb", "sanitize-dump-payload yes")
 
 
 def verify(config: Config, file: Path, folder: Path, host: Host) -> str:
     """Redis reads every value, and compares the checksum, before it serves."""
     backups.refuse_unfit(file)
     needed = NEEDED.findall(backups.read_configuration(config).decode(errors="replace"))
-    host.replace(folder / "redis.conf", "".join((*needed, OWN)), 0o644)
-    user = _supply_dump(config, file, folder, host)
-
-    def said() -> str:
-        with suppress(ObserveError):
-            return host.exchange(str(folder / "socket"), "INFO\r\nQUIT\r\n")
-        return ""
-
-    argv = config.redis_server, str(folder / "redis.conf")
-    with scratch.server(argv, folder, lambda: "\nloading:0" in said(), host, user, matters=error_in):
-        return f"{sum(map(int, re.findall(r':keys=([0-9]+)', said())))} keys"
+    with run_server(config, (*needed, *OWN), folder, _supply_dump(config, file, folder, host), host):
+        return f"{sum(map(int, re.findall(r':keys=([0-9]+)', read_info(folder, host))))} keys"
 
 
 def _supply_dump(config: Config, file: Path, folder: Path, host: Host) -> str:
@@ -51,7 +41,7 @@ def _supply_dump(config: Config, file: Path, folder: Path, host: Host) -> str:
         shutil.copyfile(file, dump)
     except OSError as error:
         raise ApplyError(f"it cannot be copied to {folder}: {error.strerror}; name another folder with --scratch (verify_dir)") from error
-    if user := scratch.lend_folder(folder, config.user, config.launch, host):
+    if user := config.user if config.image else scratch.lend_folder(folder, config.user, config.launch, host):
         give(str(dump), user)
     return user
 

@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from typing import Optional, Tuple
 
+from osvc_ha.cluster import own_images
 from osvc_ha.cluster.our_resources import DOWN_AFTER, LONGEST_DOWN_AFTER, REDIS_PORT
 from osvc_ha.planner import keyword
 from osvc_ha.planner.errors import ConfigError
@@ -57,6 +58,14 @@ class Config:
     )
     redis_server: str = keyword.program("The redis-server (or valkey-server) program.", "redis-server")
     redis_sentinel: str = keyword.program("The redis-sentinel program.", "redis-sentinel")
+    image: str = own_images.declare_image(
+        "The id of an image with `redis_server`. Both servers then run in containers, and `user` and `redis_sentinel` are not used.",
+        "sha256:…",
+    )
+    engine: str = own_images.declare_engine()
+    uid: int = own_images.declare_uid()
+    run_args: Tuple[str, ...] = own_images.declare_run_args()
+    settings: str = keyword.file("A file with directives, modules and users for the first redis.conf of each node.")
     min_replicas: Optional[int] = keyword.number_or_auto(
         "How many replicas must be in sync for a write to be taken; auto: 1 from 3 nodes on.", 0, 100, name="min_replicas_to_write"
     )
@@ -97,6 +106,11 @@ class Config:
     )
 
     @property
+    def in_container(self) -> bool:
+        """Do the servers have pids of their own, and files that are not to be trusted?"""
+        return bool(self.image) or not self.launch
+
+    @property
     def ping_period(self) -> int:
         """Milliseconds between two pings of a Sentinel: two within down_after. Below 400, the INFO that a replica is chosen by would
         be too old after five of them (sentinelSelectSlave)."""
@@ -134,4 +148,7 @@ def parse(keywords: Mapping[str, str]) -> Config:
     for user, file in (("username", "password_file"), ("sentinel_username", "sentinel_password_file")):
         if getattr(config, user) and not getattr(config, file):
             raise ConfigError(f"{who}: {user}={getattr(config, user)} without {file}; name the file with its password")
-    return replace(config, group=group, directory=config.directory or f"/var/lib/osvc_ha/redis/{group}")
+    if config.image and not config.launch:
+        raise ConfigError(f"{who}: image={config.image} needs launch=true; with launch=false, name the image in the containers' resources")
+    user = own_images.choose_user(config.path, config.uid) if config.image else config.user
+    return replace(config, user=user, group=group, directory=config.directory or f"/var/lib/osvc_ha/redis/{group}")

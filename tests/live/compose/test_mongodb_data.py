@@ -7,7 +7,7 @@ from bson import Decimal128, Int64, Timestamp
 from pymongo import MongoClient
 from store_moves import MARKS, NEW, OLD, VERSIONS, Project, serving, writing
 
-from osvc_ha.cluster.stores import MONGODB
+from osvc_ha.cluster.stores import KINDS
 from osvc_ha.compose.client import mongodb_data
 from osvc_ha.lab.mongo_program import find_mongod
 from osvc_ha.planner.errors import ApplyError
@@ -19,7 +19,7 @@ ADMIN = ("root", "the-administrators")
 @pytest.fixture(scope="module")
 def clients():
     programs = {OLD: f"{VERSIONS}/mongodb-7/bin/mongod --setParameter cursorTimeoutMillis=700000", NEW: f"{find_mongod()} --auth"}
-    with serving(MONGODB, {at: f"exec {program} --dbpath . --nounixsocket --bind_ip {at}" for at, program in programs.items()}):
+    with serving(KINDS["mongodb"], {at: f"exec {program} --dbpath . --nounixsocket --bind_ip {at}" for at, program in programs.items()}):
         with MongoClient(NEW) as first:
             first.admin.command("createUser", ADMIN[0], pwd=ADMIN[1], roles=["root"])
         with MongoClient(OLD) as old, MongoClient(NEW, username=ADMIN[0], password=ADMIN[1]) as new:
@@ -28,7 +28,7 @@ def clients():
 
 @pytest.fixture
 def project(clients):
-    made = Project(MONGODB, "wiki", admin=ADMIN)
+    made = Project(KINDS["mongodb"], "wiki", admin=ADMIN)
     yield made
     made.plan().clear()
     clients[0].drop_database("wiki")

@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 from store_moves import AS_POSTGRES, MARKS, NEW, OLD, Project, serving
 
-from osvc_ha.cluster.stores import POSTGRES
+from osvc_ha.cluster.stores import KINDS
 from osvc_ha.host import Host
 from osvc_ha.lab.processes import wait_until
 from osvc_ha.machine.psql import Login
@@ -21,12 +21,12 @@ def write_start(address, superuser):
 
 
 def ask(address, user, statements, database="shop"):
-    return Login(f"{PROGRAMS}/psql", user, "", database).ask(address, POSTGRES.port, statements, Host(), 60)
+    return Login(f"{PROGRAMS}/psql", user, "", database).ask(address, KINDS["postgres"].clients.port, statements, Host(), 60)
 
 
 def test_the_application_keeps_its_shapes_and_its_own_reference_system():
     """The official image of PostGIS creates these extensions in every database."""
-    with serving(POSTGRES, {OLD: write_start(OLD, "shop"), NEW: write_start(NEW, "postgres")}):
+    with serving(KINDS["postgres"], {OLD: write_start(OLD, "shop"), NEW: write_start(NEW, "postgres")}):
         wait_until("PostgreSQL", lambda: not any(Host().run([f"{PROGRAMS}/pg_isready", "-h", at]).code for at in (OLD, NEW)), 60)
         ask(OLD, "shop", "CREATE DATABASE shop", "postgres")
         ask(
@@ -38,6 +38,6 @@ def test_the_application_keeps_its_shapes_and_its_own_reference_system():
             CREATE TABLE places (name text, at geometry(Point, 4326)); CREATE INDEX ON places USING gist (at);
             INSERT INTO places VALUES ('harbour', ST_Point(13.4, 52.5, 4326))""",
         )
-        Project(POSTGRES, "shop", "shop", ("env", f"PGHOST={OLD}", f"PATH={PROGRAMS}:/bin")).move()
+        Project(KINDS["postgres"], "shop", "shop", ("env", f"PGHOST={OLD}", f"PATH={PROGRAMS}:/bin")).move()
         query = "SELECT name, ST_AsText(ST_Transform(at, 990001), 0) FROM places WHERE at && ST_MakeEnvelope(13, 52, 14, 53, 4326)"
         assert ask(NEW, "osvc_bind.shop.web.db.a", query) == ask(OLD, "shop", query) != ""

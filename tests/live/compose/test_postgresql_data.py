@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 from store_moves import AS_POSTGRES, MARKS, NEW, OLD, VERSIONS, Project, serving
 
-from osvc_ha.cluster.stores import POSTGRES
+from osvc_ha.cluster.stores import KINDS
 from osvc_ha.host import Host
 from osvc_ha.lab.processes import wait_until
 from osvc_ha.logins import postgresql_logins
@@ -39,7 +39,7 @@ def servers():
         OLD: write_start(OLD, NEWER, shared, "Asia/Tokyo", "-U shop --locale C", "-N 33 -c work_mem=7MB -c synchronous_commit=off"),
         NEW: write_start(NEW, own, f"/usr/share/postgresql/{own.parent.name}/extension", "Europe/Berlin", "--locale de_DE.utf8"),
     }
-    with serving(POSTGRES, scripts):
+    with serving(KINDS["postgres"], scripts):
         wait_until("PostgreSQL", lambda: not any(Host().run([f"{own}/pg_isready", "-h", address]).code for address in scripts), 60)
         old("CREATE ROLE cashier", "postgres")
         yield
@@ -56,7 +56,7 @@ def new(statements, user="osvc_bind.shop.web.db.a", database="shop"):
 @pytest.fixture
 def project(servers, tmp_path):
     old(r"CREATE DATABASE shop; \c shop \\ CREATE TABLE orders (id serial PRIMARY KEY); INSERT INTO orders DEFAULT VALUES", "postgres")
-    made = Project(POSTGRES, "shop", "shop", ("env", f"PGHOST={OLD}", f"PATH={tmp_path}:{NEWER}:/bin"))
+    made = Project(KINDS["postgres"], "shop", "shop", ("env", f"PGHOST={OLD}", f"PATH={tmp_path}:{NEWER}:/bin"))
     yield made
     made.plan().clear()
     old("DROP DATABASE shop (FORCE)", "postgres")

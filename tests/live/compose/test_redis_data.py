@@ -4,7 +4,7 @@ import pytest
 from redis import Redis
 from store_moves import MARKS, NEW, OLD, VERSIONS, Project, serving, writing
 
-from osvc_ha.cluster.stores import REDIS
+from osvc_ha.cluster.stores import KINDS
 from osvc_ha.compose.client import redis_data
 from osvc_ha.compose.client.redis_values import list_writes
 from osvc_ha.planner.errors import ApplyError
@@ -20,7 +20,9 @@ READS = "LRANGE b 0 -1,SORT c ALPHA,ZSCORE d x,HGETALL e,PFCOUNT p,XRANGE s - +,
 def old():
     newer = VERSIONS / "redis-server-8/bin/redis-server"
     programs = {OLD: newer, NEW: "redis-server", SAME: newer}
-    with serving(REDIS, {at: f"echo 'bind {at}' >conf; exec {program} $PWD/conf --protected-mode no" for at, program in programs.items()}):
+    with serving(
+        KINDS["redis"], {at: f"echo 'bind {at}' >conf; exec {program} $PWD/conf --protected-mode no" for at, program in programs.items()}
+    ):
         yield Redis(OLD, db=3)
 
 
@@ -28,7 +30,7 @@ def old():
 def test_every_type_moves_by_its_value(old, target):
     """The new server gets no payload of the container, and the trial names what stays behind."""
     at = SAME if target == "same" else NEW
-    project, new = Project(REDIS, new=at), Redis(at, db=3)
+    project, new = Project(KINDS["redis"], new=at), Redis(at, db=3)
     old.mset({b"\xff%d" % number: b"\0\xfe" for number in range(1200)})
     old.rpush("b", *range(10_001))
     old.function_load("#!lua name=shop\nredis.register_function('seven', function() return 7 end)")
@@ -52,9 +54,9 @@ def test_what_would_be_lost_is_an_obstacle(old):
     for number in range(40):
         old.set(number, "x" * 100_000, ex=900)
     Redis(NEW).config_set("maxmemory", "3mb", "maxmemory-policy", "volatile-lru")
-    found = Project(REDIS).find_obstacles()
+    found = Project(KINDS["redis"]).find_obstacles()
     assert "fields that expire" in found and "has evicted" in found
-    Project(REDIS, new=SAME).move()
+    Project(KINDS["redis"], new=SAME).move()
     assert [life > 0 for life in Redis(SAME, db=3).httl("e", "f", "g")] == [True, False]
 
 
@@ -66,7 +68,7 @@ def test_writes_do_not_disturb_the_trial(old):
 
     with writing(write):
         for _ in range(5):
-            Project(REDIS).rehearse()
+            Project(KINDS["redis"]).rehearse()
 
 
 def follow_writes(monkeypatch, follow):
@@ -79,7 +81,7 @@ def test_a_changed_copy_is_an_obstacle(old, monkeypatch):
     changes = {b"token1": ("APPEND", "token1", "x"), b"token2": ("DEL", "token2"), b"token3": ("PERSIST", "token3")}
     old.pipeline().set("token1", 1).rpush("token2", 1).sadd("token3", 1).expire("token3", 900).hset("same", "f", 1).execute()
     follow_writes(monkeypatch, lambda key: [changes.get(key, ("PING",))])
-    found = Project(REDIS).find_obstacles()
+    found = Project(KINDS["redis"]).find_obstacles()
     assert set(found.split("; ")) == {f"a {kind} is missing or different in the copy" for kind in ("string", "list", "set")}
 
 
@@ -94,7 +96,7 @@ def test_writes_stop_the_real_move(old, monkeypatch):
             return []
 
         follow_writes(monkeypatch, write)
-        return Project(REDIS).move()
+        return Project(KINDS["redis"]).move()
 
     assert move_during("SETEX late 900 1").amount == "1 keys"
     for command, name, before, after in (

@@ -38,7 +38,7 @@ def wanted(labels, *more, verb=Verb.START, path=SHOP, **keywords):
     ("labels", "said"),
     [
         (labels_of("db", "gp"), "prod/svc/gp does not exist"),
-        (labels_of("db", "shop"), "has no listener for Redis"),
+        (labels_of("db", "shop"), "has no listener for MongoDB, PostgreSQL or Redis"),
         (labels_of("db", "data/svc/pg"), "add prod to osvc.allow_bind"),
         (labels_of("db", "pg", database='a"; DROP TABLE b; --'), "is not a name of at most 48"),
         (labels_of("db", "pg", extensions="vector o'clock"), "is not a name of at most 48"),
@@ -48,8 +48,7 @@ def wanted(labels, *more, verb=Verb.START, path=SHOP, **keywords):
         (labels_of("db", "pg", read_only="maybe"), "read_only=maybe"),
         (labels_of("db", "pg", password=False), "only a binding to Redis"),
         (labels_of("db", "redis", password=False), "only containers"),
-        (labels_of("db", "redis", login=False), "only a binding to PostgreSQL without another option"),
-        (labels_of("db", "pg", login=False, read_only=True), "only a binding to PostgreSQL without another option"),
+        (labels_of("db", "pg", login=False, read_only=True), "takes no other option"),
         (labels_of("db", "redis", database=0), "write a number from 1"),
         ({"osvc.bind.db.database": "shop"}, "only its options are set"),
     ],

@@ -104,7 +104,7 @@ def test_a_rule_lets_in_whom_it_let_in(rule, lines):
 
 @pytest.mark.parametrize(
     ("rule", "said"),
-    [(("all", None, "trust"), "use passwords"), (("172.18.0.5", "255.255.255.255", "md5"), "apart"), (("web", None, "reject"), "apart")],
+    [(("all", None, "ident"), "use passwords"), (("172.18.0.5", "255.255.255.255", "md5"), "apart"), (("web", None, "reject"), "apart")],
 )
 def test_a_rule_that_would_let_in_more_is_refused(rule, said):
     """With its line."""

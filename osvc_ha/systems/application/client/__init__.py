@@ -65,6 +65,7 @@ def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
         return found
     proxy = processes.confirm(processes.pid_in(config.file(PID), host), lambda process: _is_proxy(process, config), host)
     found = replace(found, network=network.observe(config, host), proxy=proxy)
+    found = replace(found, admitted=firewall.read_bridge(config.path, host)) if wanted.hosts else found
     if jobs.read_job(name_job(config), host):
         return replace(found, job=True, watcher=find_node_process(host))
     # The search reads every process, and a standby has no watcher.
@@ -165,6 +166,11 @@ def _close_ports(config: Config, step: Step, host: Host) -> None:
     host.replace(config.file(CLOSED), step.payload, 0o600)
 
 
+def _admit(config: Config, step: Step, host: Host) -> None:
+    stores, bridge = json.loads(step.payload)
+    firewall.admit_bridge(config.path, bridge, [Restriction(*store) for store in stores], host)
+
+
 def _open_ports(config: Config, step: Step, host: Host) -> None:
     firewall.open_ports(config.path, host)
     host.remove(config.file(CLOSED))
@@ -201,6 +207,7 @@ def _stop(config: Config, step: Step, host: Host) -> None:
 def _remove(config: Config, step: Step, host: Host) -> None:
     for name in (PID, LOG, *_read(config, host)):
         _remove_file(config, name, host)
+    firewall.forget_bridge(config.path, host)
     host.remove_tree(config.file(FILES))
     host.remove_directory(config.file(BINDINGS))
     host.remove_directory(config.file(""))
@@ -212,6 +219,7 @@ DO: Mapping[str, Do] = {
     "write": _write,
     "install": given.install,
     "close": _close_ports,
+    "admit": _admit,
     "open": _open_ports,
     "load": _load,
     "watch": _watch,

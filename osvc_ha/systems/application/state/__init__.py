@@ -53,6 +53,8 @@ class Actual:
     installed: Mapping[str, Installed] = field(default_factory=dict, repr=False)
     job: bool = False
     """The node process has the order to watch the containers. ``watcher`` is its pid then."""
+    admitted: str = ""
+    """The bridge that the firewall lets through to private stores."""
 
     @property
     def old_watcher(self) -> int:
@@ -91,6 +93,8 @@ class Desired:
     """The wrong labels that hold up nothing."""
     aliased: bool = False
     """A container has the service's name as an alias."""
+    hosts: Tuple[Restriction, ...] = ()
+    """The restrictions of the private stores that have the application as a guest."""
 
     @property
     def with_login(self) -> Dict[str, Access]:

@@ -58,7 +58,7 @@ def values(access: Access, login: Login, at: Endpoint) -> Dict[str, str]:
 
 def published(access: Access, login: Login, config: Config) -> Dict[str, str]:
     """Return the keys of the sec object, which is the same on all nodes."""
-    at = ("127.0.0.1", access.store.at[1]) if config.engine == NONE else (access.binding.name, access.store.kind.port)
+    at = ("127.0.0.1", access.store.at[1]) if config.engine == NONE else (access.binding.name, access.store.kind.clients.port)
     return values(access, login, at)
 
 
@@ -117,7 +117,7 @@ def _addresses(prefix: str, actual: Actual, desired: Desired) -> Dict[str, str]:
 
 def _listen(access: Access, login: Optional[Login], address: str, prefix: str, config: Config) -> Iterator[str]:
     yield f"\nlisten {access.binding.name}"
-    yield f"    bind {address}:{access.store.kind.port} namespace {config.network}"
+    yield f"    bind {address}:{access.store.kind.clients.port} namespace {config.network}"
     # The node's own programs, and containers of other networks, arrive from the gateway.
     yield f"    tcp-request connection reject if {{ src {prefix}.{GATEWAY} }} || !{{ src {prefix}.0/25 }}"
     if login and not access.binding.password:

@@ -8,11 +8,14 @@ import shutil
 import sys
 from dataclasses import replace
 from pathlib import Path
+from typing import List
 from urllib.parse import quote
 
+from osvc_ha.cluster.own_images import CONFINED
 from osvc_ha.host import Host
 from osvc_ha.machine.secret_files import read_password
 from osvc_ha.planner.errors import ApplyError, ConfigError
+from osvc_ha.systems.mongo.config import Config
 from osvc_ha.systems.mongo.plan.problems import electing
 from osvc_ha.systems.mongo.plan.topology import lag, primary
 from osvc_ha.systems.mongo.state import Actual, Desired
@@ -26,6 +29,9 @@ SECONDS = 86400.0
 # mongodump gives up when a collection is renamed, or is dropped or overwritten while it is read. Some changes make an archive useless.
 DISTURBED = re.compile(r"cannot replay|renames occur|system\.version is modified|QueryPlanKilled|NamespaceNotFound|CappedPositionLost")
 TRIES = 3
+INSTALL = "install MongoDB's package mongodb-database-tools on this node"
+# The exit code of an engine for a command that the image lacks.
+NO_PROGRAM = 127
 # An idle primary writes an empty entry every 10 s.
 IDLE_SECONDS = 25.0
 
@@ -46,7 +52,7 @@ def save(desired: Desired, file: Path, host: Host) -> None:
     peer = member_peer(desired.config, desired.member_at(desired.local), host)
     for left in reversed(range(TRIES)):
         try:
-            _run("mongodump", peer, host, f"--archive={file}", "--oplog", "--readPreference=nearest")
+            _run(desired.config, "mongodump", peer, file, host, "--oplog", "--readPreference=nearest")
             return Archive(file).check()
         except ApplyError as error:
             if not DISTURBED.search(str(error)):
@@ -83,19 +89,19 @@ def restore(desired: Desired, node: str, file: Path, host: Host) -> None:
     password = read_password(config.password_file, host) if config.username else ""
     try:
         # Even the role root may not replay every oplog.
-        load(member_peer(config, desired.member_at(node), host), file, host)
+        load(config, member_peer(config, desired.member_at(node), host), file, host)
     finally:
         if password:
             set_password(replace(desired, local=node), password, host)
 
 
-def load(peer: Peer, file: Path, host: Host) -> None:
+def load(config: Config, peer: Peer, file: Path, host: Host) -> None:
     """Load an archive into a server without databases, and put its validators back in force."""
     archive = Archive(file)
     with archive.piped(host) as pipe:
         # Not --stopOnError: a document that was deleted and inserted again during the dump is in it twice, and the oplog settles that.
         # Any other error stops mongorestore by itself.
-        _run("mongorestore", peer, host, f"--archive={pipe}", "--oplogReplay", "--bypassDocumentValidation")
+        _run(config, "mongorestore", peer, pipe, host, "--oplogReplay", "--bypassDocumentValidation")
     try:
         with session(peer, SECONDS) as talk:
             for (database, collection), level in archive.levels.items():
@@ -104,15 +110,28 @@ def load(peer: Peer, file: Path, host: Host) -> None:
         raise ApplyError(f"the validators are not in force again: {trouble}; drop the databases, and repeat the restore") from trouble
 
 
-def _run(name: str, peer: Peer, host: Host, *more: str) -> None:
-    program = shutil.which(name) or shutil.which(name, path=Path(sys.executable).parent)
-    if not program:
-        raise ConfigError(f"{name}: not found; install MongoDB's package mongodb-database-tools on this node")
-    argv = [program, f"--uri=mongodb://{quote(peer.host, safe='')}/" if peer.host.startswith("/") else f"--host={peer}", *more]
+def _find_tool(config: Config, name: str, peer: Peer, archive: Path) -> List[str]:
+    """Return the words that run the node's own tool, or else the image's. That is root without capabilities, as its files are root's."""
+    if program := shutil.which(name) or shutil.which(name, path=Path(sys.executable).parent):
+        return [program]
+    if not config.image:
+        raise ConfigError(f"{name}: not found; {INSTALL}")
+    if not archive.exists():
+        archive.touch(0o600)
+    read = {*filter(None, peer.tls or ()), *([peer.host] if peer.host.startswith("/") else ())}
+    mounts = f"--volume={archive}:{archive}", *(f"--volume={file}:{file}:ro" for file in sorted(read))
+    return [config.engine, "run", "--rm", "-i", "--network=host", "--user=0:0", *CONFINED, *mounts, "--entrypoint=", config.image, name]
+
+
+def _run(config: Config, name: str, peer: Peer, archive: Path, host: Host, *more: str) -> None:
+    at = f"--uri=mongodb://{quote(peer.host, safe='')}/" if peer.host.startswith("/") else f"--host={peer}"
+    argv = [*_find_tool(config, name, peer, archive.absolute()), at, f"--archive={archive.absolute()}", *more]
     if peer.username:
         argv += [f"--username={peer.username}", f"--authenticationDatabase={peer.auth_source}", "--config=/dev/stdin"]
     if peer.tls:
         argv += ["--ssl", *(f"--{option}={file}" for option, file in zip(("sslCAFile", "sslPEMKeyFile"), peer.tls) if file)]
     done = host.run(argv, SECONDS, json.dumps({"password": peer.password}))
+    if config.image and done.code == NO_PROGRAM:
+        raise ConfigError(f"{name}: neither this node nor the image has it; {INSTALL}")
     if done.code:
         raise ApplyError(f"{name}: {done.words.rpartition('Failed: ')[2]}")

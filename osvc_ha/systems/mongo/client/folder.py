@@ -10,19 +10,24 @@ from typing import Optional
 from osvc_ha.cluster.seedlist import parse_seedlist, seedlist_file
 from osvc_ha.host import Host
 from osvc_ha.machine import tuner
-from osvc_ha.machine.accounts import account, give
+from osvc_ha.machine.accounts import account, give, own_folder
 from osvc_ha.machine.secret_files import trouble
 from osvc_ha.machine.tls import utf16_trouble
-from osvc_ha.planner.errors import ApplyError, ObserveError
+from osvc_ha.planner.errors import ApplyError, ConfigError, ObserveError
 from osvc_ha.planner.types import Step
+from osvc_ha.plugins import containers
 from osvc_ha.systems.mongo.config import COPIED, Config
 from osvc_ha.systems.mongo.state import Disk
 
-from .rendering import is_rendered, rendered
+from .rendering import is_rendered, read_given, rendered
 
 COPIES = tuple(f"{keyword}.copy" for keyword in COPIED)
 OWN_FILES = ("mongod.conf", "mongod.log", "mongod.log.1", "mongod.pid", "launch.log", "initiate.lock", tuner.FILE, *COPIES)
 """What of ``directory`` is ours, beside data and socket."""
+# In the data, from its adoption until it has begun its replica set.
+ADOPTED = "osvc_ha.adopted"
+# The name of its container among those of a member.
+SERVER = "server"
 PACKAGE = "MongoDB's package mongodb-org-server brings the account mongod or mongodb"
 
 
@@ -37,11 +42,21 @@ def disk(config: Config, name: str, others: Iterable[str], runs: bool, process: 
     runs: mongod listens, or its process is there. A mongod.conf of other keywords counts as none.
     """
     text = host.read(configuration(config), lossy=True) or ""
-    return Disk(
+    try:
         # What it should be now matters only before a start.
-        config=is_rendered(text, config, name) and (runs or text == rendered(config, name, others, host)),
-        has_data=any(name.startswith("WiredTiger") or name == "storage.bson" for name in host.names(Path(config.data))),
-        secret_trouble=secret_trouble(config, host),
+        is_right = is_rendered(text, config, name, read_given(config, host)) and (runs or text == rendered(config, name, others, host))
+        mistake = ""
+    except ConfigError as error:
+        # The last good mongod.conf stays in force.
+        is_right, mistake = bool(text), str(error)
+    names = host.names(Path(config.data))
+    return Disk(
+        config=is_right,
+        has_data=any(name.startswith("WiredTiger") or name == "storage.bson" for name in names),
+        secret_trouble=secret_trouble(config, host) or ("" if text else mistake),
+        mistake=mistake,
+        adopted=ADOPTED in names,
+        image=containers.read_started_image(config, SERVER, host),
         log=_log_size(config),
         reported=parse_seedlist(host.read(seedlist_file(Path(config.seedlists), config.path), lossy=True)),
         process=process,
@@ -59,7 +74,9 @@ def write_config(config: Config, step: Step, host: Host) -> None:
 def remove_directory(config: Config, step: Step, host: Host) -> None:
     """Remove the data, configuration, log, socket, pid file, and the member list for DNS. Whatever else is in ``directory`` is not ours."""
     host.remove(seedlist_file(Path(config.seedlists), config.path))
-    host.remove_tree(Path(config.data))
+    containers.forget_container(config, SERVER, host)
+    for folder in {config.data, config.home} - {config.directory}:
+        host.remove_tree(Path(folder))
     for name in (*OWN_FILES, Path(config.socket).name):
         host.remove(Path(config.directory) / name)
     host.remove_directory(Path(config.directory))
@@ -101,6 +118,7 @@ def hand_over(config: Config, host: Host) -> None:
     if not config.user:
         return
     copy_secrets(config, host)
+    own_folder(Path(config.home), config.user)
     owner = account(config.user).pw_uid
     for path in _files(config):
         if os.lstat(path).st_uid != owner:

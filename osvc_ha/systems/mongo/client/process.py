@@ -18,12 +18,13 @@ from osvc_ha.machine.logs import Logs
 from osvc_ha.machine.port_holders import has_port
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.planner.types import Step
+from osvc_ha.plugins.containers import ContainerStart, forget_container
 from osvc_ha.systems.mongo.config import Config
 from osvc_ha.systems.mongo.plan.steps import at
 from osvc_ha.systems.mongo.state import Desired, MemberView
 from osvc_ha.systems.mongo.state.replies import CONNECTION_LINES
 
-from .folder import configuration, hand_over
+from .folder import SERVER, configuration, hand_over
 from .link import Fault, Peer, Trouble, listens, session, unreached
 from .peers import own_peer, peer_at
 
@@ -54,6 +55,9 @@ def find_process(config: Config, host: Host) -> int:
         return process.has(file, "--config", "-f")
 
     def beside_us(process: processes.Process) -> bool:
+        if config.image:
+            # The engine's command has that file, too.
+            return ours(process) and processes.read_owner(process.pid) == config.user
         # The mongod of a machine within this one has a file of that name, too. A container that somebody else runs may share ours.
         return ours(process) and (not config.launch or processes.shares(process.pid, "mnt"))
 
@@ -73,11 +77,25 @@ def launch(config: Config, step: Step, host: Host) -> None:
     except Ended:
         # None ran, or it had closed its port and was about to end.
         hand_over(config, host)
-        start = Start(config.mongod, host, logs(config, host))
-        start.launch([config.mongod, "--config", str(configuration(config))], Path(config.directory) / "launch.log", user=config.user)
+        start = _run_mongod(config, host)
         opened = _opens(start, peer, given_up)
     if not opened:
         raise ApplyError(f"{config.mongod}: process {start.pid} runs, but does not listen on {peer} yet; {config.log} says why")
+
+
+def _run_mongod(config: Config, host: Host) -> Start:
+    argv, printed = [config.mongod, "--config", str(configuration(config))], Path(config.directory) / "launch.log"
+    if not config.image:
+        forget_container(config, SERVER, host)
+        start = Start(config.mongod, host, logs(config, host))
+        start.launch(argv, printed, user=config.user)
+        return start
+    host.replace(printed, "", 0o600)
+    inside = ContainerStart(config, SERVER, config.mongod, host, logs(config, host), printed)
+    written = (f"--volume={folder}:{folder}" for folder in (config.data, config.home))
+    inside.run(argv, [f"--volume={config.directory}:{config.directory}:ro", *written, f"--workdir={config.home}", *config.run_args])
+    host.replace(Path(config.directory) / "mongod.pid", f"{inside.pid}\n", 0o644)
+    return inside
 
 
 def refuse_crashed(config: Config, host: Host) -> None:
@@ -110,10 +128,10 @@ def patience(config: Config, host: Host, least: float = 0.0) -> Callable[[int], 
 
 def logs(config: Config, host: Host) -> Logs:
     """Return what mongod prints, and its own log."""
-    return Logs(host, Path(config.directory) / "launch.log", Path(config.log), matters=_error, port=config.port)
+    return Logs(host, Path(config.directory) / "launch.log", Path(config.log), matters=error_in, port=config.port)
 
 
-def _error(line: str) -> Optional[str]:
+def error_in(line: str) -> Optional[str]:
     """Return a line of severity E or F in words, and never another of the log, which is JSON since 4.4. What is printed is plain text."""
     if not line.startswith("{"):
         return ""

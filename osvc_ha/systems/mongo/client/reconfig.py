@@ -17,6 +17,7 @@ from osvc_ha.systems.mongo.plan import NotWantedError, decide_again, plan
 from osvc_ha.systems.mongo.state import Desired
 from osvc_ha.systems.mongo.state.documents import Change, changed, first_config
 
+from .folder import ADOPTED
 from .link import Fault, Peer, Session, Trouble, is_writable, session
 from .peers import keyfile_peer, members, own_peer, writable
 from .reading import look
@@ -234,6 +235,7 @@ def initiate(config: Config, step: Step, host: Host) -> None:
         if not done:
             document = first_config(config.replica_set, step.arg("host"), int(step.arg("priority")), config.election_timeout)
             _unauthenticated(config, peer, host, ("replSetInitiate", document), (ALREADY_INITIALIZED,))
+    host.remove(Path(config.data, ADOPTED))
     _await_primary(peer, host)
 
 

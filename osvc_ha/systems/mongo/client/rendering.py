@@ -6,27 +6,35 @@ import socket
 from collections.abc import Iterable
 from itertools import product
 from pathlib import Path
+from typing import Optional
 
 from osvc_ha.host import Host
 from osvc_ha.machine.certificates import for_clients
 from osvc_ha.planner.errors import ObserveError
+from osvc_ha.plugins.settings_files import read_sections
 from osvc_ha.systems.mongo.config import Config
-from osvc_ha.systems.mongo.state.mongod_conf import bind, render_mongod
+from osvc_ha.systems.mongo.state.mongod_conf import Tree, bind, render_mongod
 
 from .link import Aside
 
 RESOLVE_SECONDS = 1.0
+_HISTORIES = tuple(product((False, True), (False, True), (False, True)))
 
 
 def rendered(config: Config, name: str, others: Iterable[str], host: Host) -> str:
     """Return the whole file. name: this node's member's, without port. others: those of the other members."""
     names = {name, *others, *bind(config, name).split(",")} - {"localhost"}
-    return render_mongod(config, name, ipv6=_any_ipv6_alone(names), withhold=not presentable(config, host))
+    return render_mongod(config, name, ipv6=_any_ipv6_alone(names), withhold=not presentable(config, host), given=read_given(config, host))
 
 
-def is_rendered(text: str, config: Config, name: str) -> bool:
+def is_rendered(text: str, config: Config, name: str, given: Optional[Tree] = None) -> bool:
     """Is it what these keywords made, whatever the certificate, the names and osvc_ha's own version were then?"""
-    return any(text == render_mongod(config, name, *then) for then in product((False, True), repeat=3))
+    return any(text == render_mongod(config, name, *then, given=given) for then in _HISTORIES)
+
+
+def read_given(config: Config, host: Host) -> Tree:
+    """Return the file of the keyword `settings`. ConfigError for a mistake in it."""
+    return read_sections("settings", config.settings, "mongod.conf", host) if config.settings else {}
 
 
 def presentable(config: Config, host: Host) -> bool:

@@ -29,7 +29,8 @@ NAME_WORDS = ("could not find address", "name or service not known", "hostunreac
 
 def refusal(actual: Actual, desired: Desired) -> str:
     """Return why no step may be taken until a person has decided, as a sentence; or ""."""
-    return stranger(actual.here, desired) or two_sets(actual, desired)
+    founds = actual.disk.adopted and not of_set(actual, desired)
+    return (other_set if founds else stranger)(actual.here, desired) or two_sets(actual, desired)
 
 
 def other_set(view: MemberView, desired: Desired) -> str:

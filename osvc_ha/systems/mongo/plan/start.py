@@ -145,7 +145,7 @@ def _moves(actual: Actual, desired: Desired) -> Iterator[Step]:
     here, config, head = actual.here, configuration(actual, desired), primary(actual, desired)
     if not here.initiated and not of_set(actual, desired):
         if not _unfounded(actual, desired):
-            yield from _found(desired)
+            yield from _found(desired, actual.disk.adopted)
         return
     if here.state == "PRIMARY" and here.no_users and desired.config.username:
         yield _create_users(desired)
@@ -180,12 +180,13 @@ def _now(actual: Actual, desired: Desired) -> int:
     return int(head.clock if head is not None and head.clock else actual.now)
 
 
-def _found(desired: Desired) -> Iterator[Step]:
+def _found(desired: Desired, adopted: bool) -> Iterator[Step]:
     node, name = desired.local, desired.config.replica_set
-    pause = 0.0 if len(desired.scope) == 1 else FIRST_PAUSE if node == desired.scope[0] else PAUSE
+    pause = 0.0 if adopted or len(desired.scope) == 1 else FIRST_PAUSE if node == desired.scope[0] else PAUSE
     args = (("priority", str(desired.priority(node))), ("pause", f"{pause:g}"), *at(desired, node))
-    yield group_step("initiate", name, f"{node} initiates the replica set {name}: no member has data or is in a replica set", desired, args)
-    if desired.config.username:
+    why = "it has the adopted data" if adopted else "no member has data or is in a replica set"
+    yield group_step("initiate", name, f"{node} initiates the replica set {name}: {why}", desired, args)
+    if desired.config.username and not adopted:
         yield _create_users(desired)
 
 
@@ -203,6 +204,9 @@ def _unfounded(actual: Actual, desired: Desired) -> str:
     """
     if not desired.majority:
         return "a new replica set needs a majority of the cluster's nodes; bring the other nodes back first"
+    if actual.disk.adopted and actual.here.answers:
+        # No other member can begin a set while it sees this data.
+        return ""
     asked = [actual.views[node] for node in desired.scope if node in desired.members or actual.views[node].health is not Health.ABSENT]
     for view in asked:
         words = _not_empty(view, view.node == desired.local)

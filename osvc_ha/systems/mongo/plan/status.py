@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Optional, Tuple
 
+from osvc_ha.cluster.own_images import describe_other_image
 from osvc_ha.planner.measures import Group, Measures
 from osvc_ha.planner.renewal import renewal_notes
 from osvc_ha.planner.tuning import InForce, differences
@@ -51,6 +52,8 @@ def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
     unasked = hindrance(actual, desired) if desired.verb is Verb.TAKEOVER else ""
     found = (
         unasked,
+        actual.disk.mistake,
+        describe_other_image(actual.disk.image, desired.config.image, desired.config.path) if actual.runs else "",
         *_about_set(actual, desired),
         *_about_members(actual, desired),
         *actual.tuning.notes(),

@@ -137,6 +137,8 @@ class Disk:
     process: a mongod runs in the directory, although its port is closed: it still reads its journal, or is about to end.
     taken: which process uses this node's port, if it is a mongod without a set in another directory; or "".
     data_folder: the folder of the data exists. mongod does not make it.
+    mistake: in the file of the keyword `settings`, or "". adopted: the data is an old container's, and has to begin the replica set.
+    image: what the last start has run; "" for the node's packages.
     """
 
     config: bool = False
@@ -147,6 +149,9 @@ class Disk:
     process: bool = False
     taken: str = ""
     data_folder: bool = True
+    mistake: str = ""
+    adopted: bool = False
+    image: str = ""
 
 
 @dataclass(frozen=True)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator, Mapping
+from typing import Optional
 
 from osvc_ha.cluster.addresses import is_loopback
 from osvc_ha.systems.mongo.config import Config
@@ -19,11 +20,13 @@ RECONNECTS = {
 }
 
 
-def render_mongod(config: Config, host: str, ipv6: bool = False, withhold: bool = False, reconnects: bool = True) -> str:
+def render_mongod(
+    config: Config, host: str, ipv6: bool = False, withhold: bool = False, reconnects: bool = True, given: Optional[Tree] = None
+) -> str:
     """Return mongod.conf, as YAML. host: the member's own name, without port. It has no secret, only the path of the keyfile.
 
     ipv6: a name resolves to IPv6 addresses only. withhold: the certificate is for servers only, so mongod shows it to no other member.
-    reconnects: with RECONNECTS, which a file of an earlier version of osvc_ha lacks.
+    reconnects: with RECONNECTS, which a file of an earlier version of osvc_ha lacks. given: the file of the keyword `settings`.
     """
     tree: Tree = {
         "replication": {"replSetName": config.replica_set, "oplogSizeMB": config.oplog_mb},
@@ -31,7 +34,7 @@ def render_mongod(config: Config, host: str, ipv6: bool = False, withhold: bool 
             "port": config.port,
             "bindIp": bind(config, host),
             "ipv6": ipv6 or ":" in bind(config, host),
-            "unixDomainSocket": {"pathPrefix": config.directory},
+            "unixDomainSocket": {"pathPrefix": config.home},
             "tls": _tls(config),
         },
         "security": {"keyFile": config.named("keyfile")} if config.keyfile else None,
@@ -39,10 +42,25 @@ def render_mongod(config: Config, host: str, ipv6: bool = False, withhold: bool 
         # reopen: to rotate the log, rename the file, then mongod opens a new one on request. It needs logAppend.
         "systemLog": {"destination": "file", "path": config.log, "logAppend": True, "logRotate": "reopen", "quiet": config.quiet},
         "setParameter": _parameters(config, withhold, reconnects),
-        "processManagement": {"pidFilePath": f"{config.directory}/mongod.pid"},
+        "processManagement": {"pidFilePath": f"{config.home}/mongod.pid"},
     }
-    lines = ["# Written by osvc_ha before each start of mongod: change the keywords of the resource instead.", *_lines(tree, "")]
+    lines = [
+        "# Written by osvc_ha before each start of mongod: change the keywords of the resource instead.",
+        *_lines(_merge(given or {}, tree), ""),
+    ]
     return "\n".join(lines) + "\n"
+
+
+def _merge(given: Tree, ours: Tree) -> Tree:
+    """Ours win, and keep their order."""
+    found = dict(ours)
+    for key, value in given.items():
+        own = found.get(key)
+        if own is None:
+            found[key] = value
+        elif isinstance(own, Mapping) and isinstance(value, Mapping):
+            found[key] = _merge(value, own)
+    return found
 
 
 def bind(config: Config, host: str) -> str:

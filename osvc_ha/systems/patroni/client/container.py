@@ -1,8 +1,4 @@
-"""The containers of a member with an image: one for Patroni and PostgreSQL, and a short-lived one for each of PostgreSQL's tools.
-
-They share the node's network, and see the member's files at their own paths. They run without capabilities, under a uid that only this
-service has. So an application's superuser, who can run programs there, reaches nothing of another service.
-"""
+"""The containers of a member with an image: one for Patroni and PostgreSQL, and a short-lived one for each of PostgreSQL's tools."""
 
 from __future__ import annotations
 
@@ -15,15 +11,15 @@ from typing import List, Tuple
 
 from osvc_ha.host import Host
 from osvc_ha.machine import processes
-from osvc_ha.machine.accounts import PATH, give, own_folder, run_as
+from osvc_ha.machine.accounts import PATH, give, own_folder
 from osvc_ha.machine.psql import VARIABLES
-from osvc_ha.planner.errors import ApplyError
+from osvc_ha.plugins import containers
 from osvc_ha.systems.patroni.config import DATA, HOME, LOG, SCRIPTS, YML, Config
 from osvc_ha.systems.patroni.state.image import Image
 from osvc_ha.systems.patroni.state.rendering import pgbackrest_variables
 
 from . import loader
-from .images import CONFINED, SECONDS, find_data_image
+from .images import find_data_image
 
 # In SCRIPTS: the pid of Patroni, as the node counts.
 PID = "pid"
@@ -61,7 +57,7 @@ def _list_options(config: Config, image: Image, host: Host) -> List[str]:
         mounts.append(f"{config.pgbackrest_config}:{config.pgbackrest_config}:ro")
         mounts += [f"{folder}:{folder}" for folder in _list_repositories(text) if os.path.isdir(folder)]
         variables.update(pgbackrest_variables(config))
-    options = [f"--user={config.user}:{config.user}", "--network=host", *CONFINED, f"--workdir={home if mounts else '/'}"]
+    options = [*containers.confine_account(config), "--network=host", f"--workdir={home if mounts else '/'}"]
     return [*options, *(f"--volume={mount}" for mount in mounts), *(f"--env={name}={value}" for name, value in variables.items())]
 
 
@@ -79,8 +75,8 @@ def enter_image(config: Config, image: Image, host: Host, *options: str) -> Tupl
 
 
 def enter_programs(config: Config, host: Host) -> Tuple[str, ...]:
-    """Return what goes in front of ``config.program``, so that it runs as PostgreSQL's account."""
-    return enter_image(config, find_data_image(config, host), host) if config.image else run_as(config.user)
+    """Return what goes in front of ``config.program``, so that it is the program that reads this node's data."""
+    return enter_image(config, find_data_image(config, host), host)
 
 
 def enter_running(config: Config, host: Host) -> Tuple[str, ...]:
@@ -94,22 +90,13 @@ def enter_running(config: Config, host: Host) -> Tuple[str, ...]:
 
 
 def run_patroni(config: Config, image: Image, patroni: str, variables: Mapping[str, str], host: Host) -> int:
-    """Start Patroni's container, and return its pid; 0 if it has ended at once. The engine never restarts it, as only OpenSVC may."""
-    loan, log, name = supply_scripts(config, patroni, host), config.file(LOG), name_container(config)
+    """Start Patroni's container, and return its pid; 0 if it has ended at once."""
+    loan, log = supply_scripts(config, patroni, host), config.file(LOG)
     log.touch(0o640)
     give(str(log), config.user)
-    remove_container(config, host)
     own = {"PGHOST": config.socket_dir, "PGPORT": config.port, **variables}
     options = [*_list_options(config, image, host), *loan, f"--volume={log}:{log}", *(f"--env={key}={value}" for key, value in own.items())]
-    argv = [config.engine, "run", "--detach", f"--name={name}", "--stop-signal=SIGTERM", *options, *config.run_args]
-    done = host.run([*argv, f"--entrypoint={config.file(SCRIPTS)}/start", image.id], SECONDS)
-    if done.code:
-        raise ApplyError(f"{config.engine} has not started the container {name}: {done.words.splitlines()[0]}")
-    pid = host.run([config.engine, "container", "inspect", "--format={{.State.Pid}}", name], SECONDS).out.strip()
-    host.replace(config.file(SCRIPTS) / PID, pid, 0o644)
-    return int(pid or 0)
-
-
-def remove_container(config: Config, host: Host) -> None:
-    """Remove the container of a Patroni that has ended. Until then it keeps `docker image prune` from the image."""
-    host.run([config.engine, "rm", "--force", "--volumes", name_container(config)], SECONDS)
+    words = [*options, *config.run_args, f"--entrypoint={config.file(SCRIPTS)}/start", image.id]
+    pid = containers.run_container(config.engine, name_container(config), words, host)
+    host.replace(config.file(SCRIPTS) / PID, str(pid), 0o644)
+    return pid

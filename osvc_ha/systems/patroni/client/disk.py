@@ -17,6 +17,7 @@ from osvc_ha.machine.port_holders import who_listens
 from osvc_ha.machine.secret_files import write_secret
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.planner.types import Step
+from osvc_ha.plugins.containers import remove_container
 from osvc_ha.systems.patroni.config import (
     BACKUP_LOG,
     DATA,
@@ -182,7 +183,7 @@ def _remove(desired: Desired, step: Step, host: Host) -> None:
 
 def _tidy(desired: Desired, step: Step, host: Host) -> None:
     if desired.config.image:
-        container.remove_container(desired.config, host)
+        remove_container(desired.config.engine, container.name_container(desired.config), host)
         host.remove_tree(desired.config.file(SCRIPTS))
     for name in (f"{HOME}/pgpass", LOG, f"{LOG}.1", BACKUP_LOG, process.LOCK, *WRITTEN):
         host.remove(desired.config.file(name))

@@ -12,10 +12,10 @@ from osvc_ha.host import Host
 from osvc_ha.machine.certificates import ca_trouble, is_signed_with_ed25519, refuse_unfit
 from osvc_ha.machine.output import note
 from osvc_ha.machine.secret_files import read_password, trouble
-from osvc_ha.planner import yaml_checks
 from osvc_ha.planner.errors import ConfigError, HaError, Unfit
 from osvc_ha.planner.secrecy import in_document
 from osvc_ha.planner.values import at
+from osvc_ha.plugins.settings_files import read_sections
 from osvc_ha.systems.patroni.config import DATA, ETCD_CA, ETCD_CERT, IMAGE, TLS_CA, TLS_CERT, YML, Config
 from osvc_ha.systems.patroni.state import Given
 from osvc_ha.systems.patroni.state.parameters import MAPS, RULES
@@ -113,21 +113,7 @@ def _text(keyword: str, file: str, host: Host) -> str:
 def _settings(config: Config, host: Host) -> Dict[str, Any]:
     if not config.settings:
         return {}
-    import yaml
-
-    who, text = f"settings={config.settings}", _text("settings", config.settings, host)
-    try:
-        yaml_checks.refuse_unfit(text, lambda whole: yaml.compose(whole, yaml.SafeLoader))
-        # Through JSON, so that it equals what etcd gives back.
-        found = json.loads(json.dumps(yaml.safe_load(text) or {}, default=str))
-    except Unfit as error:
-        raise ConfigError(f"{who}: {error}") from None
-    except (yaml.YAMLError, ValueError, TypeError, LookupError, AttributeError, RecursionError) as error:
-        # YAML's own message quotes the line, which may hold a password.
-        mark = getattr(error, "problem_mark", None)
-        raise ConfigError(f"{who}: is no valid YAML; fix {f'line {mark.line + 1}' if mark else 'it'}") from None
-    if not isinstance(found, dict):
-        raise ConfigError(f"{who}: has no sections; write it as a part of patroni.yml")
+    who, found = f"settings={config.settings}", read_sections("settings", config.settings, "patroni.yml", host)
     for key in found.keys() - {*SECTIONS, *VALUES}:
         raise ConfigError(f"{who}: {key!r} cannot be set here; known are {', '.join((*SECTIONS, *VALUES))}")
     for path in (*SECTIONS, *BELOW):

@@ -8,13 +8,12 @@ from typing import Dict
 
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ConfigError, HaError
+from osvc_ha.plugins.containers import SECONDS, confine_account
 from osvc_ha.sources.containers import inspect
 from osvc_ha.systems.patroni.config import DATA, IMAGE, Config
 from osvc_ha.systems.patroni.state.image import OLDEST, Choice, Image, find_mismatch, parse_image
 from osvc_ha.systems.patroni.state.keys import Stored
 
-SECONDS = 60.0
-CONFINED = ("--cap-drop=ALL", "--security-opt=no-new-privileges", "--no-healthcheck", "--pull=never")
 NEEDED = ("pg_ctl", "pg_controldata", "pg_basebackup", "pg_rewind", "psql")
 # It uses only what a shell has built in. Running glibc's library prints its version.
 PROBE = f"""
@@ -47,7 +46,7 @@ def examine_image(config: Config, reference: str, host: Host) -> Image:
 
 
 def _probe(config: Config, name: str, image: str, host: Host) -> Image:
-    run = config.engine, "run", "--rm", "--network=none", f"--user={config.user}:{config.user}", *CONFINED
+    run = config.engine, "run", "--rm", "--network=none", *confine_account(config)
     done = host.run([*run, "--entrypoint=/bin/sh", image, "-c", PROBE], SECONDS)
     if "probed" not in done.out:
         if "/bin/sh" in done.err:

@@ -40,7 +40,9 @@ WITH_VALUE = {"B": "shared_buffers", "N": "max_connections", "S": "work_mem", "D
 WITH_VALUE |= {"k": "unix_socket_directories"}
 WITHOUT_VALUE = {"F": ("fsync", "off"), "i": ("listen_addresses", "*"), "l": ("ssl", "on")}
 PLAIN = re.compile(r"[\w+.=-]+\Z", re.ASCII)
-PASSWORDS = ("scram-sha-256", "md5", "password", "reject", "ldap", "radius")
+# The methods that depend on nothing of the old container. The firewall keeps others from a member that trusts its clients.
+METHODS = ("trust", "scram-sha-256", "md5", "password", "reject")
+REMOTE_METHODS = ("ldap", "radius")
 
 
 def list_obstacles(found: Mapping[str, Any], roles: Sequence[str]) -> Iterator[str]:
@@ -104,12 +106,12 @@ def _translate_rule(rule: Mapping[str, Any], networks: Sequence[str]) -> List[st
     who = [",".join(map(_quote, rule[part])) for part in ("database", "user_name")]
     if rule["type"] == "local":
         # Another method names the accounts of the old container.
-        return [" ".join(("local", *who, rule["auth_method"]))] if rule["auth_method"] in ("trust", *PASSWORDS[:4]) else []
+        return [" ".join(("local", *who, rule["auth_method"]))] if rule["auth_method"] in METHODS else []
     if not _covers_callers(rule, networks, where):
         return []
-    if rule["auth_method"] not in PASSWORDS:
+    if rule["auth_method"] not in (*METHODS, *REMOTE_METHODS):
         raise ConfigError(
-            f"{where} has the method {rule['auth_method']}, and a member is reached by all that runs on a node; use passwords"
+            f"{where} has the method {rule['auth_method']}, which needs the old container's files or its callers' addresses; use passwords"
         )
     return [" ".join((rule["type"], *who, NODES, rule["auth_method"], *options))]
 

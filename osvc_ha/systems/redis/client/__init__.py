@@ -44,7 +44,8 @@ def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
         found = replace(found, tuning=tuning, renewals=tuple(renewal.renewals(wanted, host)))
         # While a node is silent, a takeover may wait for this check.
         found = found if wanted.silent else replace(found, read_back=read_back(found, wanted, host))
-    return known_strangers(config, found, at, cluster, host) if config.launch else _with_pids(config, found, at, host)
+    found = _with_pids(config, found, at, host) if config.in_container else found
+    return known_strangers(config, found, at, cluster, host) if config.launch else found
 
 
 def _with_pids(config: Config, actual: Actual, at: str, host: Host) -> Actual:

@@ -66,7 +66,7 @@ def save(desired: Desired, file: Path, host: Host) -> None:
 @contextmanager
 def _open_server_file(config: Config, file: Path) -> Iterator[Path]:
     """Yield a path that reads a file of the server. A container chooses that file's name, and may put a link in its place."""
-    if config.launch:
+    if not config.in_container:
         yield file
         return
     folder = server_directory(config)

@@ -71,7 +71,7 @@ def load_dump(config: Config, step: Step, host: Host) -> None:
     folder = Path(config.directory) / "server"
     target = _settings(folder, host)["appendfilename"]
     # A container can write redis.conf, so for it the names there count only within its folder.
-    root = dump.parent if config.launch else folder
+    root = folder if config.in_container else dump.parent
     if "/" in target or not dump.is_relative_to(root):
         raise ApplyError(f"{folder}/redis.conf names files outside of {root}; correct dir and appendfilename there; the dump is untouched")
     try:

@@ -16,6 +16,7 @@ from osvc_ha.machine.secret_files import read_password, trouble
 from osvc_ha.machine.tls import utf16_trouble
 from osvc_ha.planner.errors import ApplyError, HaError
 from osvc_ha.planner.types import Step
+from osvc_ha.plugins import containers
 from osvc_ha.systems.redis.config import Config
 from osvc_ha.systems.redis.state import Disk
 from osvc_ha.systems.redis.state.firstconfig import render_sentinel, render_server
@@ -42,10 +43,12 @@ def obstacle(config: Config, host: Host) -> str:
         *(
             f"{file} is a symbolic link, which its container may have made; put the file itself there"
             for file in files
-            if not config.launch and os.path.islink(file)
+            if config.in_container and os.path.islink(file)
         ),
         *(_password(keyword, file, host) for keyword, file in _passwords(config)),
         *(_file(keyword, file, host) for keyword, file in _tls(config)),
+        # A node that has its redis.conf needs this file no more.
+        _file("settings", config.settings, host) if config.settings and not files[0].exists() else "",
         _full(config),
         *(_renamed(file, host) for file in files),
     )
@@ -212,6 +215,7 @@ def disk(config: Config, host: Host) -> Disk:
         logs_in_to_sentinels=logs_in_to_sentinels(config, sentinel, host),
         obstacle=hindrance,
         exposed_secret="" if hindrance else exposed_secret(config, host),
+        image=containers.read_started_image(config, server.name, host),
     )
 
 
@@ -229,8 +233,13 @@ def write_server_config(config: Config, step: Step, host: Host) -> None:
     """
     folder = server_directory(config)
     own = [pair for pair in step.args if pair[0] != "host"]
-    text = render_server(config, step.arg("host"), str(folder), read_password(config.password_file, host), own)
+    text = render_server(config, step.arg("host"), str(folder), read_password(config.password_file, host), own, read_given(config, host))
     host.replace(folder / "redis.conf", text, 0o600, 0o700)
+
+
+def read_given(config: Config, host: Host) -> str:
+    """Return the file of the keyword `settings`."""
+    return (config.settings and host.read(Path(config.settings))) or ""
 
 
 def write_sentinel_config(config: Config, step: Step, host: Host) -> None:
@@ -251,6 +260,7 @@ def give_folder(folder: Path, user: str) -> None:
 def remove_directory(config: Config, step: Step, host: Host) -> None:
     """Remove the configurations, data and logs of this node's servers; whatever else is in ``directory`` is not ours."""
     for folder in (server_directory(config), sentinel_directory(config)):
+        containers.forget_container(config, folder.name, host)
         host.remove_tree(folder)
     host.remove_directory(Path(config.directory))
 

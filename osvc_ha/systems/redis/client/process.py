@@ -17,10 +17,11 @@ from osvc_ha.host import Host
 from osvc_ha.machine import daemon, processes
 from osvc_ha.machine.daemon import POLL, PRIVATELY, Ended, Idle, Start, after
 from osvc_ha.machine.logs import Logs
-from osvc_ha.machine.port_holders import who_listens
+from osvc_ha.machine.port_holders import pid_at, who_listens
 from osvc_ha.planner.errors import ApplyError, ObserveError
 from osvc_ha.planner.types import Step
 from osvc_ha.planner.values import is_whole
+from osvc_ha.plugins.containers import ContainerStart, forget_container, read_started_image
 from osvc_ha.sentinel.connections import Peer, Silence, links
 from osvc_ha.sentinel.protocol import Refusal
 from osvc_ha.systems.redis.config import USUAL_PING_PERIOD, Config
@@ -59,7 +60,11 @@ def launch_sentinel(config: Config, step: Step, host: Host) -> None:
     """Start the Sentinel on its own file."""
     folder = sentinel_directory(config)
     peer = sentinel_peer(config, step.arg("at"), host)
-    _launch(config, [config.redis_sentinel, str(folder / "sentinel.conf")], folder, peer, host, listens)
+    file = str(folder / "sentinel.conf")
+    # Not every image has the link redis-sentinel.
+    _launch(
+        config, [config.redis_server, file, "--sentinel"] if config.image else [config.redis_sentinel, file], folder, peer, host, listens
+    )
     shorten_ping_period(config, peer)
 
 
@@ -80,9 +85,16 @@ def _launch(config: Config, argv: List[str], folder: Path, peer: Peer, host: Hos
     if config.user:
         give_folder(folder, config.user)
     # Redis says which line is wrong, but not of which file.
-    start = Start(" ".join(argv[:2]), host, ServerLogs(folder, peer.port, host))
-    # CONFIG REWRITE sets the mode of the configuration to 0644 less the umask.
-    start.launch([*PRIVATELY, *argv], folder / "launch.log", user=config.user)
+    start = _describe_start(config, " ".join(argv[:2]), folder, peer.port, host)
+    if isinstance(start, ContainerStart):
+        # A renewal replaces these files, so their folders are mounted.
+        read = {os.path.dirname(file) for file in config.tls_files or ()}
+        mounts = [f"--volume={folder}:{folder}", *(f"--volume={other}:{other}:ro" for other in sorted(read))]
+        start.run(argv, [*mounts, f"--workdir={folder}", *(config.run_args if folder == server_directory(config) else ())])
+    else:
+        forget_container(config, folder.name, host)
+        # CONFIG REWRITE sets the mode of the configuration to 0644 less the umask.
+        start.launch([*PRIVATELY, *argv], folder / "launch.log", user=config.user)
     if not start.wait(lambda: ready(peer), after(LAUNCH_SECONDS, host)) and not listens(peer):
         # The next run would not find it: a redis-server is known by the port on which it listens.
         host.kill(start.pid, signal.SIGKILL)
@@ -90,11 +102,24 @@ def _launch(config: Config, argv: List[str], folder: Path, peer: Peer, host: Hos
         raise ApplyError(f"{argv[0]} did not listen on {peer} within {LAUNCH_SECONDS:g} s and was killed: {words}")
 
 
+def _describe_start(config: Config, program: str, folder: Path, port: int, host: Host) -> Start:
+    logs = ServerLogs(folder, port, host)
+    return ContainerStart(config, folder.name, program, host, logs, folder / "launch.log") if config.image else Start(program, host, logs)
+
+
+def _read_pid(config: Config, file: Path, address: str, port: int, host: Host) -> int:
+    """Return the pid in a server's pid file. That of a container counts differently, so there it is our process on the port."""
+    if not config.image:
+        return processes.pid_in(file, host)
+    pid = pid_at(address, port, host)
+    return pid if processes.read_owner(pid) == config.user else 0
+
+
 def refuse_ended(config: Config, what: str, host: Host) -> None:
     """For a "server" or "sentinel" of ours whose port is closed: Ended, with its reason. Redis listens before it loads its data."""
     server = what == "server"
     folder, port = (server_directory(config), config.port) if server else (sentinel_directory(config), config.sentinel_port)
-    start = Start(config.redis_server if server else config.redis_sentinel, host, ServerLogs(folder, port, host))
+    start = _describe_start(config, config.redis_server if server else config.redis_sentinel, folder, port, host)
     start.adopt(processes.pid_in(folder / ("redis.pid" if server else "sentinel.pid"), host))
     raise start.ended()
 
@@ -113,8 +138,8 @@ def take_back(wanted: Desired, host: Host) -> None:
 def _is_ours(config: Config, what: str, peer: Peer, host: Host) -> bool:
     """A start may have failed because another server has taken the port meanwhile."""
     file = server_directory(config) / "redis.pid" if what == "server" else sentinel_directory(config) / "sentinel.pid"
-    pid = processes.pid_in(file, host)
-    return bool(pid) and listens(peer) and _pid(peer, file, host) == pid
+    pid = _read_pid(config, file, peer.host, peer.port, host)
+    return bool(pid) and listens(peer) and _pid(config, peer, file, host) == pid
 
 
 def listens(peer: Peer) -> bool:
@@ -140,18 +165,18 @@ def wait_process(config: Config, step: Step, host: Host) -> None:
 
 def end_server(config: Config, step: Step, host: Host) -> None:
     """Send SIGTERM, on which Redis saves its data, and wait for the end."""
-    _end(server_peer(config, step.arg("at"), host), server_directory(config) / "redis.pid", step.on, host)
+    _end(config, server_peer(config, step.arg("at"), host), server_directory(config) / "redis.pid", step.on, host)
     with contextlib.suppress(ApplyError):
         note_dump(server_directory(config), host)
 
 
 def end_sentinel(config: Config, step: Step, host: Host) -> None:
     """SIGTERM and wait for the end."""
-    _end(sentinel_peer(config, step.arg("at"), host), sentinel_directory(config) / "sentinel.pid", step.on, host)
+    _end(config, sentinel_peer(config, step.arg("at"), host), sentinel_directory(config) / "sentinel.pid", step.on, host)
 
 
-def _end(peer: Peer, pid_file: Path, node: str, host: Host) -> None:
-    pid = _pid(peer, pid_file, host)
+def _end(config: Config, peer: Peer, pid_file: Path, node: str, host: Host) -> None:
+    pid = _pid(config, peer, pid_file, host)
     if not pid:
         raise ApplyError(
             f"{peer}: its process is unknown, since it does not answer INFO and {pid_file} names none; end it by hand on {node}"
@@ -162,7 +187,10 @@ def _end(peer: Peer, pid_file: Path, node: str, host: Host) -> None:
     _await_end(peer, pid, logs, host)
 
 
-def _pid(peer: Peer, pid_file: Path, host: Host) -> int:
+def _pid(config: Config, peer: Peer, pid_file: Path, host: Host) -> int:
+    # Also after the keyword was removed: in its container the server is process 1.
+    if config.image or read_started_image(config, pid_file.parent.name, host):
+        return pid_at(peer.host, peer.port, host)
     answer = links().ask({peer: [("INFO", "server")]}, ASK_SECONDS)[peer]
     if not isinstance(answer, Silence) and not isinstance(answer[0], Refusal):
         return number(parse_info(str(answer[0])).get("process_id"))
@@ -205,9 +233,10 @@ def readdress(config: Config, step: Step, host: Host) -> None:
     """
     what, former = step.arg("what"), step.arg("former")
     file = _file(config, what)
-    pid = processes.pid_in(file.with_suffix(".pid"), host)
+    port = config.port if what == "server" else config.sentinel_port
+    pid = _read_pid(config, file.with_suffix(".pid"), former, port, host)
     # Redis shows its address and port on its command line.
-    title = f"{former}:{config.port if what == 'server' else config.sentinel_port}"
+    title = f"{former}:{port}"
     if processes.confirm(pid, lambda process: title in " ".join(process.argv).split(), host):
         daemon.end_process(f"the {what} at {title}", pid, host, (signal.SIGTERM, READDRESS_SECONDS))
     owner = os.stat(file)
@@ -234,7 +263,7 @@ def refuse_unheard(config: Config, actual: Actual, address: str, cluster: Cluste
     ):
         if process.health not in (Health.SILENT, Health.DENIED, Health.BUSY):
             continue
-        pid = number((host.read(pidfile) or "").strip())
+        pid = _read_pid(config, pidfile, address, port, host)
         way_out = _saving(pidfile.parent, pid, host) or _way_out(process, keyword, actual.disk.obstacle, f"-h {address} -p {port}")
         if config.launch and not (pid and host.alive(pid)):
             way_out = _holder(config, port, address, cluster, host) or way_out

@@ -11,6 +11,7 @@ from collections.abc import Iterator
 from typing import Tuple
 
 from osvc_ha.cluster.our_resources import DOWN_AFTER
+from osvc_ha.cluster.own_images import describe_other_image
 from osvc_ha.planner.measures import Group, Measures
 from osvc_ha.planner.renewal import renewal_notes
 from osvc_ha.planner.tuning import differences
@@ -74,8 +75,11 @@ def unlike(actual: Actual, desired: Desired) -> Iterator[str]:
 def _keywords(actual: Actual, desired: Desired) -> Iterator[str]:
     """The configurations are written once, so a keyword that is changed later does not reach them."""
     config, found = desired.config, actual.read_back
+    if actual.here.answers:
+        yield from filter(None, [describe_other_image(actual.disk.image, config.image, config.path)])
     for what, keyword, file in (
-        ("redis-server", "password_file", config.password_file),
+        # The file of `settings` may have a default user without a password.
+        ("redis-server", "password_file", "" if config.settings and config.username else config.password_file),
         ("Sentinel", "sentinel_password_file", config.sentinel_password_file),
     ):
         if file and what in found.no_login:

@@ -33,6 +33,7 @@ class Disk:
     obstacle: why neither server can start here. exposed_secret: a secret that other accounts can read; no new server is started with it.
     logged: the errors in redis.log since replication last worked; read only while a replica is not in sync.
     former: ("server" or "sentinel", address) for each configuration that has another address than the node.
+    image: what the last start has run; "" for the node's packages.
     """
 
     server_config: bool = False
@@ -49,6 +50,7 @@ class Disk:
     former: Tuple[Tuple[str, str], ...] = ()
     torn: str = ""
     history: str = ""
+    image: str = ""
 
 
 @dataclass(frozen=True)

@@ -16,12 +16,18 @@ Lines = Tuple[str, ...]
 NOBODY = 1
 BY_NAME = ("sentinel resolve-hostnames yes", "sentinel announce-hostnames yes")
 EVERY_ADDRESS = "bind * -::*"
+DEFAULT_USER = re.compile(r"^user default ", re.MULTILINE)
 
 
-def render_server(config: Config, host: str, directory: str, password: str, settings: Iterable[Tuple[str, str]]) -> str:
-    """Return redis.conf. It starts as a replica without a master (rule 2 of the plans). AOF is on, so that writes survive a crash."""
+def render_server(config: Config, host: str, directory: str, password: str, settings: Iterable[Tuple[str, str]], given: str = "") -> str:
+    """Return redis.conf. It starts as a replica without a master (rule 2 of the plans). AOF is on, so that writes survive a crash.
+
+    given: the file of the keyword `settings`. It comes first, so the keywords win. A default user that it has stays as it is.
+    """
+    users = _users(config.username, password)
     return _text(
         (
+            *given.splitlines(),
             *_listen(config, host, config.port),
             f"dir {directory}",
             f"pidfile {directory}/redis.pid",
@@ -32,7 +38,7 @@ def render_server(config: Config, host: str, directory: str, password: str, sett
             f"replica-announce-port {config.port}",
             *(f"{key} {value}" for key, value in settings),
             f"replicaof {host} {NOBODY}",
-            *_users(config.username, password),
+            *(line for line in users if not (line.startswith("user default ") and DEFAULT_USER.search(given))),
             *((f"masterauth {quoted(password)}",) if password else ()),
             *((f"masteruser {config.username}",) if config.username else ()),
         )

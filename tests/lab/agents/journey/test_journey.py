@@ -46,6 +46,45 @@ CREATE VIEW facts AS SELECT count(*), (SELECT min(datcollate) FROM pg_database),
 """
 
 
+STORES = """
+services:
+  documents:
+    image: mongo:8
+    command: [--wiredTigerCacheSizeGB, "0.25"]
+    volumes: [documents:/data/db]
+  cache:
+    image: redis:8
+    entrypoint: [sh, -c, 'exec docker-entrypoint.sh redis-server --requirepass "$$REDIS_PASSWORD" --maxmemory 77mb']
+    environment: {REDIS_PASSWORD: built-in}
+  rows:
+    image: postgres:17
+    environment: {POSTGRES_HOST_AUTH_METHOD: trust, POSTGRES_USER: postgres, POSTGRES_PASSWORD: "", POSTGRES_DB: rows}
+    volumes: [rows:/var/lib/postgresql/data]
+  counter:
+    image: python:3
+    restart: always
+    init: true
+    command: [python3, -u, /count.py]
+    volumes: [./count.py:/count.py:ro]
+volumes: {documents: {}, rows: {}}
+"""
+# Its URL of MongoDB is that of a single server. PostgreSQL answers a login that needs no password with R and four zeros.
+COUNT = """
+import pymongo, redis, socket, time
+counts, cache = pymongo.MongoClient("mongodb://documents/app").app.counts, redis.Redis("cache", password="built-in", socket_timeout=5)
+while True:
+    try:
+        with socket.create_connection(("rows", 5432), 5) as rows:
+            rows.sendall(bytes.fromhex("0000001700030000") + b"user\\0postgres\\0\\0")
+            trusted = rows.recv(9) == bytes.fromhex("520000000800000000")
+        counts.insert_one({})
+        print("counted", counts.count_documents({}), cache.incr("count"), cache.config_get("maxmemory")["maxmemory"], trusted)
+    except Exception as error:
+        print(repr(error))
+    time.sleep(0.5)
+"""
+
+
 def tell(text):
     print(f"\n{time.strftime('%X')}, load {os.getloadavg()[0]:.0f}: {text}", flush=True)
 
@@ -66,7 +105,7 @@ def begin(lab):
     lab.paste(blocks(lab.agent.version), "4. For a Compose project")
     lab.user = gitea_site.set_up(lab, "n1")
     for node in NODES:
-        lab.shell(node, "dpkg --purge $(dpkg-query -Wf '${Package} ' 'postgresql*') && ! command -v psql")
+        lab.shell(node, "dpkg --purge $(dpkg-query -Wf '${Package} ' 'postgresql*' 'redis*') && ! command -v psql redis-server")
     measure_own_times(lab)
     for line in PREPARE:
         done = attempt(lab, line)
@@ -304,6 +343,49 @@ def test_a_new_project_runs_its_init_script_once(lab):
     for path in ("notes/svc/client", "notes/svc/index", "notes/svc/etcd"):
         lab.shell("n1", f"om {path} purge --wait")
     assert not [node for node in NODES if "notes.index" in lab.shell(node, "docker ps -a")]
+
+
+def read_counts(lab, node, container):
+    """The two counts of the client's last line; nothing while one of its stores is not as it was."""
+    found = re.fullmatch(rf"counted (\d+) (\d+) {77 << 20} True", lab.shell(node, f"docker logs --tail 1 {container} 2>&1; true").strip())
+    return found and (int(found[1]), int(found[2]))
+
+
+def await_counts_above(lab, before):
+    (home,) = lab.cluster("n1").object("stores/svc/counter").placed()
+    lab.wait("higher counts", lambda: (now := read_counts(lab, home, "stores.counter")) and min(now) > max(before))
+    return read_counts(lab, home, "stores.counter") or before
+
+
+@pytest.mark.only_on("3")
+def test_stores_with_and_without_a_password_serve_only_their_project(lab):
+    """MongoDB and PostgreSQL ask for none, and Redis' is built into the client. They go on counting after the import and a switchover."""
+    lab.shell("n1", "mkdir /root/stores")
+    lab.file("n1", "/root/stores/compose.yaml").write_text(STORES)
+    lab.file("n1", "/root/stores/count.py").write_text(COUNT)
+    lab.shell("n1", "cd /root/stores; docker compose up --detach")
+    lab.wait("the client under Compose", lambda: read_counts(lab, "n1", "stores-counter-1"))
+    for line in (PREPARE[-1], MOVE):
+        done = attempt(lab, f"cd /root/stores; {line}")
+        assert done.code == 0
+    last = re.findall(r"counted (\d+) (\d+)", lab.shell("n1", "docker logs stores-counter-1"))[-1]
+    (home,) = lab.cluster("n1").object("stores/svc/counter").placed()
+    counts = await_counts_above(lab, tuple(map(int, last)))
+    assert int(re.search(r"counted (\d+)", lab.shell(home, "docker logs stores.counter"))[1]) > int(last[0])
+    for name in ("documents", "cache", "rows"):
+        lab.shell("n1", f"osvc-ha switchover stores/svc/{name}")
+        env, addresses = lab.cluster("n1").object(f"stores/svc/{name}").env, lab.machines.addresses
+        ways = (addresses["n1"], env["port"]), (addresses["n2"], env["port"]), (addresses["n1"], 1216), (addresses["n1"], 443)
+        tries = " ".join(f"(nc -w 2 {address} {port} -e true && echo {port}) &" for address, port in ways)
+        assert lab.shell("n2", f"docker run --rm python:3 sh -c '{tries} wait' 2>/dev/null").split() == ["443"]
+        assert "n1" in lab.shell("n2", f"busybox nc -w 1 {addresses['n1']} {env['port']} -e true && echo n1")
+    await_counts_above(lab, await_counts_above(lab, counts))
+    lab.await_serving()
+    assert not [
+        fix for fix in json.loads(lab.osvc_ha("n1", "doctor", "--format=json").out)["checks"] if "stores/" in fix["found"] and fix["fix"]
+    ]
+    lab.shell("n1", "om stores/svc/counter purge --wait && om 'stores/svc/*' purge --wait")
+    assert not [node for node in NODES if "osvc_ha.stores" in lab.shell(node, "docker ps -a")]
 
 
 def leave_only_the_routes_up(lab, node):

@@ -1,0 +1,171 @@
+"""Runs the containers of a store that has an image.
+
+They share the node's network, and see the member's files at their own paths. They run without capabilities, under a uid that only this
+service has. So whoever takes a server over reaches no file or process of another service.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import os
+import re
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
+from pathlib import Path
+from signal import Signals
+from typing import Protocol, Tuple
+
+from osvc_ha.cluster.own_images import CONFINED, FIXED
+from osvc_ha.cluster.types import short_name
+from osvc_ha.host import Host
+from osvc_ha.machine import scratch
+from osvc_ha.machine.daemon import Ended, Refused, Start, how_it_ended
+from osvc_ha.machine.logs import Logs, Matters
+from osvc_ha.planner.errors import ApplyError, ConfigError
+from osvc_ha.sources.containers import inspect
+
+SECONDS = 60.0
+# A server whose data is kept writes all of it before it ends.
+END_SECONDS = 600.0
+
+
+class InImage(Protocol):
+    """The keywords that such a system has. user: the uid."""
+
+    @property
+    def path(self) -> str:
+        """The service."""
+
+    @property
+    def directory(self) -> str:
+        """The member's files."""
+
+    @property
+    def engine(self) -> str:
+        """The program."""
+
+    @property
+    def image(self) -> str:
+        """Its name or id."""
+
+    @property
+    def user(self) -> str:
+        """A number."""
+
+    @property
+    def run_args(self) -> Tuple[str, ...]:
+        """For the server's container."""
+
+
+def name_container(config: InImage, part: str) -> str:
+    """Return the name of one of a member's containers."""
+    return f"osvc_ha.{short_name(config.path)}.{part}.{hashlib.sha256(config.directory.encode()).hexdigest()[:6]}"
+
+
+def confine_account(config: InImage) -> Tuple[str, ...]:
+    """Return the options that every container of a member has."""
+    return f"--user={config.user}:{config.user}", *CONFINED
+
+
+def remove_container(engine: str, name: str, host: Host) -> None:
+    """Remove a container with its volumes, and wait until its name is free. The engine refuses while it is removing one itself."""
+
+    def is_gone() -> bool:
+        return "already in progress" not in host.run([engine, "rm", "--force", "--volumes", name], SECONDS).err
+
+    if not host.wait(is_gone, SECONDS, 0.2):
+        raise ApplyError(f"{engine} has not removed the container {name} within {SECONDS:g} s; restart {engine}")
+
+
+def run_container(engine: str, name: str, words: Sequence[str], host: Host) -> int:
+    """Start a server's container, and return its pid; 0 if it has ended at once. words: the options, the image and the command.
+
+    The engine never restarts it, as only OpenSVC may. It stays after its end, which keeps `docker image prune` from its image.
+    """
+    remove_container(engine, name, host)
+    done = host.run([engine, "run", "--detach", f"--name={name}", "--stop-signal=SIGTERM", *words], SECONDS)
+    if done.code:
+        raise Refused(f"{engine} has not started the container {name}: {done.words.splitlines()[0]}")
+    return int(inspect(engine, "container", name, host).get("State", {}).get("Pid", 0))
+
+
+class ContainerStart(Start):
+    """One start of a server in its image. printed: one of the logs, which gets the container's output when that has ended."""
+
+    def __init__(self, config: InImage, part: str, program: str, host: Host, logs: Logs, printed: Path) -> None:
+        super().__init__(program, host, logs)
+        self._config, self._name, self._note, self._printed = config, name_container(config, part), _locate_note(config, part), printed
+
+    def run(self, argv: Sequence[str], options: Sequence[str]) -> None:
+        """Start the container. Refused if this node cannot have the image that the other members have."""
+        config, host = self._config, self._host
+        if trouble := find_image_trouble(config, host):
+            raise Refused(trouble)
+        host.replace(self._note, config.image, 0o644)
+        words = [*confine_account(config), "--network=host", *options, "--entrypoint=", config.image, *argv]
+        self.watch(run_container(config.engine, self._name, words, host))
+
+    def ended(self) -> Ended:
+        """Return the error with what the container has printed."""
+        engine, host = self._config.engine, self._host
+        code = host.run([engine, "wait", self._name], SECONDS).out.strip()
+        done = host.run([engine, "logs", "--tail=50", self._name], SECONDS)
+        host.replace(self._printed, done.out + done.err, 0o600)
+        how = f"{how_it_ended(int(code), host)}: " if code.isdecimal() else ""
+        return Ended(f"{self._program} ended during its start: {how}{self.logs.last_words()}")
+
+
+def find_image_trouble(config: InImage, host: Host) -> str:
+    """Return why a member cannot be started with its image, or ""."""
+    engine, image = config.engine, config.image
+    found = inspect(engine, "image", image, host).get("Id")
+    if not found and (done := host.run([engine, "version"], SECONDS)).code:
+        return f"engine={engine} does not answer: {done.words.splitlines()[-1]}; start it"
+    if not FIXED.match(image):
+        return (
+            f"image={image} is a tag, which may mean another image on each node; write its id{f', which here is {found}' if found else ''}"
+        )
+    return "" if found else f"this node lacks image={image}; run `{engine} save {image} | ssh NODE {engine} load` on a node that has it"
+
+
+def _locate_note(config: InImage, part: str) -> Path:
+    return Path(config.directory, f"{part}.image")
+
+
+def read_started_image(config: InImage, part: str, host: Host) -> str:
+    """Return the image of a server's last start; "" if that was from the node's packages."""
+    return host.read(_locate_note(config, part), lossy=True) or ""
+
+
+def forget_container(config: InImage, part: str, host: Host) -> None:
+    """Remove the container of a server that has ended, if it had one."""
+    if read_started_image(config, part, host):
+        remove_container(config.engine, name_container(config, part), host)
+        host.remove(_locate_note(config, part))
+
+
+def read_version(config: InImage, program: str, host: Host) -> Tuple[int, ...]:
+    """Return the major and minor version of a program in the image. ConfigError if it does not run."""
+    argv = config.engine, "run", "--rm", "--network=none", *confine_account(config), "--entrypoint=", config.image, program, "--version"
+    done = host.run(argv, SECONDS)
+    if done.code or not (found := re.search(r"\bv=?(\d+)\.(\d+)", done.out)):
+        words = done.words.splitlines()[0] if done.code <= 128 else how_it_ended(done.code, host)
+        raise ConfigError(f"{program} does not run in the image {config.image}: {words}")
+    return int(found[1]), int(found[2])
+
+
+@contextmanager
+def run_scratch_server(
+    config: InImage, argv: Sequence[str], home: Path, ready: Callable[[], bool], host: Host, matters: Matters, *folders: Path
+) -> Iterator[None]:
+    """Do what ``scratch.server`` does, in the image and without a network. folders: what it may write beside its home."""
+    name, mounts = name_container(config, f"scratch-{os.urandom(4).hex()}"), (f"--volume={folder}:{folder}" for folder in (home, *folders))
+    scratch.lend_folder(home, config.user, True, host)
+    options = "--rm", f"--name={name}", "--network=none", "--oom-score-adj=1000", *confine_account(config), *mounts, f"--workdir={home}"
+    inside = config.engine, "run", *options, "--entrypoint=", config.image
+    try:
+        # The engine passes SIGTERM on, and would leave the container after SIGKILL.
+        with scratch.server(argv, home, ready, host, matters=matters, gentle=Signals.SIGTERM, patience=END_SECONDS, inside=inside):
+            yield
+    finally:
+        remove_container(config.engine, name, host)

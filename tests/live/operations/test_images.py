@@ -1,0 +1,226 @@
+"""Members of Redis and MongoDB that run an image in real Docker, on the data of an old container."""
+
+import os
+import shutil
+import signal
+import sys
+from pathlib import Path
+
+import pytest
+import redis as redis_py
+import yaml
+from operated import PATIENCE, other_version
+from private_engine import running_engine, why_no_engine
+from pymongo import MongoClient
+from pymongo.errors import OperationFailure
+from signals import send
+
+from osvc_ha.lab.mongo_program import find_mongod
+from osvc_ha.lab.processes import listening, wait_until
+from osvc_ha.machine.port_holders import listener
+from osvc_ha.planner.errors import ConfigError
+from osvc_ha.plugins.adoption import OldServer, load_adoption
+from osvc_ha.registry import load_system
+from osvc_ha.sources.cluster import Source
+
+pytestmark = [pytest.mark.timeout(600), pytest.mark.skipif(bool(why_no_engine()), reason=why_no_engine())]
+FLAGS = ["--maxmemory", "50mb", "--databases", "20", "--rename-command", "FLUSHALL", "", "--notify-keyspace-events", "Ex"]
+READER = ["--user", "reader", "on", ">reads", "~*", "+get"]
+
+
+@pytest.fixture(scope="module")
+def images():
+    with running_engine() as engine:
+        yield engine
+
+
+@pytest.fixture
+def engine(images):
+    yield images
+    images.remove_containers()
+
+
+@pytest.fixture(scope="module")
+def redis_image(images):
+    return images.make_bare_image("redis:lab", shutil.which("redis-server"))
+
+
+@pytest.fixture(scope="module")
+def mongo_image(images):
+    if not find_mongod():
+        pytest.skip("mongod is not installed")
+    tools = (shutil.which(name) or Path(sys.executable).with_name(name) for name in ("mongodump", "mongorestore"))
+    return images.make_bare_image("mongo:lab", *map(os.path.realpath, (find_mongod(), *tools)))
+
+
+def read_config(lab, node="n1"):
+    return load_system(lab.system).parse(yaml.safe_load((lab.directory(node) / "settings.yaml").read_text())[lab.system])
+
+
+def start_old_server(lab, engine, image, *command, login=("", "")):
+    """It has a spare port of the first node."""
+    at = lab.addresses["n1"], lab.spare_ports[0]
+    where = f"--bind{'_ip' * (lab.system == 'mongo')}", at[0], "--port", at[1]
+    engine.must("run", "--detach", "--name=old", "--network=host", image, *command, *where)
+    wait_until("the old server", lambda: listening(*at), PATIENCE)
+    lab.own_passwords("ours")
+    lab.give(lab.system, image=image, engine=engine.program, username="osvc_ha", settings=lab.run.directory / "settings")
+    return OldServer((engine.program, "exec", "-i", "old"), *login, at=at, words=command)
+
+
+def adopt(lab, engine, old, after_flush=lambda: None):
+    """The old server is killed."""
+    adoption = load_adoption(lab.system)
+    survey = adoption.survey(read_config(lab), old, lab.host)
+    lab.give(lab.system, **survey.values)
+    for file, text in survey.files.items():
+        Path(file).write_text(text)
+    adoption.flush(old, lab.host)
+    after_flush()
+    engine.must("kill", "old")
+    place, owner = adoption.make_place(read_config(lab), lab.host)
+    for part in survey.parts or ["."]:
+        engine.must("cp", f"old:{survey.data}/{part}", place)
+    assert lab.host.run(["chown", "-R", owner, str(place)]).code == 0
+    adoption.finish(read_config(lab), Source(lab.snapshot, "n1", lab.host).read(), survey, lab.host)
+    engine.must("rm", "old")
+
+
+def kill_server(lab, node):
+    pid = listener(lab.addresses[node], lab.redis_port, lab.host)
+    assert f"Uid:\t{read_config(lab).user}" in Path(f"/proc/{pid}/status").read_text()
+    send(pid, signal.SIGKILL)
+    wait_until("the end of the server", lambda: not lab.host.alive(pid), PATIENCE)
+
+
+def assert_nothing_is_left(lab, engine):
+    lab.stop(*reversed(lab.nodes))
+    for node in lab.nodes:
+        lab.must(node, f"apply {lab.system} unprovision")
+    assert engine.must("ps", "-aq") == "" and not [node for node in lab.nodes if Path(read_config(lab, node).directory).exists()]
+
+
+def assert_redis_is_as_it_was(lab, node):
+    def connect(**login):
+        return redis_py.Redis(lab.addresses[node], lab.redis_port, decode_responses=True, socket_timeout=30, **login)
+
+    owner, reader = connect(password="two words", db=17), connect(username="reader", password="reads")
+    wait_until(f"{node} takes writes", lambda: owner.info().get("min_slaves_good_slaves") and owner.set("new", 1), PATIENCE)
+    assert (owner.get("far"), reader.get("near")) == ("17", "0")
+    assert owner.config_get("maxmemory", "notify-keyspace-events") == {"maxmemory": str(50 << 20), "notify-keyspace-events": "xE"}
+    for refused, words in (
+        (lambda: reader.set("near", 1), "no permissions"),
+        (owner.flushall, "unknown command"),
+        (connect().ping, "(?i)auth"),
+    ):
+        with pytest.raises(redis_py.RedisError, match=words):
+            refused()
+
+
+def test_a_redis_goes_on_with_its_users_and_flags(redis, engine, redis_image):
+    """The old server kept nothing on its disk. The members are killed, backed up, given a new password and a wrong image, and purged."""
+    old = start_old_server(redis, engine, redis_image, "redis-server", "--save", "", "--requirepass", "two words", *FLAGS, *READER)
+    for database, key in ((0, "near"), (17, "far")):
+        redis_py.Redis(*old.at, database, "two words").set(key, database)
+    adopt(redis, engine, old)
+    redis.start("n1")
+    redis.start("n2", "n3")
+    assert_redis_is_as_it_was(redis, "n1")
+    assert not [said for node in redis.nodes if "! " in (said := redis.must(node, "plan redis start"))]
+
+    kill_server(redis, "n1")
+    assert_redis_is_as_it_was(redis, "n2")
+    redis.give("redis", "n1", image="redis:lab")
+    assert f"is a tag, which may mean another image on each node; write its id, which here is {redis_image}" in (
+        redis.cli("n1", "apply redis start").err
+    )
+    redis.give("redis", image=f"sha256:{'0' * 64}")
+    redis.await_said("n2", f"this member runs {redis_image} in place of sha256:000")
+    redis.give("redis", image=redis_image)
+    redis.start("n1")
+
+    assert redis.rotate("n3w", "--finish").code == 0
+    assert_redis_is_as_it_was(redis, "n2")
+    backups = redis.run.directory / "backups"
+    redis.must("n3", f"backup {redis.path} --to {backups}", redis.via())
+    assert "3 keys" in redis.must("n3", f"backup {redis.path} --to {backups} --verify", redis.via())
+    assert_nothing_is_left(redis, engine)
+
+
+def test_a_valkey_without_a_password_needs_none(redis, engine):
+    """Its image has no program of Redis' name, and its data is in an append-only file."""
+    image = engine.make_bare_image("valkey:lab", other_version("valkey-server-9") / "valkey-server")
+    redis.nodes = redis.scope = ("n1",)
+    old = start_old_server(redis, engine, image, "valkey-server", "--appendonly", "yes", "--appenddirname", "log", "--protected-mode", "no")
+    adopt(redis, engine, old, lambda: redis_py.Redis(*old.at).set("last", 1))
+    redis.start("n1")
+    assert redis.at("n1").get("last") == "1" and "! " not in redis.must("n1", "plan redis start")
+
+
+@pytest.mark.parametrize(
+    ("flags", "words"),
+    [
+        (["--rename-command", "KEYS", "hidden"], "has renamed the command keys"),
+        (["--rename-command", "CONFIG", ""], "no login in its command, variables or files may run CONFIG"),
+        (["--replicaof", "127.0.0.1", "1"], "a replication of its own"),
+        (["--user", "osvc_ha", "off"], "has a user osvc_ha"),
+    ],
+)
+def test_a_redis_that_would_change_is_refused(redis, engine, redis_image, flags, words):
+    """Before anything is stopped."""
+    old = start_old_server(redis, engine, redis_image, "redis-server", "--protected-mode", "no", *flags)
+    with pytest.raises(ConfigError, match=words):
+        load_adoption("redis").survey(read_config(redis), old, redis.host)
+
+
+def start_old_mongod(lab, engine, image, *options, **login):
+    lab.give("mongo", mongod="mongod", keyfile=lab.write("keyfile", "a" * 40, 0o600))
+    return start_old_server(lab, engine, image, "mongod", "--dbpath=/data", "--wiredTigerCacheSizeGB=0.25", *options, **login)
+
+
+def test_a_mongod_goes_on_as_a_replica_set_with_its_users(mongo, engine, mongo_image):
+    """A driver has the URL of a single server. The image's own tools take and verify the backup, because the node has none."""
+    mongo.nodes = mongo.scope = ("n1", "n2")
+    old = start_old_mongod(mongo, engine, mongo_image, "--auth", "--directoryperdb", "--slowms=77", login=("root", "weak"))
+    with MongoClient(*old.at) as first:
+        first.admin.command("createUser", "root", pwd="weak", roles=["root"])
+    with MongoClient(*old.at, username="root", password="weak") as root:
+        root.shop.command("createUser", "reader", pwd="reads", roles=["read"])
+        root.shop.orders.insert_one({"_id": 7})
+    adopt(mongo, engine, old)
+    mongo.start("n1")
+    mongo.start("n2")
+    assert not [said for node in mongo.nodes if "wait" in (said := mongo.must(node, "plan mongo start"))]
+    mongo.stop("n1")
+    mongo.start("n1")
+    seed = f"{mongo.addresses['n1']}:{mongo.port}"
+    with MongoClient(f"mongodb://reader:reads@{seed}/shop") as reader, MongoClient(f"mongodb://{seed}") as nobody:
+        assert reader.shop.orders.find_one() == {"_id": 7} and reader.primary[0] == mongo.addresses["n2"]
+        for refused in (lambda: reader.shop.orders.drop(), nobody.shop.orders.find_one):
+            with pytest.raises(OperationFailure, match="auth"):
+                refused()
+    with MongoClient(f"mongodb://root:weak@{seed}") as root:
+        assert root.shop.command("profile", -1)["slowms"] == 77
+
+    hidden = "import shutil, sys; shutil.which = lambda *_, **__: None; from osvc_ha.cli import main; sys.exit(main())"
+    mongo.program = lambda node: [sys.executable, "-c", hidden]
+    backups = mongo.run.directory / "backups"
+    mongo.must("n1", f"backup {mongo.path} --here --to {backups}")
+    assert "1 documents" in mongo.must("n1", f"backup {mongo.path} --here --to {backups} --verify")
+
+
+def test_a_killed_replica_set_without_logins_keeps_its_name_and_its_last_write(mongo, engine, mongo_image):
+    """That write is only in the oplog."""
+    mongo.nodes = mongo.scope = ("n1",)
+    old = start_old_mongod(mongo, engine, mongo_image, "--replSet=rs0")
+    with MongoClient(*old.at, directConnection=True) as client:
+        client.admin.command("replSetInitiate")
+        wait_until("the primary", lambda: client.admin.command("hello")["isWritablePrimary"], PATIENCE)
+        client.shop.orders.insert_one({"_id": 6})
+        adopt(mongo, engine, old, lambda: client.shop.command("insert", "orders", documents=[{"_id": 7}], writeConcern={"j": True}))
+    mongo.start("n1")
+    kill_server(mongo, "n1")
+    mongo.start("n1")
+    with MongoClient(f"mongodb://{mongo.addresses['n1']}:{mongo.port}/?replicaSet=rs0") as client:
+        assert client.shop.orders.distinct("_id") == [6, 7]
+    assert_nothing_is_left(mongo, engine)
