@@ -5,17 +5,29 @@ from __future__ import annotations
 import base64
 import contextlib
 import os
+import re
 from collections.abc import Iterable
-from typing import Any, Dict, Optional
+from typing import Any, Dict, Optional, Tuple
 
 from osvc_ha.machine.accounts import plain_environment
-from osvc_ha.machine.http_api import Api
+from osvc_ha.machine.http_api import Api, Login
 from osvc_ha.planner.errors import ObserveError
 
 # Without it, a member that has no leader waits for one instead of saying so.
 WITH_LEADER = {"Grpc-Metadata-hasleader": "true"}
 # etcd 3.4 refuses these CPUs unless it is told, as Debian's unit does.
 CPUS = {"aarch64": "arm64", "armv7l": "arm", "i686": "386", "riscv64": "riscv64", "s390x": "s390x"}
+ROOT = "root"
+# A member answers this without a majority, which a login would need.
+STATUS = "maintenance/status"
+NEEDS_TOKEN = re.compile("user name is empty|invalid auth token|revision of auth store is old")
+REFUSED = re.compile("authentication failed|authentication is not enabled|permission denied|user name is empty")
+# A login is a write on all members, so a process that stays keeps its tokens.
+_TOKENS: Dict[Tuple[str, Optional[Login]], str] = {}
+
+
+class Refused(ObserveError):
+    """etcd has answered, and does not let this user do that."""
 
 
 def server_environment(user: str) -> Dict[str, str]:
@@ -25,11 +37,37 @@ def server_environment(user: str) -> Dict[str, str]:
 
 
 def call(member: Api, route: str, **body: Any) -> Dict[str, Any]:
-    """Return one call to one member. ObserveError with etcd's words."""
-    status, answer = member.call("POST", f"/v3/{route}", body, None if route == "maintenance/status" else WITH_LEADER)
+    """Return one call to one member, after a login where etcd asks for one. ObserveError with etcd's words."""
+    status, answer = member.call("POST", f"/v3/{route}", body, None if route == STATUS else _make_headers(member))
+    if status != 200 and member.login and NEEDS_TOKEN.search(str(answer.get("message"))):
+        log_in(member)
+        status, answer = member.call("POST", f"/v3/{route}", body, _make_headers(member))
     if status != 200:
-        raise ObserveError(f"{member.url}: {answer.get('message', status)}")
+        words = str(answer.get("message", status))
+        raise (Refused if REFUSED.search(words) else ObserveError)(f"{member.url}: {words}")
     return answer
+
+
+def log_in(member: Api) -> None:
+    """Get a new token for the member's login. Refused also where etcd asks for none."""
+    assert member.login
+    answer = call(member._replace(login=None), "auth/authenticate", name=member.login.user, password=member.login.password)
+    _TOKENS[member.url, member.login] = answer["token"]
+
+
+def _make_headers(member: Api) -> Dict[str, str]:
+    token = _TOKENS.get((member.url, member.login))
+    # Without Accept, the gateway logs in by the member's own certificate, and etcd would not ask for a token.
+    return {**WITH_LEADER, "Accept": "application/json", **({"Authorization": token} if token else {})}
+
+
+def is_let_in(member: Api, key: str) -> bool:
+    """May the member's login, or a client without one, read a key? ObserveError when etcd does not say."""
+    try:
+        call(member, "kv/range", key=_coded(key), serializable=True, count_only=True)
+    except Refused:
+        return False
+    return True
 
 
 class Keys:
@@ -66,9 +104,35 @@ class Keys:
         if _value(now) != known:
             return _value(now)
         asked = {"create_request": {"key": self._key(key), "start_revision": int(now["header"]["revision"]) + 1}}
-        with contextlib.suppress(ObserveError), self.members[0]._replace(seconds=seconds).stream("POST", "/v3/watch", asked) as (_, lines):
+        with (
+            contextlib.suppress(ObserveError),
+            self.members[0]._replace(seconds=seconds).stream("POST", "/v3/watch", asked, _make_headers(self.members[0])) as (_, lines),
+        ):
             next((line for line in lines if b'"events"' in line), None)
         return _value(self._call("kv/range", key=self._key(key)))
+
+    def admit_user(self, login: Login) -> None:
+        """Make a user who may read and write these keys, and no others. Other nodes may do the same meanwhile."""
+        name, secret = login.user, {"name": login.user, "password": login.password}
+        self._call_unless("already exists", "auth/role/add", name=name)
+        self._call("auth/role/grant", name=name, perm={"permType": "READWRITE", **self._all()})
+        if not self._call_unless("already exists", "auth/user/add", **secret):
+            self._call("auth/user/changepw", **secret)
+        self._call("auth/user/grant", user=name, role=name)
+
+    def remove_user(self, name: str) -> None:
+        """Undo that."""
+        self._call_unless("not found", "auth/user/delete", name=name)
+        self._call_unless("not found", "auth/role/delete", role=name)
+
+    def _call_unless(self, harmless: str, route: str, **body: Any) -> bool:
+        try:
+            self._call(route, **body)
+        except ObserveError as error:
+            if harmless not in str(error):
+                raise
+            return False
+        return True
 
     def _key(self, key: str) -> str:
         return _coded(self._prefix + key)

@@ -7,6 +7,7 @@ import json
 import socket
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
+from dataclasses import dataclass, field
 from typing import IO, Any, Dict, NamedTuple, Optional, Tuple
 from urllib.parse import urlsplit
 
@@ -25,12 +26,21 @@ class Closed(ObserveError):
     """The node is there, and nothing listens on the port."""
 
 
+@dataclass(frozen=True)
+class Login:
+    """Holds a user of a server. How to log in is for the module of that server to know."""
+
+    user: str
+    password: str = field(repr=False)
+
+
 class Api(NamedTuple):
     """One server. url: without a path. seconds: for each wait, beside the time on the network."""
 
     url: str
     tls: Tls = Tls()
     seconds: float = SECONDS
+    login: Optional[Login] = None
 
     def call(self, method: str, route: str, body: object = None, headers: Optional[Mapping[str, str]] = None) -> Tuple[int, Dict[str, Any]]:
         """Return the status and the object in the answer. ObserveError when there is none."""

@@ -61,7 +61,8 @@ def _draft(issuer: x509.Name, name: str, hosts: Iterable[str]) -> Tuple[x509.Cer
 
 
 def _name(common: str) -> x509.Name:
-    return x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, common)])
+    """A subject may lack a common name, but must not be empty."""
+    return x509.Name([x509.NameAttribute(NameOID.COMMON_NAME if common else NameOID.ORGANIZATION_NAME, common or "osvc_ha")])
 
 
 def _pem(certificate: x509.Certificate) -> str:

@@ -23,6 +23,10 @@ OPEN = ("osvc.", *filter(None, (store.group.settings for store in STORES.values(
 ENGINES = ("docker", "podman")
 # The section of an application's template whose `type` is the engine. The agents take no reference there.
 CONTAINER = "container#1main"
+# The stores that run an image share this one, in which each has a user.
+SHARED_ETCD = "osvc-ha/svc/etcd"
+_FILES = {"etcd_ca": "ca.pem", "etcd_cert": "client.pem", "etcd_root": "root.password"}
+OF_SHARED_ETCD = {"etcd": SHARED_ETCD, **{key: f"/var/lib/osvc_ha/etcd/{short_name(SHARED_ETCD)}/{name}" for key, name in _FILES.items()}}
 
 
 class Kind(NamedTuple):
@@ -100,13 +104,23 @@ def creations(name: str, path: str, values: Mapping[str, str], cluster: Cluster,
     if name == "app" and path not in cluster.objects:
         _refuse_wrong_application(Creation(path, kind, values, False), cluster, templates[kind.template])
         values = {**_spread_application(path, cluster), **values}
-    needed = {"ingress": ingress or beside(path, "ingress"), "etcd": beside(path, "etcd")}
-    own_etcd = values.get("etcd") or values.get("etcd_hosts")
-    wanted = [*((needed[need], KINDS[need], {}) for need in kind.needs if not (need == "etcd" and own_etcd)), (path, kind, values)]
+    needed = [(ingress or beside(path, "ingress"), KINDS["ingress"], dict[str, str]())] if "ingress" in kind.needs else []
+    etcd = _choose_etcd(path, values, cluster) if "etcd" in kind.needs else ""
+    if etcd == SHARED_ETCD and path not in cluster.objects:
+        values = {**OF_SHARED_ETCD, **values}
+    wanted = [*needed, *([(etcd, KINDS["etcd"], {"logins": "true"} if etcd == SHARED_ETCD else {})] if etcd else ()), (path, kind, values)]
     for where, made, _ in wanted:
         if (where in cluster.objects and not _has(cluster.objects[where], made.system)) or (where == path and made is not kind):
             raise ConfigError(f"{where} is needed as a service of {made.system}, and that name is taken; choose another name or namespace")
     return [Creation(where, made, given, where in cluster.objects) for where, made, given in wanted]
+
+
+def _choose_etcd(path: str, values: Mapping[str, str], cluster: Cluster) -> str:
+    """Return the service of etcd that has to be made for a store; "" for one that its user has named."""
+    given, own = cluster.objects[path].env if path in cluster.objects else values, beside(path, "etcd")
+    if named := given.get("etcd") or given.get("etcd_hosts"):
+        return SHARED_ETCD if named == SHARED_ETCD else ""
+    return SHARED_ETCD if given.get("image") and not cluster.objects.keys() & {path, own} else own
 
 
 def _refuse_wrong_application(creation: Creation, cluster: Cluster, template: Sections) -> None:

@@ -3,14 +3,18 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import Any, NamedTuple
 
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.machine.accounts import own_folder
-from osvc_ha.planner.errors import ApplyError
+from osvc_ha.planner.errors import ApplyError, ConfigError
+from osvc_ha.planner.keyword import FILE
 from osvc_ha.registry import load_part
+
+from .containers import read_version
 
 # Our login in an adopted store, and the folder of its copy in a member's directory.
 LOGIN, COPY = "osvc_ha", "adopting"
@@ -67,6 +71,15 @@ class Adoption(NamedTuple):
     has_data: Callable[[Any, Cluster, Host], bool] = lambda config, cluster, host: False
     discard: Callable[[Any, Cluster, Host], None] = lambda config, cluster, host: None
     begins_alone: bool = True
+
+
+def find_program(config: Any, names: Sequence[str], old: OldServer, host: Host) -> tuple[str, tuple[int, ...]]:
+    """Return the server's program in the image, and its version. names: those that it may have, the keyword's first."""
+    paths = (word for word in old.words if FILE.match(word) and Path(word).name in names)
+    for program in dict.fromkeys((*names, *paths)):
+        with suppress(ConfigError):
+            return program, read_version(config, program, host)
+    return names[0], read_version(config, names[0], host)
 
 
 def place_copy(config: Any, host: Host) -> tuple[Path, str]:

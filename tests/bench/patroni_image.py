@@ -1,7 +1,7 @@
 """PostgreSQL from an image, against the same PostgreSQL from packages.
 
-The nodes and the writer are those of the faults of Patroni. For the image, each node has a Docker engine of its own. The two ways run one
-after the other. The commits are pgbench's `simple-update` with four clients, for five seconds a run.
+The nodes and the writer are those of the faults of Patroni. For the image, each node has a Docker engine of its own, and etcd has logins.
+The two ways run one after the other. The commits are pgbench's `simple-update` with four clients, for five seconds a run.
 """
 
 from __future__ import annotations
@@ -45,6 +45,7 @@ class InImage(WritersOnly):
                     engine.must("save", f"--output={self.run.directory}/image.tar", "postgres:lab")
                 engine.must("load", f"--input={self.run.directory}/image.tar")
                 self.give("patroni", node, image="postgres:lab", engine=engine.program)
+            self.require_logins()
             yield
 
     def postmaster(self, node):

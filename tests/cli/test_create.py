@@ -44,6 +44,16 @@ def test_what_is_needed_is_made_once_and_ports_never_clash(create):
     assert create("postgres", "test/svc/more")["test/svc/more"]["etcd_port"] == "2381"
 
 
+def test_ten_projects_with_an_image_share_one_etcd(create):
+    """It has logins. A namespace that has an etcd keeps it, and a repeated command makes nothing."""
+    made = {path: values for number in range(10) for path, values in create("postgres", f"p{number}/svc/db", image="postgres:17").items()}
+    assert {path: values for path, values in made.items() if path.endswith("/etcd")} == {"osvc-ha/svc/etcd": {"logins": "true"}}
+    assert {made[f"p{number}/svc/db"]["etcd_root"] for number in range(10)} == {"/var/lib/osvc_ha/etcd/osvc-ha.etcd/root.password"}
+    assert create("postgres", "p3/svc/db") == {}
+    create("postgres", "old/svc/pg")
+    assert "etcd" not in create("postgres", "old/svc/db", image="postgres:17")["old/svc/db"]
+
+
 def test_traefik_gets_the_ports_that_browsers_expect_or_none(create):
     """No other port is chosen for it."""
     with pytest.raises(ConfigError, match="port=443: a node or a service uses that port"):

@@ -44,6 +44,12 @@ class Nodes(Operated, PatroniLab):
         url = f"--endpoints=https://{self.addresses[node]}:{self.ports['etcd']}"
         return self.as_postgres("etcdctl", url, *tls, "--dial-timeout=30s", "--command-timeout=30s", *words)
 
+    def require_logins(self):
+        """As in the etcd that stores with an image share."""
+        folder = self.directory("n1") / "etcd"
+        self.give("etcd", logins="true")
+        self.give("patroni", etcd_cert=folder / "client.pem", etcd_root=folder / "root.password")
+
     def patronictl(self, node, *words):
         return self.as_postgres(find_program("patronictl"), "-c", self.directory(node) / "pg/patroni.yml", *words)
 

@@ -6,6 +6,7 @@ import os
 import stat
 import time
 from collections.abc import Iterator, Mapping, Sequence
+from concurrent.futures import Executor, Future
 from contextlib import suppress
 from ipaddress import ip_interface
 from pathlib import Path, PurePath
@@ -13,11 +14,13 @@ from typing import Any, Dict, List, Tuple
 
 from osvc_ha import PROGRAM
 from osvc_ha.cluster.agent_words import spelled
+from osvc_ha.cluster.labels import list_listeners
 from osvc_ha.cluster.node_ports import label_private
 from osvc_ha.cluster.our_resources import read_config
-from osvc_ha.cluster.stores import KINDS
+from osvc_ha.cluster.stores import KINDS, store_listeners, store_of
 from osvc_ha.compose.own_image import merge_run_args
 from osvc_ha.compose.stores import Store
+from osvc_ha.logins import find_silence
 from osvc_ha.machine.connect import reach
 from osvc_ha.machine.output import note
 from osvc_ha.machine.parallel import of_each
@@ -27,7 +30,8 @@ from osvc_ha.operations.file_copies import DATE_SLACK, LONGEST, copy_changes, ru
 from osvc_ha.operations.filling import Mark
 from osvc_ha.operations.obstacles import read_free_bytes
 from osvc_ha.operations.orders import Orders
-from osvc_ha.planner.errors import ApplyError, ConfigError, NotConverged, UnsafePlan
+from osvc_ha.planner.errors import ApplyError, ConfigError, HaError, NotConverged, UnsafePlan
+from osvc_ha.planner.types import Verb
 from osvc_ha.plugins.adoption import COPY, OldServer, load_adoption
 from osvc_ha.registry import load_system
 from osvc_ha.sources.containers import inspect
@@ -249,11 +253,28 @@ def _list_first_nodes(path: str, store: Store, orders: Orders) -> List[str]:
     return [orders.local, *others[: 0 if load_adoption(KINDS[store.kind].system).begins_alone else (len(others) + 1) // 2]]
 
 
-def start_members(path: str, store: Store, orders: Orders) -> None:
-    """Start as few members as serve. The agents leave the frozen service alone, so the import can still be taken back."""
+def start_members(path: str, store: Store, orders: Orders, beside: Executor) -> Future[object]:
+    """Start as few members as serve. The agents leave the frozen service alone, so the import can still be taken back.
+
+    Returns when the store takes writes. The start of the further members ends seconds later, when a failover would work.
+    """
     first, *others = _list_first_nodes(path, store, orders)
     orders.act(path, "provision_leader", first)
-    of_each(lambda node: orders.act(path, "provision_leader", node), others)
+    rest: Future[object] = beside.submit(of_each, lambda node: orders.act(path, "provision_leader", node), others)
+    if others:
+        orders.host.wait(lambda: rest.done() or _takes_writes(path, store, orders), orders.seconds, 0.25)
+    if rest.done():
+        rest.result()
+    return rest
+
+
+def _takes_writes(path: str, store: Store, orders: Orders) -> bool:
+    system, config, cluster = load_system(KINDS[store.kind].system), read_store_config(path, store, orders), orders.read()
+    assert system.reporting.group
+    with suppress(HaError):
+        group = system.reporting.group(system.observe(config, cluster, orders.host), system.desired(config, cluster, Verb.FOLLOW))
+        return group.takes_writes and not find_silence(store_of(path, cluster, store_listeners(list_listeners(cluster))))
+    return False
 
 
 def stop_members(path: str, store: Store, orders: Orders) -> None:

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator, Sequence
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import Executor, Future, ThreadPoolExecutor
 from functools import partial
 from typing import Any, Dict, List, Set
 
@@ -55,6 +55,7 @@ class Cutover:
         self._moves: List[moving.StoreMove] = []
         self._adoptions: List[adopting.StoreAdoption] = []
         self._adopted: Set[str] = set()
+        self._starts: List[Future[object]] = []
         self._released = False
         self._served: List[Answer] = []
 
@@ -102,14 +103,16 @@ class Cutover:
             stopped.result()
             self._start_proxy(held)
 
-        with ThreadPoolExecutor(1) as beside:
+        with ThreadPoolExecutor(1) as beside, ThreadPoolExecutor() as members:
             stopped = beside.submit(self._stop_containers, self._deployment.running_proxy())
             started = beside.submit(start_proxy)
-            self._move_data()
+            self._move_data(members)
             stopped.result()
             self._retire_old_containers()
             self._start_services()
             started.result()
+            for start in self._starts:
+                start.result()
 
     def _has_containers(self, path: str) -> bool:
         return path in self._deployment.earlier and has_containers(self._deployment.earlier[path].config)
@@ -170,16 +173,17 @@ class Cutover:
             self._undoing.note(partial(Orders.restore, path=path, config=deployment.earlier[path].config, start=path in self._ran))
         self._orders.for_each(Orders.stop, paths, "stopping")
 
-    def _move_data(self) -> None:
+    def _move_data(self, members: Executor) -> None:
         deployment, orders = self._deployment, self._orders
         self._stop_containers(deployment.running(False))
         waiting = [filling.path for filling in deployment.fillings if filling.path not in self._held]
         orders.for_each(self._hold, waiting, "creating")
-        run_together(self._adopt_stores, *(move.copy for move in self._moves), *(filling.copy_rest for filling in deployment.fillings))
+        adopt = partial(self._adopt_stores, members)
+        run_together(adopt, *(move.copy for move in self._moves), *(filling.copy_rest for filling in deployment.fillings))
         for mark in self._list_marks():
             mark.write(MOVED)
 
-    def _adopt_stores(self) -> None:
+    def _adopt_stores(self, members: Executor) -> None:
         stores = self._deployment.result.stores
         run_together(*(adoption.flush for adoption in self._adoptions))
         self._stop_containers([adoption.server for adoption in self._adoptions])
@@ -189,7 +193,11 @@ class Cutover:
         self._adopted = {*resting, *(adoption.path for adoption in self._adoptions)}
         for path in self._adopted:
             self._undoing.note(partial(adopting.stop_members, path, stores[path]))
-        self._orders.for_each(lambda orders, path: adopting.start_members(path, stores[path], orders), self._adopted, "starting the stores")
+
+        def start(orders: Orders, path: str) -> None:
+            self._starts.append(adopting.start_members(path, stores[path], orders, members))
+
+        self._orders.for_each(start, self._adopted, "starting the stores")
 
     def _list_marks(self) -> Iterator[Mark]:
         yield from (Mark(path, "store", self._orders.host) for path in self._deployment.stores)

@@ -14,6 +14,10 @@ from osvc_ha.planner.reader import read
 from osvc_ha.planner.values import Tls, joined
 
 DATA, SNAPSHOTS, LOG, IDENTITY, CA, MEMBER = "data", "snapshots", "etcd.log", "cluster-id", "ca.pem", "member.pem"
+# With logins: the certificate that gives no rights, and the user root's certificate and password.
+CLIENT, ROOT_CERT, ROOT_PASSWORD = "client.pem", "root.pem", "root.password"
+# The common name of the members' certificates. etcd's JSON gateway shows that certificate for its clients, so it must not be a user.
+MEMBERS = "osvc_ha-etcd"
 
 
 @dataclass(frozen=True)
@@ -36,6 +40,7 @@ class Config:
     tls_key: str = keyword.file("Its key. The account has to be able to read it.", required_with="tls_cert")
     tls_ca: str = keyword.file("The CA. Whoever has a certificate from it may read and write all keys.", required_with="tls_cert")
     allow_no_password: bool = keyword.flag("true: without `password_file` and `tls_cert`, everybody may read and write, in plain text.")
+    logins: bool = keyword.flag("true: each client is a user with keys of its own. Needs `password_file`. It cannot be changed afterwards.")
     election_timeout: int = keyword.number("Milliseconds without a leader before an election.", 1000, 100, 50_000, unit="ms")
     quota_mb: int = keyword.number("The size of the database at which etcd refuses writes.", 2048, 1, 8192, unit="MB")
     history: float = keyword.seconds("Seconds after which old revisions are compacted.", 3600, 1, 31_536_000)
@@ -75,4 +80,6 @@ def parse(keywords: Mapping[str, str]) -> Config:
     config = read(Config, keywords)
     if config.port == config.peer_port:
         raise ConfigError(f"service {config.path}: peer_port={config.port} is the port for clients; choose another")
+    if config.logins and not config.issues:
+        raise ConfigError(f"service {config.path}: logins=true needs the certificates of password_file; set it, and remove tls_cert")
     return replace(config, directory=config.directory or f"/var/lib/osvc_ha/etcd/{short_name(config.path)}")

@@ -127,6 +127,8 @@ def _running(actual: Actual, desired: Desired) -> Optional[Step]:
     if own.learner:
         why = f"{desired.local} is a learner, and gets its vote when it has caught up"
         return step("promote", desired.local, why, desired, patience, at=desired.url(actual.leader), id=own.id)
+    if actual.unguarded:
+        return step("require-logins", "etcd", "logins=true, and etcd asks for none or refuses that of root", desired, patience)
     return None
 
 

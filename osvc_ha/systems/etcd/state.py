@@ -9,7 +9,7 @@ from typing import Any, NamedTuple, Optional, Tuple
 from osvc_ha.cluster.addresses import is_address
 from osvc_ha.planner.types import Verb
 
-from .config import DATA, Config
+from .config import DATA, MEMBERS, Config
 
 MB = 1024 * 1024
 DAILY, CHANGE = "daily", "change"
@@ -63,6 +63,7 @@ class Actual:
     answers, troubles: by node, what its member says, or why it says nothing. closed: nodes where nothing listens.
     empty: nodes that say that they have no data. members: as the leader has them. snapshots: name -> age in seconds.
     unfit: what is wrong with the files that keywords name. issued: the certificates fit the password and the address.
+    unguarded: with logins, a client needs none, or root's does not work.
     """
 
     pid: int = 0
@@ -81,6 +82,7 @@ class Actual:
     unfit: str = ""
     issued: bool = True
     long_log: bool = False
+    unguarded: bool = False
 
     @property
     def leader(self) -> str:
@@ -153,4 +155,7 @@ def options(desired: Desired) -> Tuple[str, ...]:
     for side in ("", "peer-") if config.tls_files else ():
         names = ("trusted-ca-file", "cert-file", "key-file", "client-cert-auth")
         found.update({side + name: value for name, value in zip(names, (*(config.tls_files or ()), "true"))})
+    if config.logins:
+        # The passwords are random, so a slow hash would only slow each login. A client's certificate must not pass for a member's.
+        found.update({"bcrypt-cost": 4, "peer-cert-allowed-cn": MEMBERS})
     return tuple(f"--{name}={value}" for name, value in found.items())

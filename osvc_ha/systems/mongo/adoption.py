@@ -17,7 +17,7 @@ from osvc_ha.machine import scratch
 from osvc_ha.machine.secret_files import read_password
 from osvc_ha.planner.errors import ApplyError, ConfigError
 from osvc_ha.planner.values import at
-from osvc_ha.plugins.adoption import COPY, LOGIN, Adoption, OldServer, Survey, keep_copy, place_copy
+from osvc_ha.plugins.adoption import COPY, LOGIN, Adoption, OldServer, Survey, find_program, keep_copy, place_copy
 from osvc_ha.plugins.containers import read_version
 
 from .client.folder import ADOPTED
@@ -51,7 +51,7 @@ def _open(old: OldServer) -> Iterator[Session]:
 
 def survey(config: Config, old: OldServer, host: Host) -> Survey:
     """Ask the old server as its administrator."""
-    version = read_version(config, config.mongod, host)
+    program, version = find_program(config, (config.mongod,), old, host)
     with _open(old) as talk:
         options, hello = mapping(talk.ask("getCmdLineOpts")["parsed"]), talk.hello()
         running, name = tuple(talk.ask("buildInfo")["versionArray"][:2]), old_server.read_set_name(options)
@@ -69,7 +69,8 @@ def survey(config: Config, old: OldServer, host: Host) -> Survey:
     settings = old_server.write_settings(options)
     notes = [f"MongoDB {_write_version(version)} of its image would serve it, with the settings in {config.settings}"]
     files, own = {config.settings: HEAD + yaml.safe_dump(settings)}, {"storage": json.dumps(settings.get("storage", {})), "set": name}
-    return Survey(str(at(options, "storage.dbPath") or old_server.DATA), size, files, own, notes, {"replica_set": name} if name else {})
+    values = {"mongod": program, **({"replica_set": name} if name else {})}
+    return Survey(str(at(options, "storage.dbPath") or old_server.DATA), size, files, own, notes, values)
 
 
 def _write_version(version: tuple[int, ...]) -> str:

@@ -73,6 +73,7 @@ class Config:
     )
     etcd_ca: str = keyword.file("A PEM file with the CA of etcd. Empty: no TLS.")
     etcd_cert: str = keyword.file("A PEM file with a client certificate for etcd, and its key.")
+    etcd_root: str = keyword.file("For an etcd with logins: a file with root's password. Patroni gets a user for its own keys alone.")
     tls: bool = keyword.flag(
         "true: PostgreSQL and the REST API require TLS, and members verify each other. Change it while all are stopped."
     )

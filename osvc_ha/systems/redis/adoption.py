@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from contextlib import closing, suppress
 from dataclasses import replace
 from pathlib import Path
-from typing import Dict, List, Tuple
+from typing import Dict, List
 
 from redis import AuthenticationError, RedisError, ResponseError
 
@@ -17,7 +17,7 @@ from osvc_ha.machine import scratch
 from osvc_ha.machine.output import note
 from osvc_ha.machine.untrusted import walk_entries
 from osvc_ha.planner.errors import ApplyError, ConfigError
-from osvc_ha.plugins.adoption import COPY, LOGIN, Adoption, OldServer, Survey, keep_copy, place_copy
+from osvc_ha.plugins.adoption import COPY, LOGIN, Adoption, OldServer, Survey, find_program, keep_copy, place_copy
 from osvc_ha.plugins.containers import read_version
 from osvc_ha.sentinel.blocking import Failure, Session
 from osvc_ha.sentinel.connections import Peer
@@ -38,12 +38,13 @@ HEAD = "# The modules, settings and users of the container that this store has r
 
 def choose_values(path: str) -> Dict[str, str]:
     """Return our user, and the file of the settings."""
-    return {"server_username": LOGIN, "settings": f"/etc/osvc_ha/{short_name(path)}.redis.conf"}
+    return {"server_username": LOGIN, "settings": f"/etc/osvc_ha/{short_name(path)}.conf"}
 
 
 def survey(config: Config, old: OldServer, host: Host) -> Survey:
     """Ask the old server, and then a bare one of its image."""
-    config, version = _find_program(config, host)
+    program, version = find_program(config, (config.redis_server, *STORE.signs.programs), old, host)
+    config = replace(config, redis_server=program)
     if version < OLDEST:
         raise ConfigError(f"it is version {version[0]}.{version[1]}; upgrade it to {OLDEST[0]}.{OLDEST[1]} or later")
     with closing(_log_in(old, host)) as session:
@@ -57,7 +58,7 @@ def survey(config: Config, old: OldServer, host: Host) -> Survey:
     notes = [
         f"{config.redis_server} {version[0]}.{version[1]} of its image would serve it, with the settings and users in {config.settings}"
     ]
-    notes += ["it would keep an append-only file, so that a power cut of all nodes loses seconds"] * (told.settings["appendonly"] != "yes")
+    notes += ["it would keep an append-only file, which the old server does not"] * (told.settings["appendonly"] != "yes")
     files, values = {config.settings: HEAD + "\n".join((*directives, ""))}, {"redis_server": config.redis_server}
     parts = old_server.list_parts(told)
     return Survey(told.settings["dir"], int(told.facts["used_memory"]), files, {}, notes, values, parts)
@@ -66,14 +67,6 @@ def survey(config: Config, old: OldServer, host: Host) -> Survey:
 def _refuse(obstacles: Iterator[str]) -> None:
     if found := list(obstacles):
         raise ConfigError("; ".join(found))
-
-
-def _find_program(config: Config, host: Host) -> Tuple[Config, Tuple[int, ...]]:
-    """Not every image of Valkey has Redis' names."""
-    for program in dict.fromkeys((config.redis_server, *STORE.signs.programs)):
-        with suppress(ConfigError):
-            return replace(config, redis_server=program), read_version(config, program, host)
-    return config, read_version(config, config.redis_server, host)
 
 
 def _log_in(old: OldServer, host: Host) -> Session:

@@ -62,6 +62,7 @@ def images():
 def engine(images, lab):
     lab.nodes = ("n1", "n2")
     lab.give("patroni", image="postgres:old", engine=images.program, role="osvc_ha", loop_wait=1)
+    lab.require_logins()
     yield images
     images.remove_containers()
 

@@ -18,9 +18,9 @@ from osvc_ha.systems.etcd.config import IDENTITY, LOG, Config
 from osvc_ha.systems.etcd.plan import desired
 from osvc_ha.systems.etcd.state import Actual, Answer, Desired, parse_answer, parse_member
 
-from . import certificates, members, process, snapshots
+from . import certificates, logins, members, process, snapshots
 
-DO = {**process.DO, **members.DO, **snapshots.DO, "issue": certificates.issue}
+DO = {**process.DO, **members.DO, **snapshots.DO, "issue": certificates.issue, "require-logins": logins.require_logins}
 
 
 def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
@@ -51,7 +51,7 @@ def _with_members(actual: Actual, wanted: Desired, silent: Set[str], host: Host)
         if node in silent:
             return ObserveError("its node is silent")
         try:
-            return parse_answer(call(members.api(config, wanted.url(node)), "maintenance/status"))
+            return parse_answer(call(members.api(config, wanted.url(node), host), "maintenance/status"))
         except ObserveError as error:
             return error
 
@@ -64,8 +64,9 @@ def _with_members(actual: Actual, wanted: Desired, silent: Set[str], host: Host)
     )
     if actual.leader:
         with suppress(ObserveError):
-            listed = call(members.api(config, wanted.url(actual.leader)), "cluster/member/list")
+            listed = call(members.api(config, wanted.url(actual.leader), host), "cluster/member/list")
             actual = replace(actual, members=tuple(map(parse_member, listed.get("members", ()))))
+        actual = replace(actual, unguarded=config.logins and wanted.local in actual.answers and logins.is_unguarded(wanted, host))
     elif not actual.has_data and not actual.pid:
         said = of_each(lambda node: members.says_empty(node, wanted, host), actual.closed)
         actual = replace(actual, empty=tuple(node for node in said if said[node]))

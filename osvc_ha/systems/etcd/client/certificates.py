@@ -11,10 +11,11 @@ from pathlib import Path
 
 from osvc_ha.host import Host
 from osvc_ha.machine.accounts import own_folder
+from osvc_ha.machine.etcd_api import ROOT
 from osvc_ha.machine.secret_files import read_password, trouble, write_secret
 from osvc_ha.machine.tls import utf16_trouble
 from osvc_ha.planner.types import Step
-from osvc_ha.systems.etcd.config import CA, DATA, MEMBER, Config
+from osvc_ha.systems.etcd.config import CA, CLIENT, DATA, MEMBER, MEMBERS, ROOT_CERT, ROOT_PASSWORD, Config
 from osvc_ha.systems.etcd.state import Desired
 
 MARK = "# Written by osvc_ha: "
@@ -48,7 +49,7 @@ def _seed(config: Config, host: Host) -> bytes:
 
 def _stamp(desired: Desired, authority: str, member: str, host: Host) -> str:
     """Return the first line of the member's file. It changes with everything that calls for new certificates, damage included."""
-    facts = f"{desired.addresses[desired.local]} {desired.config.user} {authority} {member}"
+    facts = f"{desired.addresses[desired.local]} {desired.config.user} {authority} {member}" + " logins" * desired.config.logins
     return f"{MARK}{hashlib.sha256(_seed(desired.config, host) + facts.encode()).hexdigest()[:16]}"
 
 
@@ -66,7 +67,12 @@ def issue(desired: Desired, step: Step, host: Host) -> None:
 
     config = desired.config
     signer = Authority("osvc_ha-etcd-ca", _seed(config, host))
-    authority, member = signer.certificate(), "".join(signer.issue("osvc_ha-etcd", (desired.addresses[desired.local], "127.0.0.1")))
+    authority, member = signer.certificate(), "".join(signer.issue(MEMBERS, (desired.addresses[desired.local], "127.0.0.1")))
     own_folder(config.file(DATA), config.user)
     write_secret(config.file(MEMBER), f"{_stamp(desired, authority, member, host)}\n{member}", config.user, host)
+    if config.logins:
+        # The gateway refuses a client with a common name, and etcdctl logs in by it.
+        for file, name in ((CLIENT, ""), (ROOT_CERT, ROOT)):
+            host.replace(config.file(file), "".join(signer.issue(name, ("127.0.0.1",))), 0o600)
+        host.replace(config.file(ROOT_PASSWORD), hashlib.sha256(b"root" + _seed(config, host)).hexdigest() + "\n", 0o600)
     host.replace(config.file(CA), authority, 0o644)

@@ -8,14 +8,14 @@ import shutil
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import Any, Dict, List, NamedTuple
+from typing import Any, Dict, List, NamedTuple, Tuple
 from urllib.parse import urlsplit
 
 from osvc_ha.cluster.types import Cluster, short_name
 from osvc_ha.host import Host
 from osvc_ha.machine import distance, scratch
 from osvc_ha.machine.connect import reach
-from osvc_ha.machine.etcd_api import server_environment
+from osvc_ha.machine.etcd_api import ROOT, server_environment
 from osvc_ha.planner.errors import ApplyError, UnsafePlan
 from osvc_ha.systems.etcd.config import Config
 from osvc_ha.systems.etcd.state import MB
@@ -28,16 +28,17 @@ CLIENTS, PEERS = "unix://clients:0", "unix://peers:0"
 
 
 class Copy(NamedTuple):
-    """Describes a copy of etcd's data. home: the folder of that etcd."""
+    """Describes a copy of etcd's data. home: the folder of that etcd. login: the options of etcdctl."""
 
     config: Config
     home: Path
     host: Host
+    login: Sequence[str]
 
     def ask(self, *words: str) -> str:
         """Return what etcdctl prints."""
         program = shutil.which(self.config.etcdctl) or self.config.etcdctl
-        return run(self.host, "/usr/bin/env", "-C", str(self.home), program, f"--endpoints={CLIENTS}", "--command-timeout=100s", *words)
+        return run(self.host, "/usr/bin/env", "-C", str(self.home), program, *self.login, "--command-timeout=100s", *words)
 
     def names(self) -> List[str]:
         """Return all keys."""
@@ -69,12 +70,25 @@ def opened(config: Config, file: Path, host: Host, parent: Path = scratch.PARENT
     """The file stays as it is."""
     with scratch.folder(host, parent) as home:
         unpack(config, file, home / "data", host)
-        urls = f"--listen-client-urls={CLIENTS}", f"--advertise-client-urls={CLIENTS}", f"--listen-peer-urls={PEERS}"
+        url, serving, login = _make_root(home, host) if config.logins else (CLIENTS, (), ())
+        urls = f"--listen-client-urls={url}", f"--advertise-client-urls={url}", f"--listen-peer-urls={PEERS}", *serving
         quick = "--election-timeout=100", "--heartbeat-interval=10"
         argv = (config.etcd, "--data-dir=data", *urls, *quick, f"--quota-backend-bytes={8192 * MB}", "--logger=zap", "--log-outputs=stderr")
-        copy = Copy(config, home, host)
+        copy = Copy(config, home, host, (f"--endpoints={url}", *login))
         with scratch.server(argv, home, copy.answers, host, variables=server_environment(""), matters=matters):
             yield copy
+
+
+def _make_root(home: Path, host: Host) -> Tuple[str, Sequence[str], Sequence[str]]:
+    """Return the URL, and the options of etcd and etcdctl, that let root in by a certificate. The copy may have another password."""
+    # Not at the top: only a service with logins needs cryptography here.
+    from osvc_ha.machine.issuing import self_signed
+
+    cert, key = home / "root.crt", home / "root.key"
+    for file, text in zip((cert, key), self_signed(ROOT, ("clients",))):
+        host.replace(file, text, 0o600)
+    serving = f"--trusted-ca-file={cert}", f"--cert-file={cert}", f"--key-file={key}", "--client-cert-auth=true"
+    return CLIENTS.replace("unix", "unixs"), serving, (f"--cert={cert}", f"--key={key}", "--insecure-skip-tls-verify")
 
 
 def _text(coded: str) -> str:

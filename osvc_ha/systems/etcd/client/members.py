@@ -8,13 +8,14 @@ from contextlib import suppress
 from typing import Any, Dict
 
 from osvc_ha.host import Host
-from osvc_ha.machine.etcd_api import call
-from osvc_ha.machine.http_api import SECONDS, Api, get_json
+from osvc_ha.machine.etcd_api import ROOT, call
+from osvc_ha.machine.http_api import SECONDS, Api, Login, get_json
+from osvc_ha.machine.output import note
 from osvc_ha.machine.port_holders import who_listens
 from osvc_ha.planner.errors import ApplyError, ObserveError
 from osvc_ha.planner.types import Step
 from osvc_ha.planner.values import Tls, joined
-from osvc_ha.systems.etcd.config import Config
+from osvc_ha.systems.etcd.config import CA, CLIENT, ROOT_PASSWORD, Config
 from osvc_ha.systems.etcd.state import Desired
 
 CHANGE_SECONDS, DEFRAGMENT_SECONDS = 10.0, 60.0
@@ -24,15 +25,19 @@ SAY_SECONDS = 1.0
 AGAIN_SECONDS, LONGEST_SECONDS = 2.5, 10.0
 
 
-def api(config: Config, url: str, seconds: float = SECONDS) -> Api:
-    """Return a member, with this node's certificate."""
-    return Api(url, config.tls_files or Tls(), seconds)
+def api(config: Config, url: str, host: Host, seconds: float = SECONDS) -> Api:
+    """Return a member as this node's client sees it. A missing file is for the call to report."""
+    if not config.logins:
+        return Api(url, config.tls_files or Tls(), seconds)
+    password = (host.read(config.file(ROOT_PASSWORD)) or "").strip()
+    note(password)
+    return Api(url, Tls(str(config.file(CA)), str(config.file(CLIENT))), seconds, Login(ROOT, password))
 
 
 def listens(desired: Desired) -> bool:
     """Does this node's etcd answer other members? Clients get no answer until it has seen a majority."""
     with suppress(ObserveError):
-        return "etcdserver" in api(desired.config, desired.peer(desired.local)).call("GET", "/version")[1]
+        return "etcdserver" in Api(desired.peer(desired.local), desired.config.tls_files or Tls()).call("GET", "/version")[1]
     return False
 
 
@@ -60,38 +65,38 @@ def _say_empty(desired: Desired, step: Step, host: Host) -> None:
                 peer.sendall(words)
 
 
-def _ask(step: Step, route: str, seconds: float = CHANGE_SECONDS, **body: Any) -> Dict[str, Any]:
-    return call(api(step.context.config, step.arg("at"), seconds), route, **body)
+def _ask(step: Step, host: Host, route: str, seconds: float = CHANGE_SECONDS, **body: Any) -> Dict[str, Any]:
+    return call(api(step.context.config, step.arg("at"), host, seconds), route, **body)
 
 
 def _add(desired: Desired, step: Step, host: Host) -> None:
-    _ask(step, "cluster/member/add", peerURLs=[desired.peer(desired.local)], isLearner=True)
+    _ask(step, host, "cluster/member/add", peerURLs=[desired.peer(desired.local)], isLearner=True)
 
 
 def _change(desired: Desired, step: Step, host: Host) -> None:
-    _ask(step, f"cluster/member/{step.do}", ID=step.arg("id"))
+    _ask(step, host, f"cluster/member/{step.do}", ID=step.arg("id"))
 
 
 def _move_leader(desired: Desired, step: Step, host: Host) -> None:
-    _ask(step, "maintenance/transfer-leadership", targetID=step.arg("id"))
+    _ask(step, host, "maintenance/transfer-leadership", targetID=step.arg("id"))
 
 
 def _defragment(desired: Desired, step: Step, host: Host) -> None:
-    _ask(step, "maintenance/defragment", DEFRAGMENT_SECONDS)
+    _ask(step, host, "maintenance/defragment", DEFRAGMENT_SECONDS)
 
 
-def reclaim(desired: Desired, step: Step) -> None:
+def reclaim(desired: Desired, step: Step, host: Host) -> None:
     """Compact, and defragment one member after the other."""
     # etcd refuses a revision that it has compacted by itself.
     with suppress(ObserveError):
-        _ask(step, "kv/compaction", DEFRAGMENT_SECONDS, revision=step.arg("revision"), physical=True)
+        _ask(step, host, "kv/compaction", DEFRAGMENT_SECONDS, revision=step.arg("revision"), physical=True)
     for node in step.arg("nodes").split():
-        call(api(desired.config, desired.url(node), DEFRAGMENT_SECONDS), "maintenance/defragment")
+        call(api(desired.config, desired.url(node), host, DEFRAGMENT_SECONDS), "maintenance/defragment")
 
 
 def _disarm(desired: Desired, step: Step, host: Host) -> None:
-    for alarm in _ask(step, "maintenance/alarm", action="GET", alarm=step.on).get("alarms", ()):
-        _ask(step, "maintenance/alarm", action="DEACTIVATE", **alarm)
+    for alarm in _ask(step, host, "maintenance/alarm", action="GET", alarm=step.on).get("alarms", ()):
+        _ask(step, host, "maintenance/alarm", action="DEACTIVATE", **alarm)
 
 
 DO = {

@@ -15,7 +15,7 @@ from osvc_ha.machine.etcd_api import server_environment
 from osvc_ha.machine.logs import Logs, shorten
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.planner.types import Step
-from osvc_ha.systems.etcd.config import CA, DATA, IDENTITY, LOG, MEMBER, SNAPSHOTS, Config
+from osvc_ha.systems.etcd.config import CA, CLIENT, DATA, IDENTITY, LOG, MEMBER, ROOT_CERT, ROOT_PASSWORD, SNAPSHOTS, Config
 from osvc_ha.systems.etcd.state import Desired, options
 
 from .certificates import are_ours
@@ -79,7 +79,9 @@ def own_files(config: Config, host: Host) -> Tuple[str, ...]:
     """Return what osvc_ha has made in the folder. What lacks our mark is somebody else's."""
     there = host.names(config.file(""))
     marked = (DATA, SNAPSHOTS, LOG, f"{LOG}.1", IDENTITY) if IDENTITY in there else ()
-    return tuple(name for name in (*((CA, MEMBER) if are_ours(config, host) else ()), *marked) if name in there)
+    return tuple(
+        name for name in (*((CA, CLIENT, ROOT_CERT, ROOT_PASSWORD, MEMBER) if are_ours(config, host) else ()), *marked) if name in there
+    )
 
 
 def _tidy(desired: Desired, step: Step, host: Host) -> None:

@@ -14,7 +14,7 @@ from osvc_ha.machine import scratch
 from osvc_ha.machine.accounts import give, own_folder, plain_environment
 from osvc_ha.planner.errors import ApplyError, ConfigError
 from osvc_ha.planner.types import Step
-from osvc_ha.systems.etcd.config import DATA, IDENTITY, SNAPSHOTS, Config
+from osvc_ha.systems.etcd.config import CA, DATA, IDENTITY, ROOT_CERT, SNAPSHOTS, Config
 from osvc_ha.systems.etcd.state import CHANGE, DAILY, Desired
 
 from .members import reclaim
@@ -41,19 +41,26 @@ def _named(config: Config, kind: str, host: Host) -> Path:
     return config.file(SNAPSHOTS) / f"{datetime.fromtimestamp(host.now(), timezone.utc):{TIME}}Z-{kind}"
 
 
-def run(host: Host, *argv: str) -> str:
+def run(host: Host, *argv: str, text: str = "") -> str:
     """Return what a tool of etcd prints. ApplyError with its reason."""
-    done = host.run(argv, SECONDS, env=plain_environment(""))
+    done = host.run(argv, SECONDS, text, env=plain_environment(""))
     if done.code:
         lines = done.words.splitlines()
         raise ApplyError(f"{argv[0]}: {next((line for line in lines if line.startswith(('Error', 'panic'))), lines[-1])}")
     return done.out
 
 
+def name_etcdctl(desired: Desired, url: str = "") -> Tuple[str, ...]:
+    """Return etcdctl with all rights at that member, by default at this node's. They come from a certificate, so they need no majority."""
+    config = desired.config
+    files = (config.file(CA), *[config.file(ROOT_CERT)] * 2) if config.logins else config.tls_files or ()
+    tls = (f"--{option}={value}" for option, value in zip(("cacert", "cert", "key"), files))
+    return config.etcdctl, f"--endpoints={url or desired.url(desired.local)}", *tls
+
+
 def save(desired: Desired, file: Path, host: Host, url: str = "") -> None:
-    """Save a snapshot of that member, by default of this node's."""
-    tls = (f"--{option}={value}" for option, value in zip(("cacert", "cert", "key"), desired.config.tls_files or ()))
-    run(host, desired.config.etcdctl, f"--endpoints={url or desired.url(desired.local)}", *tls, "snapshot", "save", str(file))
+    """Save a snapshot of a member."""
+    run(host, *name_etcdctl(desired, url), "snapshot", "save", str(file))
 
 
 def _save(desired: Desired, step: Step, host: Host) -> None:
@@ -67,7 +74,7 @@ def _save(desired: Desired, step: Step, host: Host) -> None:
 
 def _reclaim(desired: Desired, step: Step, host: Host) -> None:
     _save(desired, step, host)
-    reclaim(desired, step)
+    reclaim(desired, step, host)
 
 
 def _set_aside(desired: Desired, step: Step, host: Host) -> None:

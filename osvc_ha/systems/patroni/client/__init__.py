@@ -38,7 +38,11 @@ def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
     answers, closed = members.ask_all(wanted, given)
     actual = Actual(given=given, answers=answers, closed=closed, now=host.now(), round_trips=distance.measured(wanted.addresses))
     try:
-        actual = replace(actual, stored=Stored(store.keys_of(wanted, given).read()))
+        keys = store.keys_of(wanted, given)
+        actual = replace(actual, stored=Stored(keys.read()))
+        # A Patroni that keeps its key fresh is let in.
+        if given.etcd_root and not (wanted.local in answers and wanted.local in actual.stored.members):
+            actual = replace(actual, barred=store.is_barred(wanted, given, keys))
     except ObserveError as error:
         actual = replace(actual, no_etcd=str(error))
     if wanted.local in answers and answers[wanted.local].state == "running":

@@ -11,7 +11,7 @@ from typing import Any, Dict
 from osvc_ha.host import Host
 from osvc_ha.machine.certificates import ca_trouble, is_signed_with_ed25519, refuse_unfit
 from osvc_ha.machine.output import note
-from osvc_ha.machine.secret_files import read_password, trouble
+from osvc_ha.machine.secret_files import one_line, read_password, trouble
 from osvc_ha.planner.errors import ConfigError, HaError, Unfit
 from osvc_ha.planner.secrecy import in_document
 from osvc_ha.planner.values import at
@@ -42,7 +42,9 @@ def read_given(config: Config, host: Host, address: str = "") -> Given:
     After a mistake in them, the settings are those that Patroni runs with: a stop has to find the cluster all the same.
     address: what a new certificate is checked for.
     """
+    root = ""
     try:
+        root = config.etcd_root and one_line(_text("etcd_root", config.etcd_root, host))
         found = trouble("password_file", config.password_file, host)
         if found:
             raise ConfigError(found)
@@ -54,11 +56,11 @@ def read_given(config: Config, host: Host, address: str = "") -> Given:
         _refuse_other_owner(config)
         password = read_password(config.password_file, host)
     except HaError as error:
-        return Given(settings=in_force(config, host), trouble=str(error))
+        return Given(settings=in_force(config, host), trouble=str(error), etcd_root=root)
     try:
-        return Given(password, _settings(config, host), copies)
+        return Given(password, _settings(config, host), copies, etcd_root=root)
     except HaError as error:
-        return Given(settings=in_force(config, host), trouble=str(error), only_settings=True)
+        return Given(settings=in_force(config, host), trouble=str(error), only_settings=True, etcd_root=root)
 
 
 def _refuse_other_owner(config: Config) -> None:

@@ -10,9 +10,9 @@ from typing import Any, Dict
 
 from osvc_ha.host import Host
 from osvc_ha.machine import distance
-from osvc_ha.machine.etcd_api import Keys, call
-from osvc_ha.machine.http_api import Api
-from osvc_ha.planner.errors import ObserveError
+from osvc_ha.machine.etcd_api import ROOT, Keys, Refused, call, is_let_in, log_in
+from osvc_ha.machine.http_api import Api, Login
+from osvc_ha.planner.errors import ApplyError, ObserveError
 from osvc_ha.planner.round_trips import far_ones
 from osvc_ha.planner.types import Step, Verb
 from osvc_ha.planner.values import Tls
@@ -29,7 +29,17 @@ SECONDS = 3.0
 def keys_of(desired: Desired, given: Given, prefix: str = "") -> Keys:
     """This node's member is asked first."""
     nodes = sorted(desired.etcd.keys() - set(desired.silent), key=lambda node: (node != desired.local, node in desired.dead, node))
-    return Keys((_member(desired, node) for node in nodes), prefix or given.prefix(desired.config))
+    return Keys((_member(desired, node, given.etcd_root) for node in nodes), prefix or given.prefix(desired.config))
+
+
+def is_barred(desired: Desired, given: Given, keys: Keys) -> bool:
+    """Does etcd refuse Patroni's user? keys: they have just been read, so their first member answers."""
+    member = keys.members[0]._replace(login=Login(*given.derive_etcd_login(desired.config).values()))
+    try:
+        log_in(member)
+        return not is_let_in(member, given.prefix(desired.config))
+    except ObserveError as error:
+        return isinstance(error, Refused)
 
 
 def open_keys(desired: Desired, host: Host) -> Keys:
@@ -49,9 +59,9 @@ def first_contact(desired: Desired) -> Dict[str, str]:
     return {"PATRONI_ETCD3_HOSTS": json.dumps([desired.etcd[node] for node in dict.fromkeys((first, desired.local, *others))])}
 
 
-def _member(desired: Desired, node: str) -> Api:
-    config = desired.config
-    return Api(f"http{'s' if config.etcd_ca else ''}://{desired.etcd[node]}", Tls(config.etcd_ca, config.etcd_cert), SECONDS)
+def _member(desired: Desired, node: str, root: str = "") -> Api:
+    config, login = desired.config, Login(ROOT, root) if root else None
+    return Api(f"http{'s' if config.etcd_ca else ''}://{desired.etcd[node]}", Tls(config.etcd_ca, config.etcd_cert), SECONDS, login)
 
 
 def _status(desired: Desired, node: str) -> Dict[str, Any]:
@@ -92,7 +102,8 @@ def _leader_among(desired: Desired, nodes: Iterable[str]) -> str:
 
 def _move(desired: Desired, step: Step, host: Host) -> None:
     if leader := _leader_among(desired, (desired.local, *(desired.etcd.keys() - {desired.local, step.on}))):
-        call(_member(desired, leader), "maintenance/transfer-leadership", targetID=_status(desired, step.on).get("member_id", 0))
+        member = _member(desired, leader, read_given(desired.config, host).etcd_root)
+        call(member, "maintenance/transfer-leadership", targetID=_status(desired, step.on).get("member_id", 0))
 
 
 def _change(desired: Desired, step: Step, host: Host) -> None:
@@ -106,7 +117,24 @@ def _change(desired: Desired, step: Step, host: Host) -> None:
 
 
 def _clear(desired: Desired, step: Step, host: Host) -> None:
-    open_keys(desired, host).clear("" if step.on == "keys" else step.on)
+    given = read_given(desired.config, host)
+    keys = keys_of(desired, given)
+    if step.on == "keys" and given.etcd_root:
+        keys.remove_user(given.prefix(desired.config))
+    keys.clear("" if step.on == "keys" else step.on)
 
 
-DO = {"set": _change, "delete": _change, "clear": _clear, "move-etcd": _move}
+def _admit(desired: Desired, step: Step, host: Host) -> None:
+    given = read_given(desired.config, host)
+    keys = keys_of(desired, given)
+    try:
+        log_in(keys.members[0])
+    except Refused as error:
+        raise ApplyError(f"etcd_root={desired.config.etcd_root}: {error}; give {desired.config.etcd} logins=true, and start it") from error
+    except ObserveError:
+        # Another member of etcd may answer.
+        pass
+    keys.admit_user(Login(*given.derive_etcd_login(desired.config).values()))
+
+
+DO = {"set": _change, "delete": _change, "clear": _clear, "move-etcd": _move, "admit": _admit}

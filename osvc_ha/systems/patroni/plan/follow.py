@@ -9,7 +9,7 @@ from osvc_ha.systems.patroni.config import LOG, STARTED
 from osvc_ha.systems.patroni.state import Actual, Desired
 from osvc_ha.systems.patroni.state.keys import MOVING, PAUSED
 
-from .steps import RACE_SECONDS, heirs, release, step, stranger, upkeep
+from .steps import RACE_SECONDS, admit, heirs, release, step, stranger, upkeep
 
 # TAKEOVER: a process of this node has died, or the leader's node is silent.
 #
@@ -74,7 +74,8 @@ def follow(actual: Actual, desired: Desired) -> Plan:
     # An election in etcd would renew the ttl of a dead leader.
     why = "a failover is quickest with etcd's leader on a near node that leads no database"
     apart = step("move-etcd", actual.etcd_heir, why, desired) if actual.etcd_heir else ()
-    return revive(actual, desired) or upkeep(actual, desired) or apart or log or _archive(actual, desired)
+    admitted = admit(actual, desired) if STARTED in actual.files else ()
+    return admitted or revive(actual, desired) or upkeep(actual, desired) or apart or log or _archive(actual, desired)
 
 
 def _archive(actual: Actual, desired: Desired) -> Plan:

@@ -10,7 +10,7 @@ from osvc_ha.systems.patroni.state import Actual, Desired
 from osvc_ha.systems.patroni.state.keys import CONFIG, FIRST, HAS, INITIALIZE, PINNED, RESTORE, Position
 from osvc_ha.systems.patroni.state.rendering import MARK
 
-from .steps import change, resolve, step, stranger, upkeep, write
+from .steps import admit, change, resolve, step, stranger, upkeep, write
 
 # Who starts first, while etcd does not know the cluster: a new service, imported data, or an etcd that was lost.
 #
@@ -90,6 +90,8 @@ def start(actual: Actual, desired: Desired) -> Plan:
         launch = step("launch", "patroni", f"Patroni does not run{'' if mark else error}", desired)
         files = (() if actual.given.trouble else write(actual, desired)) + _note_image(actual, desired)
         return _before_launch(actual, desired) or files + mark + launch
+    if actual.barred:
+        return admit(actual, desired)
     if desired.local not in actual.answers:
         return step("wait", "patroni", f"Patroni does not answer on port {config.rest_port}{error}", desired, patience=config.ready_timeout)
     if other := _other_version(actual, desired):
@@ -121,7 +123,7 @@ def _before_launch(actual: Actual, desired: Desired) -> Plan:
         return step("set-aside", DATA, "an earlier copy from the leader was interrupted", desired)
     interrupted = keys.get(FIRST) == desired.local and keys.get(INITIALIZE) == ""
     found = resolve("" if interrupted else disk.obstacle or stranger(actual, desired), desired)
-    found = found or _pin_image(actual, desired) or first(actual, desired)
+    found = found or admit(actual, desired) or _pin_image(actual, desired) or first(actual, desired)
     return found or (step("keep", "pg_hba.conf", "Patroni writes its own rules, so a copy is kept", desired) if disk.own_rules else ())
 
 

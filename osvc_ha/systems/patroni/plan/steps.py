@@ -37,6 +37,11 @@ def release(why: str, actual: Actual, desired: Desired) -> Plan:
     return change(LEADER, None, why, actual, desired, *({"sync"} & actual.stored.raw.keys()))
 
 
+def admit(actual: Actual, desired: Desired) -> Plan:
+    """Make Patroni's user of etcd: for a new service, and in an etcd that was made anew."""
+    return step("admit", "etcd", "etcd has no user for this service's keys", desired, patience=RACE_SECONDS) if actual.barred else ()
+
+
 def write(actual: Actual, desired: Desired) -> Plan:
     """Return our files that differ. One without our mark stays."""
     found: Plan = ()

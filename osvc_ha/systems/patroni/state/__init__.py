@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+import hashlib
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import Any, NamedTuple, Tuple
+from typing import Any, Dict, NamedTuple, Tuple
 
 from osvc_ha.planner.types import Verb
 from osvc_ha.systems.patroni.config import Config
@@ -71,7 +72,7 @@ class Server(NamedTuple):
 class Given:
     """The content of the files that keywords name. copies: our file -> text, for what the account may not read. trouble: with any.
 
-    only_settings: the trouble is a mistake in the settings, so the last patroni.yml is still good.
+    only_settings: the trouble is a mistake in the settings, so the last patroni.yml is still good. etcd_root: that password.
     """
 
     password: str = ""
@@ -79,11 +80,18 @@ class Given:
     copies: Mapping[str, str] = field(default_factory=dict)
     trouble: str = ""
     only_settings: bool = False
+    etcd_root: str = ""
 
     def prefix(self, config: Config) -> str:
         """Return where the cluster's keys are. Each group of Citus has its own."""
         parts = (self.settings.get("namespace", "service"), config.scope, self.settings.get("citus", {}).get("group", ""))
         return "/" + "".join(f"{word}/" for word in (str(part).strip("/") for part in parts) if word)
+
+    def derive_etcd_login(self, config: Config) -> Dict[str, str]:
+        """Return Patroni's user of etcd, as patroni.yml has it; nothing without logins. Every node derives the same."""
+        user = self.prefix(config)
+        password = hashlib.pbkdf2_hmac("sha256", self.etcd_root.encode(), user.encode(), 1).hex()
+        return {"username": user, "password": password} if self.etcd_root else {}
 
 
 @dataclass(frozen=True)
@@ -111,7 +119,7 @@ class Actual:
     etcd_heir: the node to which etcd's leader should move, if any.
     strays: as the leader finds: living nodes whose Patroni does not answer, and whose PostgreSQL runs as a primary. now: the time.
     others: as the leader finds: what the other members run with. major: of this node's programs, read while it does not serve.
-    round_trips: milliseconds to each node. choice: of the image.
+    round_trips: milliseconds to each node. choice: of the image. barred: etcd refuses Patroni's user.
     """
 
     pid: int = 0
@@ -133,6 +141,7 @@ class Actual:
     others: Mapping[str, InForce] = field(default_factory=dict, repr=False)
     major: int = 0
     choice: Choice = field(default_factory=Choice)
+    barred: bool = False
     round_trips: Mapping[str, int] = field(default_factory=dict, compare=False)
 
     @property

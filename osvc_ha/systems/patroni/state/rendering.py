@@ -42,11 +42,12 @@ def _member(actual: Actual, desired: Desired) -> Document:
     # It may cross the network in plain text, so it must not be the superuser's.
     password = hashlib.pbkdf2_hmac("sha256", given.password.encode(), config.scope.encode(), 4096).hex()
     tls = {key: str(config.file(name)) for key, name in (("cacert", ETCD_CA), ("cert", ETCD_CERT)) if name in given.copies}
+    login = given.derive_etcd_login(config)
     ours = {
         "scope": config.scope,
         "name": desired.local,
         "restapi": {"listen": rest, "connect_address": rest, "authentication": {"username": "patroni", "password": password}},
-        "etcd3": {**_etcd_members(actual, desired), "protocol": "https" if config.etcd_ca else "http", **tls},
+        "etcd3": {**_etcd_members(actual, desired), "protocol": "https" if config.etcd_ca else "http", **tls, **login},
         "watchdog": {"mode": "off"},
         **({"tags": {PRIORITY: NEAR_PRIORITY}} if _is_preferred(actual, desired) else {}),
         "postgresql": {},

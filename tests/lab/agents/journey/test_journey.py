@@ -336,11 +336,11 @@ def test_a_new_project_runs_its_init_script_once(lab):
     lab.file("n1", "/root/notes/init.sql").write_text(INIT)
     done = attempt(lab, f"cd /root/notes; {PREPARE[-1]}")
     assert done.code == 0 and "notes/svc/index (index): replicated postgres, with its own image" in done.out
-    assert "none of 9 services would stop or lose data" in done.out
+    assert "none of 8 services would stop or lose data" in done.out
     lab.await_serving()
     (home,) = lab.cluster("n1").object("notes/svc/client").placed()
     lab.wait("the client's answer", lambda: "1|C|pg_stat_statements" in lab.shell(home, "docker logs notes.client 2>&1"))
-    for path in ("notes/svc/client", "notes/svc/index", "notes/svc/etcd"):
+    for path in ("notes/svc/client", "notes/svc/index"):
         lab.shell("n1", f"om {path} purge --wait")
     assert not [node for node in NODES if "notes.index" in lab.shell(node, "docker ps -a")]
 
@@ -381,9 +381,8 @@ def test_stores_with_and_without_a_password_serve_only_their_project(lab):
         assert "n1" in lab.shell("n2", f"busybox nc -w 1 {addresses['n1']} {env['port']} -e true && echo n1")
     await_counts_above(lab, await_counts_above(lab, counts))
     lab.await_serving()
-    assert not [
-        fix for fix in json.loads(lab.osvc_ha("n1", "doctor", "--format=json").out)["checks"] if "stores/" in fix["found"] and fix["fix"]
-    ]
+    checks = json.loads(lab.osvc_ha("n1", "doctor", "--format=json").out)["checks"]
+    assert not [check for check in checks if "stores/" in check["found"] and check["fix"]]
     lab.shell("n1", "om stores/svc/counter purge --wait && om 'stores/svc/*' purge --wait")
     assert not [node for node in NODES if "osvc_ha.stores" in lab.shell(node, "docker ps -a")]
 
