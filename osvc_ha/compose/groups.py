@@ -137,13 +137,14 @@ def _find_stores(containers: Mapping[str, Container], project: Project, choices:
     """Return the kind of each store, and the stores that keep their image."""
     kinds, adoptable = {}, []
     for name, container in containers.items():
-        if kind := own_image.recognise_server(container, project, choices.own_image):
+        kind, named = own_image.recognise_server(container, project, choices.own_image), stores.KINDS.get(container.product)
+        if kind and not own_image.is_translated(container, choices):
             kinds[name] = kind.name
             adoptable.append(name)
-        elif (named := stores.KINDS.get(container.product)) and named in choices.own_image:
-            container.is_client = own_image.is_client(container, KINDS[named].signs)
-        elif named:
+        elif named and (kind or named not in choices.own_image):
             kinds[name] = named
+        elif named:
+            container.is_client = own_image.is_client(container, KINDS[named].signs)
     return kinds, adoptable
 
 

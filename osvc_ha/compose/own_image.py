@@ -34,6 +34,11 @@ def recognise_server(container: Container, project: Project, kinds: Sequence[str
     return next((KINDS[name] for name in kinds if name in KINDS and _is_server(container, KINDS[name].signs, project)), None)
 
 
+def is_translated(container: Container, choices: Choices) -> bool:
+    """An import with only `postgres` may be from a release that gave a server without passwords the nodes' packages. It keeps that way."""
+    return choices.own_image == ("postgres",) and container.variables.get("POSTGRES_HOST_AUTH_METHOD") == "trust"
+
+
 def _is_server(container: Container, signs: Signs, project: Project) -> bool:
     """The command is the server's program, or two of three signs agree: the command, the image's name, and a mount for the data."""
     command, is_named = " ".join(container.words), container.product in signs.products

@@ -66,11 +66,11 @@ class Group(NamedTuple):
 class Signs(NamedTuple):
     """Describes a container of Compose that runs such a server.
 
-    products: the names of its images. programs: of the server. server, client: find a command that runs the server, or one of its tools.
-    folders: only this server keeps data there. common_folders: others do too. data_variable: names its folder. files: its name in
-    cluster/databases.py. users, passwords: the variables with the first login. user: without one. hosts: name the server to a client.
-    unfit: finds a port or a replication of its own, in the command and in `NAME=VALUE` of each variable. variables: those that the server
-    itself reads. overhead: the bytes of memory that a member needs beside the server.
+    products: the names of its images. programs: a command of one of these is sign enough. server, client: find a command that runs the
+    server, or one of its tools. folders: only this server keeps data there. common_folders: others do too. data_variable: names its
+    folder. files: its name in cluster/databases.py. users, passwords: the variables with the first login. user: without one. hosts: name
+    the server to a client. unfit: finds a port or a replication of its own, in the command and in `NAME=VALUE` of each variable.
+    variables: those that the server itself reads. overhead: the bytes of memory that a member needs beside the server.
     """
 
     products: Words

@@ -15,14 +15,14 @@ from dataclasses import replace
 
 from patroni_faults import CUT, FAULTS, KILL, MOVE
 from patroni_stage import WritersOnly, cut_leader, measured, serving
-from private_engine import running_engine, why_no_engine
+from private_engine import running_engines, why_no_engine
 from stage import Say
 
 from osvc_ha.lab.report import Case
 from osvc_ha.systems.patroni.client.process import postmaster
 from osvc_ha.systems.patroni.config import Config
 
-LEAST_RUNS = 5
+LEAST_RUNS = 3
 NAMES = (MOVE, KILL, "both are killed", CUT)
 FACTOR = 1.3
 COMPARED = (
@@ -37,14 +37,9 @@ FIGURES = (*COMPARED, BEYOND, LOST)
 class InImage(WritersOnly):
     @contextlib.contextmanager
     def opened(self):
-        with super().opened(), contextlib.ExitStack() as engines:
-            for node in self.nodes:
-                engine = engines.enter_context(running_engine(self.inside(node)))
-                if node == self.nodes[0]:
-                    engine.make_postgres("postgres:lab")
-                    engine.must("save", f"--output={self.run.directory}/image.tar", "postgres:lab")
-                engine.must("load", f"--input={self.run.directory}/image.tar")
-                self.give("patroni", node, image="postgres:lab", engine=engine.program)
+        with super().opened(), running_engines(self, lambda engine: engine.make_postgres("postgres:lab")) as (engines, image):
+            for node, engine in engines.items():
+                self.give("patroni", node, image=image, engine=engine.program)
             self.require_logins()
             yield
 

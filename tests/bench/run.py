@@ -64,6 +64,7 @@ import shared_port
 import silent_node
 import stalls
 import start_up
+import store_images
 import thousand_listeners
 import thousand_routes
 import watching_cost
@@ -108,6 +109,7 @@ MODULES = (
     patroni_etcd,
     patroni_start,
     patroni_image,
+    store_images,
     drbd_partitions,
     drbd_promotion,
     drbd_guard,

@@ -117,6 +117,14 @@ def test_every_kind_of_store_keeps_its_image(fields, kind):
     ]
 
 
+def test_an_earlier_import_keeps_the_packages_for_its_redis_and_its_server_without_passwords():
+    """Its folder names only PostgreSQL."""
+    trusting = {"image": "postgres:17", "environment": {"POSTGRES_HOST_AUTH_METHOD": "trust"}}
+    web = {"environment": {"ONE": "postgres://postgres@open/postgres", "TWO": "redis://cache", "THREE": "db"}}
+    result = convert_resolved({"db": DB, "open": trusting, "cache": {"image": "redis"}, "web": web}, own_image=("postgres",))
+    assert {store.name: store.adopted for store in result.stores.values()} == {"db": True, "open": False, "cache": False}
+
+
 def test_only_a_first_import_takes_this_way(run):
     """The folder of an earlier release has services, and no such option."""
     services = {"db": DB, "web": {"environment": {"URL": "postgres://shop:old-Secret@db/shop"}}}

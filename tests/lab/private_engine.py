@@ -3,7 +3,7 @@
 import os
 import shutil
 import subprocess
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 from osvc_ha.lab.postgres_programs import find_programs
@@ -70,6 +70,7 @@ class Engine:
         programs = find_programs()
         libraries = [file for file in (programs.parent / "lib").glob("*.so") if "llvm" not in file.name]
         self.make_image(image, programs, *libraries, f"/usr/share/postgresql/{programs.parent.name}")
+        return image
 
     def make_bare_image(self, image, *programs):
         """Returns its id."""
@@ -112,3 +113,16 @@ def running_engine(inside=()):
         finally:
             engine.remove_containers()
             daemon.terminate()
+
+
+@contextmanager
+def running_engines(lab, make_image):
+    """Yields an engine for each node of a lab with cables, and the image that all of them have. make_image: (engine) -> its name or id."""
+    with ExitStack() as stack:
+        engines = {node: stack.enter_context(running_engine(lab.inside(node))) for node in lab.nodes}
+        first, *others = engines.values()
+        image, file = make_image(first), lab.run.directory / "image.tar"
+        first.must("save", f"--output={file}", image)
+        for engine in others:
+            engine.must("load", f"--input={file}")
+        yield engines, image

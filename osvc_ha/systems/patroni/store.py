@@ -27,7 +27,7 @@ STORE = StoreKind(
     ),
     signs=Signs(
         products=("postgres", "pgvector", "postgis"),
-        programs=("postgres",),
+        programs=(),
         server=re.compile(r"\A(?:.*(?:\bexec|entrypoint\S*) )?(?:\S*/)?postgres(?:\s|\Z)", re.DOTALL),
         client=re.compile(r"\b(?:pg_dump|pg_dumpall|pg_restore|pg_basebackup|pg_isready|psql)\b"),
         folders=("/var/lib/postgresql",),

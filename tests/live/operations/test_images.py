@@ -3,6 +3,7 @@
 import os
 import shutil
 import signal
+import subprocess
 import sys
 from pathlib import Path
 
@@ -26,6 +27,17 @@ from osvc_ha.sources.cluster import Source
 pytestmark = [pytest.mark.timeout(600), pytest.mark.skipif(bool(why_no_engine()), reason=why_no_engine())]
 FLAGS = ["--maxmemory", "50mb", "--databases", "20", "--rename-command", "FLUSHALL", "", "--notify-keyspace-events", "Ex"]
 READER = ["--user", "reader", "on", ">reads", "~*", "+get"]
+# Its command `answer` replies 42. A module finds Redis' functions by the first pointer of its context.
+MODULE = """
+static int (*reply)(void *, long long);
+static int answer(void *context, void **words, int count) { return reply(context, 42); }
+int RedisModule_OnLoad(void **context, void **words, int count) {
+    int (*find)(const char *, void *) = context[0], (*name)(), (*create)();
+    find("RedisModule_SetModuleAttribs", &name), find("RedisModule_CreateCommand", &create), find("RedisModule_ReplyWithLongLong", &reply);
+    name(context, "lab", 1, 1);
+    return count != 1 || create(context, "answer", answer, "readonly", 0, 0, 0);
+}
+"""
 
 
 @pytest.fixture(scope="module")
@@ -41,8 +53,15 @@ def engine(images):
 
 
 @pytest.fixture(scope="module")
-def redis_image(images):
-    return images.make_bare_image("redis:lab", shutil.which("redis-server"))
+def module(tmp_path_factory):
+    file = tmp_path_factory.mktemp("module") / "lab.so"
+    subprocess.run(["tcc", "-shared", "-o", file, "-"], input=MODULE, text=True, check=True)
+    return str(file)
+
+
+@pytest.fixture(scope="module")
+def redis_image(images, module):
+    return images.make_bare_image("redis:lab", shutil.which("redis-server"), module)
 
 
 @pytest.fixture(scope="module")
@@ -106,7 +125,7 @@ def assert_redis_is_as_it_was(lab, node):
 
     owner, reader = connect(password="two words", db=17), connect(username="reader", password="reads")
     wait_until(f"{node} takes writes", lambda: owner.info().get("min_slaves_good_slaves") and owner.set("new", 1), PATIENCE)
-    assert (owner.get("far"), reader.get("near")) == ("17", "0")
+    assert (owner.get("far"), reader.get("near"), owner.execute_command("answer")) == ("17", "0", 42)
     assert owner.config_get("maxmemory", "notify-keyspace-events") == {"maxmemory": str(50 << 20), "notify-keyspace-events": "xE"}
     for refused, words in (
         (lambda: reader.set("near", 1), "no permissions"),
@@ -117,9 +136,10 @@ def assert_redis_is_as_it_was(lab, node):
             refused()
 
 
-def test_a_redis_goes_on_with_its_users_and_flags(redis, engine, redis_image):
-    """The old server kept nothing on its disk. The members are killed, backed up, given a new password and a wrong image, and purged."""
-    old = start_old_server(redis, engine, redis_image, "redis-server", "--save", "", "--requirepass", "two words", *FLAGS, *READER)
+def test_a_redis_goes_on_with_its_users_flags_and_modules(redis, engine, redis_image, module):
+    """The old server kept nothing on its disk. The members are killed, given a wrong image and a new password, restored, and purged."""
+    flags = "--save", "", "--requirepass", "two words", "--loadmodule", module, "argument", *FLAGS, *READER
+    old = start_old_server(redis, engine, redis_image, "redis-server", *flags)
     for database, key in ((0, "near"), (17, "far")):
         redis_py.Redis(*old.at, database, "two words").set(key, database)
     adopt(redis, engine, old)
@@ -144,6 +164,10 @@ def test_a_redis_goes_on_with_its_users_and_flags(redis, engine, redis_image):
     backups = redis.run.directory / "backups"
     redis.must("n3", f"backup {redis.path} --to {backups}", redis.via())
     assert "3 keys" in redis.must("n3", f"backup {redis.path} --to {backups} --verify", redis.via())
+    redis.stop("n3", "n1", "n2")
+    redis.must("n1", f"restore {redis.path} {next(backups.glob('*.rdb'))} --yes", redis.via())
+    redis.start(*redis.nodes)
+    assert_redis_is_as_it_was(redis, "n1")
     assert_nothing_is_left(redis, engine)
 
 
@@ -155,6 +179,26 @@ def test_a_valkey_without_a_password_needs_none(redis, engine):
     adopt(redis, engine, old, lambda: redis_py.Redis(*old.at).set("last", 1))
     redis.start("n1")
     assert redis.at("n1").get("last") == "1" and "! " not in redis.must("n1", "plan redis start")
+
+
+def test_another_major_version_of_redis_is_named(redis, engine, redis_image):
+    """The import takes neither direction by itself. A member that cannot read the data says why, and harms nothing."""
+    newer = engine.make_bare_image("redis:new", other_version("redis-server-8") / "redis-server")
+    redis.nodes = redis.scope = ("n1",)
+    for image, other, words in (
+        (redis_image, newer, "`osvc-ha restart demo/svc/redis --yes`"),
+        (newer, redis_image, "may not read the data"),
+    ):
+        redis.give("redis", image=image, engine=engine.program)
+        assert words in load_adoption("redis").judge_image(read_config(redis), other, None, redis.host)
+    redis.start("n1")
+    redis.at("n1").set("kept", 1)
+    redis.stop("n1")
+    redis.give("redis", image=redis_image)
+    assert "is from a newer or different server" in redis.cli("n1", "apply redis start").err
+    redis.give("redis", image=newer)
+    redis.start("n1")
+    assert redis.at("n1").get("kept") == "1"
 
 
 @pytest.mark.parametrize(

@@ -76,7 +76,6 @@ def launch(config: Config, step: Step, host: Host) -> None:
         opened = _opens(start, peer, given_up)
     except Ended:
         # None ran, or it had closed its port and was about to end.
-        hand_over(config, host)
         start = _run_mongod(config, host)
         opened = _opens(start, peer, given_up)
     if not opened:
@@ -85,8 +84,10 @@ def launch(config: Config, step: Step, host: Host) -> None:
 
 def _run_mongod(config: Config, host: Host) -> Start:
     argv, printed = [config.mongod, "--config", str(configuration(config))], Path(config.directory) / "launch.log"
+    # First, because a container that still runs could put a link in the way of what root does in its folders.
+    forget_container(config, SERVER, host)
+    hand_over(config, host)
     if not config.image:
-        forget_container(config, SERVER, host)
         start = Start(config.mongod, host, logs(config, host))
         start.launch(argv, printed, user=config.user)
         return start

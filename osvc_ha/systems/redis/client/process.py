@@ -80,6 +80,8 @@ def shorten_ping_period(config: Config, peer: Peer) -> None:
 
 
 def _launch(config: Config, argv: List[str], folder: Path, peer: Peer, host: Host, ready: Callable[[Peer], bool]) -> None:
+    # First, because a container that still runs could put a link in the way of what root does in its folder.
+    forget_container(config, folder.name, host)
     # Redis quotes the line of its configuration that is wrong, and there are passwords in it.
     host.replace(folder / "launch.log", "", 0o600, 0o700)
     if config.user:
@@ -92,7 +94,6 @@ def _launch(config: Config, argv: List[str], folder: Path, peer: Peer, host: Hos
         mounts = [f"--volume={folder}:{folder}", *(f"--volume={other}:{other}:ro" for other in sorted(read))]
         start.run(argv, [*mounts, f"--workdir={folder}", *(config.run_args if folder == server_directory(config) else ())])
     else:
-        forget_container(config, folder.name, host)
         # CONFIG REWRITE sets the mode of the configuration to 0644 less the umask.
         start.launch([*PRIVATELY, *argv], folder / "launch.log", user=config.user)
     if not start.wait(lambda: ready(peer), after(LAUNCH_SECONDS, host)) and not listens(peer):
@@ -239,6 +240,9 @@ def readdress(config: Config, step: Step, host: Host) -> None:
     title = f"{former}:{port}"
     if processes.confirm(pid, lambda process: title in " ".join(process.argv).split(), host):
         daemon.end_process(f"the {what} at {title}", pid, host, (signal.SIGTERM, READDRESS_SECONDS))
+    forget_container(config, what, host)
+    if config.image and file.is_symlink():
+        raise ApplyError(f"{file} is a symbolic link, which its container may have made; put the file itself there")
     owner = os.stat(file)
     host.replace(file, readdressed(host.read(file) or "", former, step.arg("host"), step.arg("others").split()), 0o600)
     # A container may run as the account that a person has given the file.
