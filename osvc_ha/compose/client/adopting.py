@@ -288,3 +288,12 @@ def list_unfinished(deployment: Deployment) -> List[str]:
     cluster = deployment.orders.read()
     adopted = (cluster.object(path) for path, store in deployment.result.stores.items() if store.adopted)
     return [service.path for service in adopted if set(service.scope) - set(service.placed())]
+
+
+def list_resting(deployment: Deployment) -> Iterator[str]:
+    """Yield the adopted stores that an earlier run has left with too few members to serve."""
+    orders = deployment.orders
+    for path in list_unfinished(deployment):
+        placed, needed = orders.read().object(path).placed(), _list_first_nodes(path, deployment.result.stores[path], orders)
+        if set(placed) < set(needed) and set(placed) <= {orders.local}:
+            yield path

@@ -188,9 +188,7 @@ class Cutover:
         run_together(*(adoption.flush for adoption in self._adoptions))
         self._stop_containers([adoption.server for adoption in self._adoptions])
         run_together(*(adoption.copy for adoption in self._adoptions))
-        # An earlier run may have been killed after its copy.
-        resting = (path for path in adopting.list_unfinished(self._deployment) if not self._orders.read().object(path).placed())
-        self._adopted = {*resting, *(adoption.path for adoption in self._adoptions)}
+        self._adopted = {*adopting.list_resting(self._deployment), *(adoption.path for adoption in self._adoptions)}
         for path in self._adopted:
             self._undoing.note(partial(adopting.stop_members, path, stores[path]))
 
