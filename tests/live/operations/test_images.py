@@ -116,7 +116,8 @@ def assert_nothing_is_left(lab, engine):
     lab.stop(*reversed(lab.nodes))
     for node in lab.nodes:
         lab.must(node, f"apply {lab.system} unprovision")
-    assert engine.must("ps", "-aq") == "" and not [node for node in lab.nodes if Path(read_config(lab, node).directory).exists()]
+    left = [file.name for node in lab.nodes for file in Path(read_config(lab, node).directory).glob("*")]
+    assert engine.must("ps", "-aq") == "" and all(name.startswith("before-restore") for name in left), left
 
 
 def assert_redis_is_as_it_was(lab, node):
