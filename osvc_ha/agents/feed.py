@@ -5,6 +5,7 @@ For 2.1, polling the socket (1-2 ms per call) is cheaper and faster than its eve
 
 from __future__ import annotations
 
+import hashlib
 import shlex
 import threading
 import time
@@ -14,12 +15,13 @@ from pathlib import Path
 from typing import Any, Dict, Optional, Tuple
 
 from osvc_ha.agents import om, raw, rest
+from osvc_ha.agents.config_files import config_file
 from osvc_ha.agents.config_memory import ConfigMemory
 from osvc_ha.agents.moments import moment
 from osvc_ha.agents.peer_configs import PeerConfigs, is_of_peers
 from osvc_ha.agents.sockets import ONLY_ROOT, AgentSocket, find_agent, is_time_out, local_name
 from osvc_ha.cluster.reading import some, strings
-from osvc_ha.cluster.types import Cluster, Sections
+from osvc_ha.cluster.types import Cluster, Sections, full_path
 from osvc_ha.cluster.v2 import Objects, cluster_from_v2
 from osvc_ha.cluster.v3 import cluster_from_v3
 from osvc_ha.host import Host
@@ -116,6 +118,14 @@ class Feed:
             self._by_om = False
             LOG.info("the agent's socket answers again")
         return cluster
+
+    def has_loaded(self, path: str) -> bool:
+        """Did the last reading have the config that is in this node's file? Both agents report that file's MD5."""
+        mark = next((mark for other, (mark, _) in self._configs.items() if full_path(other) == full_path(path)), "")
+        try:
+            return mark.startswith(hashlib.md5(config_file(path).read_bytes(), usedforsecurity=False).hexdigest())
+        except OSError:
+            return True
 
     def evaluated(self, path: str, section: str) -> Mapping[str, str]:
         """Return a section of an object's config, with references resolved for this node.

@@ -6,7 +6,7 @@ import json
 import logging
 import time
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from typing import Any, Optional
 
 import click
@@ -31,6 +31,7 @@ from osvc_ha.terminal import options
 UNLIMITED_SECONDS = 86400.0
 TURN_POLL = 0.2
 NEW_CONFIG_SECONDS = 3.0
+LOADING_SECONDS = 20.0
 
 
 def plan_task(call: Call, feed: NodeFeed, turns: Locks) -> Optional[Task]:
@@ -78,7 +79,7 @@ def _plan_resource(call: Call, feed: NodeFeed, turns: Locks) -> Optional[Task]:
 
         service = path or v3.path_from(call.environ)
         with _taking_turn(word, service, turns, host):
-            return driver.answer(system, word, path, read_overrides, _choose_reader(word, service, feed), host, output)
+            return driver.answer(system, word, path, read_overrides, _choose_reader(word, service, feed, host), host, output)
 
     def answer_late(output: Output) -> int:
         return _print_errors(lambda: driver.report_time_out(system, word, seconds, call.environ, output), output)
@@ -95,7 +96,7 @@ def _plan_prepare(call: Call, feed: NodeFeed, turns: Locks) -> Optional[Task]:
         # The turn is not kept, because this may wait for a container whose own trigger has yet to run.
         with _taking_turn("provision", given["service"], turns, host):
             pass
-        read = _choose_reader("provision", given["service"], feed)
+        read = _choose_reader("provision", given["service"], feed, host)
         prepare.prepare_container(given["service"], given["healthy"], given["stores"], given["provision"], read, host, output)
         return 0
 
@@ -119,18 +120,25 @@ def _plan_for_agent_2(call: Call, feed: NodeFeed, turns: Locks) -> Task:
         request, handler = json.loads(call.text), v2_program.LogEvents(emit)
         handler.setLevel(logging.WARNING)
         with logging_to([] if word == "status" else [handler]), _taking_turn(word, request["path"], turns, host):
-            v2_program.serve(system, word, request, _choose_reader(word, request["path"], feed), host, emit)
+            v2_program.serve(system, word, request, _choose_reader(word, request["path"], feed, host), host, emit)
         return 0
 
     return Task(run, seconds, driver.GRACE, lambda output: send_event({"error": f"{system} {word}: timed out after {seconds:g} s"}, output))
 
 
-def _choose_reader(word: str, service: str, feed: NodeFeed) -> Callable[[], Cluster]:
-    """The resource's own state is always read anew. The cluster is read anew only where the feed may not have heard of a change yet."""
-    with suppress(OSError):
-        if word != "unprovision" and time.time() - config_file(service).stat().st_ctime > NEW_CONFIG_SECONDS:
-            return feed.read_recent
-    return feed.read
+def _choose_reader(word: str, service: str, feed: NodeFeed, host: Host) -> Callable[[], Cluster]:
+    """The resource's own state is always read anew. The cluster is read anew only where the feed may not have heard of a change yet.
+
+    A change waits until the daemon has loaded a new config. A question must not, because agent 2.1 asks it before it loads that config.
+    """
+    try:
+        age = max(0.0, time.time() - config_file(service).stat().st_ctime)
+    except OSError:
+        return feed.read
+    if word not in calls.QUESTIONS and age < LOADING_SECONDS:
+        give_up = time.monotonic() + LOADING_SECONDS - age
+        return lambda: feed.read_loaded(service, give_up - time.monotonic(), host)
+    return feed.read_recent if word != "unprovision" and age > NEW_CONFIG_SECONDS else feed.read
 
 
 @contextmanager

@@ -29,6 +29,7 @@ UNSETTLED_SECONDS = 0.5
 # Sixty containers that start cause a few listings.
 ENGINE_PAUSE = 1.0
 SNAPSHOT_POLL = 0.1
+LOADED_POLL = 0.2
 
 
 class Reading(NamedTuple):
@@ -85,6 +86,16 @@ class NodeFeed:
     def read_recent(self) -> Cluster:
         """Return a reading that has begun after the last known change."""
         return _unpack(self._read_recent())
+
+    def read_loaded(self, path: str, seconds: float, host: Host) -> Cluster:
+        """Return a new reading, and wait for one that has a service's changed file. A busy daemon loads that seconds later."""
+
+        def has_loaded() -> bool:
+            self.read()
+            return self._source.has_loaded(path)
+
+        host.wait(has_loaded, seconds, LOADED_POLL)
+        return self.read_recent()
 
     def read_settled(self) -> Cluster:
         """Return a recent reading, unless the daemon is still learning the cluster."""

@@ -122,3 +122,7 @@ class Source:
     def evaluated(self, path: str, section: str) -> Mapping[str, str]:
         """Return the keywords of a service's section, evaluated by the agent for this node."""
         return self._feed.evaluated(path, section)
+
+    def has_loaded(self, path: str) -> bool:
+        """Did the last reading have the config that is in this node's file? A snapshot has no files."""
+        return self._snapshot is not None or self._feed.has_loaded(path)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 import json
 import logging
 from pathlib import Path
@@ -9,10 +10,12 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from osvc_ha.agents import raw
+from osvc_ha.agents import config_files, raw
 from osvc_ha.agents.feed import Feed
+from osvc_ha.cli import node_calls
 from osvc_ha.cluster.snapshot import snapshot_of
 from osvc_ha.host import Host
+from osvc_ha.node.feed import NodeFeed
 from osvc_ha.planner.errors import ConfigError, ObserveError
 
 if TYPE_CHECKING:
@@ -43,6 +46,23 @@ def test_a_config_is_read_again_only_when_it_changed(agent: Agent, host: Host) -
     agent.status["monitor"]["nodes"]["n1"]["services"]["config"]["fo"]["csum"] = "other"
     assert reader.read().object(FO).env["color"] == "red"
     assert agent.asked == [("daemon_status", ""), ("daemon_status", ""), ("object_config", "fo")]
+
+
+def test_a_start_waits_until_the_daemon_has_loaded_a_changed_file(agent, host, tmp_path, monkeypatch):
+    """With the old config, a container would start without the files and bindings of the new one. A status does not wait."""
+    monkeypatch.setattr(config_files, "ETC", tmp_path)
+    (tmp_path / "fo.conf").write_bytes(b"[env]\ncolor = red\n")
+    feed = NodeFeed(None, host)
+
+    def load_file(seconds):
+        agent.configs["fo"]["env"]["color"] = "red"
+        agent.status["monitor"]["nodes"]["n1"]["services"]["config"]["fo"]["csum"] = hashlib.md5(b"[env]\ncolor = red\n").hexdigest()
+        pauses.append(seconds)
+
+    pauses = []
+    monkeypatch.setattr(host, "sleep", load_file)
+    colors = [node_calls._choose_reader(word, "fo", feed, host)().object(FO).env["color"] for word in ("status", "start", "stop")]
+    assert colors == ["blue", "red", "red"] and len(pauses) == 1
 
 
 def test_secrets_and_users_stay_unread(agent: Agent, host: Host) -> None:
