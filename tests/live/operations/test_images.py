@@ -16,9 +16,11 @@ from pymongo import MongoClient
 from pymongo.errors import OperationFailure
 from signals import send
 
+from osvc_ha.host import Host
 from osvc_ha.lab.mongo_program import find_mongod
 from osvc_ha.lab.processes import listening, wait_until
 from osvc_ha.machine.port_holders import listener
+from osvc_ha.operations.images import try_program
 from osvc_ha.planner.errors import ConfigError
 from osvc_ha.plugins.adoption import OldServer, load_adoption
 from osvc_ha.registry import load_system
@@ -180,6 +182,13 @@ def test_a_valkey_without_a_password_needs_none(redis, engine):
     adopt(redis, engine, old, lambda: redis_py.Redis(*old.at).set("last", 1))
     redis.start("n1")
     assert redis.at("n1").get("last") == "1" and "! " not in redis.must("n1", "plan redis start")
+
+
+def test_an_image_without_the_server_is_refused_before_a_service_is_made(engine, redis_image):
+    """`create` would otherwise leave a service whose provision has failed."""
+    try_program(engine.program, redis_image, "redis_server", shutil.which("redis-server"), Host())
+    with pytest.raises(ConfigError, match=r"mongod does not run in the image .* `--env mongod=PATH`: .*not found"):
+        try_program(engine.program, redis_image, "mongod", "mongod", Host())
 
 
 def test_another_major_version_of_redis_is_named(redis, engine, redis_image):
