@@ -29,7 +29,7 @@ HOST, ADDRESS = Host(), f"127.39.{os.getpid() % 250}.1"
 @pytest.fixture
 def config(tmp_path):
     (tmp_path / "store/server").mkdir(parents=True)
-    return SimpleNamespace(path="shop/svc/store", directory=str(tmp_path / "store"), launch=False, user="")
+    return SimpleNamespace(path="shop/svc/store", directory=str(tmp_path / "store"), launch=False, in_container=True, image="", user="")
 
 
 def verify_as_nobody(verify, config, keyword, program, file):
@@ -72,7 +72,7 @@ def test_mongodb_is_verified_as_nobody(config, tmp_path):
         talk.ask("replSetInitiate", {"_id": "shop", "members": [{"_id": 0, "host": str(peer)}]})
         assert HOST.wait(lambda: talk.ask("hello")["isWritablePrimary"], 60)
         talk.ask("insert", "orders", "shop", documents=[{"_id": 7}])
-        mongo_backups._run("mongodump", peer, HOST, f"--archive={file}", "--oplog")
+        mongo_backups._run(config, "mongodump", peer, file, HOST, "--oplog")
     assert verify_as_nobody(mongo_backup.verify, config, "mongod", find_mongod(), file) == "1 documents in 1 collections"
 
 
