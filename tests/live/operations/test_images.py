@@ -247,9 +247,12 @@ def test_a_mongod_goes_on_as_a_replica_set_with_its_users(mongo, engine, mongo_i
     assert not [said for node in mongo.nodes if "wait" in (said := mongo.must(node, "plan mongo start"))]
     mongo.stop("n1")
     mongo.start("n1")
-    seed = f"{mongo.addresses['n1']}:{mongo.port}"
+    # One of two members is no majority, so either may have won the election. The URL names the other one.
+    with MongoClient(mongo.addresses["n1"], mongo.port) as anyone:
+        primary = anyone.admin.command("hello")["me"]
+    (seed,) = {f"{mongo.addresses[node]}:{mongo.port}" for node in mongo.nodes} - {primary}
     with MongoClient(f"mongodb://reader:reads@{seed}/shop") as reader, MongoClient(f"mongodb://{seed}") as nobody:
-        assert reader.shop.orders.find_one() == {"_id": 7} and reader.primary[0] == mongo.addresses["n2"]
+        assert reader.shop.orders.find_one() == {"_id": 7} and "{}:{}".format(*reader.primary) == primary
         for refused in (lambda: reader.shop.orders.drop(), nobody.shop.orders.find_one):
             with pytest.raises(OperationFailure, match="auth"):
                 refused()
