@@ -7,16 +7,15 @@ from collections.abc import Collection
 
 from osvc_ha.cluster.own_images import CONFINED
 from osvc_ha.host import Host
-from osvc_ha.machine.daemon import how_it_ended
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.machine.ssh import ssh_to
 from osvc_ha.planner.errors import ConfigError
+from osvc_ha.plugins.containers import ask_version
 from osvc_ha.sources.containers import inspect
 
 from .orders import Orders
 
 SECONDS = 3600.0
-TRY_SECONDS = 60.0
 
 
 def read_image_id(engine: str, image: str, orders: Orders, node: str = "") -> str:
@@ -35,9 +34,8 @@ def pull_missing_image(engine: str, image: str, orders: Orders) -> None:
 
 def try_program(engine: str, image: str, keyword: str, program: str, host: Host) -> None:
     """Raise ConfigError unless a program of the image prints its version. keyword: the value of the template that names it."""
-    done = host.run([engine, "run", "--rm", "--network=none", *CONFINED, "--entrypoint=", image, program, "--version"], TRY_SECONDS)
+    done, reason = ask_version(engine, image, program, CONFINED, host)
     if done.code:
-        reason = done.words.splitlines()[0] if done.code <= 128 else how_it_ended(done.code, host)
         raise ConfigError(f"{program} does not run in the image {image}; choose another image, or add `--env {keyword}=PATH`: {reason}")
 
 

@@ -17,7 +17,7 @@ from typing import Protocol, Tuple
 
 from osvc_ha.cluster.own_images import CONFINED, FIXED
 from osvc_ha.cluster.types import short_name
-from osvc_ha.host import Host
+from osvc_ha.host import Completed, Host
 from osvc_ha.machine import scratch
 from osvc_ha.machine.daemon import Ended, Refused, Start, how_it_ended
 from osvc_ha.machine.logs import Logs, Matters
@@ -144,12 +144,16 @@ def forget_container(config: InImage, part: str, host: Host) -> None:
         host.remove(_locate_note(config, part))
 
 
+def ask_version(engine: str, image: str, program: str, options: Sequence[str], host: Host) -> Tuple[Completed, str]:
+    """Run a program of an image with --version. Return the result, and its words for an error. options: what confines the container."""
+    done = host.run([engine, "run", "--rm", "--network=none", *options, "--entrypoint=", image, program, "--version"], SECONDS)
+    return done, done.words.partition("\n")[0] if done.code <= 128 else how_it_ended(done.code, host)
+
+
 def read_version(config: InImage, program: str, host: Host) -> Tuple[int, ...]:
     """Return the major and minor version of a program in the image. ConfigError if it does not run."""
-    argv = config.engine, "run", "--rm", "--network=none", *confine_account(config), "--entrypoint=", config.image, program, "--version"
-    done = host.run(argv, SECONDS)
+    done, words = ask_version(config.engine, config.image, program, confine_account(config), host)
     if done.code or not (found := re.search(r"\bv=?(\d+)\.(\d+)", done.out)):
-        words = done.words.splitlines()[0] if done.code <= 128 else how_it_ended(done.code, host)
         raise ConfigError(f"{program} does not run in the image {config.image}: {words}")
     return int(found[1]), int(found[2])
 
