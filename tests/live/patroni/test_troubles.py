@@ -7,12 +7,14 @@ import signal
 import sys
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
+from pathlib import Path
 
 import psycopg
 import pytest
 import yaml
 
-from osvc_ha.lab.postgres_programs import server_account
+from osvc_ha.lab.postgres_programs import find_programs, server_account
+from osvc_ha.lab.processes import wait_until
 from osvc_ha.lab.programs import find_program
 from osvc_ha.machine.psql import Login
 from osvc_ha.planner.errors import ApplyError
@@ -97,6 +99,26 @@ def test_e9_a_replica_whose_wal_is_gone_says_so_and_is_copied_anew(lab):
     lab.stop(replica)
     lab.must(leader, "apply patroni follow --set grace=0")
     lab.await_sql(leader, "SELECT count(*) FROM pg_replication_slots", "0")
+
+
+def test_a_stop_lets_a_rewind_finish(lab):
+    """The old leader's pg_rewind waits here until the stop has paused its Patroni. Half a rewind could not be repeated."""
+    real, home = find_programs(), lab.home("rewind")
+    wait = f'touch {home}/begun; until grep -q "^State:.T" /proc/$PPID/status; do sleep 0.05; done'
+    rewind = f'{real}/pg_rewind "$@"'
+    script = f"#!/bin/sh\ncase $1 in -D) {wait}; {rewind} && exec touch {home}/done;; esac\nexec {rewind}\n"
+    programs = lab.write("programs/pg_rewind", script, 0o755).parent
+    for program in (program for program in Path(real).iterdir() if program.name != "pg_rewind"):
+        (programs / program.name).symlink_to(program)
+    lab.give("patroni", programs=programs, loop_wait=1)
+    old, new = lab.begin("n1", "n2")
+    lab.kill(int((lab.data(old) / "postmaster.pid").read_text().split()[0]), lab.patroni(old))
+    lab.must(old, "apply patroni takeover")
+    wait_until("the rewind", (home / "begun").exists, 120)
+    lab.stop(old)
+    assert (home / "done").exists()
+    lab.start(old)
+    lab.await_sql(new, "SELECT state FROM pg_stat_replication", "streaming")
 
 
 def ahead(lab):

@@ -108,13 +108,32 @@ def _end(desired: Desired, step: Step, host: Host) -> None:
         pid, server = find(config, host), postmaster(config, host)
     overdue = False
     if pid:
+        hands_over = step.do == "end-at-once"
+
+        def has_ended() -> bool:
+            if not hands_over:
+                _let_rewind_finish(pid, config, host)
+            return not all(map(host.alive, (pid, server) if hands_over and server else (pid,)))
+
+        # A rewind may run already, or begin just after the signal.
+        has_ended()
         host.kill(pid, signal.SIGTERM)
-        awaited = (pid, server) if step.do == "end-at-once" and server else (pid,)
-        overdue = not host.wait(lambda: not all(map(host.alive, awaited)), config.stop_timeout)
+        overdue = not host.wait(has_ended, config.stop_timeout)
         # Its group has initdb, pg_basebackup and the like. PostgreSQL has its own.
         host.kill(-pid, signal.SIGKILL)
         end_process("Patroni", pid, host)
     end_postgres(config, 0.0 if overdue else config.stop_timeout, host)
+
+
+def _let_rewind_finish(patroni: int, config: Config, host: Host) -> None:
+    """Patroni would kill pg_rewind, which leaves data that can neither be rewound again nor follow the leader."""
+    if found := processes.search(lambda process: str(config.file(DATA)) in process.argv, host, ("pg_rewind",)):
+        host.kill(patroni, signal.SIGSTOP)
+        try:
+            if not host.wait(lambda: not host.alive(found[0].pid), config.stop_timeout):
+                host.kill(found[0].pid, signal.SIGKILL)
+        finally:
+            host.kill(patroni, signal.SIGCONT)
 
 
 def end_postgres(config: Config, seconds: float, host: Host) -> None:

@@ -181,7 +181,8 @@ def _unready(actual: Actual, desired: Desired) -> str:
         return f"the leader {stored.leader} does not answer on port {desired.config.rest_port}"
     if local not in leader.streaming:
         again = desired.config.patronictl(f"reinit {desired.config.scope} {local}")
-        return f"{local} does not stream from {stored.leader}; if the WAL that it needs is gone, {again} copies the data anew"
+        remedy = f"if its rewind has failed, or if the WAL that it needs is gone, {again} copies the data anew"
+        return f"{local} does not stream from {stored.leader}; {remedy}"
     quorum = stored.document(CONFIG).get("synchronous_mode") == "quorum"
     counts = local in stored.standbys and leader.streaming[local] == "quorum" if quorum else bool(stored.standbys)
     return "" if counts or not stored.is_synchronous else f"{local} is no synchronous standby yet"
