@@ -1,4 +1,4 @@
-"""redis.conf and mongodb.conf, which refuse unauthenticated clients. Each is another template with a few changed values."""
+"""Templates that are another one with a few changes: redis.conf and mongodb.conf, which ask for a login, and folder-snapshots.conf."""
 
 from __future__ import annotations
 
@@ -88,3 +88,23 @@ def _with(values: str, key: str, value: str) -> str:
 
 def _listed(words: Tuple[str, ...]) -> str:
     return f"{', '.join(words[:-1])} and {words[-1]}"
+
+
+# folder-snapshots.conf is folder-copies.conf with these changes.
+BY_SNAPSHOTS = {
+    "folder-copies": "folder-snapshots",
+    "copies each change to the others within seconds": "sends a snapshot to the others every two seconds",
+    "rsync and ssh": "btrfs and ssh",
+    "-method": "method=snapshots -rescan -rsync",
+    "max_age rescan allow_start_alone final_timeout rsync": "max_age allow_start_alone final_timeout",
+    "@folder directory": "@folder method directory",
+}
+
+
+def by_snapshots(copies: str) -> str:
+    """The source of folder-snapshots.conf."""
+    for old, new in BY_SNAPSHOTS.items():
+        if old not in copies:
+            raise SystemExit(f"folder-copies.conf has no `{old}` any more; fix the table in {__file__}")
+        copies = copies.replace(old, new)
+    return copies

@@ -20,6 +20,8 @@ LINK = "a link"
 # A weakness that one fault alone does not turn into an outage; and what the audit could not check.
 RISK, UNCHECKED = "risk", "unchecked"
 MOST_NAMED = 5
+TO_DRBD = "use DRBD, if that is too much: docs/folders.md"
+TOGETHER = "keep the database in the folder's snapshots, if that matters more than its last seconds: docs/folders.md"
 # Trait of a Profile -> the cause, and the edit to make. {0} is the trait's entry.
 TRAITS = {
     "stores": ("{0} is a store in one container", "replace {0} by `osvc-ha create` and a binding"),
@@ -37,7 +39,8 @@ TRAITS = {
     ),
     "unreadable": ("the run_args of {0} cannot be split into words, so they are not checked", "close the quote in {0}.run_args"),
     "guards": ("{0} reads the client's address, so other nodes serve it only by whole TLS connections", "use a plain ipallowlist"),
-    "copies": ("{0} is replicated by copies, so a power cut loses its last seconds", "use DRBD, if that is too much: docs/folders.md"),
+    "copies": ("{0} is replicated by copies, so a power cut loses its last seconds", TO_DRBD),
+    "snapshots": ("{0} is replicated by snapshots, so a power cut loses its last seconds", TO_DRBD),
 }
 # Trait -> the keyword that makes its edit.
 KEYWORDS = {"kept": "{0}.rm=true", "floating": "{0}.image=IMAGE:TAG"}
@@ -190,6 +193,9 @@ def _risks(forecast: Forecast, path: str) -> Iterator[Tuple[str, str]]:
     if (now := forecast.effect(path, "")).cause and now.serves:
         yield f"already now, {now.cause}", now.remedy
     yield from _of_traits(forecast, path)
+    for binding in bindings[: bool(profile.copies or profile.snapshots)]:
+        cause = f"its files follow seconds behind {binding.store}, so after a power cut a row there may name a file that is missing"
+        yield cause, forecast.edit(path, TOGETHER)
     nightly = f"env.backup_schedule={add_all_weeks(NIGHTLY) if cluster.agent == '3' else NIGHTLY}"
     if profile.no_backups:
         yield "it has no scheduled backup", forecast.set(path, nightly)
@@ -222,6 +228,8 @@ def _of_traits(forecast: Forecast, path: str) -> Iterator[Tuple[str, str]]:
     if {*forecast.running[path]} >= {*forecast.cluster.alive()}:
         # Each node's engine has an instance of its own.
         profile = profile._replace(socket=())
+    if profile.snapshots and profile.folders and not any(map(forecast.is_local, profile.folders)):
+        profile = profile._replace(stores=())
     for trait, (cause, change) in TRAITS.items():
         for entry in getattr(profile, trait):
             if trait in KEYWORDS:

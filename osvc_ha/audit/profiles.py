@@ -8,6 +8,7 @@ from typing import Dict, List, NamedTuple, Tuple
 
 from osvc_ha.cluster.bindings import beside
 from osvc_ha.cluster.containers import RESOURCE_PREFIX, arguments, is_on, mounts_in, options_in
+from osvc_ha.cluster.conventions import SNAPSHOTS
 from osvc_ha.cluster.label_sources import label_args
 from osvc_ha.cluster.our_resources import values_of
 from osvc_ha.cluster.stores import BY_SYSTEM, KINDS
@@ -74,6 +75,7 @@ class Profile(NamedTuple):
     no_backups: Names = ()
     no_relay: Names = ()
     copies: Names = ()
+    snapshots: Names = ()
     flags: Names = ()
     no_repository: Names = ()
     no_silence: Names = ()
@@ -119,7 +121,7 @@ def _ours(service: Object, rid: str, system: str) -> Traits:
         yield "mounts", keyword("mount")
     if system == "folder":
         yield "mounts", f"{keyword('directory').rstrip('/')}/data" if keyword("directory") else data_of(service.path)
-        yield "copies", rid
+        yield SNAPSHOTS if keyword("method") == SNAPSHOTS else "copies", rid
     if system == "patroni" and not keyword("etcd_hosts"):
         yield "etcd", beside(service.path, keyword("etcd") or "etcd")
     if system == "patroni" and not is_on(service, {"on": keyword("synchronous")}, "on", True):

@@ -6,8 +6,8 @@ import json
 import os
 import sys
 from collections import Counter
-from collections.abc import Iterator, Mapping
-from contextlib import contextmanager, redirect_stdout, suppress
+from collections.abc import Mapping
+from contextlib import redirect_stdout, suppress
 from functools import partial
 from pathlib import Path
 from typing import Any, Dict, List, Optional, Tuple
@@ -18,6 +18,7 @@ from osvc_ha import PROGRAM
 from osvc_ha.agents.sockets import local_name
 from osvc_ha.cli import audit, create, doctor
 from osvc_ha.cli.doctor import template_of
+from osvc_ha.cluster.conventions import COPIES, SNAPSHOTS
 from osvc_ha.cluster.imported import DIGEST, PROJECT
 from osvc_ha.cluster.types import Cluster, Node, Sections, full_path
 from osvc_ha.compose import own_image, proxy
@@ -25,6 +26,7 @@ from osvc_ha.compose.client import adopting, edits, output, reading, trial
 from osvc_ha.compose.client.cutover import Cutover
 from osvc_ha.compose.client.deploying import Deployment
 from osvc_ha.compose.containers import Mount
+from osvc_ha.compose.placement import advise_auto
 from osvc_ha.compose.project import CHANGED, KEPT, REFUSED, Choices, allowed
 from osvc_ha.compose.services import REPORT, Import, choose_own_images, deployed, imported, refuse_deploy
 from osvc_ha.compose.stores import Store
@@ -33,7 +35,6 @@ from osvc_ha.doctor.facts import Facts
 from osvc_ha.doctor.gather import gather
 from osvc_ha.host import Host
 from osvc_ha.machine.database_files import find_database
-from osvc_ha.machine.interruption import InterruptibleHost
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.machine.port_holders import who_listens
 from osvc_ha.operations import filling, folders
@@ -42,7 +43,7 @@ from osvc_ha.operations.file_copies import LONGEST
 from osvc_ha.operations.filling import Filling
 from osvc_ha.operations.obstacles import find_obstacles, find_unreached
 from osvc_ha.operations.orders import Orders, refuse_unready
-from osvc_ha.operations.undoing import Undoing
+from osvc_ha.operations.undoing import Undoing, interruptible
 from osvc_ha.planner.errors import ConfigError, HaError, NotConverged, UnsafePlan
 from osvc_ha.plugins.copies import load_copies
 from osvc_ha.plugins.findings import Finding
@@ -67,7 +68,7 @@ def command() -> None:
 @command.command()
 @click.argument("files", metavar="[FILE]...", nargs=-1)
 @FOLDER
-@click.option("--replicate", multiple=True, metavar="[NAME=]WAY", help="Let writable folders move: copies, drbd:SIZE, or no.")
+@click.option("--replicate", multiple=True, metavar="[NAME=]WAY", help="Let folders move: auto, copies, snapshots, drbd:SIZE, or no.")
 @click.option("--keep", multiple=True, metavar="NAME", help="Keep this store or Traefik as a container.")
 @click.option("--own-image", multiple=True, type=OWN_IMAGES, help="The stores that keep their image. Default for a first import: all.")
 @click.option("--proxy", metavar="NAME", help="Run this Traefik on every node. Default for a first import: the project's own.")
@@ -89,7 +90,7 @@ def compose(
 
     \b
     osvc-ha import compose
-    osvc-ha import compose --replicate copies --deploy
+    osvc-ha import compose --replicate auto --deploy
 
     The folder has no secret. It remembers the options, and accounts for every key. FILE may be JSON from `docker compose config`.
     """
@@ -106,9 +107,11 @@ def compose(
     counts = Counter(entry.verdict for entry in result.report)
     lines = [f"{entry.verdict} {entry.key}: {entry.how}" for entry in result.report if entry.how and entry.verdict != CHANGED]
     where = "nothing was written" if dry_run else f"{folder / REPORT} has each"
-    if not cluster and any(service.group.way not in ("", folders.COPIES) for service in result.services):
+    if not cluster and any(service.group.way not in ("", *folders.SENT) for service in result.services):
         lines.append(f"{SECOND_NODE} stands for DRBD's second node; an import on the cluster chooses it")
     lines += [*result.places(), f"keys: {', '.join(f'{counts[verdict]} {verdict}' for verdict in (KEPT, CHANGED, REFUSED))}; {where}"]
+    if advice := advise_auto([service.group for service in result.services], result.choices):
+        lines.append(advice)
     document = {"services": list(result.places()), "keys": [entry._asdict() for entry in result.report], "difference": difference}
     document["edited"] = edited
     if form == "text":
@@ -153,9 +156,9 @@ def data(folder: Path, keep_timers: bool, seconds: int, yes: bool, form: str) ->
     deployment = _prepared(result, folder, seconds, host) if yes else Deployment(result, orders)
     lines, obstacles = trial.rehearse(deployment)
     _refuse(obstacles)
-    copied = (one for one in deployment.fillings if folders.way_of(one.folder) == folders.COPIES)
+    copied = (one for one in deployment.fillings if folders.way_of(one.folder) == COPIES)
     databases = (find_database(os.path.realpath(source)) for one in copied for source in one.sources.values() if os.path.isdir(source))
-    lines += (f"! {database.warning}; it needs DRBD" for database in databases if database and database.is_server)
+    lines += (f"! {database.warning}; it needs snapshots or DRBD" for database in databases if database and database.is_server)
     if not yes:
         lines += () if keep_timers else _foresee_timers(host)
         return shape.show(form, {"messages": lines, "done": False}, [*lines, shape.UNCONFIRMED])
@@ -167,7 +170,7 @@ def data(folder: Path, keep_timers: bool, seconds: int, yes: bool, form: str) ->
 @command.command("folder")
 @click.argument("source", type=click.Path(exists=True, file_okay=False, resolve_path=True))
 @shape.service
-@click.option("--replicate", "way", default=folders.COPIES, show_default=True, metavar="WAY", help="copies, or drbd:SIZE.")
+@click.option("--replicate", "way", default=COPIES, show_default=True, metavar="WAY", help="auto, copies, snapshots, or drbd:SIZE.")
 @PATIENCE
 @shape.confirmed
 @shape.output
@@ -176,19 +179,22 @@ def one_folder(source: str, service: str, way: str, seconds: int, yes: bool, for
 
     \b
     osvc-ha import folder /srv/uploads prod/svc/shop
-    osvc-ha import folder /srv/uploads prod/svc/shop --replicate drbd:10G --yes
+    osvc-ha import folder /srv/mysql prod/svc/shop --replicate snapshots --yes
 
     A missing SERVICE is created. Any other one is stopped meanwhile, and its config then names the copy. Repeat this after a failure.
     """
     host, path, name = Host(), full_path(service), allowed(Path(source).name)
-    if not folders.WAY.fullmatch(way) or not PATH.match(path):
-        raise ConfigError(f"{path}, --replicate {way}: write NAMESPACE/svc/NAME, and copies or a size such as drbd:10G")
+    if not (way == folders.AUTO or folders.WAY.fullmatch(way)) or not PATH.match(path):
+        raise ConfigError(f"{path}, --replicate {way}: write NAMESPACE/svc/NAME, and auto, copies, snapshots or a size such as drbd:10G")
     if not Mount("bind", source, "", True).is_data:
         raise ConfigError(f"{source}: belongs to the system; name the folder of an application")
-    warnings = _warn_of_database(source) if way == folders.COPIES else []
+    warnings = _warn_of_database(source) if way == COPIES else []
     orders, saved = _orders(seconds, host), filling.Mark(path, "config.json", host)
     cluster, target = orders.read(), f"{folders.data_of(path)}/{name}"
     found = cluster.objects.get(path)
+    if way == folders.AUTO:
+        # Nothing tells which program writes to the folder.
+        way = (found and folders.way_of(found.config)) or SNAPSHOTS
     before = json.loads(saved.read() or "null") or {section: dict(keys) for section, keys in (found.config if found else {}).items()}
     if found and (PROJECT in found.env or found.topology == "flex" or folders.way_of(found.config) not in ("", way)):
         raise ConfigError(f"{path}: is a flex service, is from Compose, or replicates another way; name a failover service of your own")
@@ -201,7 +207,7 @@ def one_folder(source: str, service: str, way: str, seconds: int, yes: bool, for
     lines += warnings
     if yes:
         saved.write(json.dumps(before))
-        with _interruptible(seconds) as (orders, undoing):
+        with interruptible(seconds, shape.progress()) as (orders, undoing):
             _replicate(Filling(path, config, {name: source}, orders), before, after, orders, undoing)
     shape.show(form, {"messages": lines, "done": yes}, [*lines, f"{path} is up" if yes else shape.UNCONFIRMED])
 
@@ -211,8 +217,8 @@ def _warn_of_database(source: str) -> List[str]:
     if not (database := find_database(source)):
         return []
     if database.is_server and click.get_current_context().get_parameter_source("way") is click.core.ParameterSource.DEFAULT:
-        raise ConfigError(f"{database.warning}; add --replicate drbd:SIZE, or --replicate copies if no server runs on them")
-    return [f"! {database.warning}; DRBD does not"]
+        raise ConfigError(f"{database.warning}; add --replicate snapshots, or --replicate copies if no server runs on them")
+    return [f"! {database.warning}; snapshots and DRBD do not"]
 
 
 def _replicate(copy: Filling, before: Sections, after: Sections, orders: Orders, undoing: Undoing) -> None:
@@ -234,10 +240,12 @@ def _replicate(copy: Filling, before: Sections, after: Sections, orders: Orders,
 
 @command.command("try-senders", hidden=True)
 @click.option("--to", "nodes", multiple=True)
+@click.option("--snapshots", is_flag=True)
 @shape.output
-def try_senders(nodes: Tuple[str, ...], form: str) -> None:
+def try_senders(nodes: Tuple[str, ...], snapshots: bool, form: str) -> None:
     """Send a scratch folder to each node. Only a trial calls this."""
-    shape.show(form, {"errors": of_each(lambda node: load_copies().try_sending(node, Host()), nodes)}, ())
+    method = SNAPSHOTS if snapshots else COPIES
+    shape.show(form, {"errors": of_each(lambda node: load_copies().try_sending(node, method, Host()), nodes)}, ())
 
 
 @command.command("find-holders", hidden=True)
@@ -266,14 +274,6 @@ def _orders(seconds: int, host: Host) -> Orders:
     refuse_unready(orders.read())
     _refuse(find_unreached(orders))
     return orders
-
-
-@contextmanager
-def _interruptible(seconds: int) -> Iterator[Tuple[Orders, Undoing]]:
-    host = InterruptibleHost()
-    say = host.guard_output(shape.progress())
-    with host.catching_signals():
-        yield Orders(seconds, say, host), Undoing(Orders(seconds, say, Host()))
 
 
 def _templates(agent: str, host: Host) -> Dict[str, Sections]:
@@ -373,7 +373,7 @@ def _shorten_timers(host: Host) -> List[str]:
 
 def _cut_over(result: Import, seconds: int, keep_timers: bool, document: Dict[str, Any], form: str) -> None:
     host = Host()
-    with _interruptible(seconds) as (orders, undoing):
+    with interruptible(seconds, shape.progress()) as (orders, undoing):
         edits.carry_edits(result, deployed(result.project, result.choices, orders.read()), orders)
         deployment = Deployment(result, orders)
         lines = Cutover(deployment, undoing).run()

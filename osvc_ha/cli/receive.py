@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import sys
-from contextlib import closing
 
 import click
 
@@ -13,7 +12,5 @@ from osvc_ha.plugins.copies import load_copies
 
 @click.command(hidden=True)
 def command() -> None:
-    """Take the copies of a folder. Only osvc_ha on another node calls this."""
-    with closing(load_copies().receive(sys.stdin, Host())) as lines:
-        for line in lines:
-            click.echo(line)
+    """Take the copies or snapshots of a folder. Only osvc_ha on another node calls this."""
+    load_copies().receive(sys.stdin, click.echo, Host())

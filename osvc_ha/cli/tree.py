@@ -28,6 +28,7 @@ TASKS = {
     "Maintain a service": {
         "create": "Create Redis, MongoDB, PostgreSQL, the ingress, Traefik or DNS, with what it needs.",
         "import": "Turn a Compose project into services, move its data in, or replicate a folder.",
+        "unreplicate": "Turn a folder by snapshots into a plain directory on one node.",
         "switchover": "Move the leader of a service to another node.",
         "restart": "Restart the instances of a service one at a time, the leader last.",
         "upgrade": "Bring a service to the version that is installed now.",

@@ -13,6 +13,10 @@ from osvc_ha.cluster.types import short_name
 GIVEN_FILES = "files"
 # The mode of the directory around a replicated folder, while the application may enter it.
 OPEN_FOLDER = 0o711
+# The methods of a replicated folder, and where the second mounts its file system in that directory.
+COPIES, SNAPSHOTS, SNAPSHOT_DISK = "copies", "snapshots", "disk"
+# The kernel shrinks no btrfs below so many bytes.
+SMALLEST_IMAGE = 256 * 2**20
 OLDEST_TRAEFIK = (2, 11)
 # One static option of Traefik, and the word in it that stands for the addresses of all nodes.
 TRAEFIK_OPTION = re.compile(r"(?:--)?([A-Za-z][\w-]*(?:\.[\w-]+(?:\[\d{1,2}\])?)*)=(\S*)\Z")

@@ -11,7 +11,7 @@ from typing import Dict, List, Set, Tuple
 
 from osvc_ha.audit.profiles import STORE_IMAGE
 from osvc_ha.cluster.stores import KINDS
-from osvc_ha.operations.folders import WAY, data_of
+from osvc_ha.operations.folders import AUTO, WAY, data_of
 from osvc_ha.planner.errors import ConfigError
 
 from . import own_image, stores
@@ -27,7 +27,7 @@ class Group:
     """Holds the containers of one service, in the order of their start.
 
     folders: each source that they write to -> its name in the replicated folder. way: "" while those are not replicated.
-    pinned: why the service stays on its node.
+    chosen: why `auto` has chosen that way. pinned: why the service stays on its node. needs_way: only for lack of a way.
     """
 
     name: str
@@ -36,7 +36,9 @@ class Group:
     stores: List[Store]
     folders: Dict[str, str] = field(default_factory=dict)
     way: str = ""
+    chosen: str = ""
     pinned: str = ""
+    needs_way: bool = False
 
     def find_folder(self, source: str) -> str:
         """Return the one of its folders that has a mount's source; "" if none has."""
@@ -83,8 +85,8 @@ def choose_containers(project: Project, choices: Choices, report: List[Entry]) -
     for name in (choices.proxy, *choices.keep, *choices.without, *",".join(choices.together).split(","), *(name for name, _, _ in ways)):
         if name and name not in services:
             raise ConfigError(f"{name}: the project has no such service; correct the option, or its line in import.yaml")
-    for way in (way for _, _, way in ways if way != "no" and not WAY.fullmatch(way)):
-        raise ConfigError(f"--replicate {way}: write copies, drbd:SIZE such as drbd:10G, or no")
+    for way in (way for _, _, way in ways if way not in ("no", AUTO) and not WAY.fullmatch(way)):
+        raise ConfigError(f"--replicate {way}: write auto, copies, snapshots, drbd:SIZE such as drbd:10G, or no")
     for name, profile in project.inactive.items():
         report.append(Entry(f"services.{name}", REFUSED, f"its profile is not active; add {choices.advise('profile', profile)}"))
     for name, fields in list(services.items()):

@@ -14,7 +14,7 @@ from osvc_ha import PROGRAM
 from osvc_ha.cluster import given_files
 from osvc_ha.cluster.config_text import UNWRITABLE, joined
 from osvc_ha.cluster.containers import ON_FAILURE, UNLIMITED, mounts_in, options_in
-from osvc_ha.cluster.conventions import GIVEN_FILES, locate_application, name_network
+from osvc_ha.cluster.conventions import GIVEN_FILES, SNAPSHOTS, locate_application, name_network
 from osvc_ha.cluster.node_ports import NODES_ONLY
 from osvc_ha.cluster.types import Sections, short_name
 from osvc_ha.planner.errors import ConfigError
@@ -106,6 +106,9 @@ class Resource:
         """Return the section for the agent, and the same without secrets."""
         for part in (self._network, self._hosts, self._ports, self._variables, self._mounts, self._labels, self._plain, self._lifecycle):
             part()
+        if self._draft.group.way == SNAPSHOTS and self._draft.choices.agent != "3":
+            # A snapshot freezes this cgroup, which the engine does not notice. Agent 3 gives each container one by itself.
+            self._add("cgroup-parent", f"osvc_ha.{self._section['name'].replace('-', '_')}.slice")
         command = self._command()
         self._order()
         self._keys.refuse_rest()

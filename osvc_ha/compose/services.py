@@ -18,7 +18,7 @@ from osvc_ha.cluster.spreading import ALL_NODES, Spreader
 from osvc_ha.cluster.stores import BY_CHECK, store_listeners
 from osvc_ha.cluster.types import Cluster, Object, Sections
 from osvc_ha.operations.creation import claimed_ports
-from osvc_ha.operations.folders import Folders, merged, way_of
+from osvc_ha.operations.folders import Folders, data_of, merged, way_of
 from osvc_ha.planner.errors import ConfigError, UnsafePlan
 
 from .containers import SYSTEM, Container
@@ -74,6 +74,7 @@ class Import(NamedTuple):
         for group in (service.group for service in self.services):
             fate = f"stays on {self.choices.home}, because {group.pinned}" if group.pinned else "fails over"
             files = f", with its files by {group.way}" if group.way else ""
+            files += f", because {group.chosen}" if group.way and group.chosen else ""
             yield f"{group.path} ({', '.join(container.name for container in group.containers)}): {fate}{files}"
 
     def files(self) -> Dict[str, str]:
@@ -295,6 +296,9 @@ def refuse_deploy(result: Import, cluster: Cluster) -> None:
     containers = {allowed(container.name) for group in groups for container in group.containers}
     remedy = "undo that change, or copy the data by hand and purge that service"
     for path, service in earlier.items():
+        if FOLDERS in service.env and not way_of(service.config):
+            plain = f"{data_of(path)} on {', '.join(service.scope)}"
+            raise UnsafePlan(f"{path} has its current data in the plain folder {plain}; mount that in the Compose file, and purge {path}")
         for name in service.env.get(FOLDERS, "").split():
             if name in holders and (holders[name].path, holders[name].way) != (path, way_of(service.config)):
                 raise UnsafePlan(

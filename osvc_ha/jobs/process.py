@@ -14,7 +14,7 @@ from osvc_ha.host import Host
 from osvc_ha.jobs import calls
 from osvc_ha.machine import processes
 from osvc_ha.machine.accounts import own_folder, plain_environment
-from osvc_ha.machine.daemon import end_process
+from osvc_ha.machine.daemon import KEEPER, end_process
 from osvc_ha.machine.logs import Logs
 from osvc_ha.planner.errors import ApplyError
 
@@ -39,8 +39,6 @@ PROPERTIES = (
     "WatchdogSignal=SIGKILL",
     f"StandardError=append:{LOG_FILE}",
 )
-# An exit code above 128 is a death by a signal.
-KEEPER = ("/bin/sh", "-c", 'while "$@"; [ $? -gt 128 ]; do sleep 1; done', "sh")
 START_SECONDS, END_SECONDS = 30.0, 10.0
 # Another start may have to wait for a process that hangs, end it, and start the next one.
 TURN_SECONDS = 90.0

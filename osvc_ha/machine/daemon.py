@@ -19,6 +19,8 @@ QUICK_POLL = 0.02
 KILL_SECONDS = 5.0
 PRIVATELY = ("/bin/sh", "-c", 'umask 077; exec "$@"', "sh")
 """In front of a command: only its own account may use the files that it makes."""
+KEEPER = ("/bin/sh", "-c", 'while "$@"; [ $? -gt 128 ]; do sleep 1; done', "sh")
+"""In front of a command: it is restarted after a death by a signal."""
 CPU = Path("/proc/cpuinfo")
 BY_SHELL = 128
 """A script whose program was killed ends with this, plus the signal."""

@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor, wait
 from pathlib import Path
 from typing import Dict
 
-from osvc_ha.cluster.conventions import OPEN_FOLDER
+from osvc_ha.cluster.conventions import COPIES, OPEN_FOLDER, SNAPSHOT_DISK, SNAPSHOTS
 from osvc_ha.cluster.imported import PROJECT
 from osvc_ha.cluster.types import Sections, short_name
 from osvc_ha.host import Host
@@ -21,7 +21,7 @@ from osvc_ha.planner.errors import ApplyError, NotConverged, UnsafePlan
 from osvc_ha.plugins.copies import load_copies
 
 from .file_copies import DATE_SLACK, LONGEST, copy_changes, run_rsync
-from .folders import COPIES, data_of, way_of
+from .folders import SENT, data_of, way_of
 from .orders import AT_ONCE, Orders
 
 MARKS = Path("/var/lib/osvc_ha/imports")
@@ -87,6 +87,13 @@ class Filling:
         """du also fails when a file disappears, and still prints the sum."""
         return int(next(iter(self._orders.attempt(["du", "-sB1", folder], node, LONGEST).out.split()), 0))
 
+    def _measure_copy(self, node: str) -> int:
+        directory = os.path.dirname(data_of(self.path))
+        if way_of(self.folder) != SNAPSHOTS:
+            return self._measure(directory, node)
+        used = self._orders.attempt(["findmnt", "--bytes", "--noheadings", "--output=USED", f"{directory}/{SNAPSHOT_DISK}"], node).out
+        return int(next(iter(used.split()), 0))
+
     def find_newer_files(self, node: str) -> Iterator[str]:
         """Yield a sentence for each target on a node that has files which no import has put there."""
         for name in (name for name, source in self.sources.items() if source and not self.marks[name].read()):
@@ -105,6 +112,12 @@ class Filling:
             self.await_standbys()
         elif way_of(self.folder) == COPIES and not (service and way_of(service.config)):
             self._copy(cluster.alive())
+        elif way_of(self.folder) == SNAPSHOTS and not (service and way_of(service.config)):
+            others = [node for node in cluster.alive() if node != cluster.local]
+            with load_copies().lend_snapshots(self.path, cluster.local, others, self._orders.host):
+                self._copy([cluster.local])
+                self._orders.say(f"{self.path}: sending the snapshot to {', '.join(others) or 'no other node'}")
+            self._begun = dict.fromkeys(cluster.alive(), self._begun[cluster.local])
 
     def _close_directory(self, node: str) -> None:
         """Keep the node's users from a container's setuid files, as the engine does with its volumes."""
@@ -150,7 +163,7 @@ class Filling:
             result, whole = pool.submit(work), 0
             while wait([result], PROGRESS_SECONDS).not_done:
                 whole = whole or self.measure_originals()
-                sizes = (f"{node} has {min(whole, self._measure(str(Path(data_of(self.path)).parent), node)) >> 20}" for node in nodes)
+                sizes = (f"{node} has {min(whole, self._measure_copy(node)) >> 20}" for node in nodes)
                 self._orders.say(f"{self.path}: {', '.join(sizes)} of {whole >> 20} MB")
         result.result()
 
@@ -161,7 +174,7 @@ class Filling:
         lacking = [node for node in service.scope if node != active]
 
         def have_files() -> bool:
-            if way_of(service.config) == COPIES:
+            if way_of(service.config) in SENT:
                 self._refuse_failed_senders(active, lacking)
             lacking[:] = (node for node, has in of_each(lambda node: self._has_files(node, service.config), lacking).items() if not has)
             return not lacking
@@ -184,8 +197,8 @@ class Filling:
 
     def _has_files(self, node: str, config: Sections) -> bool:
         orders = self._orders
-        if way_of(config) != COPIES:
+        if way_of(config) not in SENT:
             return orders.attempt(["drbdadm", "dstate", short_name(self.path)], node).out.startswith("UpToDate")
         since = orders.host.monotonic() - self._filled
-        age = load_copies().read_age(self.path, "" if node == orders.local else node, orders.host)
+        age = load_copies().read_age(self.path, way_of(config), "" if node == orders.local else node, orders.host)
         return age is not None and age < since

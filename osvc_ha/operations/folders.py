@@ -1,30 +1,35 @@
-"""Gives a service a replicated folder, from one of the two templates. Pure."""
+"""Gives a service a replicated folder, from one of three templates, or takes it away. Pure."""
 
 from __future__ import annotations
 
 import re
 from collections.abc import Mapping
 
-from osvc_ha.cluster.conventions import locate_folder
+from osvc_ha.cluster.conventions import COPIES, SNAPSHOTS, locate_folder
 from osvc_ha.cluster.types import Cluster, Sections
 from osvc_ha.operations.creation import claimed_ports
 from osvc_ha.planner.errors import ConfigError
 
-COPIES = "copies"
-WAY = re.compile("copies|drbd:[1-9][0-9]{0,5}[MGT]")
-TEMPLATES = ("folder-copies", "folder-drbd")
+WAY = re.compile(f"{COPIES}|{SNAPSHOTS}|drbd:[1-9][0-9]{{0,5}}[MGT]")
+# The ways in which the active node sends its changes. AUTO lets an import choose between them.
+SENT, AUTO = (COPIES, SNAPSHOTS), "auto"
+TEMPLATES = ("folder-copies", "folder-snapshots", "folder-drbd")
 DRIVERS = "app#0drivers"
 
 
 def data_of(path: str) -> str:
-    """Return where both templates have a service's files."""
+    """Return where the templates have a service's files."""
     return f"{locate_folder(path)}/data"
 
 
 def way_of(config: Sections) -> str:
     """Return how a service's folder is replicated; "" without one."""
-    env = config.get("env", {})
-    return "" if "fs#0folder" not in config else f"drbd:{env.get('size')}" if "minor" in env else COPIES
+    env, keys = config.get("env", {}), config.get("fs#0folder")
+    if keys is None:
+        return ""
+    if keys.get("method") == SNAPSHOTS or f"method={SNAPSHOTS}" in keys.get("blocking_pre_start", ""):
+        return SNAPSHOTS
+    return f"drbd:{env.get('size')}" if "minor" in env else COPIES
 
 
 class Folders:
@@ -73,3 +78,12 @@ def with_copy(service: Sections, folder: Sections, source: str, target: str) -> 
     if clashing := sorted(service.get("env", {}).keys() & folder["env"].keys() - {"nodes", "agent"}):
         raise ConfigError(f"the folder needs {', '.join(clashing)} in the service's [env]; rename the service's own")
     return merged(renamed, folder)
+
+
+def without_folder(service: Sections, folder: Sections, node: str) -> Sections:
+    """Return a service that stays on one node, without what a folder's template has added. Values that it still uses stay."""
+    found = {name: keys for name, keys in service.items() if name not in ("fs#0folder", "app#0folder", "app#0active")}
+    found = {name: keys for name, keys in found.items() if not (name.startswith(DRIVERS) and "hafolder" in keys.get("check", ""))}
+    texts = " ".join(value for keys in found.values() for value in keys.values())
+    env = {key: value for key, value in found.get("env", {}).items() if key not in folder["env"] or f"{{env.{key}}}" in texts}
+    return {**found, "DEFAULT": {**found["DEFAULT"], "nodes": "{env.nodes}"}, "env": {**env, "nodes": node}}

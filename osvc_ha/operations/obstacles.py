@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from typing import Any, Dict, List, NamedTuple
 
 from osvc_ha import PROGRAM
+from osvc_ha.cluster.conventions import SMALLEST_IMAGE, SNAPSHOTS
 from osvc_ha.cluster.reading import parse_json
 from osvc_ha.machine.accounts import plain_environment
 from osvc_ha.machine.parallel import of_each
@@ -13,7 +14,7 @@ from osvc_ha.planner.errors import ApplyError, ObserveError
 from osvc_ha.planner.values import bytes_of
 
 from .filling import Filling
-from .folders import COPIES, TEMPLATES, way_of
+from .folders import SENT, way_of
 from .orders import Orders
 
 # For the file system's own needs, and for the first changes.
@@ -70,6 +71,8 @@ def examine_fillings(fillings: Sequence[Filling], orders: Orders) -> Findings:
     users: Dict[str, List[Filling]] = {node: [] for node in cluster.alive()}
     for filling in fillings:
         path, size, room = filling.path, way_of(filling.folder).partition(":")[2], ROOM * filling.measure_originals()
+        if way_of(filling.folder) == SNAPSHOTS:
+            room = max(room, SMALLEST_IMAGE)
         if size:
             found += [f"{path}: its files need {room / 2**20:.0f}M, and the size is {size}; choose a larger one"] * (room > bytes_of(size))
             room = 0 if path in cluster.objects and way_of(cluster.objects[path].config) else bytes_of(size)
@@ -84,16 +87,17 @@ def examine_fillings(fillings: Sequence[Filling], orders: Orders) -> Findings:
 def _examine_node(node: str, fillings: Sequence[Filling], needed: float, orders: Orders) -> Findings:
     found: List[str] = []
     ways = {way_of(filling.folder).partition(":")[0] for filling in fillings}
-    if ways - {COPIES}:
-        checks = ask_node(node, ("doctor", *(f"--template={template}" for template in TEMPLATES)), orders)["checks"]
+    if ways - {*SENT}:
+        checks = ask_node(node, ("doctor", "--template=folder-copies", "--template=folder-drbd"), orders)["checks"]
         found += (f"{node}: {check['found']} ({check['fix']})" for check in checks if check["verdict"] == "fail")
     free = read_free_bytes(FOLDERS, node, orders)
     if needed > free:
         found.append(f"{node} has {free >> 20} MB free in {FOLDERS}, and the files need {needed / 2**20:.1f} MB; make room")
     for filling in fillings:
         found += filling.find_newer_files(node)
-    if COPIES in ways:
+    for way in sorted(ways & {*SENT}):
         peers = (f"--to={peer}" for peer in orders.read().alive() if peer != node)
-        errors = ask_node(node, ("import", "try-senders", *peers), orders)["errors"]
+        # Earlier versions know only copies, and not the option.
+        errors = ask_node(node, ("import", "try-senders", *peers, *["--snapshots"] * (way == SNAPSHOTS)), orders)["errors"]
         found += (f"{node} could not send files to {peer}: {why}" for peer, why in errors.items() if why)
     return Findings(found, needed > free)

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from types import TracebackType
-from typing import List, Optional, Type
+from typing import List, Optional, Tuple, Type
 
+from osvc_ha.host import Host
+from osvc_ha.machine.interruption import InterruptibleHost
 from osvc_ha.planner.errors import ApplyError, HaError
 
 from .orders import Orders
@@ -40,3 +43,12 @@ class Undoing:
         if failures:
             raise ApplyError(f"{str(error) or 'interrupted'}. Not everything runs as before: {'; '.join(failures)}") from error
         self._orders.say("everything runs as before")
+
+
+@contextmanager
+def interruptible(seconds: float, say: Callable[[str], None]) -> Iterator[Tuple[Orders, Undoing]]:
+    """Yield orders that a signal interrupts, and an Undoing that it does not."""
+    host = InterruptibleHost()
+    say = host.guard_output(say)
+    with host.catching_signals():
+        yield Orders(seconds, say, host), Undoing(Orders(seconds, say, Host()))

@@ -2,26 +2,30 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Generator
+from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import NamedTuple, Optional, TextIO
+from typing import ContextManager, NamedTuple, Optional, TextIO, Tuple
 
 from osvc_ha.host import Host
 from osvc_ha.registry import load_part
 
 
 class Copies(NamedTuple):
-    """Holds the functions. All but the last take the Host too.
+    """Holds the functions. All but ``locate_report`` take the Host too. For a node, "" is this one.
 
-    receive: (a sender's requests) -> the answers. try_sending: (node) -> why a sender would fail to reach it, or "".
-    read_age: (service, node, or "" for this one) -> the seconds since that node's copy was complete; None without one.
+    receive: (a sender's questions, what says an answer). try_sending: (node, method) -> why a sender would fail to reach it, or "".
+    read_age: (service, method, node) -> the seconds since that node's copy was complete; None without one.
     locate_report: (service, standby) -> the file in which the sender for that standby says how far it is.
+    lend_snapshots: (service, this node, the others) -> a time in which the folder is active here, although the service lacks it yet.
+    abandon_snapshots: (service, directory, node) -> what that node has set aside.
     """
 
-    receive: Callable[[TextIO, Host], Generator[str, None, None]]
-    try_sending: Callable[[str, Host], str]
-    read_age: Callable[[str, str, Host], Optional[float]]
+    receive: Callable[[TextIO, Callable[[str], None], Host], None]
+    try_sending: Callable[[str, str, Host], str]
+    read_age: Callable[[str, str, str, Host], Optional[float]]
     locate_report: Callable[[str, str], Path]
+    lend_snapshots: Callable[[str, str, Sequence[str], Host], ContextManager[None]]
+    abandon_snapshots: Callable[[str, str, str, Host], Tuple[str, ...]]
 
 
 def load_copies() -> Copies:

@@ -22,17 +22,21 @@ LISTING = r"find . -printf '%p %y %m %U:%G %l\n' -type f -printf '%p %T@\n' -exe
 
 
 class Nodes:
-    def __init__(self, *keywords):
-        self.machines, self.keywords = namespaces.Machines(3), keywords
+    def __init__(self, *keywords, machines=None):
+        self.machines, self.keywords = machines or namespaces.Machines(3), keywords
         self.names, self.sh = self.machines.names, self.machines.shell
         self.boot(*self.names)
 
     def boot(self, *names):
         for name in names:
             self.machines.boot(name, namespaces.Contents(links={PROGRAM: str(Path(sys.executable).with_name("osvc-ha"))}))
+            self.prepare(name)
         for name in self.alive():
             self.sh(name, "ip neigh flush all")
         self.machines.open_ssh(self.alive())
+
+    def prepare(self, name):
+        """For other kinds of nodes."""
 
     def alive(self):
         return [name for name in self.names if self.machines.running(name)]
@@ -40,13 +44,13 @@ class Nodes:
     def file(self, name, path):
         return Path(f"/proc/{self.machines.process(name)}/root{path}")
 
-    def attempt(self, name, verb, *keywords, lost=(), instances=None, rid="", config=None):
+    def attempt(self, name, verb, *keywords, lost=(), instances=None, rid="", config=None, service="files"):
         """lost: nodes that have power, and that this node's agent misses. rid: the resource, as an agent names it."""
         nodes = {node: {"alive": node in self.alive() and node not in lost} for node in self.names}
         head = {"format": "osvc-ha-snapshot", "version": 1, "local": name, "cluster": {"id": "lab", "name": "lab"}}
-        objects = {"prod/svc/files": {"scope": self.names, "instances": instances or {}, "config": config or {}}}
+        objects = {f"prod/svc/{service}": {"scope": self.names, "instances": instances or {}, "config": config or {}}}
         self.file(name, "/run/cluster.json").write_text(json.dumps({**head, "nodes": nodes, "objects": objects}))
-        words = ["resource", "folder", verb, "--service=prod/svc/files", "--snapshot=/run/cluster.json"]
+        words = ["resource", "folder", verb, f"--service=prod/svc/{service}", "--snapshot=/run/cluster.json"]
         variables = ["env", f"OPENSVC_RID={rid}"] if rid else []
         return self.machines.run(name, [*variables, PROGRAM, *words, *(f"--set={pair}" for pair in (*self.keywords, *keywords))], 300)
 

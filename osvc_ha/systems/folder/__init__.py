@@ -1,4 +1,4 @@
-"""A folder follows its service: the active node copies each change to the others within seconds."""
+"""A folder follows its service: the active node sends each change to the others within seconds, as copies or snapshots."""
 
 from osvc_ha.planner.types import Execution, Failover, Follows, ProgramKeyword, Reporting, Requirements, System
 
@@ -18,5 +18,5 @@ SYSTEM = System(
     requires=Requirements(programs=(ProgramKeyword("rsync", "rsync", "rsync", "rsync", (3, 2)),)),
     execution=Execution(stops_alone=True, checked_in_node=True),
     reporting=Reporting(notes=notes, facts=facts),
-    failover=Failover(servers=lambda actual: tuple(actual.senders)),
+    failover=Failover(servers=lambda actual: tuple(actual.senders.values())),
 )

@@ -1,4 +1,4 @@
-"""The keywords of a folder that is replicated by copies. Pure."""
+"""The keywords of a folder that is replicated by copies or by snapshots. Pure."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from osvc_ha.cluster.conventions import locate_folder
+from osvc_ha.cluster.conventions import COPIES, SNAPSHOTS, locate_folder
 from osvc_ha.cluster.types import full_path, short_name
 from osvc_ha.planner import keyword
 from osvc_ha.planner.reader import read
@@ -25,6 +25,7 @@ class Config:
         "/var/lib/osvc_ha/folders/<namespace>.<service>",
         derived=True,
     )
+    method: str = keyword.choice("copies: file by file, with rsync. snapshots: all files of one moment, with btrfs.", COPIES, SNAPSHOTS)
     interval: float = keyword.seconds("Seconds between two copies. After a slow copy, the pause is as long as that copy took.", 2, 1, 3600)
     max_age: float = keyword.seconds(
         "A start is refused on a copy that is older and may lack writes. The failover's own time counts. 0: any age.", 600, 0, 31_536_000
@@ -43,6 +44,11 @@ class Config:
     def data(self) -> Path:
         """This node's whole copy."""
         return Path(self.directory, "data")
+
+    @property
+    def by_snapshots(self) -> bool:
+        """Is its method that of snapshots?"""
+        return self.method == SNAPSHOTS
 
     def runtime(self, name: str) -> Path:
         """Return one of the files named above."""

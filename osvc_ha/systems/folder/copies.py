@@ -1,28 +1,37 @@
-"""What an import and `osvc-ha receive` ask of the copies of a folder."""
+"""What an import, `osvc-ha unreplicate` and `osvc-ha receive` ask of the copies of a folder."""
 
 from __future__ import annotations
 
-from contextlib import closing
+from collections.abc import Iterator, Sequence
+from contextlib import closing, contextmanager
+from dataclasses import replace
 from pathlib import Path
-from typing import Optional
+from typing import Optional, Tuple
 
+from osvc_ha.cluster.conventions import SNAPSHOTS
 from osvc_ha.host import Host
+from osvc_ha.planner.types import Verb
 from osvc_ha.plugins.copies import Copies
 
-from .client.disk import Disk
+from .client.activation import activate
+from .client.answers import answer_questions, make_receiver
 from .client.link import LONGEST, Link
-from .client.receiver import answers
+from .client.methods import load_method
 from .client.trial import try_sending
-from .config import parse
+from .config import Config, parse
+from .state import Desired, Record
 
 
-def _read_age(path: str, node: str, host: Host) -> Optional[float]:
-    config = parse({"path": path})
+def _ask_node(config: Config, word: str, node: str, host: Host) -> Record:
     if node:
         with closing(Link(node, config, host)) as link:
-            record = link.ask("show", LONGEST)
-    else:
-        record = Disk(config, host).read()
+            return link.ask(word, LONGEST)
+    getattr(own := make_receiver(config, host), word)()
+    return own.disk.read()
+
+
+def _read_age(path: str, method: str, node: str, host: Host) -> Optional[float]:
+    record = _ask_node(parse({"path": path, "method": method}), "show", node, host)
     return record.age if record.copy else None
 
 
@@ -30,4 +39,21 @@ def _locate_report(path: str, standby: str) -> Path:
     return parse({"path": path}).report(standby)
 
 
-COPIES = Copies(answers, try_sending, _read_age, _locate_report)
+@contextmanager
+def _lend_snapshots(path: str, local: str, peers: Sequence[str], host: Host) -> Iterator[None]:
+    # What an earlier try has left is replaced, however old it is.
+    config = replace(parse({"path": path, "method": SNAPSHOTS}), max_age=0.0, final_timeout=LONGEST)
+    desired = Desired(Verb.START, config, local, tuple(peers), tuple(peers), tuple(peers))
+    try:
+        activate(desired, host)
+        yield
+        load_method(config).finish(desired, host)
+    finally:
+        load_method(config).deactivate(config, Host())
+
+
+def _abandon_snapshots(path: str, directory: str, node: str, host: Host) -> Tuple[str, ...]:
+    return _ask_node(parse({"path": path, "directory": directory, "method": SNAPSHOTS}), "abandon", node, host).aside
+
+
+COPIES = Copies(answer_questions, try_sending, _read_age, _locate_report, _lend_snapshots, _abandon_snapshots)

@@ -9,14 +9,14 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator, Mapping
-from typing import Tuple
+from typing import Tuple, Union
 
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.planner.errors import UnsafePlan
 from osvc_ha.planner.types import Facts, Plan, Step, Verb
 
 from .config import Config
-from .state import FINAL, Actual, Desired, Record
+from .state import FINAL, Actual, Desired, Record, Standby
 
 # No agent takes a node for lost sooner.
 QUIET_SECONDS = 4.0
@@ -48,7 +48,7 @@ def plan(actual: Actual, desired: Desired) -> Plan:
         return ()
     if not actual.record.active or actual.finishing:
         return (Step("activate", data, "OpenSVC starts the service, so this node needs the newest copy", context=desired),)
-    if ended := [node for node in desired.peers if node not in actual.senders.values()]:
+    if ended := [node for node in desired.peers if node not in actual.senders]:
         return tuple(Step("send", data, f"the copy on {node} is not current: its sender does not run", context=desired) for node in ended)
     if actual.orders != desired.orders:
         return (Step("send", data, "the senders have older keywords or nodes", context=desired),)
@@ -70,6 +70,8 @@ def refuse_start(records: Mapping[str, Record], errors: Mapping[str, str], desir
     last, copy, age = max(record.promised for record in records.values()), records[source].copy, records[source].age
     refuse_unheard(records, errors, desired, last.writer)
     if copy is None:
+        if damaged := [f"{node}: {record.damage}" for node, record in records.items() if record.damage]:
+            raise UnsafePlan(f"no node has a whole copy ({'; '.join(damaged)}); see docs/systems/folder.md, `Damage`")
         if filled := [node for node, record in records.items() if record.filled and not records[desired.local].filled]:
             raise UnsafePlan(f"the folder is empty here, and {filled[0]} has files in it; start {config.path} there first")
     elif copy.serial != FINAL or (last > copy.term and last.writer not in records):
@@ -98,9 +100,10 @@ def _notes(actual: Actual, desired: Desired) -> Iterator[str]:
     for node, standby in actual.standbys.items():
         if standby.error or (standby.behind or 0) > SLOW_SECONDS + 2 * desired.config.interval:
             yield f"the copy on {node} is not current: {standby.error or 'the changes come faster than they are sent'}"
-    aside = {desired.local: actual.record.aside, **{node: standby.aside for node, standby in actual.standbys.items()}}
-    for node, folders in aside.items():
-        if folders:
+    nodes: Mapping[str, Union[Record, Standby]] = {desired.local: actual.record, **actual.standbys}
+    for node, state in nodes.items():
+        yield from (f"{node}: {warning}" for warning in state.warnings)
+        if folders := state.aside:
             yield f"{node} has set aside files with writes that may be lost, in {' '.join(folders)}; take what you need, and delete that"
 
 

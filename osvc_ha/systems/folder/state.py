@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass, field
 from typing import Any, NamedTuple, Optional, Tuple
 
@@ -45,6 +45,7 @@ class Record(NamedTuple):
     """Describes one node. promised: it takes nothing from an earlier term. filled: ``data`` is not empty.
 
     age: seconds since its copy was last known to be current. aside: the folders with what it has set aside.
+    The rest is for snapshots. snapshots: the whole ones that it has. damage: why it has no copy. warnings: about its file system.
     """
 
     copy: Optional[Copy] = None
@@ -53,6 +54,9 @@ class Record(NamedTuple):
     age: float = 0.0
     active: bool = False
     aside: Tuple[str, ...] = ()
+    snapshots: Sequence[str] = ()
+    damage: str = ""
+    warnings: Sequence[str] = ()
 
 
 def copy_from(fields: Any) -> Copy:
@@ -72,14 +76,18 @@ class Standby(NamedTuple):
     behind: Optional[float] = None
     error: str = ""
     aside: Tuple[str, ...] = ()
+    warnings: Tuple[str, ...] = ()
 
 
 @dataclass(frozen=True)
 class Actual:
-    """Describes this node. senders: pid -> its standby. orders: what they have read. finishing: a stop has begun."""
+    """Describes this node. orders: what the senders have read. finishing: a stop has begun.
+
+    senders: standby -> the pid of its sender; 0 for the sender of snapshots, which needs no agent to restart it.
+    """
 
     record: Record
-    senders: Mapping[int, str]
+    senders: Mapping[str, int]
     orders: str
     finishing: bool
     standbys: Mapping[str, Standby]
@@ -100,6 +108,7 @@ class Desired:
 
     @property
     def orders(self) -> str:
-        """What a sender reads at its start."""
-        config = {name: value for name, value in asdict(self.config).items() if name not in ("max_age", "allow_start_alone")}
+        """What a sender reads at its start. For copies it is what earlier versions wrote, so that an upgrade restarts no sender."""
+        unused = ("max_age", "allow_start_alone", "" if self.config.by_snapshots else "method")
+        config = {name: value for name, value in asdict(self.config).items() if name not in unused}
         return json.dumps({"config": config, "peers": self.peers}, sort_keys=True)

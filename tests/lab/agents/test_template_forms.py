@@ -21,6 +21,7 @@ HAS_DRBD = f"mkdir -p /var/lib/opensvc; printf '#!/bin/sh\\n' >{MODINFO}; chmod 
 FORMS = {
     "app": (("--env image=example/shop:1 --env engine=podman --kw container#1main.type=podman", 3),),
     "folder-copies": (("", 3),),
+    "folder-snapshots": (("", 3),),
     "folder-drbd": (("--env nodes='n1 n2'", 2),),
     "dns": (
         ("--env domain=ha.lab --env token_file=/etc/osvc_ha/credentials/cloudflare", 3),
@@ -57,7 +58,7 @@ FORMS = {
     "volume-drbd": ((DISK, 2),),
     "volume-glusterfs": (("--env device=n1:/v0 --env backup_servers='n2 n3'", 3),),
 }
-FAILOVER = {"app", "dns", "folder-copies", "folder-drbd", "ingress-vip", "postgres-drbd", "volume-drbd"}
+FAILOVER = {"app", "dns", "folder-copies", "folder-drbd", "folder-snapshots", "ingress-vip", "postgres-drbd", "volume-drbd"}
 
 
 @pytest.fixture(scope="module")

@@ -1,4 +1,7 @@
-"""All I/O of a folder. A start is ``activation``. A ``sender`` then makes one ``transfer`` after another to a standby's ``receiver``."""
+"""All I/O of a folder. A start is ``activation``. A ``sender`` then makes one ``transfer`` after another to a standby's ``receiver``.
+
+The package ``snapshots`` has the parts that differ for that method.
+"""
 
 from __future__ import annotations
 
@@ -9,19 +12,21 @@ from osvc_ha.systems.folder.config import FINISH, ORDERS, Config
 from osvc_ha.systems.folder.plan import desired
 from osvc_ha.systems.folder.state import Actual
 
-from . import process
-from .disk import Disk
+from .methods import load_method
+from .report import read_report
 
 
 def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
     """Return this node's state. No other node is asked."""
-    standbys = {node: process.standby(config, node, host) for node in desired(config, cluster, Verb.FOLLOW).peers}
+    standbys = {node: read_report(config, node, host) for node in desired(config, cluster, Verb.FOLLOW).peers}
     orders, finishing = host.read(config.runtime(ORDERS)) or "", config.runtime(FINISH).exists()
-    return Actual(Disk(config, host).read(), process.senders(config, host), orders, finishing, standbys)
+    method = load_method(config)
+    return Actual(method.open_disk(config, host).read(), method.find_senders(config, host), orders, finishing, standbys)
 
 
 def apply(config: Config, step: Step, host: Host) -> None:
     """Do one step."""
     from .activation import activate
 
-    {"activate": activate, "send": process.send, "finish": process.finish}[step.do](step.context, host)
+    method = load_method(config)
+    {"activate": activate, "send": method.send, "finish": method.finish}[step.do](step.context, host)

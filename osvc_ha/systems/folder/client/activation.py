@@ -15,18 +15,19 @@ from osvc_ha.systems.folder.config import ORDERS
 from osvc_ha.systems.folder.plan import QUIET_SECONDS, StillWriting, newest, refuse_start, refuse_unheard
 from osvc_ha.systems.folder.state import Copy, Desired, Record, Term
 
-from . import process
+from .answers import make_receiver
 from .link import LONGEST, Link
-from .receiver import Receiver
+from .methods import load_method
 
 
 def activate(desired: Desired, host: Host) -> None:
     """Raise UnsafePlan, or leave the folder active with its senders."""
-    config = desired.config
+    config, method = desired.config, load_method(desired.config)
     with ExitStack() as stack:
         links = {node: stack.enter_context(closing(Link(node, config, host))) for node in desired.alive}
-        process.deactivate(config, host)
+        method.deactivate(config, host)
         poll = _Poll(links, desired, host)
+        poll.own.disk.verify()
         records = poll.until_quiet()
         for node in (node for node, record in records.items() if record.active):
             links[node].ask("release")
@@ -40,19 +41,19 @@ def activate(desired: Desired, host: Host) -> None:
     with poll.own.disk.opened() as own:
         if own.promised != term:
             raise UnsafePlan(f"{own.promised.writer} is starting {config.path} at the same time; leave it there")
+        poll.own.disk.open_data(own)
         if desired.service:
             refuse_leaving_mounts(desired.service, str(config.data))
-        config.data.mkdir(exist_ok=True)
         poll.own.disk.admit_users(True)
         poll.own.disk.write(Record(own.copy.continued(term) if own.copy else Copy(term), term))
         host.replace(config.runtime(ORDERS), desired.orders, 0o600)
-    process.send(desired, host)
+    method.send(desired, host)
 
 
 class _Poll:
     def __init__(self, links: Mapping[str, Link], desired: Desired, host: Host) -> None:
         self._links, self._desired, self._host = links, desired, host
-        self.own = Receiver(desired.config, host)
+        self.own = make_receiver(desired.config, host)
         self.errors: Dict[str, str] = {}
 
     def ask(self, word: str, **arguments: Any) -> Dict[str, Record]:

@@ -14,7 +14,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
-from osvc_ha.cluster.conventions import OPEN_FOLDER
+from osvc_ha.cluster.conventions import OPEN_FOLDER, SNAPSHOT_DISK
 from osvc_ha.host import Host
 from osvc_ha.machine.accounts import own_folder
 from osvc_ha.planner.errors import ApplyError, ObserveError
@@ -24,6 +24,11 @@ from osvc_ha.systems.folder.state import Copy, Record, record_from
 SECONDS = 600.0
 # The modes of the directory on the active node, and on a standby.
 OPEN, CLOSED = OPEN_FOLDER, 0o710
+
+
+def name_aside() -> str:
+    """Return a new name for what is set aside."""
+    return f"{time.strftime('%Y-%m-%dT%H%M%SZ', time.gmtime())}.{os.urandom(2).hex()}"
 
 
 class Disk:
@@ -36,17 +41,27 @@ class Disk:
 
     def read(self) -> Record:
         """Return the record. A copy that was removed or emptied behind our back counts as none."""
-        active, filled = self.config.runtime(ORDERS).exists(), self._is_filled()
-        aside = tuple(str(self._aside / name) for name in self._host.names(self._aside))
+        found = self._observe()
         if (text := self._host.read(self._record)) is None:
-            return Record(filled=filled, active=active, aside=aside)
+            return found
         try:
             kept = record_from(json.loads(text))
         except (ValueError, TypeError, LookupError, AttributeError) as error:
             raise ObserveError(f"{self._record}: is damaged; remove it, and this node gets a new copy") from error
-        whole = self.config.data.is_dir() and (filled or active or not kept.filled)
         # A clock that was set back makes a copy older, not younger.
-        return Record(kept.copy if whole else None, kept.promised, filled, abs(time.time() - self._record.stat().st_mtime), active, aside)
+        age = abs(time.time() - self._read_confirmation())
+        return found._replace(copy=kept.copy if self._is_whole(kept, found) else None, promised=kept.promised, age=age)
+
+    def _observe(self) -> Record:
+        """Return the fields that are not in the record's file."""
+        aside = tuple(str(self._aside / name) for name in self._host.names(self._aside))
+        return Record(filled=self._is_filled(), active=self.config.runtime(ORDERS).exists(), aside=aside)
+
+    def _is_whole(self, kept: Record, found: Record) -> bool:
+        return self.config.data.is_dir() and (found.filled or found.active or not kept.filled)
+
+    def _read_confirmation(self) -> float:
+        return self._record.stat().st_mtime
 
     def _is_filled(self) -> bool:
         with suppress(FileNotFoundError), os.scandir(self.config.data) as entries:
@@ -59,10 +74,23 @@ class Disk:
         try:
             own_folder(self._home, "", OPEN)
             with self._host.lock(self._home / "lock", SECONDS):
-                self._replay()
+                self._recover()
                 yield self.read()
         except OSError as error:
             raise ApplyError(f"{error.filename or self._home}: {error.strerror or error}") from error
+
+    def _recover(self) -> None:
+        if os.path.ismount(disk := self._home / SNAPSHOT_DISK) or disk.with_suffix(".img").exists():
+            remedy = f"set method=snapshots, and run `osvc-ha unreplicate {self.config.path}` for a plain folder"
+            raise ApplyError(f"{self._home} has its files in snapshots; {remedy}")
+        self._replay()
+
+    def verify(self) -> None:
+        """Look for damage before a start. Copies have no checksums."""
+
+    def open_data(self, record: Record) -> None:
+        """Let the application use this node's copy."""
+        self.config.data.mkdir(exist_ok=True)
 
     def admit_users(self, admitted: bool) -> None:
         """Open or close the directory to the node's users, who could run a container's setuid file. A mode that is not ours stays."""
@@ -87,7 +115,7 @@ class Disk:
 
         Merge(staged, self.incoming, None).discard_entries(removed)
         self._flush()
-        aside = "" if copy.contains(before.copy) else f"{time.strftime('%Y-%m-%dT%H%M%SZ', time.gmtime())}.{staged.name[:4]}"
+        aside = "" if copy.contains(before.copy) else name_aside()
         record = Record(copy, before.promised)._asdict()
         journal = {"record": record, "moment": moment, "staged": staged.name, "removed": removed, "aside": aside}
         self._host.replace(self._journal, json.dumps(journal), 0o600)
@@ -116,7 +144,7 @@ class Disk:
     def _flush(self) -> None:
         self._run("sync", "--file-system", str(self._home))
 
-    def _run(self, *argv: str) -> None:
-        done = self._host.run(argv, SECONDS)
+    def _run(self, *argv: str, seconds: float = SECONDS) -> None:
+        done = self._host.run(argv, seconds)
         if done.code:
             raise ApplyError(done.words)

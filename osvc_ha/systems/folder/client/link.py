@@ -1,4 +1,4 @@
-"""One ssh connection to another node, for questions to its receiver and for rsync."""
+"""One ssh connection to another node, for questions to its receiver and for the data."""
 
 from __future__ import annotations
 
@@ -9,11 +9,10 @@ import shlex
 import signal
 import subprocess
 import tempfile
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import asdict
 from pathlib import Path
-from typing import Any, Dict, Set
+from typing import Any, Dict, Optional, Set, Tuple
 
 from osvc_ha import PROGRAM
 from osvc_ha.host import Completed, Host
@@ -37,15 +36,20 @@ HIDE_DEEP = f"--filter=hide {'/*' * (MOST_LEVELS + 1)}"
 WAKE_SECONDS = 1.0
 
 
-class Link:
-    """Talks to the receiver on one node. Every call raises ApplyError, which names the node."""
+def is_answer(line: bytes) -> bool:
+    """Is this a whole line of the receiver, and not a message of ssh or of a shell?"""
+    return line.startswith(b"{") and line.endswith(b"\n")
 
-    def __init__(self, node: str, config: Config, host: Host) -> None:
+
+class Link:
+    """Talks to the receiver on one node. Every call raises ApplyError, which names the node. options: of ssh."""
+
+    def __init__(self, node: str, config: Config, host: Host, *options: str) -> None:
         self.node, self.config, self.host = node, config, host
         self._logged_in = False
         self._folder = tempfile.TemporaryDirectory(prefix="osvc_ha-")
         self._socket, self._errors, self._list = (Path(self._folder.name, name) for name in ("ssh", "errors", "list"))
-        argv = [*ssh_to(node, "-M", "-S", str(self._socket), "-o", "ControlPersist=no"), PROGRAM, "receive"]
+        argv = [*ssh_to(node, "-M", "-S", str(self._socket), "-o", "ControlPersist=no", *options), PROGRAM, "receive"]
         try:
             with self._errors.open("wb") as errors:
                 self._ssh = subprocess.Popen(argv, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=errors)
@@ -60,25 +64,44 @@ class Link:
 
     def ask(self, word: str, seconds: float = QUESTION_SECONDS, **arguments: Any) -> Record:
         """Call a method of the receiver, and return that node's record afterwards."""
-        assert self._ssh.stdin and self._ssh.stdout
+        return self.ask_about(self.config, word, seconds, **arguments)
+
+    def ask_about(self, config: Config, word: str, seconds: float = QUESTION_SECONDS, **arguments: Any) -> Record:
+        """Do the same for any folder."""
         seconds, began = distance.allow(seconds, TRIPS if self._logged_in else LOGIN_TRIPS, self.node), self.host.monotonic()
-        with suppress(BrokenPipeError):
-            self._ssh.stdin.write(json.dumps({"config": asdict(self.config), "do": word, "with": arguments}).encode() + b"\n")
-            self._ssh.stdin.flush()
-        if not select.select([self._ssh.stdout], [], [], seconds)[0]:
+        if (line := self._exchange({"config": vars(config), "do": word, "with": arguments}, seconds)) is None:
             raise ApplyError(f"{self.node}: no answer within {seconds:.0f} s")
-        line = self._ssh.stdout.readline()
-        if not line.startswith(b"{") or not line.endswith(b"\n"):
-            words = (line or self._errors.read_bytes()).decode(errors="replace").strip().rpartition("\n")[2]
+        if not is_answer(line):
+            words = (line or self._read_errors()).decode(errors="replace").strip().rpartition("\n")[2]
             raise ApplyError(f"{self.node}: {words or 'the connection has ended'}")
-        # The socket is ssh's, so the kernel cannot be asked. These two questions cost the receiver next to nothing.
-        if self._logged_in and word in ("show", "begin"):
+        # The socket is ssh's, so the kernel cannot be asked. These questions cost the receiver next to nothing.
+        if self._logged_in and word in ("show", "begin", "confirm"):
             distance.note(self.node, self.host.monotonic() - began)
         self._logged_in = True
         answer = json.loads(line)
         if "error" in answer:
             raise ApplyError(f"{self.node}: {answer['error']}")
         return record_from(answer)
+
+    def _exchange(self, question: Mapping[str, Any], seconds: float) -> Optional[bytes]:
+        """Return the next line; None if none comes in time."""
+        assert self._ssh.stdout
+        self._write(question)
+        return self._ssh.stdout.readline() if select.select([self._ssh.stdout], [], [], seconds)[0] else None
+
+    def _write(self, question: Mapping[str, Any]) -> None:
+        assert self._ssh.stdin
+        with suppress(BrokenPipeError):
+            self._ssh.stdin.write(json.dumps(question).encode() + b"\n")
+            self._ssh.stdin.flush()
+
+    def _read_errors(self) -> bytes:
+        return self._errors.read_bytes()
+
+    @property
+    def shell(self) -> Tuple[str, ...]:
+        """The words before a command that runs on the other node through this connection."""
+        return ssh_to(self.node, "-S", str(self._socket))
 
     def differences(self) -> Set[str]:
         """Return the entries in which the two copies differ."""
@@ -104,7 +127,7 @@ class Link:
         return TARGET / path.relative_to(self.config.directory)
 
     def _rsync(self, source: Path, target: Path, *options: str) -> Completed:
-        shell, rsync = shlex.join(ssh_to(self.node, "-S", str(self._socket))[:-1]), self.config.rsync
+        shell, rsync = shlex.join(self.shell[:-1]), self.config.rsync
         theirs = shlex.join((*confine_folder(TARGET, self.config.directory), rsync))
         connection = (f"--rsync-path={theirs}", f"--rsh={shell}", f"--timeout={distance.allow(STALLED_SECONDS, TRIPS, self.node):.0f}")
         ends = (f"{SOURCE}/", f"{self.node}:{self._locate_there(target)}/")

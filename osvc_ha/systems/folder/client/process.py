@@ -1,8 +1,7 @@
-"""Starts and ends a folder's senders, and reads their reports."""
+"""Starts and ends the senders of a folder by copies."""
 
 from __future__ import annotations
 
-import json
 import signal
 import sys
 from collections.abc import Sequence
@@ -19,29 +18,29 @@ from osvc_ha.machine.lazy_log import LazyLog
 from osvc_ha.machine.logs import Logs
 from osvc_ha.planner.errors import ApplyError, HaError
 from osvc_ha.systems.folder.config import FINISH, LOG_FILE, ORDERS, Config
-from osvc_ha.systems.folder.state import Desired, Standby
+from osvc_ha.systems.folder.state import Desired
 
 from .disk import Disk
+from .report import read_report
 
 LOG = LazyLog("osvc_ha.folder")
 SENDER = f"{__package__}.sender"
 START_SECONDS, END_SECONDS = 30.0, 5.0
+LACKING = "%s lacks the last changes (%s); leave this node on until the service runs elsewhere"
 
 
-def senders(config: Config, host: Host) -> Dict[int, str]:
-    """Map each sender's pid to its standby."""
-    found = processes.search(lambda process: process.argv[-3:-1] == (SENDER, str(config.runtime(ORDERS))), host)
-    return {process.pid: process.argv[-1] for process in found}
+def open_disk(config: Config, host: Host) -> Disk:
+    """Return this node's copy."""
+    return Disk(config, host)
 
 
-def standby(config: Config, node: str, host: Host) -> Standby:
-    """Read a sender's report."""
-    if not (text := host.read(config.report(node))):
-        return Standby()
-    report = json.loads(text)
-    return Standby(
-        report["current"] and max(report["worst"], host.monotonic() - report["current"]), report["error"], tuple(report["aside"])
-    )
+def find_senders(config: Config, host: Host) -> Dict[str, int]:
+    """Map each standby to the pid of its sender."""
+    return {process.argv[-1]: process.pid for process in _search_senders(config, host)}
+
+
+def _search_senders(config: Config, host: Host) -> Sequence[processes.Process]:
+    return processes.search(lambda process: process.argv[-3:-1] == (SENDER, str(config.runtime(ORDERS))), host)
 
 
 def send(desired: Desired, host: Host) -> None:
@@ -64,19 +63,19 @@ def _launch(config: Config, nodes: Sequence[str], host: Host) -> None:
 
 def finish(desired: Desired, host: Host) -> None:
     """Send the last copy. Without it the stop still succeeds, because the next start fetches this node's data."""
-    config, running = desired.config, senders(desired.config, host)
+    config, running = desired.config, find_senders(desired.config, host)
     try:
         host.replace(config.runtime(FINISH), "")
-        if missing := [node for node in desired.alive if node not in running.values()]:
+        if missing := [node for node in desired.alive if node not in running]:
             _launch(config, missing, host)
-            running = senders(config, host)
-        awaited = {pid: node for pid, node in running.items() if node in desired.alive or not desired.peers}
+            running = find_senders(config, host)
+        awaited = {pid: node for node, pid in running.items() if node in desired.alive or not desired.peers}
         for pid in awaited:
             host.kill(pid, signal.SIGUSR1)
         host.wait(lambda: not any(map(host.alive, awaited)), config.final_timeout)
         for pid, node in awaited.items():
-            if why := "final_timeout has passed" if host.alive(pid) else standby(config, node, host).error:
-                LOG.warning("%s lacks the last changes (%s); leave this node on until the service runs elsewhere", node, why)
+            if why := "final_timeout has passed" if host.alive(pid) else read_report(config, node, host).error:
+                LOG.warning(LACKING, node, why)
     except ApplyError as error:
         LOG.warning("the last changes are not sent: %s", error)
     deactivate(config, host)
@@ -85,7 +84,13 @@ def finish(desired: Desired, host: Host) -> None:
 def deactivate(config: Config, host: Host) -> None:
     """End the senders, and take copies from other nodes again."""
     _end(config, host)
-    with suppress(HaError), (disk := Disk(config, host)).opened() as record:
+    become_standby(Disk(config, host), host)
+
+
+def become_standby(disk: Disk, host: Host) -> None:
+    """Remove what makes a folder active. Its senders have ended."""
+    config = disk.config
+    with suppress(HaError), disk.opened() as record:
         if record.active:
             disk.write(record)
     for file in (config.runtime(ORDERS), config.runtime(FINISH), *Path(config.runtime_dir).glob(config.report("*").name)):
@@ -93,4 +98,4 @@ def deactivate(config: Config, host: Host) -> None:
 
 
 def _end(config: Config, host: Host) -> None:
-    servers.retire("sender", lambda: list(senders(config, host)), host, (signal.SIGTERM, END_SECONDS))
+    servers.retire("sender", lambda: [process.pid for process in _search_senders(config, host)], host, (signal.SIGTERM, END_SECONDS))

@@ -1,32 +1,30 @@
-"""Answers another node about a folder: one line of JSON for each question. That node has logged in as root."""
+"""What another node may ask of a folder. That node has logged in as root."""
 
 from __future__ import annotations
 
-import json
 import os
 import time
-from collections.abc import Generator, Iterable, Iterator, Sequence
+from abc import ABC, abstractmethod
+from collections.abc import Iterator, Sequence
 from contextlib import closing, contextmanager, suppress
-from typing import Any, Optional
+from typing import Any, Tuple
 
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError, HaError, UnsafePlan
-from osvc_ha.systems.folder.config import Config, config_from
-from osvc_ha.systems.folder.state import FINAL, Record, Term, copy_from
+from osvc_ha.systems.folder.config import Config
+from osvc_ha.systems.folder.state import FINAL, Copy, Record, Term, copy_from
 
-from . import process
-from .disk import Disk
 from .link import Link
+from .methods import load_method
 
-WORDS = ("show", "release", "promise", "give", "begin", "prepare", "commit")
 
+class Receiver(ABC):
+    """Answers what both methods share. Each of ``words`` is a method."""
 
-class Receiver:
-    """Has one method for each of WORDS."""
+    words: Tuple[str, ...] = ("show", "release", "promise", "give")
 
     def __init__(self, config: Config, host: Host) -> None:
-        self._config, self._host, self.disk = config, host, Disk(config, host)
-        self._before, self._began, self._staged = Record(), 0.0, ""
+        self._config, self._host, self.disk = config, host, load_method(config).open_disk(config, host)
 
     @contextmanager
     def _obeying(self, fields: Sequence[Any]) -> Iterator[Record]:
@@ -50,7 +48,7 @@ class Receiver:
 
     def release(self) -> None:
         """Stop being active. Agent 3 runs no trigger when it takes back a failed start."""
-        process.deactivate(self._config, self._host)
+        load_method(self._config).deactivate(self._config, self._host)
 
     def promise(self, term: Sequence[Any]) -> None:
         """Take nothing from an earlier term any more."""
@@ -59,12 +57,34 @@ class Receiver:
 
     def give(self, term: Sequence[Any]) -> None:
         """Send this node's copy to the node that is starting."""
-        from .transfer import send_copy
-
         with self._obeying(term) as record, closing(Link(Term(*term).writer, self._config, self._host)) as link:
             if record.copy is None:
                 raise ApplyError("its copy has disappeared")
-            send_copy(link, Term(*term), record.copy, record.age)
+            self.send_once(link, Term(*term), record.copy, record.age)
+
+    @abstractmethod
+    def send_once(self, link: Link, term: Term, copy: Copy, age: float) -> None:
+        """Send the copy of a folder that nobody writes to."""
+
+    @abstractmethod
+    def close(self) -> None:
+        """Free the room of an unfinished transfer, which may have filled the disk."""
+
+
+class CopyReceiver(Receiver):
+    """Takes copies."""
+
+    words = (*Receiver.words, "begin", "prepare", "commit")
+
+    def __init__(self, config: Config, host: Host) -> None:
+        super().__init__(config, host)
+        self._before, self._began, self._staged = Record(), 0.0, ""
+
+    def send_once(self, link: Link, term: Term, copy: Copy, age: float) -> None:
+        """Compare all files, and send those that differ."""
+        from .transfer import send_copy
+
+        send_copy(link, term, copy, age)
 
     def begin(self, term: Sequence[Any]) -> None:
         """Note the time. The next commit has every write before it."""
@@ -102,25 +122,7 @@ class Receiver:
             disk.confirm(self._began - age)
 
     def close(self) -> None:
-        """Free the room of an unfinished transfer, which may have filled the disk."""
+        """Remove what was staged."""
         if self._staged:
             with suppress(HaError), self.disk.opened():
                 self.disk.remove_tree(self.disk.incoming / self._staged)
-
-
-def answers(questions: Iterable[str], host: Host) -> Generator[str, None, None]:
-    """Yield this node's record after each question, or the error."""
-    receiver: Optional[Receiver] = None
-    try:
-        for question in (json.loads(line) for line in questions if line.endswith("\n")):
-            receiver = receiver or Receiver(config_from(question["config"]), host)
-            try:
-                if question["do"] not in WORDS:
-                    raise ApplyError(f"its osvc_ha does not know `{question['do']}`; upgrade it")
-                getattr(receiver, question["do"])(**question["with"])
-                yield json.dumps(receiver.disk.read()._asdict())
-            except HaError as error:
-                yield json.dumps({"error": str(error)})
-    finally:
-        if receiver:
-            receiver.close()

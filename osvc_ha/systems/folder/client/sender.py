@@ -10,22 +10,18 @@ import time
 from contextlib import closing, suppress
 from pathlib import Path
 from queue import Empty, SimpleQueue
-from typing import List, Optional, Tuple
 
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError, HaError
 from osvc_ha.systems.folder.config import Config, config_from
-from osvc_ha.systems.folder.state import FINAL, Record
+from osvc_ha.systems.folder.state import FINAL
 
 from .changes import Changes
 from .disk import Disk
 from .link import Link
 from .names import describe_left_out
+from .report import LONGEST_PAUSE, Report
 from .transfer import Transfer
-
-LOG = logging.getLogger("osvc_ha.folder")
-WINDOW_SECONDS = 60.0
-LONGEST_PAUSE = 15.0
 
 
 class Sender:
@@ -34,15 +30,14 @@ class Sender:
     def __init__(self, config: Config, node: str, host: Host) -> None:
         self._config, self._node, self._host, self._disk = config, node, host, Disk(config, host)
         self._changes, self._inode = Changes(config.data), config.data.stat().st_ino
-        self._theirs, self._error, self._finishing, self._failures = Record(), "", False, 0
+        self._finishing = False
         self._asked: SimpleQueue[bool] = SimpleQueue()
-        self._current: Optional[float] = None
-        self._lags: List[Tuple[float, float]] = []
+        signal.signal(signal.SIGUSR1, lambda *_: self._asked.put(True))
+        # A stop may send that signal as soon as the report exists.
+        self._report = Report(config, node, host)
 
     def run(self) -> None:
         """Send until the last copy is made, or has failed on a new connection."""
-        signal.signal(signal.SIGUSR1, lambda *_: self._asked.put(True))
-        self._report("")
         while True:
             last_try = self._finishing
             try:
@@ -50,22 +45,17 @@ class Sender:
                     return self._keep_current(link)
             except (HaError, OSError) as error:
                 self._changes.request_comparison()
-                self._failures += 1
-                self._report(str(error).removeprefix(f"{self._node}: "))
+                pause = self._report.note_failure(error)
             if last_try:
                 return None
-            self._pause(min(LONGEST_PAUSE, self._failures))
+            self._pause(pause)
 
     def _keep_current(self, link: Link) -> None:
         while True:
             began = time.monotonic()
             left_out = self._send(link)
-            now, self._failures = time.monotonic(), 0
-            pause = max(self._config.interval, min(LONGEST_PAUSE, now - began))
-            # The next copy will take about as long as this one.
-            lag = max(2 * (now - began) + pause, 0.0 if self._error else now - (self._current or began))
-            self._current, self._lags = began, [*(pair for pair in self._lags if now - pair[0] < WINDOW_SECONDS), (now, lag)]
-            self._report(left_out)
+            pause = max(self._config.interval, min(LONGEST_PAUSE, time.monotonic() - began))
+            self._report.note_copy(began, pause, left_out)
             if self._finishing:
                 return
             self._pause(pause)
@@ -77,27 +67,19 @@ class Sender:
             raise ApplyError(f"{self._config.data} was removed or replaced, so nothing is sent; restart {self._config.path}")
         self._disk.confirm(time.time())
         transfer, serial = Transfer(link, own.term, self._changes), time.monotonic_ns()
-        if transfer.before.copy != self._theirs.copy or time.monotonic() - self._changes.compared > self._config.rescan:
+        if transfer.before.copy != self._report.theirs.copy or time.monotonic() - self._changes.compared > self._config.rescan:
             self._changes.request_comparison()
         if self._finishing:
             self._changes.request_scan()
         transfer.stage(own)
         if transfer.is_empty and transfer.before.copy and transfer.before.copy.term == own.term:
             serial = transfer.before.copy.serial
-        self._theirs = transfer.commit(own._replace(serial=FINAL if self._finishing else serial))
+        self._report.theirs = transfer.commit(own._replace(serial=FINAL if self._finishing else serial))
         return describe_left_out(transfer.left_out)
 
     def _pause(self, seconds: float) -> None:
         with suppress(Empty):
             self._finishing = self._finishing or self._asked.get(timeout=seconds)
-
-    def _report(self, error: str) -> None:
-        if error != self._error:
-            LOG.warning("%s: %s", self._node, error or "its copy is current again")
-        self._error, worst = error, max((lag for _, lag in self._lags), default=0.0)
-        report = {"current": self._current, "worst": worst, "error": error, "failures": self._failures, "aside": self._theirs.aside}
-        with suppress(HaError):
-            self._host.replace(self._config.report(self._node), json.dumps(report))
 
 
 if __name__ == "__main__":

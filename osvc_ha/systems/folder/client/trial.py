@@ -4,31 +4,35 @@ from __future__ import annotations
 
 import secrets
 import shlex
-import shutil
 from contextlib import closing, suppress
 
+from osvc_ha.cluster.conventions import SNAPSHOT_DISK
 from osvc_ha.host import Host
 from osvc_ha.machine.ssh import ssh_to
 from osvc_ha.planner.errors import ApplyError, HaError
 from osvc_ha.systems.folder.config import parse
 from osvc_ha.systems.folder.state import Copy, Term
 
+from .answers import make_receiver
 from .link import Link
-from .transfer import send_copy
+
+REMOVE = f'umount --lazy "$0/{SNAPSHOT_DISK}"; rm -rf "$0" "$1"'
 
 
-def try_sending(node: str, host: Host) -> str:
+def try_sending(node: str, method: str, host: Host) -> str:
     """Return why a sender on this node would fail to reach that one; "" if it would not."""
     nonce = secrets.token_hex(4)
-    config, term = parse({"path": f"osvc-ha/svc/trial-{nonce}"}), Term(1, "", nonce)
+    config, term = parse({"path": f"osvc-ha/svc/trial-{nonce}", "method": method}), Term(1, "", nonce)
+    own, remove = make_receiver(config, host), ("sh", "-c", REMOVE, config.directory, config.runtime_dir)
     try:
-        host.replace(config.data / "file", nonce)
-        with closing(Link(node, config, host)) as link:
-            send_copy(link, term, Copy(term))
+        with own.disk.opened() as record, closing(Link(node, config, host)) as link:
+            own.disk.open_data(record)
+            host.replace(config.data / "file", nonce)
+            own.send_once(link, term, Copy(term), 0.0)
     except HaError as error:
-        return str(error).removeprefix(f"{node}: ")
+        return str(error).removeprefix(f"{node}: ").replace(f"/osvc-ha.trial-{nonce}", "")
     finally:
-        shutil.rmtree(config.directory, ignore_errors=True)
-        with suppress(ApplyError):
-            host.run([*ssh_to(node), shlex.join(("rm", "-rf", config.directory))])
+        for argv in (remove, (*ssh_to(node), shlex.join(remove))):
+            with suppress(ApplyError):
+                host.run(argv)
     return ""

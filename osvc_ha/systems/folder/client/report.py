@@ -1,0 +1,60 @@
+"""What a sender tells the status about one standby, in a file."""
+
+from __future__ import annotations
+
+import json
+from contextlib import suppress
+from typing import List, Optional, Tuple
+
+from osvc_ha.host import Host
+from osvc_ha.machine.lazy_log import LazyLog
+from osvc_ha.planner.errors import HaError
+from osvc_ha.systems.folder.config import Config
+from osvc_ha.systems.folder.state import Record, Standby
+
+LOG = LazyLog("osvc_ha.folder")
+WINDOW_SECONDS = 60.0
+LONGEST_PAUSE = 15.0
+
+
+def read_report(config: Config, node: str, host: Host) -> Standby:
+    """Read a sender's report."""
+    if not (text := host.read(config.report(node))):
+        return Standby()
+    report = json.loads(text)
+    behind = report["current"] and max(report["worst"], host.monotonic() - report["current"])
+    return Standby(behind, report["error"], tuple(report["aside"]), tuple(report.get("warnings", ())))
+
+
+class Report:
+    """Writes the report, and goes on from that of a sender that has died. theirs: the standby's last answer. failures: in a row."""
+
+    def __init__(self, config: Config, node: str, host: Host) -> None:
+        self._file, self._node, self._host, self._path = config.report(node), node, host, config.path
+        self.theirs, self.failures, self._error = Record(), 0, ""
+        self._current: Optional[float] = json.loads(host.read(self._file) or "{}").get("current")
+        self._lags: List[Tuple[float, float]] = []
+        self._write("")
+
+    def note_copy(self, moment: float, pause: float, left_out: str = "") -> None:
+        """Note that the standby has every write before a moment. pause: the seconds from its answer until the next copy begins."""
+        now = self._host.monotonic()
+        # The next copy will take about as long as this one.
+        lag = max(2 * (now - moment) + pause, 0.0 if self._error else now - (self._current or moment))
+        self._lags = [*(pair for pair in self._lags if now - pair[0] < WINDOW_SECONDS), (now, lag)]
+        self._current, self.failures = moment, 0
+        self._write(left_out)
+
+    def note_failure(self, error: Exception) -> float:
+        """Note a failed copy, and return the seconds until the next try."""
+        self.failures += 1
+        self._write(str(error).removeprefix(f"{self._node}: "))
+        return min(LONGEST_PAUSE, self.failures)
+
+    def _write(self, error: str) -> None:
+        if error != self._error:
+            LOG.warning("%s on %s: %s", self._path, self._node, error or "its copy is current again")
+        self._error, worst = error, max((lag for _, lag in self._lags), default=0.0)
+        report = {"current": self._current, "worst": worst, "error": error, "failures": self.failures}
+        with suppress(HaError):
+            self._host.replace(self._file, json.dumps({**report, "aside": self.theirs.aside, "warnings": self.theirs.warnings}))

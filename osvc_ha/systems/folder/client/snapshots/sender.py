@@ -1,0 +1,164 @@
+"""Keeps the standbys of all active folders of this node current, as one process. It ends when no folder is left."""
+
+from __future__ import annotations
+
+import json
+import logging
+import os
+import signal
+import threading
+import time
+from contextlib import ExitStack
+from typing import Dict, Optional, Tuple
+
+from osvc_ha.host import Host
+from osvc_ha.planner.errors import ApplyError, HaError
+from osvc_ha.systems.folder.client.report import Report
+from osvc_ha.systems.folder.config import config_from
+from osvc_ha.systems.folder.state import Copy
+
+from . import btrfs
+from .chain import Holdings, name_snapshot
+from .disk import SnapshotDisk
+from .line import Lines
+from .pausing import pause_writers, resume_writers
+from .process import FOLDERS, RUNNING, SENDING
+from .stream import Stream
+
+LOG = logging.getLogger("osvc_ha.folder")
+POLL_SECONDS, LOCK_SECONDS, LONGEST_REST = 0.2, 2.0, 600.0
+
+
+class Folder:
+    """Sends one folder, with a thread for each standby. The threads share their snapshots, so the standbys have the same ones."""
+
+    def __init__(self, orders: str, lines: Lines, host: Host) -> None:
+        fields = json.loads(orders)
+        self._config, self._peers, self._lines, self._host = config_from(fields["config"]), fields["peers"], lines, host
+        self._disk, self._lock, self._over = SnapshotDisk(self._config, host), threading.Lock(), threading.Event()
+        if (own := self._disk.read().copy) is None:
+            raise ApplyError(f"{self._config.data} was removed, so nothing is sent; restart {self._config.path}")
+        self._own, self._holdings = own, Holdings(self._disk.list_snapshots(), self._peers)
+        self._newest: Optional[Copy] = None
+        # When the newest snapshot last had every write, and when the next round begins.
+        self._moment = self._due = 0.0
+        self._sending: Dict[str, str] = {}
+
+    def run(self) -> None:
+        """Send until ``end`` is called. The lock on SENDING tells other processes that."""
+        resume_writers(self._config, self._host)
+        reports = {node: Report(self._config, node, self._host) for node in self._peers}
+        with self._host.lock(self._config.runtime(SENDING), LOCK_SECONDS), self._disk.image.tended():
+            for node, report in reports.items():
+                threading.Thread(target=self._keep_current, args=(node, report), daemon=True).start()
+            self._over.wait()
+            # A snapshot may be under way. The threads take none after that.
+            with self._lock:
+                pass
+
+    def end(self) -> None:
+        """Make the threads end."""
+        self._over.set()
+
+    def _keep_current(self, node: str, report: Report) -> None:
+        pause = 0.0
+        while not self._over.wait(pause):
+            began = time.monotonic()
+            try:
+                moment = self._send(node, report)
+                pause = max(0.0, moment + self._config.interval - time.monotonic())
+                with self._lock:
+                    if not self._over.is_set():
+                        report.note_copy(moment, pause)
+            except (HaError, OSError) as error:
+                with self._lock:
+                    self._sending.pop(node, None)
+                    if not self._over.is_set():
+                        # A long stream that fails each time must not take the whole line.
+                        rest = min(LONGEST_REST, time.monotonic() - began) if report.failures else 0.0
+                        pause = max(rest, report.note_failure(error))
+
+    def _send(self, node: str, report: Report) -> float:
+        """Do one round, and return the moment up to which the standby has every write."""
+        stream = Stream(self._lines.open_line(node, self._config), self._disk, self._own.term, self._over.is_set)
+        if report.failures:
+            # No container is paused for a node that does not answer.
+            report.theirs = stream.ask("confirm", copy=self._own, age=0.0)
+        copy, moment = self._supply_snapshot(node)
+        if report.theirs.copy == copy:
+            report.theirs = stream.ask("confirm", copy=copy, age=time.monotonic() - moment)
+        if report.theirs.copy != copy:
+            before = stream.transfer(copy)
+            with self._lock:
+                self._holdings.note_snapshots(node, before.snapshots)
+                keep = self._holdings.release_snapshots(node, self._disk.list_snapshots())
+            report.theirs = stream.commit(copy, time.monotonic() - moment, sorted(keep))
+            with self._lock:
+                self._holdings.note_snapshots(node, report.theirs.snapshots)
+        return moment
+
+    def _supply_snapshot(self, node: str) -> Tuple[Copy, float]:
+        with self._lock:
+            if self._over.is_set():
+                raise ApplyError("the folder is no longer active")
+            if self._newest is None or time.monotonic() >= self._due:
+                self._newest, self._moment = self._renew_snapshot()
+                self._due = self._moment + self._config.interval
+            self._sending[node] = name_snapshot(self._newest)
+            return self._newest, self._moment
+
+    def _renew_snapshot(self) -> Tuple[Copy, float]:
+        """Return the newest snapshot, or a new one after a change."""
+        disk, moment = self._disk, time.monotonic()
+        disk.confirm(time.time())
+        newest = {name_snapshot(self._newest)} if self._newest else set()
+        disk.delete_snapshots({*self._holdings.list_needed(disk.list_snapshots()), *self._sending.values(), *newest})
+        if self._newest and not disk.has_changed(name_snapshot(self._newest)):
+            return self._newest, moment
+        copy = self._own._replace(serial=time.monotonic_ns())
+        with pause_writers(self._config, disk.image.root, self._host):
+            moment = time.monotonic()
+            btrfs.take_snapshot(disk.live, disk.snapshots / name_snapshot(copy))
+        return copy, moment
+
+
+def serve_folders(host: Host) -> None:
+    """Send each folder that has its orders in FOLDERS."""
+    lines, folders = Lines(host), dict[str, Optional[Folder]]()
+    while wanted := {name for name in os.listdir(FOLDERS) if not name.startswith(".")}:
+        for name in folders.keys() - wanted:
+            if folder := folders.pop(name):
+                folder.end()
+        for name in wanted - folders.keys():
+            folders[name] = _begin_folder(name, lines, host)
+        time.sleep(POLL_SECONDS)
+    for folder in filter(None, folders.values()):
+        folder.end()
+
+
+def _begin_folder(name: str, lines: Lines, host: Host) -> Optional[Folder]:
+    try:
+        folder = Folder((FOLDERS / name).read_text(), lines, host)
+    except (HaError, OSError) as error:
+        LOG.error("%s", error)
+        return None
+    threading.Thread(target=folder.run).start()
+    return folder
+
+
+def _restart(failure: threading.ExceptHookArgs) -> None:
+    """A thread that has ended would leave its standby behind without a word. The parent restarts this process after a signal."""
+    threading.__excepthook__(failure)
+    os.kill(os.getpid(), signal.SIGKILL)
+
+
+if __name__ == "__main__":
+    logging.basicConfig(level=logging.INFO, format="%(asctime)s %(message)s")
+    threading.excepthook = _restart
+    with ExitStack() as stack:
+        try:
+            stack.enter_context(Host().lock(RUNNING, 0.1))
+        except ApplyError:
+            # Another start was quicker.
+            raise SystemExit from None
+        serve_folders(Host())
