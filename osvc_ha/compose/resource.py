@@ -154,6 +154,9 @@ class Resource:
             self._arguments += [(word, word) for word in ("--net", name_network(draft.group.path))]
             for alias in self._container.aliases:
                 self._add("network-alias", alias)
+            if draft.choices.agent == "3":
+                # With the agent's own ndots:2, each lookup of a neighbour would first ask the provider's resolver for three other names.
+                self._add("dns-option", "ndots:0")
         else:
             self._section["netns"] = mode
 

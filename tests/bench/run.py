@@ -62,6 +62,9 @@ import reloads
 import restores
 import shared_port
 import silent_node
+import snapshot_costs
+import snapshot_cuts
+import snapshot_rounds
 import stalls
 import start_up
 import store_images
@@ -116,6 +119,9 @@ MODULES = (
     agent_drbd,
     folder_copies,
     folder_sqlite,
+    snapshot_costs,
+    snapshot_cuts,
+    snapshot_rounds,
     dns_cloudflare,
     dns_knot,
     agent_cost,

@@ -1,12 +1,13 @@
 """Runs MariaDB in the current directory, checks the bank there, and makes transfers until it is killed.
 
 Each transfer has a file, which is written before its row and never synced. /run/bank gets the time of the last transfer that was found, and
-/run/committed that of each new one.
+/run/committed that of each new one. With an argument it only writes the milliseconds of a commit to /run/commit-ms.
 """
 
 import os
 import random
 import subprocess
+import sys
 import time
 from itertools import count
 from pathlib import Path
@@ -48,8 +49,19 @@ def check_bank(client):
     return int(last), at
 
 
+def time_commits(client, commits=4000):
+    update, began = "UPDATE account SET money = money + 1 - 2 * (id = 1) WHERE id < 3;\n", time.perf_counter()
+    subprocess.run(client, input=update * commits, text=True, check=True)
+    Path("/run/commit-ms").write_text(str(1000 * (time.perf_counter() - began) / commits))
+
+
 def main():
-    _, client = start_server(Path("db").absolute(), "/run/bank.sock")
+    server, client = start_server(Path("db").absolute(), "/run/bank.sock")
+    if sys.argv[1:]:
+        with server:
+            time_commits(client)
+            server.terminate()
+        return
     os.makedirs("files", exist_ok=True)
     last, at = check_bank(client)
     session = subprocess.Popen(client, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, bufsize=1)

@@ -15,7 +15,7 @@ from pathlib import Path
 from node_init import furnish, mount
 
 # Room for Redis, MongoDB, etcd, PostgreSQL and the images of an application.
-SIZE = "4G"
+SIZE = "16G"
 RESERVED_BYTES = 1 << 20
 # mongod locks memory.
 CAPABILITIES = "--capability=CAP_NET_ADMIN,CAP_IPC_LOCK"

@@ -29,6 +29,8 @@ own /proc/sys/vm/overcommit_memory '0\\n'
 own /sys/kernel/mm/transparent_hugepage/enabled 'always [madvise] never\\n'
 /lib/systemd/systemd-sysctl --prefix=/vm/overcommit_memory
 ssh-keygen -A
+mknod /dev/loop-control c 10 237
+for number in $(seq 0 63); do mknod /dev/loop$number b 7 $number; done
 """
 EARLY = "[Unit]\nDefaultDependencies=no\nBefore=sysinit.target\n"
 FILES = {

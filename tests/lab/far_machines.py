@@ -13,9 +13,9 @@ ROUTER = "cd /proc/sys/net/ipv4; echo 1 >ip_forward; echo 0 | tee conf/*/rp_filt
 
 
 class FarMachines(Machines):
-    """round_trip: in seconds. rest: for another kind of Machines, in a class that inherits from both."""
+    """round_trip: in seconds. loss: a share of the packets. rest: for another kind of Machines, in a class that inherits from both."""
 
-    def __init__(self, count, round_trip, *rest):
+    def __init__(self, count, round_trip, *rest, loss=0):
         super().__init__(count, *rest)
         argv = self.outside([sys.executable, delay_line.__file__, str(count + 1)])
         self._line = subprocess.Popen(argv, stdin=subprocess.PIPE, text=True, bufsize=1)
@@ -26,7 +26,7 @@ class FarMachines(Machines):
             self._ip(f"route add default dev far{number} table {number}")
             self._ip(f"rule add iif bridge0 from {address} lookup {number}")
         for source, target in itertools.permutations(range(1, count + 1), 2):
-            print(source, target, round_trip / 2, 0, file=self._line.stdin)
+            print(source, target, round_trip / 2, loss, file=self._line.stdin)
 
     def close(self):
         self._line.communicate()

@@ -71,10 +71,10 @@ class Nodes(folder_nodes.Nodes):
         own = next(line[3:] for line in Path("/proc/self/cgroup").read_text().splitlines() if line.startswith("0::"))
         return f"/sys/fs/cgroup{own.rstrip('/')}/{self.machines.cgroup(name)}/resource/container"
 
-    def contain(self, name, *argv):
+    def contain(self, name, *argv, folder=DATA):
         """Start a program as an engine would: in a cgroup, and in a mount namespace with the folder at /mnt."""
         cgroup = self.cgroup(name)
-        inner = shlex.join(("unshare", "--mount", "sh", "-ec", f'mount --bind {DATA} /mnt; cd /mnt; exec "$@"', "sh", *argv))
+        inner = shlex.join(("unshare", "--mount", "sh", "-ec", f'mount --bind {folder} /mnt; cd /mnt; exec "$@"', "sh", *argv))
         return self.machines.spawn(name, ["sh", "-ec", f"mkdir -p {cgroup}; echo $$ >{cgroup}/cgroup.procs; exec {inner}"])
 
     def end_container(self, name, process):
@@ -97,13 +97,13 @@ class Nodes(folder_nodes.Nodes):
     def read_lag(self, active, standby):
         return int(re.search(rf"copy on {standby}: at most (\d+) s", self.do(active, "status"))[1])
 
-    def open_bank(self, name):
+    def open_bank(self, name, folder=DATA):
         """Start MariaDB and its client, which fails unless the sum is right and each row has its file.
 
         Returns their process, and the time of the last transfer that they have found.
         """
         self.sh(name, "rm -f /run/bank /run/committed")
-        process, found = self.contain(name, sys.executable, BANK), self.file(name, "/run/bank")
+        process, found = self.contain(name, sys.executable, BANK, folder=folder), self.file(name, "/run/bank")
         wait_until("the bank", lambda: process.poll() is not None or found.exists(), 120)
         assert process.poll() is None, (self.machines.directory / f"{name}.log").read_text()[-3000:]
         return process, float(found.read_text())
@@ -121,6 +121,21 @@ class Nodes(folder_nodes.Nodes):
         bank, newest = self.open_bank(heir)
         self.boot(active)
         return bank, max(0.0, last - newest), shown
+
+    def cut_standby(self, active, standby, after):
+        """Cut a standby's power some seconds into a round, and open the bank on the snapshot that it has after its boot."""
+        confirmed = time.monotonic()
+        self.copied(active)
+        self.await_transfers(active, after)
+        self.cut_power(standby)
+        self.machines.part(active, standby)
+        self.boot(standby)
+        self.sh(standby, f"mount -o loop {HOME}/disk.img {DISK} && btrfs subvolume snapshot {self.newest(standby)} {DISK}/try")
+        bank, newest = self.open_bank(standby, f"{DISK}/try")
+        assert newest > confirmed - 0.5, "it has lost a snapshot that it had confirmed"
+        self.end_container(standby, bank)
+        self.sh(standby, f"btrfs subvolume delete {DISK}/try && umount {DISK}")
+        self.machines.heal(active)
 
     def await_transfers(self, name, seconds):
         until, told = time.monotonic() + seconds, self.file(name, "/run/committed")

@@ -1,4 +1,4 @@
-"""Gitea runs under Compose, goes through docs/start.md and docs/compose.md, and outlives each node.
+"""Gitea runs under Compose, goes through docs/start.md and docs/compose.md, and outlives each node. So does WordPress.
 
 Each test begins where the last has ended. The seconds are printed beside their limits, and are not asserted.
 """
@@ -15,6 +15,7 @@ from contextlib import contextmanager
 import boot_image
 import gitea_site
 import pytest
+import wordpress_site
 from boot_lab import BEYOND, BootLab
 from gitea_site import HOME
 from pasted import NODES, blocks, lines
@@ -24,6 +25,7 @@ from osvc_ha.lab.mongo_program import why_no_mongod
 pytestmark = pytest.mark.timeout(1500)
 GITEA, TRAEFIK = "gitea/svc/server", "gitea/svc/traefik"
 *PREPARE, TRIAL, MOVE = lines("compose")
+BLOG, QUEUE = "blog/svc/wordpress", "blog/svc/queue"
 OLD = "docker ps -qf label=com.docker.compose.project"
 POLICIES = f"docker inspect -f {{{{.HostConfig.RestartPolicy.Name}}}} $({OLD})"
 FOLDERS = "/var/lib/osvc_ha/folders"
@@ -108,7 +110,8 @@ def begin(lab):
         lab.shell(node, "dpkg --purge $(dpkg-query -Wf '${Package} ' 'postgresql*' 'redis*') && ! command -v psql redis-server")
     measure_own_times(lab)
     for line in PREPARE:
-        done = attempt(lab, line)
+        # WordPress shows the snapshots that `auto` would choose here.
+        done = attempt(lab, line.replace("--replicate auto", "--replicate copies"))
         assert done.code == 0, done.out
         lab.user.assert_reads_all("n1")
 
@@ -265,8 +268,8 @@ def assert_ssh_only_by_the_listener(lab, witness):
     assert lab.user.read_greeting(home, int(service.env["osvc.l4.port222.target_port"])) == b""
 
 
-def await_copies(lab, node):
-    now, reports = time.monotonic(), list(lab.file(node, "/run/osvc_ha/folders/gitea.server").glob("*.report"))
+def await_copies(lab, node, folder="gitea.server"):
+    now, reports = time.monotonic(), list(lab.file(node, f"/run/osvc_ha/folders/{folder}").glob("*.report"))
     lab.wait("current copies", lambda: all((json.loads(report.read_text())["current"] or 0) > now for report in reports))
 
 
@@ -410,3 +413,58 @@ def test_a_node_that_refuses_clients_is_not_called_well_and_retry_starts_it(lab)
     lab.shell(home, f"osvc-ha retry {TRAEFIK}")
     lab.await_serving()
     lab.user.assert_reads_all(*NODES)
+
+
+def test_wordpress_and_rabbitmq_are_imported_with_snapshots(lab):
+    """The first run prints the command for that. MariaDB and the uploads are one service. Gitea makes room for them."""
+    if GITEA in lab.cluster("n1").objects:
+        lab.shell("n1", f"om {GITEA} purge --wait && om 'gitea/svc/*' purge --wait")
+    lab.blog, inside = wordpress_site.set_up(lab, "n1"), f"cd {wordpress_site.HOME}"
+    assert f"run `{PREPARE[0]}`" in attempt(lab, f"{inside}; osvc-ha import compose").out
+    said = [attempt(lab, f"{inside}; {line}") for line in (*PREPARE, TRIAL)]
+    assert "(db, wordpress): fails over, with its files by snapshots, because db is a database server" in said[0].out
+    lab.blog.publish("n1", "after-the-trial")
+    said.append(attempt(lab, f"{inside}; {MOVE}"))
+    assert [done.code for done in said] == [0] * 4 and "services would stop or lose data" in said[-1].out
+    assert "a store in one container" not in said[-1].out
+    lab.wait("the posts and the queue", lambda: all(map(lab.blog.reads_all, NODES)))
+
+
+@pytest.mark.parametrize("lost", NODES)
+def test_a_post_with_its_picture_and_a_durable_queue_outlive_a_power_cut(lab, lost):
+    """Both services are moved to that node first. The node that returns gets the snapshots again."""
+    witness = lab.others(lost)[-1]
+    for path in (path for path in (BLOG, QUEUE) if lab.cluster(witness).object(path).placed() != (lost,)):
+        lab.shell(witness, f"om {path} switch --to {lost} --wait")
+    lab.wait("the posts and the queue", lambda: lab.blog.reads_all(witness))
+    lab.blog.publish(witness, f"before-{lost}")
+    for folder in ("blog.wordpress", "blog.queue"):
+        await_copies(lab, lost, folder)
+    began = time.time()
+    lab.cut_power(lost)
+    assert lab.machines._host.wait(lambda: lab.blog.read_pictures(witness, 2.0) == lab.blog.pictures, 120, 0.25)
+    tell(f"{lost} ran WordPress: away for {time.time() - began:.1f} s")
+    lab.wait("both nodes", lambda: all(map(lab.blog.reads_all, lab.others(lost))))
+    lab.boot(lost)
+    lab.wait(f"{lost} serves", lambda: lab.blog.reads_all(lost))
+    await_copies(lab, lab.cluster(witness).object(BLOG).placed()[0], "blog.wordpress")
+    lab.shell(lost, f"rm -rf {FOLDERS}/blog.*/disk/aside/*")
+    lab.await_serving(witness)
+
+
+def test_wordpress_goes_back_to_a_plain_folder_and_a_single_folder_gets_snapshots(lab):
+    """The command is typed on another node. Compose's original is old by now, so the next import is refused."""
+    (home,) = lab.cluster("n1").object(BLOG).placed()
+    other, data = lab.others(home)[0], f"{FOLDERS}/blog.wordpress/data"
+    assert "would be a plain directory" in lab.shell(other, f"osvc-ha unreplicate {BLOG}")
+    tell(lab.shell(other, f"osvc-ha unreplicate {BLOG} --yes"))
+    assert lab.shell(home, f"stat -c %F {data}; findmnt -nt btrfs -o TARGET").split() == ["directory", f"{FOLDERS}/blog.queue/disk"]
+    lab.wait("the posts", lambda: all(map(lab.blog.reads_all, NODES)))
+    lab.blog.publish(other, "plain")
+    done = attempt(lab, f"cd {wordpress_site.HOME}; {PREPARE[-1]}")
+    assert done.code == 4 and f"its current data in the plain folder {data}" in done.out
+
+    lab.shell(home, "mkdir /srv/notes; echo kept >/srv/notes/file")
+    lab.shell(home, "osvc-ha import folder /srv/notes prod/svc/notes --replicate snapshots --yes")
+    (active,) = lab.cluster(home).object("prod/svc/notes").placed()
+    assert lab.shell(active, f"cat {FOLDERS}/prod.notes/data/notes/file") == "kept\n"

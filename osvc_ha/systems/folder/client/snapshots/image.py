@@ -25,7 +25,7 @@ MKFS = ("mkfs.btrfs", "--quiet", "-K", "--metadata=single", "--data=single")
 OPTIONS = "loop,noatime,nodev,nodiscard,flushoncommit"
 UNREADABLE = re.compile("wrong fs type|read superblock|needs cleaning|Input/output error")
 OTHER_WAYS = "or replicate the folder by copies or on DRBD: docs/folders.md"
-UPKEEP_SECONDS, SCRUB_SECONDS = 0.5, 7 * 86400.0
+UPKEEP_SECONDS, SCRUB_SECONDS = 0.25, 7 * 86400.0
 
 
 class Image:

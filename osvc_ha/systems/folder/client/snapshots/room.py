@@ -11,7 +11,8 @@ from typing import NamedTuple, Tuple
 from osvc_ha.cluster.conventions import SMALLEST_IMAGE
 
 MB = 2**20
-AHEAD, SPARSE_END, LEAST_CHANGE = 64 * MB, 4096 * MB, 16 * MB
+# btrfs allocates a tenth of its size at once, and up to three such chunks for a few files. So a longer sparse end would cost room.
+AHEAD, SPARSE_END, LEAST_CHANGE = 64 * MB, 2048 * MB, 16 * MB
 # The node's other programs keep a twentieth of the disk, and at most this.
 LARGEST_MARGIN = 1024 * MB
 WARN_SHARE, WARN_BYTES = 0.15, 10240 * MB
@@ -44,7 +45,7 @@ def plan_room(room: Room) -> Tuple[int, int]:
     spare, solid = max(0, room.spare - (reserved - room.reserved)), max(reserved, room.allocated, SMALLEST_IMAGE)
     # Other folders count on the same spare room.
     wanted, present = min(max(SPARSE_END, room.allocated), spare // 2), room.size - solid
-    too_small, too_large = present < wanted // 2 and wanted - present >= LEAST_CHANGE, present > spare
+    too_small, too_large = present < wanted * 3 // 4 and wanted - present >= LEAST_CHANGE, present > spare
     return reserved, (solid + wanted) // MB * MB if too_small or too_large else room.size
 
 
