@@ -193,8 +193,10 @@ def _risks(forecast: Forecast, path: str) -> Iterator[Tuple[str, str]]:
     if (now := forecast.effect(path, "")).cause and now.serves:
         yield f"already now, {now.cause}", now.remedy
     yield from _of_traits(forecast, path)
-    for binding in bindings[: bool(profile.copies or profile.snapshots)]:
-        cause = f"its files follow seconds behind {binding.store}, so after a power cut a row there may name a file that is missing"
+    # Redis mostly has caches and queues, and is asynchronous itself.
+    databases = [one.store for one in bindings if "redis" not in known.profiles.get(one.store, profile).systems]
+    if databases and (profile.copies or profile.snapshots):
+        cause = f"its files follow seconds behind {databases[0]}, so after a power cut a row there may name a file that is missing"
         yield cause, forecast.edit(path, TOGETHER)
     nightly = f"env.backup_schedule={add_all_weeks(NIGHTLY) if cluster.agent == '3' else NIGHTLY}"
     if profile.no_backups:

@@ -14,7 +14,7 @@ GIVEN_FILES = "files"
 # The mode of the directory around a replicated folder, while the application may enter it.
 OPEN_FOLDER = 0o711
 # The methods of a replicated folder, and where the second mounts its file system in that directory.
-COPIES, SNAPSHOTS, SNAPSHOT_DISK = "copies", "snapshots", "disk"
+COPIES, SNAPSHOTS, SNAPSHOT_DISK = "copies", "snapshots", "btrfs"
 # The kernel shrinks no btrfs below so many bytes.
 SMALLEST_IMAGE = 256 * 2**20
 OLDEST_TRAEFIK = (2, 11)

@@ -18,6 +18,7 @@ from osvc_ha.cli import tree
 from osvc_ha.cluster.imported import PROJECT
 from osvc_ha.cluster.snapshot import snapshot_of
 from osvc_ha.cluster.types import Cluster, Instance, Node, Object
+from osvc_ha.operations.folders import merged
 
 NODES = ("n1", "n2", "n3")
 BACKUPS = {"backup_schedule": "02:00-04:00", "backup_command": "/bin/ship"}
@@ -224,6 +225,15 @@ def test_a_folder_on_a_volume_moves_with_its_service(world):
     """The volume is a service of its own."""
     world.add("files", "volume-glusterfs", mount="/srv/files")
     assert world.set("shop env.container_mounts=/srv/files/up:/up").row()[0] == "moves"
+
+
+def test_a_server_in_snapshots_moves_and_files_beside_a_store_may_lag(world):
+    """The shop has a binding to PostgreSQL."""
+    world.add("files", "folder-snapshots")
+    world.objects[SHOP].config.update(merged(world.objects[SHOP].config, world.objects.pop("prod/svc/files").config))
+    world.set("shop env.folder=/srv/shop", "shop env.image=mariadb:11", "shop env.container_mounts=/srv/shop/data/db:/var/lib/mysql")
+    assert world.row()[0] == "moves" and "a store in one container" not in world.said()
+    assert "by snapshots, so a power cut loses" in world.said() and f"its files follow seconds behind {PG}" in world.said()
 
 
 def test_an_application_stops_with_what_it_needs(world):

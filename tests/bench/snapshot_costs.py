@@ -136,7 +136,7 @@ def _await_rest(nodes: Nodes, active: str) -> None:
     for _ in range(3):
         nodes.copied(active)
     for name in nodes.names:
-        nodes.sh(name, f"for disk in {FOLDERS}/*/disk; do btrfs -q subvolume sync $disk; sync -f $disk; done; sync -f {FOLDERS}")
+        nodes.sh(name, f"for disk in {FOLDERS}/*/btrfs; do btrfs -q subvolume sync $disk; sync -f $disk; done; sync -f {FOLDERS}")
 
 
 def _list_processes(nodes: Nodes, name: str, file: str) -> str:

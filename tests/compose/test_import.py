@@ -73,7 +73,7 @@ def test_a_mistake_is_named_and_nothing_is_written(run, text, option, words):
         ({"volumes": ["/var/run/docker.sock:/s"]}, "because web mounts /var/run/docker.sock"),
         ({"volumes": ["/etc/localtime:/etc/localtime"]}, "(web): fails over\n"),
         ({"devices": ["/dev/null"]}, "because web uses a device"),
-        ({"image": "mariadb:11", "volumes": ["./db:/var/lib/mysql"]}, "`--replicate web=drbd:SIZE` lets it move"),
+        ({"image": "mariadb:11", "volumes": ["./db:/var/lib/mysql"]}, "`--replicate web=snapshots` lets it move"),
         ({"image": "mongodb/mongodb-community-server"}, "is a store without a volume"),
         ({"ports": ["53:53/udp"]}, "because web publishes 53/udp"),
         ({"ports": ["127.0.0.1:80:80"]}, "web.ports.0.host_ip: it gets no listener"),

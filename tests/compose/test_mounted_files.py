@@ -30,10 +30,10 @@ def read_report(result):
 
 
 @pytest.mark.parametrize("name", ["pg/16/main/PG_VERSION", "ibdata1", "a/WiredTiger.wt", "a/master.mdf", "data.ms/VERSION", "_dbs.couch"])
-def test_the_files_of_a_server_need_drbd_whatever_its_image(name):
+def test_the_files_of_a_server_need_snapshots_whatever_its_image(name):
     """An embedded database beside them does not hide them."""
     make_files({f"data/{name}": "", "data/data.mdb": ""})
-    assert "stays on n1, because web is a store in one container; `--replicate web=drbd:SIZE`" in read_report(convert_mount("data"))
+    assert "stays on n1, because web is a store in one container; `--replicate web=snapshots`" in read_report(convert_mount("data"))
 
 
 def test_a_server_is_found_in_a_volume_and_before_its_first_start(run, monkeypatch):
@@ -73,8 +73,8 @@ def test_import_folder_does_not_choose_copies_for_a_server(osvc_ha):  # noqa: F8
     """With the option it goes on, and asks for the agent."""
     make_files({"data/PG_VERSION": ""})
     done = osvc_ha("import", "folder", "data", "prod/svc/db")
-    assert done.code == 2 and "add --replicate drbd:SIZE" in done.err
-    assert "drbd:SIZE" not in osvc_ha("import", "folder", "data", "prod/svc/db", "--replicate=copies").err
+    assert done.code == 2 and "add --replicate snapshots" in done.err
+    assert "--replicate snapshots" not in osvc_ha("import", "folder", "data", "prod/svc/db", "--replicate=copies").err
 
 
 @pytest.mark.parametrize("way", ["no", "copies", "drbd:1G"])

@@ -27,7 +27,7 @@ NEEDS = {
     "cgroup v2": "" in namespaces.own_cgroups(),
 }
 WHY_NOT = folder_nodes.WHY_NOT or next((f"no {name}" for name, found in NEEDS.items() if not found), "")
-FOLDERS, DISK, LOG = os.path.dirname(HOME), f"{HOME}/disk", "/run/osvc_ha/snapshots/log"
+FOLDERS, DISK, LOG = os.path.dirname(HOME), f"{HOME}/btrfs", "/run/osvc_ha/snapshots/log"
 BANK = str(Path(__file__).with_name("bank.py"))
 SENDER = "pgrep -f '^[^ ]*python.* -m .*snapshots[.]sender'"
 
@@ -130,7 +130,7 @@ class Nodes(folder_nodes.Nodes):
         self.cut_power(standby)
         self.machines.part(active, standby)
         self.boot(standby)
-        self.sh(standby, f"mount -o loop {HOME}/disk.img {DISK} && btrfs subvolume snapshot {self.newest(standby)} {DISK}/try")
+        self.sh(standby, f"mount -o loop {DISK}.img {DISK} && btrfs subvolume snapshot {self.newest(standby)} {DISK}/try")
         bank, newest = self.open_bank(standby, f"{DISK}/try")
         assert newest > confirmed - 0.5, "it has lost a snapshot that it had confirmed"
         self.end_container(standby, bank)

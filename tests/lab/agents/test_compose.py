@@ -84,7 +84,7 @@ def fail_a_copy(lab, line):
 
 
 def move_in(lab):
-    for number, line in enumerate(lines("compose")):
+    for number, line in enumerate(line.replace("auto", "copies") for line in lines("compose")):
         if "--yes" in line:
             fail_a_copy(lab, line)
         assert_serves(lab, "n1", f"before{number}")

@@ -144,7 +144,7 @@ def test_a_part_of_a_snapshot_or_a_damaged_one_is_never_started(nodes):
     nodes.write("n1", "yes the-marked-block | head -c 1M >marked")
     nodes.copied("n1")
     nodes.sh("n1", "tc qdisc add dev eth0 root tbf rate 8mbit burst 32k latency 50ms")
-    nodes.sh("n3", f"flock {HOME}/lock sh -c 'umount {DISK}; rm {HOME}/disk.img'")
+    nodes.sh("n3", f"flock {HOME}/lock sh -c 'umount {DISK}; rm {DISK}.img'")
     wait_until("a part", lambda: "large" in nodes.sh("n3", f"ls {DISK}/incoming/*/* 2>&1; true"), 60)
     nodes.sh("n1", "ss --kill dst n3 >/dev/null; kill $(pgrep -f '^ssh .* n3 '); tc qdisc del dev eth0 root")
     nodes.warns("n1", "the copy on n3 is not current")
@@ -158,12 +158,12 @@ def test_a_part_of_a_snapshot_or_a_damaged_one_is_never_started(nodes):
     written = nodes.listing("n1")
     nodes.do("n1", "stop")
     nodes.cut_power("n1")
-    places = "grep -abo the-marked-block disk.img | sed -n '1~9999s/:.*//p'"
-    damage = f"for at in $({places}); do echo x | dd of=disk.img bs=1 seek=$at conv=notrunc,fsync; done"
-    nodes.sh("n2", f"cd {HOME}; umount disk; {damage}")
+    places = "grep -abo the-marked-block btrfs.img | sed -n '1~9999s/:.*//p'"
+    damage = f"for at in $({places}); do echo x | dd of=btrfs.img bs=1 seek=$at conv=notrunc,fsync; done"
+    nodes.sh("n2", f"cd {HOME}; umount btrfs; {damage}")
     nodes.machines.part("n2", "n3")
     refusal = nodes.attempt("n2", "start", "allow_start_alone=true", lost=["n3"]).err
-    assert f"no node has a whole copy (n2: {HOME}/disk.img has blocks" in refusal
+    assert f"no node has a whole copy (n2: {DISK}.img has blocks" in refusal
     nodes.machines.heal("n2")
     nodes.do("n2", "start")
     assert nodes.listing("n2") == written

@@ -448,7 +448,7 @@ def test_a_post_with_its_picture_and_a_durable_queue_outlive_a_power_cut(lab, lo
     lab.boot(lost)
     lab.wait(f"{lost} serves", lambda: lab.blog.reads_all(lost))
     await_copies(lab, lab.cluster(witness).object(BLOG).placed()[0], "blog.wordpress")
-    lab.shell(lost, f"rm -rf {FOLDERS}/blog.*/disk/aside/*")
+    lab.shell(lost, f"rm -rf {FOLDERS}/blog.*/btrfs/aside/*")
     lab.await_serving(witness)
 
 
@@ -458,7 +458,7 @@ def test_wordpress_goes_back_to_a_plain_folder_and_a_single_folder_gets_snapshot
     other, data = lab.others(home)[0], f"{FOLDERS}/blog.wordpress/data"
     assert "would be a plain directory" in lab.shell(other, f"osvc-ha unreplicate {BLOG}")
     tell(lab.shell(other, f"osvc-ha unreplicate {BLOG} --yes"))
-    assert lab.shell(home, f"stat -c %F {data}; findmnt -nt btrfs -o TARGET").split() == ["directory", f"{FOLDERS}/blog.queue/disk"]
+    assert lab.shell(home, f"stat -c %F {data}; findmnt -nt btrfs -o TARGET").split() == ["directory", f"{FOLDERS}/blog.queue/btrfs"]
     lab.wait("the posts", lambda: all(map(lab.blog.reads_all, NODES)))
     lab.blog.publish(other, "plain")
     done = attempt(lab, f"cd {wordpress_site.HOME}; {PREPARE[-1]}")

@@ -51,7 +51,8 @@ def plan_room(room: Room) -> Tuple[int, int]:
 
 def warn_of_room(room: Room, directory: str) -> str:
     """Return a warning if the disk is nearly full, or the file has not grown; "" otherwise."""
-    if room.free < min(WARN_SHARE * room.total, WARN_BYTES) or min(room.left, room.unused) < AHEAD:
-        left = f"{directory} has room for {min(room.left, room.unused) // MB} MB more, and its disk has {room.free // MB} MB free"
-        return f"{left}; make room on that disk"
+    if room.free < min(WARN_SHARE * room.total, WARN_BYTES):
+        return f"{directory} has room for {room.left // MB} MB more, and its disk has {room.free // MB} MB free; make room on that disk"
+    if room.unused < AHEAD:
+        return f"{directory} is full, although its disk has {room.free // MB} MB free; `dmesg` says why its file has not grown"
     return ""
