@@ -94,7 +94,7 @@ def _listed(words: Tuple[str, ...]) -> str:
 BY_SNAPSHOTS = {
     "folder-copies": "folder-snapshots",
     "copies each change to the others within seconds": "sends a snapshot to the others every two seconds",
-    "rsync and ssh": "btrfs and ssh",
+    "rsync and ssh": "btrfs, rsync and ssh",
     "-method": "method=snapshots -rescan -rsync",
     "max_age rescan allow_start_alone final_timeout rsync": "max_age allow_start_alone final_timeout",
     "@folder directory": "@folder method directory",

@@ -30,9 +30,7 @@ class Config:
     max_age: float = keyword.seconds(
         "A start is refused on a copy that is older and may lack writes. The failover's own time counts. 0: any age.", 600, 0, 31_536_000
     )
-    rescan: float = keyword.seconds(
-        "Seconds between two comparisons of all files, which find writes through mmap.", 600, 1, 86400
-    )
+    rescan: float = keyword.seconds("Seconds between two comparisons of all files, which find writes through mmap.", 600, 1, 86400)
     allow_start_alone: bool = keyword.flag(
         "true: start without a majority, and without the node that wrote last. For a disaster, and to be taken back."
     )

@@ -1,5 +1,6 @@
 """A folder by snapshots, between nodes that lose their power, their network and their room."""
 
+import os
 import sys
 
 import pytest
@@ -81,7 +82,13 @@ def test_mariadb_and_its_files_agree_after_a_power_cut(nodes):
 
 
 def test_a_snapshot_is_one_moment_and_no_death_leaves_a_container_paused(nodes):
-    """The sender is killed, and stopped, during a pause; and then it is killed together with its guard."""
+    """The sender is killed, and stopped, during a pause; and then it is killed together with its guard.
+
+    A sandboxed daemon of the node, which has only inherited a volume's mount, is not paused.
+    """
+    daemon = f"{nodes.cgroup('n1')}/../../daemon"
+    nodes.sh("n1", f"mount --mkdir --bind {DATA} /var/volume; mkdir -p {daemon}")
+    nodes.machines.spawn("n1", ["sh", "-c", f"echo $$ >{daemon}/cgroup.procs; exec unshare --mount sleep 1h"])
     writer, frozen = nodes.contain("n1", sys.executable, "-c", COUNTERS), f"{nodes.cgroup('n1')}/../cgroup.freeze"
     wait_until("the counters", lambda: nodes.write("n1", "cat y || true"), 60)
     for _ in range(3):
@@ -95,7 +102,8 @@ def test_a_snapshot_is_one_moment_and_no_death_leaves_a_container_paused(nodes):
         stood = nodes.write("n1", "cat x")
         wait_until("the writer goes on", lambda stood=stood: nodes.write("n1", "cat x") != stood, 60)
         nodes.copied("n1")
-    nodes.sh("n1", f"sender=$({SENDER}); {catch}; kill -9 $(ps -o ppid= $sender) $sender")
+    paused = nodes.sh("n1", f"sender=$({SENDER}); {catch}; cat /run/osvc_ha/folders/*/paused; kill -9 $(ps -o ppid= $sender) $sender")
+    assert paused == os.path.normpath(frozen)
     wait_until("the guard ends the pause", lambda: nodes.sh("n1", f"cat {frozen}") == "0\n", 60)
     nodes.warns("n1", "its sender does not run")
     nodes.do("n1", "start")

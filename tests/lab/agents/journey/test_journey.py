@@ -458,7 +458,8 @@ def test_wordpress_goes_back_to_a_plain_folder_and_a_single_folder_gets_snapshot
     other, data = lab.others(home)[0], f"{FOLDERS}/blog.wordpress/data"
     assert "would be a plain directory" in lab.shell(other, f"osvc-ha unreplicate {BLOG}")
     tell(lab.shell(other, f"osvc-ha unreplicate {BLOG} --yes"))
-    assert lab.shell(home, f"stat -c %F {data}; findmnt -nt btrfs -o TARGET").split() == ["directory", f"{FOLDERS}/blog.queue/btrfs"]
+    assert lab.shell(home, f"stat -c %F {data}") == "directory\n"
+    assert not [node for node in NODES if "blog.wordpress/btrfs" in lab.shell(node, "cat /proc/mounts")]
     lab.wait("the posts", lambda: all(map(lab.blog.reads_all, NODES)))
     lab.blog.publish(other, "plain")
     done = attempt(lab, f"cd {wordpress_site.HOME}; {PREPARE[-1]}")

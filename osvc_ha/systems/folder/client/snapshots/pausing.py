@@ -10,7 +10,7 @@ from collections.abc import Collection, Iterator
 from contextlib import contextmanager, suppress
 from functools import lru_cache
 from pathlib import Path
-from typing import Dict, List, NamedTuple, Set
+from typing import Dict, List, NamedTuple, Set, Tuple
 
 from osvc_ha.host import Host
 from osvc_ha.machine.mounts import mount_points
@@ -43,20 +43,26 @@ def _survey_writers(second: int, host: Host) -> Writers:
     # The second is where systemd has it beside cgroup v1.
     top = next((top for top in ("/sys/fs/cgroup", "/sys/fs/cgroup/unified") if os.path.exists(f"{top}/cgroup.controllers")), "")
     ours, namespaces = f"{_read_cgroup(os.getpid(), host)}/", {os.readlink("/proc/self/ns/mnt"): set[str]()}
+    inherited = tuple(row[4] for row in _list_live_mounts(own))
     for pid in map(int, filter(str.isdecimal, os.listdir("/proc"))):
         with suppress(OSError):
             if (namespace := os.readlink(f"/proc/{pid}/ns/mnt")) not in namespaces:
-                namespaces[namespace] = _list_written_devices(text_of(pid, "mountinfo", host))
+                namespaces[namespace] = _list_written_devices(text_of(pid, "mountinfo", host), inherited)
             for device in namespaces[namespace]:
                 if cgroup := _read_cgroup(pid, host) if top else "/":
                     found.cgroups.setdefault(device, set()).add("" if ours.startswith(f"{cgroup.rstrip('/')}/") else top + cgroup)
     return found
 
 
-def _list_written_devices(mountinfo: str) -> Set[str]:
-    """The mounts with nosymfollow are those of our own rsync."""
+def _list_live_mounts(mountinfo: str) -> List[List[str]]:
     rows = (line.split() for line in mountinfo.splitlines() if f" /{LIVE}" in line)
-    return {row[2] for row in rows if f"{row[3]}/".startswith(f"/{LIVE}/") and row[5].startswith("rw") and "nosymfollow" not in row[5]}
+    return [row for row in rows if f"{row[3]}/".startswith(f"/{LIVE}/")]
+
+
+def _list_written_devices(mountinfo: str, inherited: Tuple[str, ...]) -> Set[str]:
+    """inherited: the node's own mounts, such as Docker's volumes, which each sandboxed daemon has too. Only our rsync has nosymfollow."""
+    rows = (row for row in _list_live_mounts(mountinfo) if not row[4].endswith(inherited))
+    return {row[2] for row in rows if row[5].startswith("rw") and "nosymfollow" not in row[5]}
 
 
 def _read_cgroup(pid: int, host: Host) -> str:

@@ -119,7 +119,7 @@ def _send_last(links: Mapping[str, Link], disk: SnapshotDisk, copy: Copy, host: 
     def try_nodes(may_be_full: bool) -> Dict[str, str]:
         def try_node(node: str) -> str:
             try:
-                Stream(links[node], disk, copy.term, lambda: host.monotonic() > give_up).send_once(copy, 0.0, may_be_full)
+                Stream(links[node], disk, copy.term, seconds=give_up - host.monotonic()).send_once(copy, 0.0, may_be_full)
             except (HaError, OSError) as error:
                 return "final_timeout has passed" if host.monotonic() > give_up else str(error).removeprefix(f"{node}: ")
             return ""

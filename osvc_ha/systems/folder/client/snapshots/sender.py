@@ -80,7 +80,7 @@ class Folder:
 
     def _send(self, node: str, report: Report) -> float:
         """Do one round, and return the moment up to which the standby has every write."""
-        stream = Stream(self._lines.open_line(node, self._config), self._disk, self._own.term, self._over.is_set)
+        stream = Stream(self._lines.open_line(node, self._config), self._disk, self._own.term, self._over)
         if report.failures:
             # No container is paused for a node that does not answer.
             report.theirs = stream.ask("confirm", copy=self._own, age=0.0)

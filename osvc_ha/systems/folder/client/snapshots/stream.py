@@ -2,18 +2,20 @@
 
 from __future__ import annotations
 
+import math
 import os
 import shlex
 import subprocess
 import tempfile
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from contextlib import suppress
-from typing import Any
+from threading import Event
+from typing import Any, Optional
 
 from osvc_ha.machine.lazy_log import LazyLog
 from osvc_ha.machine.ssh import ssh_to
 from osvc_ha.planner.errors import ApplyError
-from osvc_ha.systems.folder.client.link import LONGEST, Link
+from osvc_ha.systems.folder.client.link import LONGEST, QUESTION_SECONDS, Link
 from osvc_ha.systems.folder.state import Copy, Record, Term
 
 from .chain import find_common, name_snapshot
@@ -29,17 +31,22 @@ class Unusable(ApplyError):
 
 
 class Stream:
-    """Sends a snapshot. is_over: ends the stream when it returns true."""
+    """Sends a snapshot. It fails when ``over`` is set, or after ``seconds``."""
 
-    def __init__(self, link: Link, disk: SnapshotDisk, term: Term, is_over: Callable[[], bool] = lambda: False) -> None:
-        self._link, self._disk, self._term, self._is_over = link, disk, term, is_over
+    def __init__(self, link: Link, disk: SnapshotDisk, term: Term, over: Optional[Event] = None, seconds: float = math.inf) -> None:
+        self._link, self._disk, self._term = link, disk, term
+        self._over, self._deadline = over or Event(), link.host.monotonic() + seconds
         self._name, self._is_full = "", False
 
+    def _count_seconds_left(self) -> float:
+        return 0.0 if self._over.is_set() else max(0.0, self._deadline - self._link.host.monotonic())
+
     def ask(self, word: str, **arguments: Any) -> Record:
-        """Ask the other node about this folder."""
-        if self._is_over():
+        """Ask the other node about this folder. A node that has written last reads all its files when it takes a snapshot."""
+        if not (left := self._count_seconds_left()):
             raise ApplyError("its time has passed")
-        return self._link.ask_about(self._disk.config, word, *[LONGEST] * (word == "take"), term=self._term, **arguments)
+        seconds = min(left, LONGEST if word == "take" else QUESTION_SECONDS)
+        return self._link.ask_about(self._disk.config, word, seconds, term=self._term, **arguments)
 
     def transfer(self, copy: Copy, may_be_full: bool = True) -> Record:
         """Put the snapshot beside the other node's, and return that node's record from before."""
@@ -96,7 +103,7 @@ class Stream:
 
     def _await_end(self, ssh: subprocess.Popen[bytes]) -> None:
         with ssh:
-            while not self._is_over():
+            while self._count_seconds_left():
                 with suppress(subprocess.TimeoutExpired):
                     ssh.communicate(timeout=CHECK_SECONDS)
                     return
