@@ -1,6 +1,6 @@
 """Many rounds of snapshots.
 
-One node sends to one standby without a rest, while a process overwrites random blocks of a 20 MB file. The last tenth of the rounds is
+One node sends to one standby without a rest, while a process overwrites random blocks of a 2 MB file. The last tenth of the rounds is
 compared with the second one. The room is what both file systems use.
 """
 
@@ -28,10 +28,10 @@ FIGURES = (TIME, ROOM)
 WRITER = """
 import os, random, time
 file = os.open("file", os.O_CREAT | os.O_WRONLY)
-for block in range(5000):
+for block in range(500):
     os.pwrite(file, os.urandom(4096), 4096 * block), block % 16 or os.fsync(file)
 while True:
-    os.pwrite(file, os.urandom(4096), 4096 * random.randrange(5000)), time.sleep(0.002)
+    os.pwrite(file, os.urandom(4096), 4096 * random.randrange(500)), time.sleep(0.02)
 """
 
 

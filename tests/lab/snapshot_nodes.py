@@ -51,6 +51,8 @@ class Nodes(folder_nodes.Nodes):
 
     def prepare(self, name):
         """Mount its disk before its ssh server starts."""
+        # Each stream starts root's shell, and this machine's file may take longer than a round.
+        self.file(name, "/root/.bashrc").write_text("")
         attach = ["losetup", "--find", "--show", "--direct-io=on", self.disks[name]]
         device = self.devices[name] = subprocess.check_output(attach, text=True, stderr=subprocess.DEVNULL).strip()
         try:

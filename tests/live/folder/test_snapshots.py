@@ -126,25 +126,44 @@ def test_of_two_active_nodes_the_later_one_wins_and_the_other_sets_its_writes_as
     assert nodes.sh("n1", f"cd {DISK}/aside/*; cat changes.txt files/only") == "changed 'changed'\nnew 'only'\nremoved 'large'\nn1\n"
 
 
+def fill_disk(nodes, name, leave=0):
+    """As another program of the node would."""
+    free = f"$(($(df -B1 --output=avail {FOLDERS} | tail -1) - {leave}))"
+    nodes.sh(name, f"fallocate -l {free} {FOLDERS}/filler{leave}; test {leave} != 0 || cat /dev/zero >{FOLDERS}/filler || true")
+
+
 def test_the_file_grows_and_full_disks_damage_nothing(nodes):
-    """First other programs fill the disks of the active node and of a standby. Then the application fills what is left."""
-    nodes.write("n1", "fallocate -l 700M grown; rm grown; head -c 300M /dev/zero >zeros")
-    nodes.copied("n1")
-    for name in ("n1", "n3"):
-        nodes.sh(name, f"fallocate -l $(df -B1 --output=avail {FOLDERS} | tail -1) {FOLDERS}/filler; cat /dev/zero >{FOLDERS}/rest; true")
-    nodes.warns("n1", "MB free; make room on that disk")
+    """First the file of a standby is full, and then its disk. Then the disk of the active node, and then its file."""
+    fill_disk(nodes, "n3", leave=20 * 2**20)
+    nodes.warns("n1", f"n3: {HOME} has room for")
     before = nodes.listing("n3")
+    nodes.write("n1", f"kill -STOP $({SENDER}); head -c 500M /dev/zero >zeros; kill -CONT $({SENDER})")
+    nodes.warns("n1", "No space left")
+    for name in ("n3", "n1"):
+        fill_disk(nodes, name)
     nodes.write("n1", "echo second >changed")
     nodes.copied("n1", "n2")
-    nodes.warns("n1", "the copy on n3 is not current")
     assert nodes.listing("n3") == before and nodes.listing("n2") == nodes.listing("n1")
+    nodes.warns("n1", f"n1: {HOME} has room for")
     assert "No space left" in nodes.write("n1", "cat /dev/zero 2>&1 >full || true")
-    nodes.write("n1", "rm full; sync -f .; echo third >changed")
+    nodes.write("n1", "rm full zeros; sync -f .; echo third >changed")
     nodes.copied("n1", "n2")
     for name in ("n1", "n3"):
-        nodes.sh(name, f"rm {FOLDERS}/filler {FOLDERS}/rest")
+        nodes.sh(name, f"rm {FOLDERS}/filler*")
     assert_equal(nodes, "n1")
-    move(nodes, "n1", "n3")
+
+
+def test_a_file_system_that_has_become_read_only_is_mounted_anew_by_a_restart(nodes):
+    """fstrim has undone the reservation, and the disk fills before the sender can renew it."""
+    nodes.sh("n1", f"kill -STOP $({SENDER}); fstrim {DISK}; sync -f {FOLDERS}")
+    fill_disk(nodes, "n1")
+    nodes.write("n1", "mkdir many; seq 999999 | split -b 2000 -a 5 - many/ || true; sync -f . || true")
+    nodes.sh("n1", f"rm {FOLDERS}/filler*; kill -CONT $({SENDER})")
+    nodes.warns("n1", "is read-only after an error; make room, and restart prod/svc/files")
+    assert "not sent" not in nodes.do("n1", "stop")
+    nodes.do("n1", "start")
+    nodes.write("n1", "rm -rf many; cat kept >>changed")
+    assert_equal(nodes, "n1")
 
 
 def test_a_part_of_a_snapshot_or_a_damaged_one_is_never_started(nodes):

@@ -16,11 +16,11 @@ from typing import List
 from osvc_ha.host import Host
 from osvc_ha.machine import processes
 from osvc_ha.machine.durable import sync_folder
-from osvc_ha.planner.errors import ApplyError
+from osvc_ha.planner.errors import ApplyError, ObserveError
 from osvc_ha.systems.folder.client.disk import Disk, name_aside
 from osvc_ha.systems.folder.client.link import LONGEST
-from osvc_ha.systems.folder.config import ORDERS, Config
-from osvc_ha.systems.folder.state import Copy, Record
+from osvc_ha.systems.folder.config import FINISH, ORDERS, Config
+from osvc_ha.systems.folder.state import FINAL, Copy, Record
 
 from . import btrfs, leftovers
 from .chain import identify_copy, name_snapshot, sort_snapshots
@@ -50,6 +50,17 @@ class SnapshotDisk(Disk):
         return sort_snapshots(self._host.names(self.snapshots))
 
     def _observe(self) -> Record:
+        """After a failed write or a damaged tree, btrfs may answer any question with an error. The status and the stop have to go on."""
+        if self.image.is_read_only:
+            warning = f"{self.image.root} is read-only after an error; make room, and restart {self.config.path}"
+            return Record(filled=True, active=self.config.runtime(ORDERS).exists(), warnings=(warning,))
+        try:
+            return self._observe_files()
+        except (OSError, ObserveError) as error:
+            damage = f"{self.image.file} cannot be read ({error})"
+            return Record(filled=True, active=self.config.runtime(ORDERS).exists(), damage=damage, warnings=(damage,))
+
+    def _observe_files(self) -> Record:
         found = super()._observe()
         aside = (*found.aside, *(str(self._inner_aside / name) for name in self._host.names(self._inner_aside)))
         damage = self.image.find_damage()
@@ -65,19 +76,22 @@ class SnapshotDisk(Disk):
         yield warn_of_room(self.image.measure_room(), self.config.directory)
         if active:
             yield damage and f"{damage}; move {self.config.path} to another node, and check this disk"
-            yield (f"{self.image.root} is read-only after an error; make room, and restart {self.config.path}" * self.image.is_read_only)
             yield self._host.read(self.config.runtime(UNPAUSED)) or ""
             with suppress(OSError):
                 yield leftovers.warn_of_nested(self.live, self.config.path)
 
     def _is_filled(self) -> bool:
-        return super()._is_filled() or (not self.live.exists() and bool(self.list_snapshots()))
+        with suppress(OSError):
+            return super()._is_filled() or (not self.live.exists() and bool(self.list_snapshots()))
+        return True
 
     def _is_whole(self, kept: Record, found: Record) -> bool:
+        if self.image.is_read_only:
+            return True
         # What the application is writing is still the newest, and a stream fails rather than carry a damaged block.
-        if found.active or not kept.copy:
-            return self.live.exists()
-        if found.damage or not self.image.file.exists():
+        if found.active:
+            return bool(found.damage) or self.live.exists()
+        if found.damage or not kept.copy or not self.image.file.exists():
             return False
         return not self.image.is_mounted or self.live.exists() or name_snapshot(kept.copy) in found.snapshots
 
@@ -100,8 +114,10 @@ class SnapshotDisk(Disk):
         os.utime(file, (moment, moment))
 
     def _recover(self) -> None:
-        image = self.image
-        if image.is_mounted and (image.is_read_only or not image.file.exists()) and not self.config.runtime(ORDERS).exists():
+        image, is_active = self.image, self.config.runtime(ORDERS).exists()
+        # A stop has ended the containers, and can then send what was on the disk before the error.
+        is_failed = image.is_read_only and (not is_active or self.config.runtime(FINISH).exists())
+        if is_failed or (image.is_mounted and not image.file.exists() and not is_active):
             self._end_streams()
             image.unmount()
         if image.file.exists() and not image.is_mounted:
@@ -209,7 +225,7 @@ class SnapshotDisk(Disk):
             btrfs.take_snapshot(self.live, snapshot)
 
     def has_changed(self, name: str) -> bool:
-        """Has anything been written since a snapshot? That includes writes through mmap."""
+        """Has anything been written since a snapshot, in this boot? That includes writes through mmap."""
         btrfs.sync_all(self.image.root)
         return btrfs.read_subvolume(self.live).changed != btrfs.read_subvolume(self.snapshots / name).changed
 
@@ -250,7 +266,8 @@ class SnapshotDisk(Disk):
         """Set it aside if it has a write that the successor lacks."""
         earlier = (name for name in reversed(self.list_snapshots()) if name != name_snapshot(successor))
         base = next((name for name in earlier if successor.contains(identify_copy(name))), "")
-        is_sent = base and not self.has_changed(base) and not btrfs.list_nested(self.live)
+        # What btrfs replays from its log after a power cut does not count as a change. So without a stop the files are compared.
+        is_sent = base and identify_copy(base).serial == FINAL and not self.has_changed(base) and not btrfs.list_nested(self.live)
         if not is_sent and (changes := leftovers.list_changes(self.live, self.snapshots / base if base else None)):
             (aside := self._inner_aside / name_aside()).mkdir()
             (aside / "changes.txt").write_text(changes, encoding="utf-8")
