@@ -3,6 +3,7 @@
 A client makes a bank transfer every 10 ms, and writes a file for each without syncing it. In turn the active node and a standby lose their
 power, at a random moment of `interval = 1`. Their disks forget what was not synced. MariaDB then starts on the next node, or on the
 snapshot that the standby has after its boot. The part fails unless the sum is right, the tables are whole, and every row has its file.
+The figures are those of the active node's half of the 100 cuts.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Many rounds of snapshots.
 
-One node sends to one standby without a rest, while a process overwrites random blocks of a 2 MB file. The last tenth of the rounds is
+One node sends to one standby without a rest, while a process overwrites random blocks of a 2 MB file. The last tenth of 10,000 rounds is
 compared with the second one. The room is what both file systems use.
 """
 
