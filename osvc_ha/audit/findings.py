@@ -6,9 +6,11 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Dict, List, NamedTuple, Tuple
 
+from osvc_ha.cluster.addresses import is_loopback
 from osvc_ha.cluster.agent_words import spelled
 from osvc_ha.cluster.bindings import forbidden
 from osvc_ha.cluster.needed_ports import clashes
+from osvc_ha.cluster.networks import list_needs
 from osvc_ha.cluster.schedules import add_all_weeks
 from osvc_ha.doctor.checks.cluster import SLOW_TAKEOVER
 
@@ -194,10 +196,15 @@ def _risks(forecast: Forecast, path: str) -> Iterator[Tuple[str, str]]:
         yield f"already now, {now.cause}", now.remedy
     yield from _of_traits(forecast, path)
     # Redis mostly has caches and queues, and is asynchronous itself.
-    databases = [one.store for one in bindings if "redis" not in known.profiles.get(one.store, profile).systems]
+    databases = [store for store in forecast.list_stores(path) if "redis" not in known.profiles.get(store, profile).systems]
+    databases += (other for other in list_needs(service) if other in known.profiles and known.profiles[other].stores)
     if databases and (profile.copies or profile.snapshots):
         cause = f"its files follow seconds behind {databases[0]}, so after a power cut a row there may name a file that is missing"
         yield cause, forecast.edit(path, TOGETHER)
+    for listener in (one for one in forecast.discovery.listeners if one.path == path and "application" in profile.systems):
+        if listener.bind and all(map(is_loopback, listener.bind)):
+            cause = "it publishes a port on loopback, so the proxy in front of it has to run on every node"
+            yield cause, "osvc-ha labels  # shows the ports; install that proxy on each node"
     nightly = f"env.backup_schedule={add_all_weeks(NIGHTLY) if cluster.agent == '3' else NIGHTLY}"
     if profile.no_backups:
         yield "it has no scheduled backup", forecast.set(path, nightly)
@@ -214,7 +221,7 @@ def _risks(forecast: Forecast, path: str) -> Iterator[Tuple[str, str]]:
     yield from _of_variables(forecast, path)
     refusals = (refusal for binding in bindings if binding.store in cluster.objects for refusal in forbidden(binding, cluster))
     yield from ((mistake, forecast.edit(path, "correct the binding")) for mistake in (*mistakes, *refusals))
-    if bindings and "application" not in profile.systems and known.whole:
+    if bindings and not {"application", "network"} & {*profile.systems} and known.whole:
         yield "nothing acts on its bindings", forecast.edit(path, TRAITS["unwatched"][1])
     yield from ((warning, f"osvc-ha restart {path} --yes") for warning in known.warnings.get(path, ()))
     for need in profile.needs if known.lacks else ():

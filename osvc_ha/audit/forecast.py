@@ -9,6 +9,7 @@ from osvc_ha.cluster.agent_words import spelled
 from osvc_ha.cluster.bindings import bindings_of
 from osvc_ha.cluster.imported import PROJECT
 from osvc_ha.cluster.labels import discover
+from osvc_ha.cluster.networks import list_needs
 from osvc_ha.cluster.types import Cluster, Object, filled
 
 from .knowledge import Knowledge, node_in, nodes_by_host
@@ -107,6 +108,14 @@ class Forecast:
     def group_of(self, path: str) -> str:
         """Return the system of a service whose members elect a leader; "" for any other service."""
         return next((system for system in self.known.profiles[path].systems if system in GROUPS), "")
+
+    def list_stores(self, path: str) -> Names:
+        """Return the stores that an application reaches through its node's ingress."""
+        bound = () if "network" in self.known.profiles[path].systems else (binding.store for binding in self.bindings[path][0])
+        return (
+            *bound,
+            *(other for other in list_needs(self.cluster.objects[path]) if other in self.known.profiles and self.group_of(other)),
+        )
 
     def lacking(self, path: str, node: str) -> Names:
         """Return what keeps a service from starting on a node. An engine fetches an image that a registry has."""
@@ -232,7 +241,10 @@ class Forecast:
 
     def _dependencies(self, path: str, nodes: Names, lost: str) -> Iterator[Effect]:
         profile, bindings = self.known.profiles[path], self.bindings[path][0]
-        needed = [binding.store for binding in bindings]
+        # A network serves its other members without a store.
+        bindings = () if "network" in profile.systems else bindings
+        needed = [*(binding.store for binding in bindings), *list_needs(self.cluster.objects[path])]
+        has_stores = bool(self.list_stores(path))
         for name, other in ((name, self.definers[name]) for name in profile.uses if name in self.definers):
             if not set(nodes) & set(self.effect(other, lost).nodes):
                 yield _stops(f"its middleware {name} exists only on the node of {other}", self.edit(path, COPY_MIDDLEWARE))
@@ -247,10 +259,10 @@ class Forecast:
             yield self._needing(other, lost)
         if lost and profile.names and all(node_in(name, self.cluster) == lost for name in profile.names):
             yield _stops(f"its only name, {profile.names[0]}, points to one node", self.edit(path, "add a name without a node"))
-        for proxies, used in ((self.ingresses, bindings or path in self.listening), (self._traefiks, profile.names)):
+        for proxies, used in ((self.ingresses, has_stores or path in self.listening), (self._traefiks, profile.names)):
             if used and proxies and path not in proxies:
                 # A binding leads through the HAProxy of the application's own node, and only that node's Traefik reaches a container.
-                local = bindings if proxies is self.ingresses else any(" image " in need for need in profile.needs)
+                local = has_stores if proxies is self.ingresses else any(" image " in need for need in profile.needs)
                 there = (node for proxy in proxies for node in self.effect(proxy, lost).nodes if not local or node in nodes)
                 if not any(there):
                     yield _stops(f"{proxies[0]} does not run where it is needed", self.spread(proxies[0]))
@@ -267,7 +279,7 @@ class Forecast:
             return Effect(DOWN)
         if len(self.cluster.nodes) == 2 and (split := self._quorum(self.cluster.local)):
             return split
-        for ingress in self.ingresses if path in self.listening or self.bindings[path][0] else ():
+        for ingress in self.ingresses if path in self.listening or self.list_stores(path) else ():
             if self.known.profiles[ingress].no_relay and len(self._alive) > 2:
                 return _stops("a node that does not reach the serving node refuses its clients", self.set(ingress, "env.relay_port=1216"))
         if self.may_run_twice(service) and any(map(self.is_local, self.known.profiles[path].folders)):

@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import os
 import sys
-from collections import Counter
 from collections.abc import Mapping
 from contextlib import redirect_stdout, suppress
 from functools import partial
@@ -21,15 +20,15 @@ from osvc_ha.cli.doctor import template_of
 from osvc_ha.cluster.conventions import COPIES, SNAPSHOTS
 from osvc_ha.cluster.imported import DIGEST, PROJECT
 from osvc_ha.cluster.types import Cluster, Node, Sections, full_path
-from osvc_ha.compose import own_image, proxy
+from osvc_ha.compose import network, own_image, proxy
 from osvc_ha.compose.client import adopting, edits, output, reading, trial
 from osvc_ha.compose.client.cutover import Cutover
 from osvc_ha.compose.client.deploying import Deployment
 from osvc_ha.compose.containers import Mount
-from osvc_ha.compose.placement import advise_auto
-from osvc_ha.compose.project import CHANGED, KEPT, REFUSED, Choices, allowed
-from osvc_ha.compose.services import REPORT, Import, choose_own_images, deployed, imported, refuse_deploy
+from osvc_ha.compose.project import LOCAL, SPAN, Choices, allowed
+from osvc_ha.compose.services import REPORT, Import, choose_networks, choose_own_images, deployed, imported, refuse_deploy
 from osvc_ha.compose.stores import Store
+from osvc_ha.compose.summary import count_fates, summarise
 from osvc_ha.doctor.checks.cluster import takeover
 from osvc_ha.doctor.facts import Facts
 from osvc_ha.doctor.gather import gather
@@ -37,6 +36,8 @@ from osvc_ha.host import Host
 from osvc_ha.machine.database_files import find_database
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.machine.port_holders import who_listens
+from osvc_ha.machine.routes import list_routes
+from osvc_ha.machine.tunnels import find_unreached_nodes
 from osvc_ha.operations import filling, folders
 from osvc_ha.operations.creation import PATH, ingress_of
 from osvc_ha.operations.file_copies import LONGEST
@@ -73,7 +74,12 @@ def command() -> None:
 @click.option("--own-image", multiple=True, type=OWN_IMAGES, help="The stores that keep their image. Default for a first import: all.")
 @click.option("--proxy", metavar="NAME", help="Run this Traefik on every node. Default for a first import: the project's own.")
 @click.option("--without", multiple=True, metavar="NAME", help="Leave this Compose service out.")
-@click.option("--together", multiple=True, metavar="NAME,NAME", help="The first one calls the others by name.")
+@click.option("--together", multiple=True, metavar="NAME,NAME", help="Run these containers as one service.")
+@click.option("--apart", multiple=True, metavar="NAME", help="Keep this container on its node, and let those that share its folders move.")
+@click.option("--everywhere", multiple=True, metavar="NAME", help="Run this container on every node. auto: exporters and the like.")
+@click.option("--movable", multiple=True, metavar="NAME", help="Let it move, and use what its node has. auto: those with only the socket.")
+@click.option("--networks", type=click.Choice((SPAN, LOCAL)), help="Whether they span the nodes. Default for a first import: span.")
+@click.option("--subnet", help="The project's addresses, such as 172.16.32.0/20. Default: free ones.")
 @click.option("--profile", multiple=True, help="Enable this profile of Compose.")
 @click.option("--namespace", help="The namespace. Default: the project's name.")
 @click.option("--agent", type=click.Choice(AGENTS), help="The agent's version. Default: that of this node.")
@@ -104,15 +110,14 @@ def compose(
         refuse_deploy(result, cluster)
     edited = edits.describe_edits(result, output.read_time(folder))
     difference = output.write(result, result.choices if cluster else result.choices._replace(home=choices.home), folder, dry_run, host)
-    counts = Counter(entry.verdict for entry in result.report)
-    lines = [f"{entry.verdict} {entry.key}: {entry.how}" for entry in result.report if entry.how and entry.verdict != CHANGED]
-    where = "nothing was written" if dry_run else f"{folder / REPORT} has each"
-    if not cluster and any(service.group.way not in ("", *folders.SENT) for service in result.services):
-        lines.append(f"{SECOND_NODE} stands for DRBD's second node; an import on the cluster chooses it")
-    lines += [*result.places(), f"keys: {', '.join(f'{counts[verdict]} {verdict}' for verdict in (KEPT, CHANGED, REFUSED))}; {where}"]
-    if advice := advise_auto([service.group for service in result.services], result.choices):
-        lines.append(advice)
-    document = {"services": list(result.places()), "keys": [entry._asdict() for entry in result.report], "difference": difference}
+    convert = partial(
+        imported, result.project, cluster=cluster or _make_up_cluster(result.choices.home), templates=_templates(result.choices.agent, host)
+    )
+    has_drbd = not cluster and any(group.way not in ("", *folders.SENT) for group in result.groups)
+    lines = [f"{SECOND_NODE} stands for DRBD's second node; an import on the cluster chooses it"] * has_drbd
+    lines += summarise(result, convert, "nothing was written" if dry_run else f"{folder / REPORT} has each")
+    document: Dict[str, Any] = {"services": list(result.places()), "keys": [entry._asdict() for entry in result.report]}
+    document.update(difference=difference, containers=count_fates(result))
     document["edited"] = edited
     if form == "text":
         shape.show(form, {}, [*difference, *edited, *lines])
@@ -248,6 +253,14 @@ def try_senders(nodes: Tuple[str, ...], snapshots: bool, form: str) -> None:
     shape.show(form, {"errors": of_each(lambda node: load_copies().try_sending(node, method, Host()), nodes)}, ())
 
 
+@command.command("try-tunnels", hidden=True)
+@click.argument("service")
+@shape.output
+def try_tunnels(service: str, form: str) -> None:
+    """Ask each other node through the tunnels of a network service. Only an import calls this."""
+    shape.show(form, {"unreached": find_unreached_nodes(service, options.Source(None, "", Host()).read())}, ())
+
+
 @command.command("find-holders", hidden=True)
 @click.argument("ports", nargs=-1, type=int)
 @shape.output
@@ -277,7 +290,7 @@ def _orders(seconds: int, host: Host) -> Orders:
 
 
 def _templates(agent: str, host: Host) -> Dict[str, Sections]:
-    return {name: template_of(name, host, agent) for name in ("app", proxy.TEMPLATE, *folders.TEMPLATES)}
+    return {name: template_of(name, host, agent) for name in ("app", network.TEMPLATE, proxy.TEMPLATE, *folders.TEMPLATES)}
 
 
 def _converted(choices: Choices, folder: Path, cluster: Optional[Cluster], host: Host) -> Import:
@@ -288,13 +301,19 @@ def _converted(choices: Choices, folder: Path, cluster: Optional[Cluster], host:
         raise ConfigError(f"--namespace {choices.namespace}: is not allowed; write {allowed(choices.namespace)}")
     files = _list_files(choices, folder)
     project = reading.read_project(files, choices.profile, host)
+    project = project._replace(routes=list_routes(host)) if cluster else project
     choices = choices._replace(agent=agent, home=home, namespace=choices.namespace or allowed(project.name))
-    cluster = cluster or Cluster("", "", home, {name: Node(name, True) for name in (home, SECOND_NODE)}, {})
+    cluster = cluster or _make_up_cluster(home)
     choices = choices._replace(own_image=choose_own_images(project, choices, cluster))
+    choices = choices._replace(networks=choose_networks(project, choices, cluster))
     # Compose has checked what it prints, and nobody has checked a file.
     with suppress(*([LookupError, TypeError, AttributeError, ValueError] if files[0].suffix == ".json" else [])):
         return imported(project, choices, cluster, _templates(agent, host))
     raise ConfigError(f"{files[0]}: {reading.NOT_RESOLVED}")
+
+
+def _make_up_cluster(home: str) -> Cluster:
+    return Cluster("", "", home, {name: Node(name, True) for name in (home, SECOND_NODE)}, {})
 
 
 def _list_files(choices: Choices, folder: Path) -> List[Path]:
@@ -378,7 +397,9 @@ def _cut_over(result: Import, seconds: int, keep_timers: bool, document: Dict[st
         deployment = Deployment(result, orders)
         lines = Cutover(deployment, undoing).run()
     # Somebody may have chosen other timers since the first import.
-    applications = (service for path, service in deployment.earlier.items() if not result.proxy or path != result.proxy.path)
+    applications = (
+        service for path, service in deployment.earlier.items() if path not in (one.path for one in (result.proxy, result.network) if one)
+    )
     if not keep_timers and not any(DIGEST in service.env for service in applications):
         lines += _shorten_timers(host)
     report = audit.audit_now(host, result.configs)

@@ -97,7 +97,7 @@ def _plan_prepare(call: Call, feed: NodeFeed, turns: Locks) -> Optional[Task]:
         with _taking_turn("provision", given["service"], turns, host):
             pass
         read = _choose_reader("provision", given["service"], feed, host)
-        prepare.prepare_container(given["service"], given["healthy"], given["stores"], given["provision"], read, host, output)
+        prepare.prepare_container(prepare.Needs(*(given[name] for name in prepare.Needs._fields)), read, feed.read_recent, host, output)
         return 0
 
     return Task(

@@ -3,20 +3,25 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import replace
+from functools import partial
 from pathlib import Path
-from typing import Optional, Tuple
+from typing import Any, NamedTuple, Optional, Tuple
 
 import click
 
 from osvc_ha.agents.resource import noting
 from osvc_ha.cli.driver import Printer, Printing
 from osvc_ha.cluster.bindings import Access
+from osvc_ha.cluster.networks import find_network
 from osvc_ha.cluster.our_resources import read_config
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.logins import find_silence, read_login, try_login
 from osvc_ha.machine.mount_sources import refuse_leaving_mounts
 from osvc_ha.machine.parallel import of_each, run_together
+from osvc_ha.machine.tunnels import claim_addresses
+from osvc_ha.operations.dependencies import HEALTH_SECONDS, Dependency, await_container
 from osvc_ha.operations.folders import data_of
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.planner.reconcile import reconcile
@@ -26,51 +31,66 @@ from osvc_ha.sources.containers import inspect
 from osvc_ha.terminal import options
 
 EVERY = 0.3
-# The container's own retries usually end the wait sooner.
-HEALTH_SECONDS = 600.0
 
 
 @click.command(hidden=True)
 @click.argument("service")
 @click.option("--healthy", multiple=True, help="Wait until this container is healthy.")
 @click.option("--store", "stores", multiple=True, help="Wait up to ready_timeout for the store of this binding.")
+@click.option("--after", multiple=True, metavar="SERVICE:CONTAINER:CONDITION", help="Wait for a container of another service.")
 @click.option("--provision", is_flag=True, help="Do nothing, except on the leader of a provision.")
 @options.source
-def command(service: str, healthy: Tuple[str, ...], stores: Tuple[str, ...], provision: bool, snapshot: Optional[Path], node: str) -> None:
+def command(snapshot: Optional[Path], node: str, **given: Any) -> None:
     """Make the network, logins and files of SERVICE, and wait for what one container needs. Only OpenSVC calls this."""
     host = Host()
-    prepare_container(service, healthy, stores, provision, lambda: options.Source(snapshot, node, host).read(), host, Printer())
+    read = options.Source(snapshot, node, host).read
+    prepare_container(Needs(**given), read, read, host, Printer())
 
 
-def prepare_container(
-    service: str,
-    healthy: Tuple[str, ...],
-    stores: Tuple[str, ...],
-    provision: bool,
-    read: Callable[[], Cluster],
-    host: Host,
-    printer: Printing,
-) -> None:
-    """Do the work of the command."""
-    if provision and host.environ.get("OPENSVC_LEADER") != "1":
+class Needs(NamedTuple):
+    """Holds the arguments of the command."""
+
+    service: str
+    healthy: Tuple[str, ...]
+    stores: Tuple[str, ...]
+    after: Tuple[str, ...]
+    provision: bool
+
+
+def prepare_container(needs: Needs, read: Callable[[], Cluster], poll: Callable[[], Cluster], host: Host, printer: Printing) -> None:
+    """Do the work of the command. poll: reads the cluster during a wait."""
+    if needs.provision and host.environ.get("OPENSVC_LEADER") != "1":
         return
     cluster, system = read(), load_system("application")
-    config = read_config(system, cluster.object(service))
-    accesses = system.desired(config, cluster, Verb.START).accesses if stores else {}
+    service = cluster.object(needs.service)
+    config, network = read_config(system, service), find_network(service)
+    # The network service has the bindings of its members.
+    accesses = system.desired(replace(config, path=network or config.path), cluster, Verb.START).accesses if needs.stores else {}
+    report = noting(config.path, lambda step: printer.print_out(step.line), host)
 
     def stores_answer() -> bool:
-        return all(of_each(lambda name: _is_answering(accesses[name], host), accesses.keys() & set(stores)).values())
+        return all(of_each(lambda name: _is_answering(accesses[name], host), accesses.keys() & set(needs.stores)).values())
 
     def await_stores() -> None:
         # A failed start would wait for a person, while the store may come back by itself.
-        if stores and not host.wait(stores_answer, config.ready_timeout, EVERY):
-            printer.print_error(f"one of the stores {', '.join(stores)} does not answer; the container starts without it")
+        if needs.stores and not host.wait(stores_answer, config.ready_timeout, EVERY):
+            printer.print_error(f"one of the stores {', '.join(needs.stores)} does not answer; the container starts without it")
 
-    report = noting(config.path, lambda step: printer.print_out(step.line), host)
-    run_together(lambda: reconcile(system, config, cluster, Verb.PROVISION, host, report), await_stores)
-    for name in healthy:
+    def await_other(text: str) -> None:
+        if lack := await_container(Dependency(*text.split(":")), config.ready_timeout, poll, host):
+            printer.print_error(f"{lack}; the container starts without it")
+
+    def join_network() -> None:
+        if network:
+            shared = load_system("network")
+            reconcile(shared, read_config(shared, cluster.object(network)), cluster, Verb.PROVISION, host, report)
+            claim_addresses(network, service.path, cluster, host)
+
+    waits = (partial(await_other, text) for text in needs.after)
+    run_together(lambda: reconcile(system, config, cluster, Verb.PROVISION, host, report), join_network, await_stores, *waits)
+    for name in needs.healthy:
         _await_health(config.engine, name, host)
-    refuse_leaving_mounts(cluster.object(service), data_of(service))
+    refuse_leaving_mounts(service, data_of(needs.service))
 
 
 def _is_answering(access: Access, host: Host) -> bool:

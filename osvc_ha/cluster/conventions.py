@@ -40,3 +40,8 @@ def locate_application(path: str) -> str:
 def locate_folder(path: str) -> str:
     """Return the default directory around a service's replicated folder."""
     return f"/var/lib/osvc_ha/folders/{short_name(path)}"
+
+
+def locate_carried(path: str) -> str:
+    """Return where each node has its copies of the project's files that an imported service mounts."""
+    return f"/var/lib/osvc_ha/mounts/{short_name(path)}"

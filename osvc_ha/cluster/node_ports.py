@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
-from typing import List, NamedTuple, Optional, Tuple
+from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
+from typing import Dict, List, NamedTuple, Optional, Tuple
 
 from osvc_ha.cluster.alphabets import shown
-from osvc_ha.cluster.bindings import PREFIX, bindings_of, forbidden
+from osvc_ha.cluster.bindings import PREFIX, Access, bindings_of, forbidden
 from osvc_ha.cluster.listeners import Listener
 from osvc_ha.cluster.our_resources import values_of
 from osvc_ha.cluster.types import Cluster, Object, filled
@@ -75,6 +76,21 @@ def is_private(service: Object) -> bool:
 def label_private(ports: Iterable[str]) -> dict[str, str]:
     """Return the labels that close ports to all but the nodes' own programs. ports: their names in [env]."""
     return {NODES_ONLY: ",".join(f"{{env.{port}}}" for port in ports), CONTAINERS: BOUND}
+
+
+def list_member_ports(accesses: Mapping[str, Access], cluster: Cluster, of_all: bool = False) -> Dict[str, Restriction]:
+    """Return the restriction of each private store whose members a client's own driver connects to, by binding.
+
+    of_all: also of those that are reached only through the listener.
+    """
+    found = {}
+    for name, access in accesses.items():
+        store = cluster.object(access.store.path)
+        if (of_all or access.store.kind.clients.finds_members) and not access.binding.login and is_private(store):
+            # The store's own start names a wrong label.
+            with suppress(ConfigError):
+                found[name] = read_restriction(store, cluster, ())
+    return {name: restriction for name, restriction in found.items() if restriction}
 
 
 def _list_guests(store: Object, cluster: Cluster) -> Iterable[str]:

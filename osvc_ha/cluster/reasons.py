@@ -10,6 +10,7 @@ from osvc_ha.cluster.agent_words import FAILED_START, spelled
 from osvc_ha.cluster.containers import RESOURCE_PREFIX, lasting_containers
 from osvc_ha.cluster.freezes import NODE, Report, Reports, by_the_agent, find_peer_ahead, hindrance
 from osvc_ha.cluster.imported import PROJECT
+from osvc_ha.cluster.networks import has_table
 from osvc_ha.cluster.types import Cluster, Instance, Object, Sections
 
 SERVING, DEGRADED, DOWN, STOPPED = "serving", "degraded", "down", "stopped"
@@ -51,7 +52,7 @@ def state_of(service: Object, cluster: Cluster, reports: Reports) -> str:
 
 def waits_for_import(service: Object) -> bool:
     """Has an import made the service, and not given it its containers yet?"""
-    return PROJECT in service.env and not has_containers(service.config)
+    return PROJECT in service.env and not has_containers(service.config) and not has_table(service)
 
 
 def has_containers(config: Sections) -> bool:

@@ -14,6 +14,9 @@ from .project import File, Project, digest
 # What these show or do belongs to one machine.
 MACHINE = re.compile(r"/(?:(?:proc|sys|dev|run|var/run|var/log|var/lib/docker)(?:/.*)?|.*\.sock)?\Z")
 SYSTEM = re.compile(r"/(?:etc|var|var/lib|home|root|tmp|(?:usr|lib|bin|sbin|boot|etc/ssl|var/lib/osvc_ha)(?:/.*)?)\Z")
+# Files that name more containers are those of a monitor, which works without them.
+MOST_CALLED = 4
+COMPLETES = "service_completed_successfully"
 TIME = ("/etc/localtime", "/etc/timezone")
 # A whole word that is neither a part of a path nor a URL's scheme.
 WORD = re.compile(r"(?:(?<=//)|(?<![\w./-]))[\w.-]+(?![\w.-]|://)")
@@ -43,7 +46,8 @@ class Mount(NamedTuple):
 class Container:
     """Describes one Compose service. files: by their path in the container. calls: the services that it needs or names.
 
-    is_client: it has the image of a store, and runs no server.
+    is_client: it has the image of a store, and runs no server. needs: those of ``calls`` without which it is unlikely to work.
+    everywhere: it runs on every node. apart: the sources that it mounts without joining the containers that write there.
     """
 
     name: str
@@ -56,6 +60,9 @@ class Container:
     aliases: List[str]
     calls: Set[str] = field(default_factory=set)
     is_client: bool = False
+    needs: Set[str] = field(default_factory=set)
+    everywhere: bool = False
+    apart: Set[str] = field(default_factory=set)
 
     @property
     def product(self) -> str:
@@ -72,6 +79,11 @@ class Container:
         """The services whose namespaces or mounts it shares."""
         modes = (str(self.fields.get(key)).partition("service:")[2] for key in ("network_mode", "pid", "ipc"))
         return {*modes, *(entry.partition(":")[0] for entry in self.fields.get("volumes_from", ()))} - {"", "container"}
+
+    @property
+    def conditions(self) -> Dict[str, str]:
+        """Each service of its `depends_on` -> what it waits for."""
+        return {name: need["condition"] for name, need in self.fields.get("depends_on", {}).items()}
 
     @property
     def restart(self) -> str:
@@ -92,6 +104,11 @@ class Container:
         """It looks like a server, and not like a job."""
         checked = self.fields.get("healthcheck", {}).get("test", ["NONE"])[:1] != ["NONE"]
         return bool(checked or self.fields.get("ports") or self.fields.get("expose") or any(".routers." in label for label in self.labels))
+
+    @property
+    def is_routed(self) -> bool:
+        """It has labels for Traefik."""
+        return any(label.startswith("traefik.") for label in self.labels) and self.labels.get("traefik.enable") != "false"
 
     def reaches(self, other: Container) -> bool:
         """Could it call the other one by name under Compose?"""
@@ -117,12 +134,19 @@ def containers_of(project: Project, services: Mapping[str, Any]) -> Dict[str, Co
         container.calls = {other.name for other in mentioned if container.reaches(other)}
         container.calls |= {other.name for other in routed if any(label.startswith("traefik.") for label in other.labels)}
         container.calls |= {name for name in (*container.fields.get("depends_on", ()), *container.joins) if name in found}
+        own = (other for word in WORD.findall("\n".join(_list_settings(container)).lower()) for other in named.get(word, ()))
+        container.needs = {other.name for other in own if container.reaches(other)} | (container.conditions.keys() & found.keys())
+        container.needs |= container.calls if len(container.calls) <= MOST_CALLED else set()
     return found
 
 
-def _texts(container: Container) -> Iterator[str]:
+def _list_settings(container: Container) -> Iterator[str]:
     yield from (value for name, value in container.variables.items() if not re.search(r"(?i)(user(name)?|password|(?<!host)_name)\Z", name))
     yield from (*container.words, *container.fields.get("healthcheck", {}).get("test", ()))
+
+
+def _texts(container: Container) -> Iterator[str]:
+    yield from _list_settings(container)
     yield from (file.text for file in container.files.values())
     yield from (value for value in container.labels.values() if "://" in value)
 
@@ -151,6 +175,11 @@ def _mount(name: str, entry: Mapping[str, Any], project: Project) -> Mount:
         return mount._replace(kind="bind", source=options["volume-opt=device"].rstrip("/") or "/")
     options.update({} if volume.get("driver", "local") == "local" else {"volume-driver": volume["driver"]})
     return mount._replace(source=volume["name"], options=options)
+
+
+def is_within(source: str, outer: str) -> bool:
+    """Is a mount's source this folder or volume, or a part of it?"""
+    return f"{source}/".startswith(f"{outer}/")
 
 
 def target_of(kind: str, entry: Mapping[str, str]) -> str:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
-from graphlib import TopologicalSorter
+from graphlib import CycleError, TopologicalSorter
 from pathlib import PurePath
 from typing import Dict, List, Set, Tuple
 
@@ -15,11 +15,12 @@ from osvc_ha.operations.folders import AUTO, WAY, data_of
 from osvc_ha.planner.errors import ConfigError
 
 from . import own_image, stores
-from .containers import Container, containers_of
+from .containers import COMPLETES, Container, containers_of
 from .project import CHANGED, KEPT, REFUSED, Choices, Entry, Project, allowed, digest
 from .stores import Store
 
-EVERYWHERE, LOOPBACK = ("", "0.0.0.0", "::"), ("127.0.0.1", "::1")  # noqa: S104
+# The name of the service that has the project's networks.
+NETWORK = "network"
 
 
 @dataclass
@@ -27,7 +28,9 @@ class Group:
     """Holds the containers of one service, in the order of their start.
 
     folders: each source that they write to -> its name in the replicated folder. way: "" while those are not replicated.
-    chosen: why `auto` has chosen that way. pinned: why the service stays on its node. needs_way: only for lack of a way.
+    chosen: why `auto` has chosen that way. pinned: why the service stays on its node.
+    carried: each source of which every node gets a copy -> the name of that copy. needs: the services without which it does not work.
+    rank: its place in the order of all starts. ties: each container that is tied itself -> the reason.
     """
 
     name: str
@@ -38,7 +41,27 @@ class Group:
     way: str = ""
     chosen: str = ""
     pinned: str = ""
-    needs_way: bool = False
+    carried: Dict[str, str] = field(default_factory=dict)
+    needs: List[Group] = field(default_factory=list, repr=False, compare=False)
+    rank: int = 0
+    ties: Dict[str, str] = field(default_factory=dict)
+
+    @property
+    def everywhere(self) -> bool:
+        """It runs on every node."""
+        return self.containers[0].everywhere
+
+    @property
+    def moves(self) -> bool:
+        """It runs on one node at a time, and may change that."""
+        return not (self.pinned or self.everywhere)
+
+    def list_needed(self) -> List[Group]:
+        """Return the other groups that it needs, also through others."""
+        found = [self]
+        for group in found:
+            found += (other for other in group.needs if not any(other is one for one in found))
+        return found[1:]
 
     def find_folder(self, source: str) -> str:
         """Return the one of its folders that has a mount's source; "" if none has."""
@@ -50,39 +73,73 @@ class Group:
         return f"{data_of(self.path)}/{self.folders[root]}{source[len(root) :]}"
 
 
-def groups_of(containers: Mapping[str, Container], project: Project, choices: Choices, report: List[Entry]) -> List[Group]:
-    """Return the groups, those of earlier imports first. ConfigError for a wrong option."""
+def groups_of(
+    containers: Mapping[str, Container], project: Project, choices: Choices, report: List[Entry], holders: Sequence[Sequence[str]] = ()
+) -> Tuple[List[Group], List[Store]]:
+    """Return the groups, those of earlier imports first, and the stores. ConfigError for a wrong option.
+
+    holders: the name and the containers of each earlier service with a replicated folder.
+    """
+    together = [[name for name in names.split(",") if name in containers] for names in choices.together]
     for first, *others in (names.split(",") for names in choices.together):
         if first in containers:
             containers[first].calls.update(name for name in others if name in containers)
-    names, taken = {}, set[str]()
+    names, taken = {}, {NETWORK} if choices.spans else set[str]()
     for name in sorted(containers, key=lambda name: allowed(name) != name):
         names[name] = allowed(name, taken)
         taken.add(names[name])
     replaced = _replaced(containers, names, project, choices, report)
     left = {name: container for name, container in containers.items() if name not in replaced}
     users, ages = _users_of_folders(left), {name: age for age, name in enumerate(choices.services)}
-    ties = [[name, *(other for other in container.calls if other in left)] for name, container in left.items()]
-    groups: List[Group] = []
-    for members in _connected([*ties, *users.values()]):
-        order = TopologicalSorter(
-            {name: sorted({*left[name].fields.get("depends_on", ()), *left[name].joins} & members) for name in sorted(members)}
-        )
+    ties = [[name, *(container.joins if choices.spans else container.calls)] for name, container in left.items()]
+    if choices.spans:
+        # A replicated folder cannot be split, and it is found by the name of its service.
+        writers = {name for several in users.values() for name in several}
+        ties += together + [[name for name in kept if name in writers or names.get(name) == service] for service, *kept in holders]
+    ranks, groups = _rank_containers(left), list[Group]()
+    for members in find_connected(filter(None, ([name for name in tie if name in left] for tie in (*ties, *users.values())))):
+        order = sorted(members, key=ranks.__getitem__) if choices.spans else _rank_containers({name: left[name] for name in members})
         name = names[min(members, key=lambda name: (ages.get(names[name], len(ages)), "ports" not in left[name].fields, name))]
-        bound = [replaced[other] for other in sorted({other for member in members for other in left[member].calls}) if other in replaced]
-        groups.append(Group(name, f"{choices.namespace}/svc/{name}", [left[member] for member in order.static_order()], bound))
+        called = {other for member in members for other in (left[member].needs if choices.spans else left[member].calls)}
+        bound = [replaced[other] for other in sorted(called) if other in replaced]
+        rank = max(map(ranks.__getitem__, members))
+        groups.append(Group(name, f"{choices.namespace}/svc/{name}", [left[member] for member in order], bound, rank=rank))
+        _refuse_mixed(groups[-1], choices)
     group_of = {container.name: group for group in groups for container in group.containers}
     for source, (user, *_) in users.items():
         short = source.removeprefix(f"{project.directory}/")
         plain = re.fullmatch(r"\w[\w.-]*", short, re.ASCII) and (short == source or short not in users)
         group_of[user].folders[source] = short if plain else f"{allowed(PurePath(source).name)}-{digest(short)}"
-    return sorted(groups, key=lambda group: (ages.get(group.name, len(ages)), group.name))
+    for group in groups if choices.spans else ():
+        needed = {name for one in group.containers for name in one.needs if one.conditions.get(name) != COMPLETES}
+        group.needs = [other for other in groups if other is not group and any(one.name in needed for one in other.containers)]
+    return sorted(groups, key=lambda group: (ages.get(group.name, len(ages)), group.name)), list(replaced.values())
+
+
+def _rank_containers(containers: Mapping[str, Container]) -> Dict[str, int]:
+    """Map each container to its place in the order of their start."""
+    before = {name: sorted({*containers[name].conditions, *containers[name].joins} & containers.keys()) for name in sorted(containers)}
+    try:
+        return {name: rank for rank, name in enumerate(TopologicalSorter(before).static_order())}
+    except CycleError as error:
+        raise ConfigError(f"depends_on: {' and '.join(error.args[1][1:])} wait for each other; remove one of these entries") from None
+
+
+def _refuse_mixed(group: Group, choices: Choices) -> None:
+    for container in (container for container in group.containers if container.everywhere != group.everywhere):
+        one, other = (group.containers[0], container)[:: 1 if group.everywhere else -1]
+        remedy = f"add {choices.advise('everywhere', other.name)}, or part them"
+        raise ConfigError(f"--everywhere {one.name}: it forms one service with {other.name}; {remedy}")
 
 
 def choose_containers(project: Project, choices: Choices, report: List[Entry]) -> Dict[str, Container]:
     """Return the services of Compose that are imported. ConfigError for a wrong option."""
     services, ways = dict(project.document["services"]), [way.rpartition("=") for way in choices.replicate]
-    for name in (choices.proxy, *choices.keep, *choices.without, *",".join(choices.together).split(","), *(name for name, _, _ in ways)):
+    placed = {*choices.everywhere, *choices.movable, *choices.apart}
+    if placed and not choices.spans:
+        raise ConfigError("--everywhere, --movable and --apart need networks that span the nodes; add --networks span")
+    named = (*choices.keep, *choices.without, *",".join(choices.together).split(","), *(name for name, _, _ in ways), *placed - {AUTO})
+    for name in (choices.proxy, *named):
         if name and name not in services:
             raise ConfigError(f"{name}: the project has no such service; correct the option, or its line in import.yaml")
     for way in (way for _, _, way in ways if way not in ("no", AUTO) and not WAY.fullmatch(way)):
@@ -109,20 +166,28 @@ def _replaced(
         callers[name] = [other for other in containers.values() if other.reaches(containers[name]) and other.name not in kinds]
         for caller in callers[name]:
             caller.calls.add(name)
+            caller.needs.add(name)
     shared = {source for source, users in _users_of_folders(containers).items() if len(set(users)) > 1}
     servers, found = {name for name in kinds if callers[name]}, dict[str, Store]()
     for name, container in containers.items():
         try:
-            if name in kinds and (name in adoptable or "build" not in container.fields) and name not in choices.keep:
+            if (
+                name in kinds
+                and (name in adoptable or "build" not in container.fields)
+                and name not in (*choices.keep, *choices.everywhere)
+            ):
                 if any(mount.source in shared and re.match("/data|/var/|/run/|/tmp", mount.target) for mount in container.mounts):
                     raise stores.Kept("another container mounts its data or its socket")
                 # Only the binding of an application makes a store, so one that only other stores name would vanish.
-                if all(other.name in servers for other in callers[name]):
+                if not choices.spans and all(other.name in servers for other in callers[name]):
                     raise stores.Kept(f"no container names it; name one with {choices.advise('together', f'SERVICE,{name}')}")
                 clients = [other for other in callers[name] if other.name not in found]
                 if name in adoptable:
                     found[name] = own_image.adopt(container, KINDS[kinds[name]], names[name], clients)
                     report += own_image.account_for_keys(found[name], choices)
+                elif choices.spans:
+                    remedy = f"add --networks local, or {choices.advise('keep', name)}"
+                    raise ConfigError(f"{name} would run from the nodes' packages, which networks that span the nodes lack; {remedy}")
                 else:
                     rivals = {other for other in servers - {name} if kinds[other] == kinds[name]}
                     found[name] = stores.replace(container, names[name], clients, rivals)
@@ -131,7 +196,9 @@ def _replaced(
             report.append(Entry(f"services.{name}", KEPT, f"it stays a container, because {why}"))
         if STORE_IMAGE.match(container.image) and not (callers[name] or container.is_client):
             # Some image has this name built in.
-            container.calls.update(other.name for other in containers.values() if other.reaches(container))
+            for other in (other for other in containers.values() if other.reaches(container)):
+                container.calls.add(other.name)
+                other.needs.update([name] * (other.name not in kinds))
     return found
 
 
@@ -175,7 +242,7 @@ def enclosing(source: str) -> Tuple[str, ...]:
 
 def _users_of_folders(containers: Mapping[str, Container]) -> Dict[str, List[str]]:
     """A mount inside of another one belongs to the outer one."""
-    mounts = [(name, mount) for name, container in containers.items() for mount in container.mounts if mount.is_data]
+    mounts = [(name, mount) for name, one in containers.items() for mount in one.mounts if mount.is_data and mount.source not in one.apart]
     sources = {mount.source for _, mount in mounts}
     roots = {source: next(outer for outer in enclosing(source) if outer in sources) for source in sources}
     users: Dict[str, List[str]] = {roots[mount.source]: [] for _, mount in mounts if mount.writable or mount.kind == "volume"}
@@ -184,7 +251,8 @@ def _users_of_folders(containers: Mapping[str, Container]) -> Dict[str, List[str
     return users
 
 
-def _connected(ties: Iterable[Sequence[str]]) -> Iterable[Set[str]]:
+def find_connected(ties: Iterable[Sequence[str]]) -> Iterable[Set[str]]:
+    """Return the sets of names that ties join, also through other names."""
     sets: Dict[str, Set[str]] = {}
     for tie in ties:
         largest = max((sets.setdefault(name, {name}) for name in tie), key=len)
@@ -193,8 +261,3 @@ def _connected(ties: Iterable[Sequence[str]]) -> Iterable[Set[str]]:
                 largest.add(member)
                 sets[member] = largest
     return {id(members): members for members in sets.values()}.values()
-
-
-def is_balanced(port: Mapping[str, object]) -> bool:
-    """Can a listener on every node stand in for this entry of `ports`?"""
-    return port.get("protocol") == "tcp" and port.get("host_ip", "") in EVERYWHERE and str(port.get("published")).lstrip("0").isdecimal()

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Sequence
-from typing import List, NamedTuple, Tuple
+from pathlib import PurePath
+from typing import Dict, List, NamedTuple, Tuple
 
 from osvc_ha.audit.profiles import STORE_IMAGE
 from osvc_ha.cluster.conventions import COPIES, SNAPSHOTS
@@ -12,9 +13,10 @@ from osvc_ha.cluster.databases import SQLITE, SQLITE_WAL, Database
 from osvc_ha.operations.folders import AUTO
 from osvc_ha.planner.errors import ConfigError
 
-from .containers import Container
-from .groups import LOOPBACK, Group, is_balanced
-from .project import KEPT, REFUSED, Choices, Entry, Project
+from .containers import Container, Mount, is_within
+from .groups import Group
+from .project import KEPT, REFUSED, Choices, Entry, Project, allowed, digest, name_some
+from .ties import Tie, is_unshared, list_ties
 
 # Where servers keep files that copies would damage.
 SERVER_DATA = re.compile(r"/(var/lib|bitnami)/(mysql|mariadb|postgresql|mongodb|rabbitmq|clickhouse|influxdb)|/data/db\Z|search/data")
@@ -29,7 +31,7 @@ PLAIN_IMAGE = re.compile(
     r"(?:.*/)?(nginx|httpd|caddy|wordpress|ghost|nextcloud|paperless-ngx|immich-server|mastodon|netbox|n8n|synapse|freshrss|navidrome"
     r"|vaultwarden(?:/server)?)(?:[:@]|\Z)"
 )
-MOST_NAMED = 3
+NO_VOLUME = "is a store without a volume, and is empty after each start"
 LOG_IS_LOST = "its log is then in the container, which is made anew at each start; move the file into a folder, and mount that"
 
 
@@ -54,11 +56,14 @@ def find_databases(group: Group, project: Project) -> Iterator[Mounted]:
                 yield Mounted(container.name, f"services.{container.name}.volumes.{number}.data", database)
 
 
-def place(group: Group, project: Project, choices: Choices, deployed_way: str, report: List[Entry]) -> None:
-    """Set a group's way, or why it is pinned. deployed_way: how an earlier import has replicated it."""
+def place(group: Group, project: Project, choices: Choices, deployed_way: str, proxy: str, report: List[Entry]) -> None:
+    """Set a group's way, or why it is pinned. deployed_way: how an earlier import has replicated it. proxy: a Traefik that stays."""
+    if group.everywhere:
+        group.carried = dict(_list_carried(group, project))
+        return
     ways = dict(way.rpartition("=")[::2] for way in choices.replicate)
     named = [ways[container.name] for container in group.containers if container.name in ways]
-    servers, databases = list(filter(_is_server, group.containers)), list(find_databases(group, project))
+    servers, databases = list(filter(is_server, group.containers)), list(find_databases(group, project))
     suspects = [found.container for found in databases if found.database.is_server]
     suspects += (container.name for container in group.containers if SERVER_IMAGE.match(container.image) and _has_volume(container))
     asked = next(iter(named), "")
@@ -69,18 +74,19 @@ def place(group: Group, project: Project, choices: Choices, deployed_way: str, r
         raise ConfigError(f"--replicate: copies would damage the files of the server {servers[0].name}; write {servers[0].name}=snapshots")
     # A server's files may be only a backup, so the user can insist. And a service that is replicated has its current data there.
     stores = [*(server.name for server in servers), *(() if COPIES in (asked, deployed_way) else suspects)]
-    reasons = [f"{container.name} {why}" for container in group.containers for why in _ties_to_node(container)]
-    reasons += (
-        f"{server.name} is a store without a volume, and is empty after each start" for server in servers[:1] if not _has_volume(server)
-    )
+    group.ties = _explain_ties(group, project, choices)
+    routed = (one for one in group.containers if proxy and one.is_routed and not one.everywhere and one.name != proxy)
+    group.ties = {**{one.name: f"is served by {proxy}, which sees only one node; run that on every node" for one in routed}, **group.ties}
+    reasons = [f"{name} {why}" for name, why in group.ties.items()]
+    reasons += (f"{server.name} {NO_VOLUME}" for server in servers[:1] if not (choices.spans or _has_volume(server)))
     reasons += (found.loss for found in databases if found.database.product == SQLITE_WAL and not deployed_way)
-    group.needs_way = not reasons and bool(group.folders) and not asked and (way == "no" or (way == COPIES and bool(stores)))
-    if stores and way in ("no", COPIES):
+    if stores and way in ("no", COPIES) and (group.folders or not choices.spans):
         reasons.append(f"{stores[0]} is a store in one container; {_advise_way(group, choices, f'{stores[0]}=snapshots')}")
     if group.folders and way == "no":
         reasons.append(f"it writes to {', '.join(group.folders)}; {_advise_way(group, choices, f'{group.containers[0].name}=auto')}")
     group.pinned = next(iter(reasons), "")
     group.way = way if group.folders and not group.pinned else ""
+    group.carried = dict(_list_carried(group, project)) if choices.spans and group.moves else {}
     report += _list_risks(group, databases, suspects)
 
 
@@ -96,15 +102,6 @@ def _choose_way(group: Group, servers: Sequence[str], databases: Sequence[Mounte
     for unknown in (container for container in writers if not PLAIN_IMAGE.match(container.image)):
         return SNAPSHOTS, f"it is not known how {unknown.name} writes its files"
     return COPIES, "its programs write only plain files and SQLite"
-
-
-def advise_auto(groups: Sequence[Group], choices: Choices) -> str:
-    """Return the command that lets the services move which stay only for their folders; "" if there are none."""
-    if not (paths := [group.path for group in groups if group.needs_way]):
-        return ""
-    options = " ".join(f"--replicate {way}" for way in (AUTO, *(way for way in choices.replicate if "=" in way)))
-    named = ", ".join(paths) if len(paths) <= MOST_NAMED else f"{len(paths)} services"
-    return f"to let {named} move, run `osvc-ha import compose {options}`"
 
 
 def _advise_way(group: Group, choices: Choices, way: str) -> str:
@@ -128,24 +125,54 @@ def _has_volume(container: Container) -> bool:
     return any(mount.writable and mount.is_data for mount in container.mounts)
 
 
-def _is_server(container: Container) -> bool:
+def is_server(container: Container) -> bool:
+    """Is it a database server, by its image or by the place of its data?"""
     has_name = STORE_IMAGE.match(container.image) and not container.is_client
     return bool(has_name or any(SERVER_DATA.search(mount.target) for mount in container.mounts))
 
 
-def _ties_to_node(container: Container) -> Iterator[str]:
-    fields = container.fields
-    if container.product == "traefik":
-        yield "sees only one node"
-    yield from (f"mounts {mount.source}" for mount in container.mounts if mount.is_of_machine)
-    if fields.get("devices") or fields.get("gpus") or fields.get("deploy", {}).get("resources", {}).get("reservations", {}).get("devices"):
-        yield "uses a device"
-    if fields.get("network_mode") == "host":
-        yield "uses the node's network"
-    if any(
-        str(mode).startswith("container:") for mode in (*map(fields.get, ("network_mode", "pid", "ipc")), *fields.get("volumes_from", ()))
-    ):
-        yield "needs a container outside of the project"
-    for port in fields.get("ports", ()):
-        if port.get("host_ip") not in LOOPBACK and port.get("published") and not is_balanced(port):
-            yield f"publishes {port['published']}/{port['protocol']}, and a listener takes only one TCP port on all addresses"
+def _explain_ties(group: Group, project: Project, choices: Choices) -> Dict[str, str]:
+    """Map each container that is tied itself to its first reason, with the remedy."""
+    found = {}
+    for container in group.containers:
+        ties = list_ties(container, project, choices)
+        if choices.spans and not container.everywhere:
+            ties += _list_loose_mounts(container, group, project, choices)
+        if ties:
+            why, remedy = max(ties, key=lambda tie: bool(tie.remedy)) if choices.spans else ties[0]
+            remedy = remedy or f"{choices.advise('movable', container.name)} lets it move, if every node has that"
+            found[container.name] = f"{why}; {remedy}" if choices.spans else why
+    return found
+
+
+def _list_loose_mounts(container: Container, group: Group, project: Project, choices: Choices) -> Iterator[Tie]:
+    """What lies outside of the project may be a library of terabytes, so it is not copied."""
+    for mount in (mount for mount in container.mounts if not mount.writable and not group.find_folder(mount.source)):
+        if mount.source in container.apart:
+            yield Tie(f"reads {mount.source}, where other containers write", "mount only its own folders")
+        elif is_unshared(mount, container) and not is_within(mount.source, project.directory) and container.name not in choices.movable:
+            yield Tie(f"reads {mount.source}, which only this node is known to have")
+    if is_server(container) and not _has_volume(container) and container.name not in choices.movable:
+        yield Tie(NO_VOLUME, f"give it a volume, or add {choices.advise('movable', container.name)}")
+
+
+def _list_carried(group: Group, project: Project) -> Iterator[Tuple[str, str]]:
+    for container in group.containers:
+        for source in (mount.source for mount in container.mounts if is_unshared(mount, container)):
+            if is_within(source, project.directory) and not group.find_folder(source):
+                yield source, f"{allowed(PurePath(source).name)}-{digest(source.removeprefix(project.directory))}"
+
+
+def note_unseen_folders(groups: Sequence[Group], moved: Sequence[Container], report: List[Entry]) -> None:
+    """Say what each container no longer sees of the others' data. moved: the stores and the proxy."""
+    owners = [one for group in groups if not group.pinned for one in group.containers] + list(moved)
+    for container in (container for group in groups for container in group.containers):
+        for number, mount in enumerate(container.mounts):
+            others = (one for one in owners if one is not container and mount.source in container.apart)
+            if names := sorted(one.name for one in others if any(_overlaps(mount, theirs) for theirs in one.mounts)):
+                how = f"it will no longer see the current data of {name_some(names)}; the originals stay there, and grow old"
+                report.append(Entry(f"services.{container.name}.volumes.{number}.data", REFUSED, how))
+
+
+def _overlaps(mount: Mount, theirs: Mount) -> bool:
+    return theirs.writable and theirs.is_data and (is_within(theirs.source, mount.source) or is_within(mount.source, theirs.source))

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import hashlib
 import re
-from collections.abc import Callable, Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from copy import deepcopy
+from ipaddress import IPv4Network
 from typing import Any, Dict, List, NamedTuple, Optional, Tuple
 
 from osvc_ha.cluster.databases import Database
@@ -13,7 +14,9 @@ from osvc_ha.cluster.databases import Database
 KEPT, CHANGED, REFUSED = "kept", "changed", "refused"
 # `om` takes these for commands or kinds, and `osvc-ha create` needs the last two.
 RESERVED = re.compile("all|array|c?cfg|cluster|daemon|localhost|mon|net|node|nscfg|pool|root|sec|svc|system|usr|vol|etcd|ingress")
-LONGEST_NAME = 26
+LONGEST_NAME, MOST_NAMED = 26, 3
+# The values of --networks. With LOCAL each service has a network of its own, so containers that name each other form one service.
+SPAN, LOCAL = "span", "local"
 
 
 class File(NamedTuple):
@@ -31,7 +34,7 @@ class Project(NamedTuple):
     as it is, and so is in git already. inactive: each service that is left out -> its profile. settings: the YAML and TOML files that a
     Traefik mounts. parse: reads such a file by its name and text, or raises ValueError. absent: the files with the time zone
     that this node lacks. literals: each text that needs no variable, also in included files; None for JSON, which does not tell.
-    private: the values in .env. find_database: searches a mount's source.
+    private: the values in .env. find_database: searches a mount's source. routes: of this node, each with its interface.
     """
 
     document: Mapping[str, Any]
@@ -46,6 +49,7 @@ class Project(NamedTuple):
     literals: Optional[Collection[str]] = None
     private: Collection[str] = ()
     find_database: Callable[[str], Optional[Database]] = lambda source: None
+    routes: Mapping[IPv4Network, str] = {}
 
     @property
     def name(self) -> str:
@@ -57,6 +61,7 @@ class Choices(NamedTuple):
     """Holds the options of an import, which the next one repeats. services: the names given so far, the oldest first.
 
     proxy: the Traefik that runs on every node. own_image: the kinds of store that keep their image.
+    networks: "" in the folder of a release that knew only LOCAL. everywhere, movable, apart: names of containers.
     """
 
     files: Tuple[str, ...] = ()
@@ -71,6 +76,16 @@ class Choices(NamedTuple):
     services: Tuple[str, ...] = ()
     proxy: str = ""
     own_image: Tuple[str, ...] = ()
+    networks: str = ""
+    subnet: str = ""
+    everywhere: Tuple[str, ...] = ()
+    movable: Tuple[str, ...] = ()
+    apart: Tuple[str, ...] = ()
+
+    @property
+    def spans(self) -> bool:
+        """The project's networks span the nodes."""
+        return self.networks == SPAN
 
     def advise(self, option: str, value: str) -> str:
         """Return the options that add a value. An option replaces its remembered values, so these are repeated."""
@@ -127,6 +142,11 @@ def _leaves(fields: Mapping[str, Any], prefix: str) -> Iterator[str]:
             yield from _leaves(value, f"{prefix}{key}.")
         elif value is not None:
             yield prefix + key
+
+
+def name_some(names: Sequence[str]) -> str:
+    """Return the first few names, and how many more there are."""
+    return ", ".join(names[:MOST_NAMED]) + f" and {len(names) - MOST_NAMED} more" * (len(names) > MOST_NAMED)
 
 
 def digest(text: str, length: int = 6) -> str:

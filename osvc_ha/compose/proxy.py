@@ -1,7 +1,7 @@
 """Turns a project's Traefik into a service of the template http-traefik, which runs its image on every node. Pure.
 
-Its mounts keep their paths, so its files work unchanged. It runs in the node's network, where no container has a name. So a Traefik that
-calls a container by name stays a container of one node.
+Its mounts keep their paths, so its files work unchanged. It runs in the node's network, where the containers have names only if the
+project's networks span the nodes. Otherwise a Traefik that calls a container by name stays a container of one node.
 """
 
 from __future__ import annotations
@@ -17,12 +17,13 @@ from osvc_ha.cluster.imported import DIGEST, PROJECT
 from osvc_ha.cluster.types import Sections, short_name
 from osvc_ha.planner.secrecy import HIDDEN
 
-from .containers import Container
-from .groups import EVERYWHERE, LOOPBACK
+from .containers import Container, Mount, is_within
+from .default_rule import list_default_rules
 from .project import CHANGED, REFUSED, Entry, File, Keys, Project, digest
 from .proxy_settings import VARIABLE, find_mount, find_texts, read_static
 from .secrets import Secrets, hide_secrets, list_secrets, secrets_among
 from .stores import Kept
+from .ties import EVERYWHERE, LOOPBACK
 
 TEMPLATE, CONTAINER = "http-traefik", "container#1server"
 # The nodes call each other by this domain, with a certificate of their own. No resolver has to know it.
@@ -78,12 +79,19 @@ def directory_of(path: str) -> str:
     return f"/var/lib/osvc_ha/traefik/{short_name(path)}"
 
 
-def take_over(container: Container, others: List[Container], path: str, project: Project, template: Sections, report: List[Entry]) -> Proxy:
-    """Convert the container, and account for its keys. Raises Kept, and changes nothing then."""
+def take_over(
+    container: Container, others: List[Container], path: str, project: Project, template: Sections, report: List[Entry], resolver: str = ""
+) -> Proxy:
+    """Convert the container, and account for its keys. Raises Kept, and changes nothing then. resolver: of the project's networks."""
     entries: List[Entry] = []
-    draft = _Draft(container, project, Keys(container.fields, f"services.{container.name}.", entries))
+    draft = _Draft(container, project, Keys(container.fields, f"services.{container.name}.", entries), resolver)
     draft.refuse_unfit(others)
     proxy = draft.convert(path, template)
+    template_of_rule, routed = draft.get("providers.docker.defaultrule"), (one for one in others if resolver and one.is_routed)
+    for other, rules in [(other, list_default_rules(other, template_of_rule, project.name)) for other in routed]:
+        other.labels.update(rules)
+    for other in others if resolver else ():
+        entries += _mount_copies(other, proxy)
     report += entries
     if draft.get("providers.docker.exposedbydefault").lower() != "false":
         for labels in (one.labels for one in others if any(label.startswith("traefik.") for label in one.labels)):
@@ -91,9 +99,25 @@ def take_over(container: Container, others: List[Container], path: str, project:
     return proxy
 
 
+def _find_copy(mount: Mount, container: Container, copies: Mapping[str, Copy]) -> str:
+    """Return where a mount of another container lies among Traefik's copies; "" if it does not. The dynamic files come first."""
+    if not mount.is_data or mount.target in container.files or (mount.source in container.apart and not container.everywhere):
+        return ""
+    inside = (name + mount.source[len(copy.source) :] for name, copy in copies.items() if is_within(mount.source, copy.source))
+    return min(inside, key=lambda name: not name.startswith(TRAEFIK_DYNAMIC), default="")
+
+
+def _mount_copies(other: Container, proxy: Proxy) -> Iterator[Entry]:
+    for number, mount in enumerate(other.mounts):
+        if name := _find_copy(mount, other, proxy.copies):
+            other.mounts[number] = mount._replace(kind="bind", source=f"{proxy.directory}/{name}")
+            how = f"it gets the copy of {proxy.container.name} on its node" + ", and sees no other node's" * (not other.everywhere)
+            yield Entry(f"services.{other.name}.volumes.{number}.data", CHANGED if other.everywhere else REFUSED, how)
+
+
 class _Draft:
-    def __init__(self, container: Container, project: Project, keys: Keys) -> None:
-        self._container, self._project, self._keys = container, project, keys
+    def __init__(self, container: Container, project: Project, keys: Keys, resolver: str) -> None:
+        self._container, self._project, self._keys, self._resolver = container, project, keys, resolver
         self._static = read_static(container, project)
         self._known = {*list_secrets(project), *secrets_among(container.variables)}
         self._secrets = Secrets(self._known, project)
@@ -122,17 +146,28 @@ class _Draft:
         labels = [label for one in (container, *others) for label in one.labels.items() if label[0].startswith("traefik.")]
         texts = (*self._static.values(), *(find_texts(container, self._dynamic, self._project).values() if self._dynamic else ()))
         text = "\n".join((*texts, *(value for _, value in labels if "://" in value))).lower()
-        written = {mount.source for mount in container.mounts if mount.is_data and mount.writable}
         for other in others:
-            if any(re.search(rf"(?:://{name}(?![\w.-])|(?<![\w./-]){name}:\d)", text) for name in map(re.escape, other.aliases)):
-                raise Kept(f"it calls {other.name} by name")
-            if container.name in other.joins or container.name in other.calls - set(other.fields.get("depends_on", ())):
-                raise Kept(f"{other.name} calls it by name")
-            if written & {mount.source for mount in other.mounts}:
-                raise Kept(f"{other.name} mounts a folder that it writes to")
-            routed = any(label.startswith("traefik.") for label in other.labels) and other.labels.get("traefik.enable") != "false"
-            if routed and not any(label.lower().endswith(".rule") for label in other.labels):
-                raise Kept(f"{other.name} has no rule in its labels, and only its own node would know the default one")
+            self._refuse_sharing(other) if self._resolver else self._refuse_calls(other, text)
+
+    def _refuse_calls(self, other: Container, text: str) -> None:
+        container = self._container
+        if any(re.search(rf"(?:://{name}(?![\w.-])|(?<![\w./-]){name}:\d)", text) for name in map(re.escape, other.aliases)):
+            raise Kept(f"it calls {other.name} by name")
+        if container.name in other.joins or container.name in other.calls - set(other.fields.get("depends_on", ())):
+            raise Kept(f"{other.name} calls it by name")
+        if {mount.source for mount in container.mounts if mount.is_data and mount.writable} & {mount.source for mount in other.mounts}:
+            raise Kept(f"{other.name} mounts a folder that it writes to")
+        if other.is_routed and not any(label.lower().endswith(".rule") for label in other.labels):
+            raise Kept(f"{other.name} has no rule in its labels, and only its own node would know the default one")
+
+    def _refuse_sharing(self, other: Container) -> None:
+        """What one container writes for Traefik would reach only the Traefik of its own node."""
+        if self._container.name in other.joins:
+            raise Kept(f"{other.name} shares its namespaces or volumes")
+        written = (mount.source for mount in other.mounts if mount.writable and mount.is_data and mount.source not in other.apart)
+        for source in written:
+            if any(is_within(source, own.source) or is_within(own.source, source) for own in self._container.mounts if own.is_data):
+                raise Kept(f"{other.name} writes to one of its folders, and does not run on every node")
 
     def convert(self, path: str, template: Sections) -> Proxy:
         """Return the service."""
@@ -163,7 +198,8 @@ class _Draft:
         def write_config(hides: bool) -> Sections:
             settings = (self._spell(name, value, hides) for name, value in options.items())
             words = (f"{option}={self._spell(name, value, hides)}" for option, name, value in arguments)
-            server = {**template[CONTAINER], "run_args": f"{template[CONTAINER]['run_args']} {joined(words)}".strip()}
+            names = [f"--dns={self._resolver}", "--dns-option=ndots:0"] * bool(self._resolver)
+            server = {**template[CONTAINER], "run_args": f"{template[CONTAINER]['run_args']} {joined((*words, *names))}".strip()}
             return {**template, CONTAINER: server, "env": {**env, "options": " ".join(settings)}}
 
         config = write_config(False)

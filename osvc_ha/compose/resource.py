@@ -8,22 +8,24 @@ import shlex
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import takewhile
-from typing import Any, Dict, List, Tuple
+from typing import Any, Dict, List, Optional, Tuple
 
 from osvc_ha import PROGRAM
 from osvc_ha.cluster import given_files
 from osvc_ha.cluster.config_text import UNWRITABLE, joined
 from osvc_ha.cluster.containers import ON_FAILURE, UNLIMITED, mounts_in, options_in
-from osvc_ha.cluster.conventions import GIVEN_FILES, SNAPSHOTS, locate_application, name_network
-from osvc_ha.cluster.node_ports import NODES_ONLY
+from osvc_ha.cluster.conventions import GIVEN_FILES, SNAPSHOTS, locate_application, locate_carried, name_network
+from osvc_ha.cluster.node_ports import BOUND, CONTAINERS, NODES_ONLY
 from osvc_ha.cluster.types import Sections, short_name
 from osvc_ha.planner.errors import ConfigError
 from osvc_ha.planner.secrecy import HIDDEN
 
-from .containers import TIME, Container, Mount, target_of
-from .groups import LOOPBACK, Group, is_balanced
+from .containers import COMPLETES, TIME, Container, Mount, target_of
+from .groups import Group
+from .network import NODE_PREFIX, Network
 from .project import CHANGED, KEPT, REFUSED, Choices, File, Keys, Project, digest
 from .secrets import NAME, Secrets
+from .ties import LOOPBACK, is_balanced, is_forwarded, is_single
 
 # Keys with an option of `docker run` that takes their value, or each of their values. Without a colon the option has the key's name.
 OPTIONS = """
@@ -47,12 +49,16 @@ IN_CONFIG = "it may have a secret, so only the deployed config has all of it"
 
 @dataclass
 class Draft:
-    """Collects what the containers of a group add to their service. objects: cfg or sec -> key -> value."""
+    """Collects what the containers of a group add to their service. objects: cfg or sec -> key -> value.
+
+    network: the project's, if that spans the nodes.
+    """
 
     project: Project
     choices: Choices
     group: Group
     node_port: Callable[[int], int]
+    network: Optional[Network] = None
     env: Dict[str, str] = field(default_factory=dict)
     objects: Dict[str, Dict[str, str]] = field(default_factory=dict)
 
@@ -64,8 +70,8 @@ class Draft:
             container.name: f"container#{number:0{width}}{re.sub('[^a-z0-9]', '', container.name.lower())}"
             for number, container in enumerate(containers, 1)
         }
-        needs = (pair for container in containers for pair in container.fields.get("depends_on", {}).items())
-        self.jobs = {name for name, need in needs if need["condition"] == "service_completed_successfully"}
+        services = self.project.document["services"].values() if self.network else (container.fields for container in containers)
+        self.jobs = {name for fields in services for name, need in fields.get("depends_on", {}).items() if need["condition"] == COMPLETES}
 
     def engine_name(self, name: str) -> str:
         """Return the name of a container in the engine. ConfigError if it is not imported."""
@@ -98,8 +104,10 @@ class Resource:
             "image": container.image,
             "name": draft.engine_name(container.name),
             "rm": "true",
-            "shared": "true",
+            **({} if draft.group.everywhere else {"shared": "true"}),
         }
+        # The agents have to fill in the reference in this one, so it is not quoted.
+        self._own_address = ""
         self._arguments: List[Tuple[str, str]] = []
 
     def sections(self) -> Tuple[Dict[str, str], Dict[str, str]]:
@@ -116,7 +124,7 @@ class Resource:
             {
                 **self._section,
                 **({"command": joined(words)} if words else {}),
-                "run_args": joined((pair[side] for pair in self._arguments), "\n    ").replace("--net\n   ", "--net"),
+                "run_args": joined((pair[side] for pair in self._arguments), "\n    ").replace("--net\n   ", "--net") + self._own_address,
             }
             for side, words in enumerate((command, self._secrets.hidden(command)))
         )
@@ -145,14 +153,19 @@ class Resource:
         keys.take("links")
         for network in keys.each("networks"):
             network.take("aliases")
-            network.note("", CHANGED, f"one network has the containers and stores of {draft.group.path}; --together adds others")
+            if draft.network:
+                network.take("ipv4_address", "its peers reach it at this address too; its own interface has another one")
+            else:
+                network.note("", CHANGED, f"one network has the containers and stores of {draft.group.path}; --together adds others")
         mode = keys.take("network_mode") or "bridge"
         if mode.startswith("service:") and draft.engine_name(mode[8:]):
             self._section["netns"] = draft.rids[mode[8:]]
         elif mode in ("bridge", "default"):
             # The agents look for this very word.
-            self._arguments += [(word, word) for word in ("--net", name_network(draft.group.path))]
-            for alias in self._container.aliases:
+            self._arguments += [(word, word) for word in ("--net", name_network((draft.network or draft.group).path))]
+            if draft.network:
+                self._join(draft.network)
+            for alias in draft.network.list_sure_names(self._container) if draft.network else self._container.aliases:
                 self._add("network-alias", alias)
             if draft.choices.agent == "3":
                 # With the agent's own ndots:2, each lookup of a neighbour would first ask the provider's resolver for three other names.
@@ -160,11 +173,22 @@ class Resource:
         else:
             self._section["netns"] = mode
 
+    def _join(self, network: Network) -> None:
+        """The project's resolver comes before the container's own ones."""
+        table, member = network.table, network.members[self._container.name]
+        if self._draft.group.everywhere:
+            self._own_address = f"\n    --ip={{env.{NODE_PREFIX}}}.{member.number}"
+        else:
+            self._keys.take("mac_address")
+            self._add("ip", table.find_address(member, ""))
+            self._add("mac-address", table.find_mac(member))
+        self._add("dns", table.resolver)
+
     def _hosts(self) -> None:
         """A store's address differs between the nodes, so it needs a file."""
         extra, stores = [re.split("[=:]", entry, maxsplit=1) for entry in self._keys.take("extra_hosts") or ()], self._draft.group.stores
         private = any(self._secrets.is_filled_in(address) or self._secrets.within(name) for name, address in extra)
-        if not stores or self._section.get("netns") in ("host", "none"):
+        if not stores or self._draft.network or self._section.get("netns") in ("host", "none"):
             for name, address in extra:
                 self._add("add-host", f"{name}:{address}", "extra_hosts" * private, private)
             return
@@ -175,19 +199,35 @@ class Resource:
         self._mount_file("sec" if private else "cfg", "/etc/hosts", File(text))
 
     def _ports(self) -> None:
-        env, moves = self._draft.env, not self._draft.group.pinned
+        moves, spans = self._draft.group.moves, bool(self._draft.network)
         for keys in self._keys.each("ports"):
             port = {key: keys.take(key) or "" for key in ("host_ip", "published", "target", "protocol", "mode", "name", "app_protocol")}
             address, outer = port["host_ip"], port["published"]
+            if moves and spans and is_forwarded(port):
+                keys.note("published", CHANGED, "every node forwards it over IPv4; the container sees no client's address")
+                continue
             if moves and is_balanced(port):
-                label, outer = f"osvc.l4.port{outer}", self._draft.node_port(int(outer))
-                env.update({"osvc.l4.enable": "true", f"{label}.port": str(port["published"]), f"{label}.target_port": str(outer)})
-                env[NODES_ONLY] = f"{env.get(NODES_ONLY, '')} {outer}".strip()
-                how = f"every node listens there, and forwards to {outer}, which only the nodes reach"
-                keys.note("published", CHANGED, f"{how}; the container sees no client's address")
+                outer = self._listen(outer, "", keys)
+            elif moves and spans and address in LOOPBACK and port["protocol"] == "tcp" and is_single(port):
+                address, outer = "", self._listen(outer, address, keys)
+                keys.note("host_ip", KEPT, "every node serves it on its loopback, so a proxy in front of it has to run on every node")
             elif moves and address in LOOPBACK:
                 keys.note("host_ip", CHANGED, "it gets no listener, so it answers only on the node where the service runs")
-            self._add("publish", f"{f'[{address}]' if ':' in address else address}:{outer}:{port['target']}/{port['protocol']}".lstrip(":"))
+            value = f"{f'[{address}]' if ':' in address else address}:{outer}:{port['target']}/{port['protocol']}".lstrip(":")
+            if not (spans and any(word == f"--publish={value}" for word, _ in self._arguments)):
+                self._add("publish", value)
+
+    def _listen(self, port: str, loopback: str, keys: Keys) -> int:
+        """Give every node a listener, and return the port to which it forwards."""
+        env, label, outer = self._draft.env, f"osvc.l4.port{port}", self._draft.node_port(int(port))
+        env.update({"osvc.l4.enable": "true", f"{label}.port": str(port), f"{label}.target_port": str(outer)})
+        env[NODES_ONLY] = f"{env.get(NODES_ONLY, '')} {outer}".strip()
+        if loopback:
+            # Under Compose no container reaches such a port.
+            env.update({f"{label}.bind": f"{env.get(f'{label}.bind', '')} {loopback}".strip(), CONTAINERS: BOUND})
+        how = f"every node listens there, and forwards to {outer}, which only the nodes reach"
+        keys.note("published", CHANGED, f"{how}; the container sees no client's address")
+        return outer
 
     def _variables(self) -> None:
         container, draft, logins, secret = self._container, self._draft, "", []
@@ -237,7 +277,7 @@ class Resource:
             keys.take(key)
         if mount.source in self._draft.project.absent:
             return keys.note("source", CHANGED, "it is left out: this node has no such file, and Compose has mounted an empty folder")
-        root = group.find_folder(mount.source)
+        root = "" if mount.source in self._container.apart else group.find_folder(mount.source)
         if mount.target in self._container.files and not root:
             keys.note("source", CHANGED, "the agents carry the file to each node; import again after a change")
             return self._mount_file("sec", mount.target, self._container.files[mount.target])
@@ -253,6 +293,11 @@ class Resource:
                 # Unlike a bind mount, an empty volume gets the image's files and owner.
                 device = {"volume-opt=type": "none", "volume-opt=o": "bind", "volume-opt=device": path}
                 fields.update({"source": f"osvc-ha.{short_name(group.path)}.{group.folders[root]}", **device})
+        elif mount.source in group.carried:
+            fields["source"] = path = f"{locate_carried(group.path)}/{group.carried[mount.source]}"
+            keys.note("source", CHANGED, f"each node has a copy, as {path}; repeat --deploy after a change of the original")
+        elif mount.writable and mount.is_data and group.everywhere:
+            keys.note("source", CHANGED, "each node has its own")
         elif mount.kind == "bind" and mount.is_data and not group.pinned and mount.source not in TIME:
             keys.note("source", KEPT, "each node needs it, and each edit of it; the audit names those that lack it")
         return self._add(
@@ -296,7 +341,7 @@ class Resource:
     def _lifecycle(self) -> None:
         keys, section = self._keys, self._section
         for key in ("scale", "deploy.replicas", "deploy.mode"):
-            keys.take(key, "one container runs, and fails over")
+            keys.take(key, "one container runs on every node" if self._draft.group.everywhere else "one container runs, and fails over")
         grace = math.ceil(
             sum(float(n) * UNITS[unit] for n, unit in re.findall(r"([\d.]+)(ms|[hms])", keys.take("stop_grace_period") or "10s"))
         )
@@ -347,10 +392,15 @@ class Resource:
 
     def _order(self) -> None:
         draft, waits = self._draft, []
+        stores = {store.container.name for store in draft.group.stores}
         for keys, name in zip(self._keys.each("depends_on"), self._container.fields.get("depends_on", ())):
             keys.take("required")
-            if keys.take("condition") == "service_healthy" and name in draft.rids:
+            condition, path = keys.take("condition"), draft.network.paths.get(name) if draft.network else ""
+            if condition == "service_healthy" and name in draft.rids:
                 waits.append(f"--healthy={draft.engine_name(name)}")
+            elif path not in (None, "", draft.group.path) and name in self._container.calls - stores:
+                waits.append(f"--after={path}:{draft.choices.namespace}.{name}:{condition.split('_')[1]}")
+                keys.note("condition", CHANGED, "it is waited for on any node; one that stays away for ready_timeout holds up nothing")
             elif name not in self._container.calls:
                 keys.note("condition", REFUSED, "that service is not imported")
         waits += [f"--store={store.name}" for store in draft.group.stores if store.container.name in self._container.calls]

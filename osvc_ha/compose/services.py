@@ -10,10 +10,12 @@ from typing import Dict, List, NamedTuple, Optional, Tuple
 
 from osvc_ha.cluster import bindings
 from osvc_ha.cluster.config_text import text_of
+from osvc_ha.cluster.containers import RESOURCE_PREFIX
 from osvc_ha.cluster.databases import SQLITE_WAL
 from osvc_ha.cluster.fencing import STOP_WITHOUT_AGENT
 from osvc_ha.cluster.imported import DIGEST, FOLDERS, ORIGINALS, PROJECT
 from osvc_ha.cluster.labels import list_listeners
+from osvc_ha.cluster.networks import JOINS, NEEDS, Table, find_network, has_table
 from osvc_ha.cluster.spreading import ALL_NODES, Spreader
 from osvc_ha.cluster.stores import BY_CHECK, store_listeners
 from osvc_ha.cluster.types import Cluster, Object, Sections
@@ -22,14 +24,17 @@ from osvc_ha.operations.folders import Folders, data_of, merged, way_of
 from osvc_ha.planner.errors import ConfigError, UnsafePlan
 
 from .containers import SYSTEM, Container
-from .groups import Group, choose_containers, groups_of
+from .groups import NETWORK, Group, choose_containers, find_connected, groups_of
+from .network import NODE_PREFIX, Network, choose_subnet, list_tables, plan_network
+from .network import TEMPLATE as NETWORK_TEMPLATE
 from .own_image import DEFAULT, NONE
-from .placement import find_databases, place
-from .project import CHANGED, KEPT, Choices, Entry, Keys, Project, allowed, digest
+from .placement import find_databases, note_unseen_folders, place
+from .project import CHANGED, KEPT, LOCAL, REFUSED, SPAN, Choices, Entry, Keys, Project, allowed, digest
 from .proxy import TEMPLATE, Proxy, take_over
 from .resource import Draft, Resource
 from .secrets import Secrets, hide_secrets, list_secrets, secrets_among
 from .stores import Kept, Store
+from .ties import sort_out
 
 SCHEDULE = "status_schedule"
 # Between the stores' usual ports.
@@ -58,12 +63,18 @@ class Import(NamedTuple):
     stores: Mapping[str, Store]
     report: Sequence[Entry]
     proxy: Optional[Proxy] = None
+    network: Optional[Network] = None
+
+    @property
+    def groups(self) -> List[Group]:
+        """The containers of each service."""
+        return [service.group for service in self.services]
 
     @property
     def configs(self) -> Dict[str, Sections]:
         """The config of each service but the stores."""
-        proxy = {self.proxy.path: self.proxy.config} if self.proxy else {}
-        return {**proxy, **{service.group.path: service.config for service in self.services}}
+        shared = {one.path: one.config for one in (self.network, self.proxy) if one}
+        return {**shared, **{service.group.path: service.config for service in self.services}}
 
     def places(self) -> Iterator[str]:
         """Yield one sentence for each service."""
@@ -71,8 +82,11 @@ class Import(NamedTuple):
             yield f"{path} ({store.container.name}): replicated {store.kind}" + ", with its own image and logins" * store.adopted
         if self.proxy:
             yield f"{self.proxy.path} ({self.proxy.container.name}): runs on every node"
-        for group in (service.group for service in self.services):
+        for group in self.groups:
             fate = f"stays on {self.choices.home}, because {group.pinned}" if group.pinned else "fails over"
+            fate = "runs on every node" if group.everywhere else fate
+            if not group.pinned and (staying := ", ".join(other.name for other in group.list_needed() if other.pinned)):
+                fate = f"{'moves' if group.moves else fate}, but does not work without {staying} on {self.choices.home}"
             files = f", with its files by {group.way}" if group.way else ""
             files += f", because {group.chosen}" if group.way and group.chosen else ""
             yield f"{group.path} ({', '.join(container.name for container in group.containers)}): {fate}{files}"
@@ -81,8 +95,8 @@ class Import(NamedTuple):
         """Return the files for git. A sec object has only the names of its keys there."""
         keys = (f"{entry.verdict:8}{entry.key}{entry.how and ': '}{entry.how}" for entry in self.report)
         found = {REPORT: "\n".join((*self.places(), "", *keys, ""))}
-        if self.proxy:
-            found[f"{self.proxy.path.partition('/')[2]}.conf"] = HEAD + text_of(self.proxy.public, self.choices.agent)
+        for shared in (one for one in (self.network, self.proxy) if one):
+            found[f"{shared.path.partition('/')[2]}.conf"] = HEAD + text_of(shared.public, self.choices.agent)
         for service in self.services:
             found[f"svc/{service.group.name}.conf"] = HEAD + text_of(service.public, self.choices.agent)
             for path, values in service.objects.items():
@@ -95,16 +109,25 @@ def imported(project: Project, choices: Choices, cluster: Cluster, templates: Ma
     """Convert a project. templates: the agent's, by name. ConfigError for what cannot be converted."""
     report: List[Entry] = []
     containers = choose_containers(project, choices, report)
-    proxy = _take_proxy(containers, project, choices, templates, report)
-    groups = groups_of(containers, project, choices, report)
-    ways = {path: way_of(service.config) for path, service in deployed(project, choices, cluster).items() if FOLDERS in service.env}
+    existing = deployed(project, choices, cluster)
+    if choices.spans:
+        sort_out(containers, project, choices)
+    proxy = _take_proxy(containers, project, choices, cluster, templates, report)
+    ways = {path: way_of(service.config) for path, service in existing.items() if FOLDERS in service.env}
+    holders = [[existing[path].name, *_list_containers(existing[path])] for path in ways]
+    groups, replaced = groups_of(containers, project, choices, report, holders)
+    kept_proxy = next((name for name, container in containers.items() if container.product == "traefik" and choices.spans), "")
     for group in groups:
-        place(group, project, choices, ways.get(group.path, ""), report)
-    _account_for_top(project, report)
+        place(group, project, choices, ways.get(group.path, ""), kept_proxy, report)
+    note_unseen_folders(groups, [one.container for one in (*replaced, proxy) if one], report)
+    network = None
+    if choices.spans:
+        outside = (proxy.container, proxy.path) if proxy else None
+        network = plan_network(groups, replaced, outside, project, choices, cluster, templates[NETWORK_TEMPLATE])
+    _account_for_top(project, choices, report)
     _share_middlewares(groups, [proxy.container] if proxy else [])
     published = (str(port.get("published")) for fields in project.document["services"].values() for port in fields.get("ports", ()))
     used = {*claimed_ports(cluster), *map(int, filter(str.isdecimal, published))}
-    existing = deployed(project, choices, cluster)
     earlier = {key: value for service in existing.values() for key, value in service.env.items()}
 
     @cache
@@ -119,18 +142,54 @@ def imported(project: Project, choices: Choices, cluster: Cluster, templates: Ma
             users.setdefault(store.name, []).append(group.name)
     services, folders, known = [], Folders(cluster, templates), list_secrets(project)
     spreader = Spreader(cluster, choices.home, choices.agent, existing)
+    families = _find_families(groups)
+    # Such as the login service of a middleware.
+    guards = [group for group in groups if group.pinned and proxy and {one.name for one in group.containers} & proxy.container.needs]
+    for group in (group for group in groups if network and any(container.is_routed for container in group.containers)):
+        group.needs += [guard for guard in guards if guard is not group]
     for group in groups:
-        draft = Draft(project, choices, group, node_port, _bindings(group, users))
+        draft = Draft(project, choices, group, node_port, network, _join_network(group, network) if network else _bindings(group, users))
         folder = folders.config(group.path, group.way, choices.home) if group.way else {}
         nodes = choices.home if group.pinned else folder["env"]["nodes"] if folder else ALL_NODES
-        if nodes == ALL_NODES:
-            nodes = spreader.choose_nodes(group.path, _needs_home(group))
+        if network and group.everywhere:
+            nodes = " ".join(node for node in network.table.nodes if node in cluster.nodes)
+        elif nodes == ALL_NODES:
+            family = families[group.path]
+            nodes = spreader.choose_nodes(group.path, any(map(_needs_home, family)), [other.path for other in family])
         folder = {**folder, "env": {**folder["env"], "nodes": nodes}} if folder else {}
-        services.append(_service(draft, folder, _adapt_template(templates["app"], nodes, existing.get(group.path)), known, report))
-    stores = {f"{choices.namespace}/svc/{store.name}": store for group in groups for store in group.stores}
+        app = _adapt_template(templates["app"], nodes, existing.get(group.path))
+        services.append(_service(draft, folder, _run_everywhere(app) if group.everywhere else app, known, report))
+    used_stores = replaced if network else [store for group in groups for store in group.stores]
+    stores = {f"{choices.namespace}/svc/{store.name}": store for store in used_stores}
     names = tuple(dict.fromkeys((*choices.services, *(group.name for group in groups))))
     choices = choices._replace(services=names, proxy=proxy.container.name if proxy else "")
-    return Import(project, choices, services, stores, sorted({entry.key: entry for entry in report}.values()), proxy)
+    entries = sorted({entry.key: entry for entry in report}.values())
+    return Import(project, choices, services, stores, entries, proxy, network)
+
+
+def _list_containers(service: Object) -> List[str]:
+    return [keys["name"].partition(".")[2] for rid, keys in service.config.items() if rid.startswith(RESOURCE_PREFIX) and "name" in keys]
+
+
+def _find_families(groups: Sequence[Group]) -> Dict[str, List[Group]]:
+    """Map each service to those that it should run beside, itself included. One that runs on every node is beside all."""
+    by_path = {group.path: group for group in groups}
+    ties = ([group.path, *(other.path for other in group.needs if not (group.everywhere or other.everywhere))] for group in groups)
+    return {path: [by_path[other] for other in sorted(family)] for family in find_connected(ties) for path in family}
+
+
+def _join_network(group: Group, network: Network) -> Dict[str, str]:
+    needs = sorted({*(other.name for other in group.needs), *(store.name for store in group.stores)})
+    labels = {JOINS: NETWORK, **({NEEDS: " ".join(needs)} if needs else {})}
+    if group.everywhere and any(container.name in network.members for container in group.containers):
+        prefixes = {f"{NODE_PREFIX}@{node}": network.table.find_prefix(node) for node in network.table.nodes}
+        labels.update({NODE_PREFIX: next(iter(prefixes.values())), **prefixes})
+    return labels
+
+
+def _run_everywhere(app: Sections) -> Sections:
+    own = {name: {key: value for key, value in keys.items() if key != "shared"} for name, keys in app.items()}
+    return {**own, "DEFAULT": {**own["DEFAULT"], "topology": "flex", "flex_min": "1", "flex_target": "{#nodes}", "flex_max": "{#nodes}"}}
 
 
 def _adapt_template(app: Sections, nodes: str, existing: Optional[Object]) -> Sections:
@@ -145,14 +204,17 @@ def _adapt_template(app: Sections, nodes: str, existing: Optional[Object]) -> Se
 def _needs_home(group: Group) -> bool:
     """Has a container a mount that only the importing node is sure to have?"""
     mounts = ((container, mount) for container in group.containers for mount in container.mounts)
-    return bool(group.way) or any(
-        mount.kind in ("bind", "volume") and mount.target not in container.files and not SYSTEM.match(mount.source)
-        for container, mount in mounts
-    )
+    own = (mount for container, mount in mounts if mount.target not in container.files and mount.source not in group.carried)
+    return bool(group.way or group.pinned) or any(mount.kind in ("bind", "volume") and not SYSTEM.match(mount.source) for mount in own)
 
 
 def _take_proxy(
-    containers: Dict[str, Container], project: Project, choices: Choices, templates: Mapping[str, Sections], report: List[Entry]
+    containers: Dict[str, Container],
+    project: Project,
+    choices: Choices,
+    cluster: Cluster,
+    templates: Mapping[str, Sections],
+    report: List[Entry],
 ) -> Optional[Proxy]:
     """Take the project's Traefik out of the containers. One that an earlier import has kept stays, until --proxy names it."""
     found = [name for name, container in containers.items() if container.product == "traefik" and name not in choices.keep]
@@ -161,15 +223,20 @@ def _take_proxy(
     try:
         others = [container for container in containers.values() if container.name != name]
         path = f"{choices.namespace}/svc/{allowed(name, {allowed(container.name) for container in others})}"
-        if choices.services and not choices.proxy:
+        resolver = Table(choose_subnet(project, choices, cluster)).resolver if choices.spans else ""
+        is_kept = any(name in _list_containers(service) for service in deployed(project, choices, cluster).values())
+        if not choices.proxy and (is_kept if choices.spans else choices.services):
             # The option is advised only where it would work.
-            take_over(containers[name], deepcopy(others), path, project, templates[TEMPLATE], [])
+            take_over(containers[name], deepcopy(others), path, project, templates[TEMPLATE], [], resolver)
             raise Kept(f"an earlier import has kept it; `--proxy {name}` runs it on every node")
-        proxy = take_over(containers[name], others, path, project, templates[TEMPLATE], report)
+        proxy = take_over(containers[name], others, path, project, templates[TEMPLATE], report, resolver)
     except Kept as why:
         if choices.proxy:
             raise ConfigError(f"{name} cannot run on every node, because {why}; change that, or add --keep {name}") from why
         report.append(Entry(f"services.{name}", KEPT, f"it stays a container, because {why}"))
+        if choices.spans:
+            # Its helpers stay with it.
+            sort_out(containers, project, choices._replace(keep=(*choices.keep, name)))
         return None
     del containers[name]
     for container in others:
@@ -177,7 +244,7 @@ def _take_proxy(
     return proxy
 
 
-def _account_for_top(project: Project, report: List[Entry]) -> None:
+def _account_for_top(project: Project, choices: Choices, report: List[Entry]) -> None:
     keys = Keys({key: value for key, value in project.document.items() if key != "services"}, "", report)
     keys.take("name")
     sources = "name file content environment"
@@ -185,10 +252,22 @@ def _account_for_top(project: Project, report: List[Entry]) -> None:
         for member in keys.each(kind):
             for key in kept.split():
                 member.take(key)
-            if kind == "networks":
+            if kind == "networks" and choices.spans:
+                _account_for_network(member)
+            elif kind == "networks":
                 member.note("name", CHANGED, "each service has a network of its own")
                 member.refuse_rest("a service's network is a plain bridge with a route to the outside")
     keys.refuse_rest()
+
+
+def _account_for_network(keys: Keys) -> None:
+    keys.take("internal")
+    keys.take("ipam", "the project gets a subnet of its own; change each setting that names this one")
+    if keys.take("external"):
+        keys.note("external", REFUSED, "the project's containers reach each other there, and no container of another project")
+    if (driver := keys.take("driver")) not in (None, "bridge", "overlay"):
+        keys.note("driver", REFUSED, f"it becomes a bridge that spans the nodes, and no {driver}")
+    keys.refuse_rest("the project's networks share one bridge, with IPv4 alone")
 
 
 def _share_middlewares(groups: Sequence[Group], proxies: Sequence[Container]) -> None:
@@ -276,13 +355,37 @@ def choose_own_images(project: Project, choices: Choices, cluster: Cluster) -> T
     return tuple(sorted(kinds)) or (NONE,)
 
 
+def choose_networks(project: Project, choices: Choices, cluster: Cluster) -> str:
+    """Return the value of --networks. A project keeps the shape of its first import, also if that folder is lost."""
+    if choices.networks not in ("", SPAN, LOCAL):
+        raise ConfigError(f"networks: {choices.networks} is neither {SPAN} nor {LOCAL}; correct that line of import.yaml")
+    if choices.networks or choices.services:
+        return choices.networks or LOCAL
+    if earlier := deployed(project, choices, cluster):
+        return SPAN if any(map(has_table, earlier.values())) else LOCAL
+    # The stores from the nodes' packages need a network for each service.
+    return SPAN if {*choices.own_image} >= {*DEFAULT} else LOCAL
+
+
+def _refuse_network(network: Network, cluster: Cluster) -> None:
+    ports = {outer for member in network.table.members.values() for outer, _ in member.udp}
+    for path, table in list_tables(cluster).items():
+        running = [other for other, service in cluster.objects.items() if find_network(service) == path and service.placed()]
+        if path == network.path and table.subnet != network.table.subnet and running:
+            raise UnsafePlan(f"{path} has the subnet {table.subnet}, and containers use it; stop {', '.join(running)} first")
+        for port in (outer for member in table.members.values() for outer, _ in member.udp if outer in ports and path != network.path):
+            raise UnsafePlan(f"{path} forwards the UDP port {port} on every node already; publish another port")
+
+
 def refuse_deploy(result: Import, cluster: Cluster) -> None:
     """Raise UnsafePlan where a deploy would replace somebody's service, lose commits, or lead a container back to older data."""
     if cluster.node(result.choices.home) and result.choices.agent != cluster.agent:
         raise UnsafePlan(f"the import is for agent {result.choices.agent}; add --agent {cluster.agent}")
-    earlier, groups = deployed(result.project, result.choices, cluster), [service.group for service in result.services]
+    earlier, groups = deployed(result.project, result.choices, cluster), result.groups
     for path in (path for path in result.configs if path in cluster.objects and path not in earlier):
         raise UnsafePlan(f"{path} exists, and no import of {result.project.name} has made it; choose another --namespace")
+    if result.network:
+        _refuse_network(result.network, cluster)
     for group in (group for group in groups if group.path not in earlier or DIGEST not in earlier[group.path].env):
         for found in (found for found in find_databases(group, result.project) if found.database.product == SQLITE_WAL):
             raise UnsafePlan(found.loss)
@@ -304,7 +407,7 @@ def refuse_deploy(result: Import, cluster: Cluster) -> None:
                 raise UnsafePlan(
                     f"the current data of {name} is in {path}, by {way_of(service.config)}, and would be left behind; {remedy}"
                 )
-        names = {keys.get("name", "").partition(".")[2] for keys in service.config.values() if way_of(service.config)}
+        names = {*_list_containers(service)} if way_of(service.config) else set()
         for name in sorted(names & {store.container.name for store in result.stores.values()}):
             raise UnsafePlan(f"the current data of {name} is in the folder of {path}, and would be left behind; add --keep {name}")
         for binding in (binding for binding in bindings.bindings_of(service)[0] if binding.name in containers):

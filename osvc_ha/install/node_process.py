@@ -28,7 +28,8 @@ def plan_steps(gone: bool, host: Host) -> Iterator[Step]:
     if stamp != read_stamp() and (stamp is not None or has_jobs):
         yield Step("restart", NAME, "it runs another version" if stamp else "it does not answer")
     for system, config in list_remembered(find_systems(PART), host):
-        if pid := load_part(system.name, PART).find_old_process(config, host):
+        find = getattr(load_part(system.name, PART), "find_old_process", None)
+        if pid := find and find(config, host):
             yield Step("adopt", f"process {pid}", f"{NAME} does its work for {config.path} now", context=(system.name, config))
 
 

@@ -1,6 +1,6 @@
 """What the node process gives to a job, and what it asks of a system.
 
-A system with jobs has a file ``node.py``, with these parts:
+A system with jobs has a file ``node.py``, with these parts. One that has only tasks needs only the last.
 
     run_job(job: Job, hosting: Hosting) -> None         does one job, until hosting.ended is set
     find_old_process(config, host: Host) -> int         returns the pid of a process that an earlier version runs in place of a job

@@ -24,6 +24,8 @@ TCP_INFO = struct.Struct("68xI")
 
 # Values are replaced and never changed, because several threads use them.
 _samples: Dict[str, Tuple[float, ...]] = {}
+# Host -> when it has last answered.
+_heard: Dict[str, float] = {}
 # Step -> when a survey first and last needed it.
 _needed: Dict[int, Tuple[float, float]] = {}
 
@@ -38,6 +40,12 @@ def of_connection(connection: socket.socket) -> float:
 def note(host: str, seconds: float) -> None:
     """Keep one measurement."""
     _samples[host] = (*_samples.get(host, ()), min(FARTHEST, seconds))[-SAMPLES:]
+    _heard[host] = time.monotonic()
+
+
+def measure_silence(host: str) -> float:
+    """Return the seconds since a host's last answer; since the first such question if it has never answered."""
+    return time.monotonic() - _heard.setdefault(host, time.monotonic())
 
 
 def note_silence(host: str) -> None:

@@ -55,7 +55,7 @@ def convert(text, cluster=None, **choices):
 
 
 def convert_file(file, cluster, agent="3", **choices):
-    templates = {name: template_of(name, Host(), agent) for name in ("app", *TEMPLATES)}
+    templates = {name: template_of(name, Host(), agent) for name in ("app", "network", "http-traefik", *TEMPLATES)}
     chosen = Choices(namespace="shop", agent=agent, home="n1", **choices)
     return imported(read_project([Path(file)], (), Host()), chosen, cluster or cluster_with(), templates)
 

@@ -29,7 +29,7 @@ from osvc_ha.operations.orders import AT_ONCE, WAITING_AT_ONCE, Orders
 from osvc_ha.operations.undoing import Undoing
 from osvc_ha.planner.errors import NotConverged
 
-from . import adopting, handover, moving
+from . import adopting, carrying, handover, moving, networking
 from .deploying import DOCKER, MOVED, Deployment, name_of
 
 LISTENS = "osvc.l4.enable"
@@ -43,6 +43,7 @@ class Cutover:
     def __init__(self, deployment: Deployment, undoing: Undoing) -> None:
         self._deployment, self._orders, self._undoing = deployment, deployment.orders, undoing
         self._proxy, self._services = deployment.result.proxy, {service.group.path: service for service in deployment.result.services}
+        self._network = deployment.result.network
         self._changed = deployment.find_changed_configs()
         self._gone = sorted(deployment.earlier.keys() - deployment.result.configs.keys())
         self._ran = {path for path, service in deployment.earlier.items() if service.placed() and has_containers(service.config)}
@@ -82,6 +83,9 @@ class Cutover:
         new = [path for path in self._changed if path in self._services and not self._has_containers(path)]
         if not (deployment.waits or self._proxy):
             self._whole = {path for path in new if path not in deployment.earlier and not self._services[path].folder}
+        if self._network:
+            networking.start_network(self._network, orders)
+        carrying.carry_mounts(deployment.result, orders)
         run_together(partial(orders.for_each, self._create, new, "creating", WAITING_AT_ONCE), self._prepare_proxy)
         self._moves = moving.plan_moves(deployment)
         self._adoptions = [moving.plan_adoption(deployment, path) for path, store in deployment.stores.items() if store.adopted]
@@ -239,15 +243,23 @@ class Cutover:
             if not self._has_containers(path):
                 self._undoing.note(partial(self._take_containers_out, path))
             self._undoing.note(partial(Orders.halt, path=path))
-        orders.for_each(self._install, [path for path in self._changed if path not in self._whole], "configuring")
+        configure = partial(orders.for_each, self._install, [path for path in self._changed if path not in self._whole], "configuring")
+        run_together(configure, *([partial(networking.update_network, self._network, orders, self._undoing)] if self._network else ()))
         # Those that were stopped for an update come first, because their clients wait.
-        paths = sorted(deployment.result.configs.keys() - {self._new_proxy}, key=lambda path: (path not in self._ran, path))
+        # A start that waits for another service keeps its turn, so that service has to come before it.
+        ranks = {path: service.group.rank for path, service in self._services.items() if self._network}
+        others = deployment.result.configs.keys() - {self._new_proxy, self._network.path if self._network else ""}
+        paths = sorted(others, key=lambda path: (ranks.get(path, -1), path not in self._ran, path))
         orders.for_each(self._start, paths, "starting", AT_ONCE if self._held else WAITING_AT_ONCE)
 
     def _start(self, orders: Orders, path: str) -> None:
         """The agents need seconds to agree on a node. So a new service starts at once, where its folder is or else on its first node."""
         if path not in self._held:
             return orders.start(path)
+        if self._services[path].group.everywhere:
+            self._launched[path] = orders.local
+            of_each(lambda node: orders.act(path, "provision_leader", node), orders.read().alive())
+            return None
         self._launched[path] = _choose_node(orders.read(), path)
         return orders.act(path, "provision_leader", self._launched[path])
 
@@ -255,7 +267,8 @@ class Cutover:
         """Give the new services their standbys, and leave them to the agents."""
 
         def release(orders: Orders, path: str) -> None:
-            standbys = set(orders.read().object(path).scope) - {self._launched[path]} if path in self._launched else ()
+            service = orders.read().object(path)
+            standbys = set(service.scope) - {self._launched[path]} if service.topology != "flex" else ()
             if path == self._new_proxy:
                 orders.act(path, "provision_leader")
             of_each(lambda node: orders.act(path, "provision_standby", node), standbys)

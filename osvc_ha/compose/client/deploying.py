@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import os
 from collections.abc import Iterator, Sequence
+from itertools import product
 from typing import Any, Dict, List
 
 from osvc_ha.cluster.bindings import bindings_of
@@ -140,18 +141,20 @@ class Deployment:
         self.orders.for_each(lambda orders, path: orders.store(path, objects[path]), objects, "storing files and secrets")
 
     def find_changed_configs(self) -> Dict[str, Sections]:
-        """Return the configs of the services that are new or have changed."""
+        """Return the configs of the services with containers that are new or have changed."""
         objects, proxy = self.orders.read().objects, self.result.proxy
         containers = {service.group.path: service.group.containers for service in self.result.services}
         containers.update({proxy.path: [proxy.container]} if proxy else {})
-        configs = {path: self._with_images(config, containers[path]) for path, config in self.result.configs.items()}
+        configs = {path: self._with_images(config, containers[path]) for path, config in self.result.configs.items() if path in containers}
         return {path: new for path, new in configs.items() if path not in objects or objects[path].env.get(DIGEST) != new["env"][DIGEST]}
 
     def make_pinned_folders(self, path: str) -> None:
-        """Make the missing folders of a service that stays on its node, as Compose would."""
-        for group in (service.group for service in self.result.services if service.group.path == path and service.group.pinned):
-            for mount in (mount for container in group.containers for mount in container.mounts if mount.kind == "bind" and mount.is_data):
-                self.orders.run(["sh", "-c", 'test -e "$0" || mkdir -p "$0"', mount.source], self.result.choices.home)
+        """Make the missing folders of a service that stays on its node or runs on every one, as Compose would."""
+        for group in (group for group in self.result.groups if group.path == path and not group.moves):
+            nodes = self.orders.read().alive() if group.everywhere else [self.result.choices.home]
+            mounts = (mount for container in group.containers for mount in container.mounts if mount.kind == "bind" and mount.is_data)
+            for source, node in product(sorted({mount.source for mount in mounts} - group.carried.keys()), nodes):
+                self.orders.run(["sh", "-c", 'test -e "$0" || mkdir -p "$0"', source], node)
 
     def _with_images(self, config: Sections, containers: Sequence[Container]) -> Sections:
         """An image that was built or pulled anew is a change too."""

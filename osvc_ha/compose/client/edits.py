@@ -36,11 +36,11 @@ def _list_sources(service: Service, result: Import) -> Iterator[Tuple[str, str]]
     group, project = service.group, result.project
     for mount in (mount for container in group.containers for mount in container.mounts if mount.kind == "bind" and mount.is_data):
         source, root = mount.source, group.find_folder(mount.source)
-        if source in project.files and root in ("", source):
+        if (source in project.files and root in ("", source)) or source in group.carried:
             yield source, CARRIED
         elif root and group.way:
             yield source, f"once its data has moved, {group.path} uses only {group.locate_copy(source)}, so make an edit there"
-        elif not group.pinned:
+        elif group.moves:
             yield source, "copy it to the other nodes"
 
 

@@ -14,6 +14,7 @@ from osvc_ha.operations.filling import links_leaving
 from osvc_ha.operations.obstacles import ask_node, examine_fillings
 from osvc_ha.planner.errors import HaError
 
+from . import carrying, networking
 from .deploying import Deployment, name_of
 from .moving import plan_adoption, plan_cluster, plan_move
 
@@ -24,6 +25,10 @@ def rehearse(deployment: Deployment) -> Tuple[List[str], List[str]]:
     """Return what a move would do, and its obstacles."""
     deployment.orders.say("checking the ports, programs, room and ssh of each node")
     lines, obstacles = list[str](), [*_find_anonymous_data(deployment), *_find_taken_ports(deployment)]
+    obstacles += carrying.find_lacking_room(deployment.result, deployment.orders)
+    if network := deployment.result.network:
+        obstacles += networking.find_obstacles(network, deployment)
+        lines += networking.list_outsiders(deployment)
     findings, cluster = examine_fillings(deployment.fillings, deployment.orders), plan_cluster(deployment)
     obstacles += findings.obstacles
     # A copy into a store on a full disk would harm that store.

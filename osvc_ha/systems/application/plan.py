@@ -18,7 +18,8 @@ from osvc_ha.cluster.containers import find_retried_containers, has_alias, lasti
 from osvc_ha.cluster.fencing import find_wrong_label
 from osvc_ha.cluster.given_files import GivenFile, given_files_of
 from osvc_ha.cluster.labels import list_listeners
-from osvc_ha.cluster.node_ports import NODES_ONLY, Restriction, is_private, read_restriction
+from osvc_ha.cluster.networks import find_network
+from osvc_ha.cluster.node_ports import NODES_ONLY, list_member_ports, read_restriction
 from osvc_ha.cluster.stores import identity_of, store_listeners
 from osvc_ha.cluster.types import GOING, Cluster
 from osvc_ha.planner.errors import ConfigError
@@ -60,23 +61,11 @@ def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
     if config.engine != NONE:
         retried, ignored = find_retried_containers(service)
         found = replace(found, retried=retried, ignored=ignored + find_wrong_label(service), aliased=has_alias(service, service.name))
-        found = replace(found, hosts=tuple(_list_hosts(accesses, cluster)))
+        found = replace(found, hosts=tuple(list_member_ports(accesses, cluster).values()), joins=find_network(service))
     try:
         return replace(found, restriction=read_restriction(service, cluster, discovered))
     except ConfigError as error:
         return replace(found, wrong_ports=str(error))
-
-
-def _list_hosts(accesses: Mapping[str, Access], cluster: Cluster) -> Iterator[Restriction]:
-    """Yield the restriction of each private store whose members the application's own driver connects to."""
-    for access in accesses.values():
-        store = cluster.object(access.store.path)
-        if access.store.kind.clients.finds_members and not access.binding.login and is_private(store):
-            try:
-                yield from filter(None, [read_restriction(store, cluster, ())])
-            except ConfigError:
-                # The store's own start names a wrong label.
-                continue
 
 
 def _is_dropped(access: Access, cluster: Cluster) -> bool:
@@ -100,7 +89,7 @@ def _prepare(actual: Actual, desired: Desired) -> Plan:
     # After a mistake, a node goes on with the files that it has.
     if desired.mistakes and ENV not in actual.files:
         return tuple(Step("resolve", "bindings", mistake) for mistake in desired.mistakes)
-    first = (*(() if desired.mistakes else _logins(actual, desired)), *_network(actual, desired.config))
+    first = (*(() if desired.mistakes else _logins(actual, desired)), *(() if desired.joins else _network(actual, desired.config)))
     return first or (*_files(actual, desired), *_close_ports(actual, desired), *_admit(actual, desired))
 
 
@@ -108,7 +97,7 @@ def _close_ports(actual: Actual, desired: Desired) -> Iterator[Step]:
     """Yield the firewall's step before a start. While the application runs, the ingress's follower keeps the rules right."""
     if actual.started and desired.verb is not Verb.PROVISION:
         return
-    text = json.dumps([desired.restriction, actual.network and actual.network.bridge])
+    text = json.dumps([desired.restriction, actual.network.bridge if actual.network and not desired.joins else None])
     if desired.wrong_ports:
         if CLOSED not in actual.files and not actual.started:
             yield Step("resolve", "ports", desired.wrong_ports)

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import hashlib
-import json
 from ipaddress import ip_network
 from typing import Optional
 
 from osvc_ha.agents.raw import short
 from osvc_ha.host import Host
 from osvc_ha.machine.interfaces import Interface, read_interface
+from osvc_ha.machine.routes import list_routes, run_ip
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.sources.containers import command_of, inspect
 from osvc_ha.systems.application.config import Config
@@ -53,18 +53,16 @@ def connect(config: Config, host: Host) -> None:
     if not read_interface(bridge):
         # Podman makes its bridge only for the first container. A bridge without an address of its own would take that of a port.
         made = f"link add {bridge} address 02:{_digest(config)[:5].hex(':')} up type bridge"
-        _ip(host, made, f"address add {prefix}.{GATEWAY}/24 dev {bridge}")
-    _ip(host, f"netns add {name}", f"link add {cable} type veth peer name eth0 address 06:{_digest(config)[:5].hex(':')} netns {name}")
+        run_ip(host, made, f"address add {prefix}.{GATEWAY}/24 dev {bridge}")
+    run_ip(host, f"netns add {name}", f"link add {cable} type veth peer name eth0 address 06:{_digest(config)[:5].hex(':')} netns {name}")
     inside = ("link set lo up", "link set eth0 up", f"address add {prefix}.254/24 dev eth0", f"route add local {prefix}.{FIRST}/26 dev lo")
-    _ip(host, *inside, namespace=name)
-    _ip(host, f"link set {cable} master {bridge} alias {prefix}.0/24 up")
+    run_ip(host, *inside, namespace=name)
+    run_ip(host, f"link set {cable} master {bridge} alias {prefix}.0/24 up")
 
 
 def _create(config: Config, host: Host) -> Network:
     engine = command_of(config.engine, host)
-    routes = json.loads(host.run(["ip", "-4", "-json", "route", "show", "table", "all"], SECONDS).out or "[]")
-    # A VPN replaces the default route by two halves.
-    used = [route for route in (ip_network(row["dst"]) for row in routes if row["dst"] != "default") if route.prefixlen > 1]
+    used = list_routes(host)
     prefixes = (f"{config.subnets.rsplit('.', 2)[0]}.{(_digest(config)[0] + number) % 256}" for number in range(256))
     why = f"this node has routes for all of subnets={config.subnets}; choose another range"
     for prefix in [prefix for prefix in prefixes if not any(map(ip_network(f"{prefix}.0/24").overlaps, used))][:TRIES]:
@@ -73,12 +71,6 @@ def _create(config: Config, host: Host) -> Network:
         if made := observe(config, host):
             return made
     raise ApplyError(f"{config.engine} has not made the network: {why}")
-
-
-def _ip(host: Host, *lines: str, namespace: str = "") -> None:
-    done = host.run(["ip", *(("-netns", namespace) if namespace else ()), "-batch", "-"], SECONDS, "\n".join((*lines, "")))
-    if done.code:
-        raise ApplyError(f"ip: {done.words}")
 
 
 def _unplug(config: Config, host: Host) -> None:

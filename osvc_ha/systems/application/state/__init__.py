@@ -95,6 +95,8 @@ class Desired:
     """A container has the service's name as an alias."""
     hosts: Tuple[Restriction, ...] = ()
     """The restrictions of the private stores that have the application as a guest."""
+    joins: str = ""
+    """The network service whose network its containers are on, in place of one of their own."""
 
     @property
     def with_login(self) -> Dict[str, Access]:

@@ -1,0 +1,194 @@
+"""The networks of a project, which span the nodes: from ``osvc.net.`` in the [env] of its network service. Pure.
+
+A project has one /20. Its first /24 has the containers that run on one node, wherever that is. Each further /24 belongs to one node.
+docs/systems/network.md has the labels.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import re
+from collections.abc import Iterator, Mapping
+from ipaddress import IPv4Network
+from typing import Dict, List, NamedTuple, Tuple
+
+from osvc_ha.cluster.alphabets import shown
+from osvc_ha.cluster.bindings import beside
+from osvc_ha.cluster.types import Cluster, Object, settings_of
+from osvc_ha.planner.errors import ConfigError
+
+PREFIX, MEMBER = "osvc.net.", "member."
+# In an application's [env]: its network service, and the services without which it does not work.
+JOINS, NEEDS = "osvc.network", "osvc.needs"
+# The kinds of member. ONE: a container that runs on one node. NODE: a program in the network of each node.
+ONE, EVERYWHERE, STORE, NODE = "one", "everywhere", "store", "node"
+# Kind -> the last numbers of its addresses.
+NUMBERS = {ONE: range(2, 255), EVERYWHERE: range(2, 128), STORE: range(128, 192), NODE: range(1, 2)}
+PREFIX_LENGTH, MOST_NODES = 20, 15
+# The UDP port of the tunnels. A node passes on what it gets at one of the next MOST_NODES ports.
+PORT = 1240
+NAME = r"\w[\w.-]{0,252}"
+BYTE, NUMBER = r"(?:25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)", r"(?:6553[0-5]|655[0-2]\d|65[0-4]\d\d|6[0-4]\d{3}|[1-5]?\d{1,4})"
+# The words of a member's label -> their values. The values go into the files of nft, dnsmasq and HAProxy.
+WORDS = {
+    "kind": "|".join(NUMBERS),
+    "number": BYTE,
+    "service": NAME,
+    "names": rf"{NAME}(,{NAME})*",
+    "in": rf"{NAME}(,{NAME})*",
+    "fixed": rf"{NAME},{BYTE}(\.{BYTE}){{3}}",
+    "udp": rf"{NUMBER},{NUMBER}",
+    "mac": r"[0-9a-f]{2}(:[0-9a-f]{2}){5}",
+    "dns": "own",
+}
+
+
+class Member(NamedTuple):
+    """Describes what has an address in a project's networks. service: the name of its service.
+
+    names: in all of its networks. networks: each network -> its aliases there. fixed: network -> one more address that leads to it.
+    udp: (the port of every node, its own port). own_dns: it has resolvers of its own for all other names.
+    """
+
+    kind: str
+    number: int
+    service: str
+    names: Tuple[str, ...] = ()
+    networks: Mapping[str, Tuple[str, ...]] = {}
+    fixed: Mapping[str, str] = {}
+    udp: Tuple[Tuple[int, int], ...] = ()
+    mac: str = ""
+    own_dns: bool = False
+
+
+class Table(NamedTuple):
+    """Describes the networks of a project. nodes: in the order of their /24. internal: the networks without a route to the outside."""
+
+    subnet: IPv4Network
+    nodes: Tuple[str, ...] = ()
+    members: Mapping[str, Member] = {}
+    internal: Tuple[str, ...] = ()
+
+    @property
+    def resolver(self) -> str:
+        """The address at which each node answers its own containers' questions for names."""
+        return str(self.subnet[1])
+
+    def with_nodes(self, cluster: Cluster) -> Table:
+        """Return the table with the nodes that have joined since it was written. No other node's addresses change."""
+        return self._replace(nodes=tuple(dict.fromkeys((*self.nodes, *cluster.nodes)))[:MOST_NODES])
+
+    def find_prefix(self, node: str) -> str:
+        """Return the first three numbers of a node's addresses."""
+        return str(self.subnet[256 * (self.nodes.index(node) + 1)]).rpartition(".")[0]
+
+    def find_gateway(self, node: str) -> str:
+        """Return a node's own address."""
+        return f"{self.find_prefix(node)}.1"
+
+    def find_address(self, member: Member, node: str) -> str:
+        """Return the address at which a node's containers reach a member."""
+        return str(self.subnet[member.number]) if member.kind == ONE else f"{self.find_prefix(node)}.{member.number}"
+
+    def find_mac(self, member: Member) -> str:
+        """Return the hardware address of a container that runs on one node. It moves along, so no caller has to ask for it again."""
+        return member.mac or f"02:42:{self.subnet[member.number].packed.hex(':')}"
+
+
+def name_device(path: str, suffix: str = "") -> str:
+    """Return the name of a network service's bridge, or of another one of its interfaces."""
+    return f"osvcn{hashlib.sha256(path.encode()).hexdigest()[:8]}{suffix}"
+
+
+def name_tunnel(path: str, table: Table, node: str) -> str:
+    """Return the name of the interface that leads to another node."""
+    return name_device(path, f"t{table.nodes.index(node) + 1:x}")
+
+
+def find_network(service: Object) -> str:
+    """Return the path of an application's network service; "" if the application has a network of its own."""
+    return beside(service.path, name) if (name := service.env.get(JOINS, "")) else ""
+
+
+def list_needs(service: Object) -> Tuple[str, ...]:
+    """Return the paths of the services without which an application does not work."""
+    return tuple(beside(service.path, name) for name in service.env.get(NEEDS, "").split())
+
+
+def has_table(service: Object) -> bool:
+    """Is this a network service with a subnet?"""
+    return bool(service.env.get(f"{PREFIX}subnet"))
+
+
+def parse_subnet(text: str) -> IPv4Network:
+    """Return a project's subnet. ConfigError for any other text."""
+    try:
+        subnet = IPv4Network(text)
+        if subnet.prefixlen == PREFIX_LENGTH and not (subnet.is_loopback or subnet.is_multicast or subnet.is_link_local):
+            return subnet
+    except ValueError:
+        pass
+    raise ConfigError(f"{shown(text)} is no IPv4 subnet of {PREFIX_LENGTH} bits; write one such as 172.16.32.0/{PREFIX_LENGTH}")
+
+
+def read_table(service: Object) -> Table:
+    """Return what the labels of a network service say. ConfigError for a wrong label."""
+    labels = settings_of(service, PREFIX)
+    try:
+        subnet = parse_subnet(labels.pop("subnet", ""))
+    except ConfigError as error:
+        raise ConfigError(f"{PREFIX}subnet: {error}") from None
+    nodes, internal = (tuple(labels.pop(key, "").split()) for key in ("nodes", "internal"))
+    members, owners = {}, dict[Tuple[bool, int], str]()
+    for key, text in labels.items():
+        if not key.startswith(MEMBER):
+            raise ConfigError(f"{PREFIX}{shown(key)}: no such label; there are subnet, nodes, internal and {MEMBER}NAME")
+        members[key.removeprefix(MEMBER)] = member = _parse_member(PREFIX + shown(key), text)
+        if (owner := owners.setdefault((member.kind == ONE, member.number), key)) != key:
+            raise ConfigError(f"{PREFIX}{shown(key)} has the number of {PREFIX}{shown(owner)}; give it another one")
+    return Table(subnet, nodes, members, internal)
+
+
+def _parse_member(label: str, text: str) -> Member:
+    words: Dict[str, List[List[str]]] = {}
+    for word in text.split():
+        name, _, value = word.partition("=")
+        if name not in WORDS or not re.fullmatch(WORDS[name], value, re.ASCII):
+            raise ConfigError(f"{label}: {shown(word)} cannot be read; docs/systems/network.md has the words")
+        words.setdefault(name, []).append(value.split(","))
+
+    def read_one(name: str) -> str:
+        return words.get(name, [[""]])[-1][0]
+
+    kind, number = read_one("kind") or ONE, int(read_one("number") or 0)
+    if number not in NUMBERS[kind]:
+        raise ConfigError(f"{label}: write number={NUMBERS[kind][0]} to number={NUMBERS[kind][-1]}")
+    return Member(
+        kind,
+        number,
+        read_one("service"),
+        tuple(name for names in words.get("names", ()) for name in names),
+        {network: tuple(aliases) for network, *aliases in words.get("in", ())},
+        {network: address for network, address in words.get("fixed", ())},  # noqa: C416
+        tuple((int(outer), int(inner)) for outer, inner in words.get("udp", ())),
+        read_one("mac"),
+        "dns" in words,
+    )
+
+
+def write_table(table: Table) -> Dict[str, str]:
+    """Return the labels of a table."""
+    labels = {"subnet": str(table.subnet), "nodes": " ".join(table.nodes), "internal": " ".join(table.internal)}
+    labels.update({MEMBER + name: " ".join(_list_words(member)) for name, member in table.members.items()})
+    return {PREFIX + key: value for key, value in labels.items() if value}
+
+
+def _list_words(member: Member) -> Iterator[str]:
+    yield from [f"kind={member.kind}"] * (member.kind != ONE)
+    yield f"number={member.number} service={member.service}"
+    yield from [f"names={','.join(member.names)}"] * bool(member.names)
+    yield from (f"in={','.join((network, *aliases))}" for network, aliases in member.networks.items())
+    yield from (f"fixed={network},{address}" for network, address in member.fixed.items())
+    yield from (f"udp={outer},{inner}" for outer, inner in member.udp)
+    yield from [f"mac={member.mac}"] * bool(member.mac)
+    yield from ["dns=own"] * member.own_dns

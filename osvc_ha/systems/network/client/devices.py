@@ -1,0 +1,107 @@
+"""The engine's network, the tunnels to the other nodes, and the namespace with the stores' addresses."""
+
+from __future__ import annotations
+
+import socket
+from collections.abc import Callable
+from typing import Dict, Optional
+
+from osvc_ha.cluster.networks import NUMBERS, PORT, STORE, name_device
+from osvc_ha.host import Host
+from osvc_ha.machine.interfaces import Interface, read_interface
+from osvc_ha.machine.routes import SECONDS, list_routes, run_ip
+from osvc_ha.planner.errors import ApplyError
+from osvc_ha.sources.containers import inspect
+from osvc_ha.systems.network.config import Config
+from osvc_ha.systems.network.plan import CABLE
+from osvc_ha.systems.network.state import Desired, Tunnel
+
+LABEL = "osvc_ha.network"
+# As under Compose. The kernel tells a sender when a tunnel has less.
+MTU = 1500
+NOBODY = "00:00:00:00:00:00"
+
+
+def read_gateway(config: Config, host: Host) -> Optional[str]:
+    """Ask the engine each time, because `docker network prune` removes the network on a node without containers."""
+    if not (found := inspect("docker", "network", config.network, host)):
+        return ""
+    return str(found["IPAM"]["Config"][0]["Gateway"]) if (found.get("Labels") or {}).get(LABEL) == config.path else None
+
+
+def list_devices(config: Config) -> Dict[str, str]:
+    """Map each of our interfaces to its alias; to "" if it is not on the bridge."""
+    names = (name for _, name in socket.if_nameindex() if name.startswith(config.bridge) and name != config.bridge)
+    found = {name: interface for name in names if (interface := read_interface(name))}
+    return {name: interface.alias * (interface.master == config.bridge) for name, interface in found.items()}
+
+
+def create_network(config: Config, desired: Desired, host: Host) -> None:
+    """Make the engine's network. A container that is no member gets an address that no member has."""
+    assert desired.table
+    subnet, prefix = desired.table.subnet, desired.table.find_prefix(desired.local)
+    if (gateway := read_gateway(config, host)) == f"{prefix}.1":
+        return
+    if gateway:
+        remove_network(config, host)
+    for route, device in list_routes(host).items():
+        if route.overlaps(subnet) and route.prefixlen >= subnet.prefixlen and device != config.bridge:
+            remedy = "choose another one with `osvc-ha import compose --subnet SUBNET --deploy`"
+            raise ApplyError(f"{desired.local} reaches {route} by {device}, and the project has the subnet {subnet}; {remedy}")
+    ranges = f"--subnet={subnet}", f"--gateway={prefix}.1", f"--ip-range={prefix}.192/27"
+    options = f"--opt=com.docker.network.bridge.name={config.bridge}", f"--label={LABEL}={config.path}"
+    done = host.run(["docker", "network", "create", *ranges, *options, config.network], SECONDS)
+    if done.code:
+        raise ApplyError(f"Docker has not made the network: {done.words}")
+
+
+def remove_network(config: Config, host: Host) -> None:
+    """Remove the engine's network. ApplyError while a container is on it."""
+    attached = inspect("docker", "network", config.network, host).get("Containers") or {}
+    if attached:
+        names = ", ".join(sorted(container["Name"] for container in attached.values()))
+        raise ApplyError(f"these containers are still on {config.network}: {names}; stop or purge their services first")
+    done = host.run(["docker", "network", "rm", config.network], SECONDS)
+    if done.code:
+        raise ApplyError(done.words)
+
+
+def make_tunnel(config: Config, device: str, tunnel: Tunnel, host: Host) -> None:
+    """Make a tunnel anew. The bridge sends nothing from one isolated port to another, so no frame goes round."""
+    if read_interface(device) == Interface(config.bridge, str(tunnel)):
+        return
+    remove_device(config, device, host)
+    family = "local ::" if ":" in tunnel.address else ""
+    run_ip(
+        host,
+        f"link add {device} mtu {MTU} type vxlan id {tunnel.number} {family} dstport {PORT} nolearning",
+        f"link set {device} master {config.bridge} addrgenmode none",
+        f"link set {device} type bridge_slave isolated on",
+    )
+    run_ip(host, f"fdb append {NOBODY} dev {device} dst {tunnel.address} port {tunnel.port}", program="bridge")
+    run_ip(host, f"link set {device} up alias {tunnel}")
+
+
+def plug_cable(config: Config, desired: Desired, end_servers: Callable[[], None], host: Host) -> None:
+    """Give the bridge the resolver's address, and make the proxy's namespace anew, in which the stores' usual ports are free."""
+    assert desired.table
+    table, cable, name = desired.table, name_device(config.path, CABLE), config.network
+    prefix, gateway = table.find_prefix(desired.local), table.find_gateway(desired.local)
+    if read_interface(cable) == Interface(config.bridge, gateway):
+        return
+    end_servers()
+    remove_device(config, cable, host)
+    mac = f"06:42:{socket.inet_aton(gateway).hex(':')}"
+    run_ip(host, f"netns add {name}", f"link add {cable} type veth peer name eth0 address {mac} netns {name}")
+    inside = f"address add {prefix}.254/{table.subnet.prefixlen} dev eth0", f"route add local {prefix}.{NUMBERS[STORE][0]}/26 dev lo"
+    run_ip(host, "link set lo up", "link set eth0 up", *inside, namespace=name)
+    # A bridge without an address of its own takes the lowest one of its ports, and the containers would still send to the last one.
+    own = f"link set {config.bridge} address 0a{mac[2:]}", f"address replace {table.resolver}/32 dev {config.bridge}"
+    run_ip(host, *own, f"link set {cable} master {config.bridge} up alias {gateway}")
+
+
+def remove_device(config: Config, device: str, host: Host) -> None:
+    """Remove an interface, which may be missing. The proxy's namespace goes with its cable."""
+    host.run(["ip", "link", "delete", device], SECONDS)
+    if device == name_device(config.path, CABLE):
+        host.run(["ip", "netns", "delete", config.network], SECONDS)

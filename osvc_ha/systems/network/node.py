@@ -1,0 +1,107 @@
+"""What the node process does for the projects' networks. jobs/hosting.py describes this file.
+
+The networks work without it. It applies a changed table or a new node, restores what was removed, and leads a tunnel round a broken link.
+"""
+
+from __future__ import annotations
+
+import json
+import logging
+import math
+from collections.abc import Mapping
+from contextlib import suppress
+from pathlib import Path
+from typing import Dict, Tuple
+
+from osvc_ha.cluster.addresses import address_of
+from osvc_ha.cluster.networks import ONE, has_table, read_table
+from osvc_ha.cluster.our_resources import read_config
+from osvc_ha.cluster.types import Cluster
+from osvc_ha.jobs.hosting import Hosting
+from osvc_ha.machine import distance
+from osvc_ha.machine.arp import call_addresses
+from osvc_ha.machine.tunnels import find_unreached_nodes
+from osvc_ha.planner.errors import ConfigError, HaError
+from osvc_ha.planner.reconcile import reconcile
+from osvc_ha.planner.types import Verb
+from osvc_ha.systems.network import SYSTEM
+from osvc_ha.systems.network.config import DETOURS, STARTED, UNREACHED
+
+LOG = logging.getLogger("osvc_ha.network")
+EVERY_SECONDS, AGAIN_SECONDS, RESYNC_SECONDS = 1.0, 5.0, 30.0
+# The node process probes each node about once a second.
+SILENT_SECONDS, HEARD_SECONDS = 4.0, 2.0
+
+
+def choose_detours(silences: Mapping[str, float], last: Mapping[str, str]) -> Dict[str, str]:
+    """Map each silent node to one that answers. A node that is really down loses nothing by that. silences: node -> seconds."""
+    heard = sorted(node for node, seconds in silences.items() if seconds < HEARD_SECONDS)
+    silent = [node for node, seconds in silences.items() if seconds > SILENT_SECONDS]
+    kept = {node: last[node] for node in silent if silences.get(last.get(node, ""), math.inf) <= SILENT_SECONDS}
+    return {**(dict.fromkeys(silent, heard[0]) if heard else {}), **kept}
+
+
+class Keeper:
+    """Keeps each started network of this node right."""
+
+    def __init__(self, hosting: Hosting) -> None:
+        self._hosting, self._host = hosting, hosting.host
+        self._detours: Dict[str, str] = {}
+        # Path -> what it was last checked for, and when it is due again (Host.monotonic).
+        self._checked: Dict[str, Tuple[object, float]] = {}
+        self._failures: Dict[str, str] = {}
+
+    def run(self) -> None:
+        """Work until the node process ends."""
+        while not self._hosting.ended.wait(EVERY_SECONDS):
+            # This reading costs nothing, and other tasks keep it recent.
+            cluster = self._hosting.feed.last_settled
+            services = [service for service in cluster.objects.values() if has_table(service)] if cluster else []
+            if cluster and services:
+                self._detours = choose_detours(self._measure_silences(cluster), self._detours)
+                for service in services:
+                    inputs = service.config, service.placed(), cluster.nodes, self._detours, self._hosting.feed.engine.losses
+                    before, due = self._checked.get(service.path, (None, 0.0))
+                    if inputs != before or self._host.monotonic() >= due:
+                        self._checked[service.path] = inputs, self._host.monotonic() + self._try_to_keep(service.path, cluster)
+
+    def _measure_silences(self, cluster: Cluster) -> Dict[str, float]:
+        found = {}
+        for node in (node for name, node in cluster.nodes.items() if name != cluster.local):
+            with suppress(ConfigError):
+                found[node.name] = distance.measure_silence(address_of(node, cluster.resolved))
+        return found
+
+    def _try_to_keep(self, path: str, cluster: Cluster) -> float:
+        """Return the seconds until the next check. Each new failure is logged once."""
+        try:
+            is_well = self._keep(path, cluster)
+        except HaError as error:
+            if self._failures.get(path) != str(error):
+                LOG.warning("%s: %s", path, error)
+            self._failures[path] = str(error)
+            return AGAIN_SECONDS
+        self._failures.pop(path, None)
+        return RESYNC_SECONDS if is_well else AGAIN_SECONDS
+
+    def _keep(self, path: str, cluster: Cluster) -> bool:
+        """Return whether the network runs here, and reaches each node on which it runs."""
+        config, host = read_config(SYSTEM, cluster.object(path)), self._host
+        with self._hosting.take_turn(path):
+            if host.read(config.file(STARTED)) is None:
+                return False
+            self._write_file(config.file(DETOURS), self._detours)
+            reconcile(SYSTEM, config, cluster, Verb.PROVISION, host, lambda step: LOG.info("%s: %s", path, step.line))
+            unreached = find_unreached_nodes(path, cluster)
+            self._write_file(config.file(UNREACHED), dict.fromkeys(unreached))
+        # While a node was away, a bridge may have missed a move, or have learned of a second container with the same address.
+        table = read_table(cluster.object(path))
+        call_addresses(config.bridge, (table.find_address(member, "") for member in table.members.values() if member.kind == ONE))
+        return not unreached
+
+    def _write_file(self, file: Path, content: Mapping[str, object]) -> None:
+        if self._host.read(file, lossy=True) != (text := json.dumps(content)):
+            self._host.replace(file, text)
+
+
+TASKS = {"keeper": lambda hosting: Keeper(hosting).run()}

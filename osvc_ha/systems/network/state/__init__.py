@@ -1,0 +1,77 @@
+"""A project's network as it is, and as it should be. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import NamedTuple, Optional, Tuple
+
+from osvc_ha.cluster.networks import Table
+from osvc_ha.cluster.node_ports import Restriction
+from osvc_ha.planner.types import Verb
+from osvc_ha.systems.network.config import STARTED, Config
+
+
+class Tunnel(NamedTuple):
+    """Describes the interface to another node. number: the same at both ends. address, port: where its packets go."""
+
+    number: int
+    address: str
+    port: int
+
+    def __str__(self) -> str:
+        return f"{self.number}/{self.address}/{self.port}"
+
+
+class Forward(NamedTuple):
+    """Describes a store. port: where its clients connect. listener: the node's own one for it."""
+
+    port: int
+    listener: Tuple[str, int]
+
+
+@dataclass(frozen=True)
+class Actual:
+    """Describes this node. files: by name. servers: name -> pid. addresses: of each node, also of one that is silent now.
+
+    gateway: that of the engine's network; "" without one, and None for a network of somebody else.
+    devices: each interface on the bridge -> its alias, which is set last and says how it was made.
+    """
+
+    files: Mapping[str, str] = field(default_factory=dict, repr=False)
+    addresses: Mapping[str, str] = field(default_factory=dict)
+    servers: Mapping[str, int] = field(default_factory=dict)
+    gateway: Optional[str] = ""
+    devices: Mapping[str, str] = field(default_factory=dict)
+    rules: str = ""
+    """The checksum of the rules in the kernel."""
+    accepted: Tuple[str, ...] = ()
+    """Our rules in the table `filter` of iptables."""
+    admitted: bool = False
+    """The firewall lets the bridge through to private stores."""
+    detours: Mapping[str, str] = field(default_factory=dict)
+    unreached: Tuple[str, ...] = ()
+
+    @property
+    def started(self) -> bool:
+        """OpenSVC has started the resource here."""
+        return STARTED in self.files
+
+
+@dataclass(frozen=True)
+class Desired:
+    """Says what OpenSVC wants. table: None without a subnet, and with a wrong label. nodes: those of the cluster, sorted.
+
+    stores, closed: by member. closed: the ports of the nodes that only a store's peers may reach.
+    hosts: the restrictions of the private stores that have the bridge as a guest.
+    """
+
+    verb: Verb
+    config: Config
+    local: str = ""
+    nodes: Tuple[str, ...] = ()
+    table: Optional[Table] = None
+    stores: Mapping[str, Forward] = field(default_factory=dict)
+    closed: Mapping[str, Restriction] = field(default_factory=dict)
+    hosts: Tuple[Restriction, ...] = ()
+    mistakes: Tuple[str, ...] = ()

@@ -1,0 +1,200 @@
+"""The rules of a project's network, for nftables and iptables. Pure.
+
+All members are on one bridge, because the agents give a container one interface. These rules part them into Compose's networks.
+No rule depends on where a container runs, so a move changes none.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Iterable, Iterator, Mapping
+from typing import Dict, List, Tuple
+
+from osvc_ha.cluster.networks import MOST_NODES, NODE, ONE, PORT, Member, Table
+
+from . import Desired
+from .servers import assign_resolvers, is_shut_in
+
+FAMILIES = ("bridge", "inet")
+# An empty chain in each table has this name, and then the checksum of the rules.
+VERSION = "version_"
+
+
+def find_relay_port(node: str, desired: Desired) -> int:
+    """Return the port at which each other node passes packets on to this one. It is the same for all projects."""
+    return PORT + 1 + desired.nodes.index(node)
+
+
+def list_accepted(bridge: str) -> Tuple[str, ...]:
+    """Return what has to pass the table `filter` of Docker and ufw, as iptables lists it. No other table can overrule that one."""
+    mark, translated = f"-m comment --comment {bridge} -j ACCEPT", "-m conntrack --ctstate DNAT"
+    return (
+        f"INPUT -i {bridge} {translated} --ctorigdstport 53 {mark}",
+        f"DOCKER-USER -o {bridge} -p udp {translated} {mark}",
+        f"DOCKER-USER -p udp -m udp --dport {PORT} {translated} {mark}",
+    )
+
+
+def render_removal(bridge: str) -> str:
+    """Return the commands that remove the tables, if they exist."""
+    return "".join(f"table {family} {bridge}\ndelete table {family} {bridge}\n" for family in FAMILIES)
+
+
+def render_rules(table: Table, addresses: Mapping[str, str], desired: Desired) -> Tuple[str, str]:
+    """Return the checksum of the rules, and the commands that replace them in one transaction."""
+    rules, bridge = _Rules(table, addresses, desired), desired.config.bridge
+    tables = {"bridge": rules.list_bridged(), "inet": rules.list_routed()}
+    checksum = hashlib.sha256(repr(tables).encode()).hexdigest()[:16]
+    lines = []
+    for family, chains in tables.items():
+        lines.append(f"table {family} {bridge} {{")
+        for name, chain in {**chains, VERSION + checksum: []}.items():
+            lines += (f"  chain {name} {{", *(f"    {rule}" for rule in chain if "{  }" not in rule), "  }")
+        lines.append("}")
+    return checksum, render_removal(bridge) + "\n".join((*lines, ""))
+
+
+def _spell_set(elements: Iterable[object]) -> str:
+    """A rule with an empty set is left out."""
+    return f"{{ {', '.join(sorted({*map(str, elements)}))} }}"
+
+
+def _hook(kind: str, hook: str, priority: int) -> str:
+    return f"type {kind} hook {hook} priority {priority};"
+
+
+class _Rules:
+    def __init__(self, table: Table, addresses: Mapping[str, str], desired: Desired) -> None:
+        self._table, self._desired, self._bridge = table, desired, desired.config.bridge
+        self._ip, self._family = ("ip6", "ipv6") if ":" in addresses[desired.local] else ("ip", "ipv4")
+        self._addresses = {node: address for node, address in addresses.items() if (":" in address) == (self._ip == "ip6")}
+        self._nodes = _spell_set(self._addresses.values())
+        self._members = list(table.members.values())
+
+    def _spell(self, members: Iterable[Member], *more: str) -> str:
+        table = self._table
+        return _spell_set((*(table.find_address(member, node) for member in members for node in table.nodes), *more))
+
+    def _list_peers(self, *networks: str) -> List[Member]:
+        return [member for member in self._members if member.networks.keys() & {*networks}]
+
+    def _list_reach(self) -> List[str]:
+        """The nodes reach each container and each container reaches them, as under Compose."""
+        table = self._table
+        gateways = [table.find_gateway(node) for node in table.nodes]
+        networks = sorted({network for member in self._members for network in member.networks})
+        # A broadcast cannot be kept from single members.
+        central = (member for member in self._members if len(self._list_peers(*member.networks)) == len(self._members))
+        return [
+            f"ip saddr {self._spell(central, *gateways, table.resolver)} accept",
+            f"ip daddr {_spell_set(gateways)} accept",
+            *(f"ip saddr {peers} ip daddr {peers} accept" for peers in (self._spell(self._list_peers(network)) for network in networks)),
+            "drop",
+        ]
+
+    def list_bridged(self) -> Dict[str, List[str]]:
+        """Return the chains for what passes the bridge."""
+        subnet, resolver = self._table.subnet, self._table.resolver
+        return {
+            "reach": self._list_reach(),
+            "forward": [
+                _hook("filter", "forward", 0),
+                # Each node has this address.
+                f"arp daddr ip {resolver} drop",
+                f"arp saddr ip {resolver} drop",
+                f"ip saddr {subnet} ip daddr {{ {subnet}, 224.0.0.0/4, 255.255.255.255 }} goto reach",
+            ],
+            "tunnel": [
+                _hook("filter", "postrouting", 0),
+                # The tunnel tells TCP of its smaller MTU. A datagram would be lost for that, so the tunnel may split it.
+                f'oifname "{self._bridge}t*" ip protocol udp ip frag-off 0x4000 ip frag-off set 0',
+            ],
+        }
+
+    def list_routed(self) -> Dict[str, List[str]]:
+        """Return the chains for what enters, leaves or passes the node."""
+        ip, nodes, bridge, table = self._ip, self._nodes, self._bridge, self._table
+        tunnels = f"udp dport {PORT}-{PORT + MOST_NODES}"
+        names, published = list(self._list_questions()), list(self._list_published())
+        return {
+            "reach": self._list_reach(),
+            "enter": [
+                _hook("filter", "prerouting", -150),
+                f"{tunnels} fib daddr type local meta nfproto != {self._family} drop",
+                f"{tunnels} fib daddr type local {ip} saddr != {nodes} drop",
+                # A sender outside of the VPN may write a node's address into its packets.
+                f"{tunnels} fib daddr type local fib saddr . iif oif missing drop",
+                # A container's packet would arrive with the address of its node.
+                f"{tunnels} {ip} daddr {nodes} {ip} saddr != {nodes} drop",
+                f'ip daddr {table.resolver} iifname != {{ "lo", "{bridge}" }} drop',
+                f"ip daddr {table.resolver} ct state new iifname {bridge} meta l4proto {{ tcp, udp }} th dport != 53 drop",
+                *self._list_closed(),
+            ],
+            "translate": [_hook("nat", "prerouting", -110), *names, *self._list_fixed(), *self._list_relays()],
+            # After Docker's own, so that a container of Compose keeps its port for as long as it runs.
+            "publish": [_hook("nat", "prerouting", -90), *published],
+            "own": [_hook("nat", "output", -90), *self._list_own_questions(), *published],
+            "forward": [
+                _hook("filter", "forward", -10),
+                f"iifname {bridge} oifname {bridge} ip saddr {table.subnet} ip daddr {table.subnet} goto reach",
+                "ct state established,related accept",
+                f"oifname {bridge} iifname != {bridge} ct status ! dnat drop",
+                *self._list_shut_in(),
+            ],
+            "leave": [
+                _hook("nat", "postrouting", 90),
+                # The answer has to come back through this node.
+                *(f"ct status dnat ip daddr {address} udp dport {inner} masquerade" for address, _, inner in self._list_udp()),
+                f"ct status dnat ct original ip daddr {_spell_set(at for one in self._members for at in one.fixed.values())} "
+                f"ip daddr {table.subnet} masquerade",
+                f"ct status dnat {ip} daddr {nodes} udp dport {PORT} masquerade",
+            ],
+        }
+
+    def _spell_question(self, port: int) -> str:
+        resolver = self._table.resolver
+        return f"ip daddr {resolver} meta l4proto {{ tcp, udp }} th dport 53 dnat ip to {resolver}:{port}"
+
+    def _list_questions(self) -> Iterator[str]:
+        for port, (_, clients) in assign_resolvers(self._table).items():
+            yield f"ip saddr {self._spell(clients)} {self._spell_question(port)}"
+
+    def _list_own_questions(self) -> Iterator[str]:
+        for port, (_, clients) in assign_resolvers(self._table).items():
+            yield from [self._spell_question(port)] * any(client.kind == NODE for client in clients)
+
+    def _list_fixed(self) -> Iterator[str]:
+        for member in self._members:
+            for network, address in member.fixed.items():
+                target = self._table.find_address(member, self._desired.local)
+                yield f"iifname {self._bridge} ip saddr {self._spell(self._list_peers(network))} ip daddr {address} dnat ip to {target}"
+
+    def _list_relays(self) -> Iterator[str]:
+        for node, address in sorted(self._addresses.items()):
+            target = f"[{address}]" if ":" in address else address
+            if node != self._desired.local:
+                port = find_relay_port(node, self._desired)
+                yield f"{self._ip} saddr {self._nodes} fib daddr type local udp dport {port} dnat {self._ip} to {target}:{PORT}"
+
+    def _list_udp(self) -> Iterator[Tuple[str, int, int]]:
+        for member in (member for member in self._members if member.kind == ONE):
+            yield from ((self._table.find_address(member, ""), outer, inner) for outer, inner in member.udp)
+
+    def _list_published(self) -> Iterator[str]:
+        others = f"ip daddr != {{ 127.0.0.0/8, {self._table.resolver} }}"
+        yield from (f"{others} fib daddr type local udp dport {outer} dnat ip to {at}:{inner}" for at, outer, inner in self._list_udp())
+
+    def _spell_members_of(self, store: str) -> str:
+        return f"{self._ip} daddr {self._nodes} tcp dport {_spell_set(self._desired.closed[store].ports)}"
+
+    def _list_closed(self) -> Iterator[str]:
+        """A store's own firewall knows only the bridge."""
+        for store in self._desired.closed if self._ip == "ip" else ():
+            peers = self._list_peers(*self._table.members[store].networks)
+            yield f"iifname {self._bridge} {self._spell_members_of(store)} ip saddr != {self._spell(peers, self._table.resolver)} drop"
+
+    def _list_shut_in(self) -> Iterator[str]:
+        """MongoDB's drivers connect to the members, which are outside."""
+        yield from (f"iifname {self._bridge} {self._spell_members_of(store)} accept" for store in self._desired.closed)
+        shut_in = (member for member in self._members if is_shut_in(member, self._table))
+        yield f"iifname {self._bridge} oifname != {self._bridge} ip saddr {self._spell(shut_in)} drop"

@@ -1,0 +1,109 @@
+"""The files of the resolvers and of the stores' proxy. Pure.
+
+A name may mean different containers in different networks, and dnsmasq gives all its clients the same answers. So the members that are in
+the same networks share one resolver, and the rules lead each member's questions to that one.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Iterator
+from typing import Dict, List, NamedTuple, Tuple
+
+from osvc_ha.cluster.networks import EVERYWHERE, NODE, STORE, Member, Table
+from osvc_ha.systems.network.config import CONF, DOMAINS, HOSTS, PID, PROXY
+
+from . import Desired
+
+# Above the ports of outgoing connections.
+PORTS = range(61000, 65000)
+RESOLVER = """port={port}
+listen-address={address}
+bind-interfaces
+pid-file={stem}{pid}
+no-hosts
+addn-hosts={stem}{hosts}
+servers-file={stem}{domains}
+domain-needed
+cache-size=0
+dns-forward-max=1000
+local-ttl=60
+"""
+# The ingress ends idle sessions, and keepalives end those of a container that is gone.
+PROXY_HEAD = """global
+    maxconn 8000
+    no strict-limits
+    nbthread 1
+    uid 65534
+    gid 65534
+
+defaults
+    mode tcp
+    option clitcpka
+    timeout connect 5s
+    timeout client 24d
+    timeout server 24d
+"""
+
+
+class View(NamedTuple):
+    """Describes one resolver. forwards: it asks the node's resolvers for all other names."""
+
+    networks: Tuple[str, ...]
+    forwards: bool
+
+
+def is_shut_in(member: Member, table: Table) -> bool:
+    """Is it only in networks without a route to the outside?"""
+    return bool(member.networks) and member.networks.keys() <= {*table.internal} and member.kind != NODE
+
+
+def assign_resolvers(table: Table) -> Dict[int, Tuple[View, List[Member]]]:
+    """Map the port of each resolver to its view and its clients. A view keeps its port while others come and go."""
+    clients: Dict[View, List[Member]] = {}
+    for member in (member for member in table.members.values() if member.kind != STORE):
+        clients.setdefault(View(tuple(sorted(member.networks)), not member.own_dns and not is_shut_in(member, table)), []).append(member)
+    found: Dict[int, Tuple[View, List[Member]]] = {}
+    for view in sorted(clients):
+        first = int.from_bytes(hashlib.sha256(repr(tuple(view)).encode()).digest()[:4], "big")
+        ports = (PORTS[(first + step) % len(PORTS)] for step in range(len(PORTS)))
+        found[next(port for port in ports if port not in found)] = view, clients[view]
+    return found
+
+
+def render_servers(table: Table, desired: Desired) -> Dict[str, Dict[str, str]]:
+    """Map each server to its files."""
+    found = {f"dns{port}": _render_resolver(port, view, table, desired) for port, (view, _) in assign_resolvers(table).items()}
+    if desired.stores:
+        found[PROXY] = {PROXY + CONF: PROXY_HEAD + "".join(_list_listeners(table, desired))}
+    return found
+
+
+def _render_resolver(port: int, view: View, table: Table, desired: Desired) -> Dict[str, str]:
+    stem, rows = f"dns{port}", list(_list_names(view, table, desired.local))
+    settings = RESOLVER.format(port=port, address=table.resolver, stem=desired.config.file(stem), pid=PID, hosts=HOSTS, domains=DOMAINS)
+    # No question for such a name leaves the node, but those for the names below it do. `domain-needed` covers the names without a dot.
+    dotted = sorted({name for _, names in rows for name in names if "." in name})
+    return {
+        stem + CONF: settings + "no-resolv\n" * (not view.forwards),
+        stem + HOSTS: "".join(f"{address} {' '.join(names)}\n" for address, names in rows),
+        stem + DOMAINS: "".join(f"server=/{name}/\nserver=/*.{name}/#\n" for name in dotted),
+    }
+
+
+def _list_names(view: View, table: Table, local: str) -> Iterator[Tuple[str, List[str]]]:
+    """Yield each address with its names. As in Docker, NAME.NETWORK is a name too."""
+    for member in table.members.values():
+        shared = {network: (*member.names, *member.networks[network]) for network in view.networks if network in member.networks}
+        if names := list(dict.fromkeys(name for several in shared.values() for name in several)):
+            qualified = [f"{name}.{network}" for network, several in shared.items() for name in several]
+            yield table.find_address(member, local), names + qualified
+            for node in table.nodes if member.kind in (EVERYWHERE, NODE) else ():
+                yield table.find_address(member, node), [f"{name}.{node}" for name in names]
+
+
+def _list_listeners(table: Table, desired: Desired) -> Iterator[str]:
+    for name, (port, (address, listener)) in desired.stores.items():
+        yield f"\nlisten {name}\n"
+        yield f"    bind {table.find_address(table.members[name], desired.local)}:{port} namespace {desired.config.network}\n"
+        yield f"    server ingress {address}:{listener}\n"

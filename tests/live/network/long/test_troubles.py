@@ -1,0 +1,152 @@
+"""Networks that span the nodes, under bad input and faults. The links have an MTU of 1280."""
+
+import os
+import sys
+
+import pytest
+from namespaces import OUTSIDER
+from spanned_nodes import ASK, ECHO, describe, each
+
+from osvc_ha.lab.processes import wait_until
+
+pytestmark = pytest.mark.timeout(600)
+FIXED = "192.168.77.5"
+NETWORKS = {"back": {"internal": True, "ipam": {"config": [{"subnet": "192.168.77.0/24"}]}}, "edge": {"external": True}}
+SERVICES = {
+    "web": {"networks": ["edge", "back"]},
+    "api": {"networks": {"back": {"ipv4_address": FIXED}}},
+    "game": {"networks": ["edge"], "ports": ["7007:7/udp"]},
+    "agent": {"networks": ["edge"]},
+}
+PLACES = {"web": "n1", "api": "n2", "game": "n2"}
+
+
+@pytest.fixture(scope="module")
+def shop(lab):
+    lab.deploy("shop", describe(SERVICES, NETWORKS), everywhere=("agent",))
+    lab.start_all("shop", PLACES)
+    each(lambda node: lab.start("shop", "agent", node), lab.nodes)
+    return lab
+
+
+def ask_echo(lab, node, address, port, size, container=""):
+    argv = sys.executable, "-Sc", ASK, address, port, size
+    line = lab.beside(node, container, *argv) if container else lab.beside(node, "", *argv).partition(") ")[2]
+    return lab.attempt(node, line) == "True"
+
+
+@pytest.mark.parametrize("seed", range(2, 2 + int(os.environ.get("NETWORK_SEEDS", "2"))))
+def test_more_generated_projects(lab, seed):
+    """Who reaches whom is as under Compose."""
+    lab.compare_with_compose(seed)
+    lab.purge(f"made{seed}")
+
+
+def test_large_packets_pass_and_every_node_serves_a_udp_port(shop):
+    """No first datagram is lost, whatever its size."""
+    shop.sh("n2", f"setsid {shop.beside('n2', 'shop.game', sys.executable, '-Sc', ECHO)} >/dev/null 2>&1 &")
+    wait_until("the echo", lambda: ask_echo(shop, "n2", shop.find_address("shop", "game"), 7, 10), 20, 0.1)
+    assert all(ask_echo(shop, "n1", shop.find_address("shop", "game"), 7, size, "shop.web") for size in (1400, 1200, 9000))
+    shop.inside("shop", "api", "busybox head -c 3000000 /dev/zero >/pages/large")
+    assert shop.inside("shop", "web", "busybox timeout 20 wget -qO- http://api/large | busybox wc -c") == "3000000"
+    for client, node in (("n3", "n1"), ("n3", "n2"), ("n1", "n3"), ("n1", "n1")):
+        assert ask_echo(shop, client, shop.machines.addresses[node], 7007, 1000), (client, node)
+
+
+def test_a_fixed_address_and_an_internal_network(shop):
+    """Only the peers in that network reach the address. A container in internal networks alone reaches no other machine."""
+    assert [shop.ask("shop", caller, FIXED) for caller in ("web", "game")] == ["api", ""]
+    shop.sh("n3", "echo outside >/root/index.html; busybox httpd -h /root -p 8099")
+    assert [shop.ask("shop", caller, f"{shop.machines.addresses['n3']}:8099") for caller in ("game", "api")] == ["outside", ""]
+
+
+def test_a_container_on_every_node_is_found_on_the_caller_s_node(shop):
+    """Each instance has a name too, also for a client that asks the engine's resolver itself."""
+    for node in shop.nodes:
+        shop.sh(node, f"docker exec shop.agent sh -c 'echo {node} >/pages/index.html'")
+    assert [shop.ask("shop", caller, "agent") for caller in ("web", "game")] == ["n1", "n2"]
+    assert [shop.ask("shop", "web", f"agent.{node}") for node in shop.nodes] == shop.nodes
+    answer = shop.inside("shop", "web", "nslookup agent.n3 127.0.0.11")
+    assert shop.find_address("shop", "agent", "n3") in answer and "REFUSED" not in answer
+
+
+def test_two_projects_with_the_same_names_and_subnets_stay_apart(shop):
+    """Neither by name nor by address does one reach the other."""
+    twins = {name: {**fields, "ports": [], "environment": {"WHO": f"twin-{name}"}} for name, fields in SERVICES.items()}
+    shop.deploy("twin", describe(twins, NETWORKS), subnet="10.216.0.0/20")
+    shop.start_all("twin", {"web": "n2", "api": "n1"})
+    assert [shop.ask(name, "web", host) for name in ("shop", "twin") for host in ("api", FIXED)] == ["api", "api", "twin-api", "twin-api"]
+    assert shop.ask("twin", "web", shop.find_address("shop", "api")) == shop.ask("shop", "web", shop.find_address("twin", "api")) == ""
+    shop.purge("twin")
+    assert shop.ask("shop", "web", "api") == "api"
+
+
+def test_a_subnet_that_the_vpn_uses_is_refused(shop):
+    """The node's route stays."""
+    shop.sh("n3", "ip route add 10.217.1.0/24 dev eth0")
+    shop.declare("clash", describe({"web": {}}), subnet="10.217.0.0/20")
+    said = shop.drive("start", "clash", "n3")
+    assert "n3 reaches 10.217.1.0/24 by eth0" in said and "--subnet" in said and "dev eth0" in shop.sh("n3", "ip route get 10.217.1.1")
+    shop.purge("clash")
+
+
+def count_tunnelled(lab, node):
+    return int(lab.sh(node, "cat /sys/class/net/osvcn*t1/statistics/rx_packets"))
+
+
+def test_only_the_nodes_reach_a_tunnel(shop):
+    """A frame with the tunnel's number passes from a node. It does not from another address, or from a container of a node."""
+    number = shop.sh("n3", "cat /sys/class/net/osvcn*t1/ifalias").split("/")[0]
+    frame = f"bytes([8, 0, 0, 0]) + ({number} << 8).to_bytes(4, 'big') + bytes([2] * 6 + [6] * 6 + [0x88, 0xb5] + [0] * 50)"
+    target = (shop.machines.addresses["n3"], 1240)
+    script = f"import socket, sys; s = socket.socket(type=2); s.bind((sys.argv[1], 0)); [s.sendto({frame}, {target}) for _ in range(100)]"
+    stranger = OUTSIDER.replace("254", "99")
+    shop.sh("n1", f"ip address add {stranger}/32 dev eth0")
+
+    def count_passed(line):
+        before = count_tunnelled(shop, "n3")
+        shop.attempt("n1", line)
+        return count_tunnelled(shop, "n3") - before
+
+    of_node = f'{sys.executable} -Sc "{script}"'
+    assert count_passed(f"{of_node} {shop.machines.addresses['n1']}") >= 100
+    assert count_passed(f"{of_node} {stranger}") < 50
+    assert count_passed(shop.beside("n1", "shop.web", sys.executable, "-Sc", script, "")) < 50
+
+
+def test_one_broken_link_is_passed_through_the_third_node(shop):
+    """The node process notices it, and goes back to the link when that works again. It also restores flushed rules."""
+    each(shop.run_node_process, shop.nodes)
+    ends = {"n1": shop.machines.addresses["n2"], "n2": shop.machines.addresses["n1"]}
+    for node, other in ends.items():
+        shop.sh(node, f"iptables -I INPUT -s {other} -j DROP")
+    wait_until("the detour", lambda: shop.ask("shop", "web", "api") == "api" and "through n3" in shop.drive("info", "shop", "n1"), 60, 0.5)
+    shop.sh("n1", "nft list tables | grep 'bridge osvc' | xargs nft delete")
+    for node, other in ends.items():
+        shop.sh(node, f"iptables -D INPUT -s {other} -j DROP")
+    wait_until("the direct way", lambda: all("through" not in shop.drive("info", "shop", node) for node in ends), 60, 0.5)
+    wait_until("the rules", lambda: shop.drive("status", "shop", "n1").endswith("0"), 60, 0.5)
+    assert shop.ask("shop", "web", "api") == "api"
+
+
+def test_a_node_returns_while_its_container_s_address_is_in_use_elsewhere(shop):
+    """Its container speaks once more before it is stopped, so the bridges have learned the wrong place."""
+    shop.machines.cut("n2")
+    shop.start("shop", "api", "n3")
+    shop.inside("shop", "api", "echo heir >/pages/index.html")
+    assert shop.ask("shop", "web", "api") == "heir"
+    shop.machines.heal("n2")
+    wait_until(
+        "the old container", lambda: shop.attempt("n2", "docker exec shop.api busybox timeout 2 wget -qO- http://web/") == "web", 60, 0.5
+    )
+    shop.sh("n2", "docker rm -f shop.api")
+    wait_until("the heir", lambda: shop.ask("shop", "web", "api") == "heir", 60, 0.2)
+
+
+def test_a_fourth_node_joins(shop):
+    """No import is repeated, and no container restarts."""
+    shop.add("n4")
+    assert shop.drive("start", "shop", "n4").endswith("\n0")
+    shop.move("shop", "api", "n4")
+    wait_until("the new node", lambda: shop.ask("shop", "web", "api") == "api", 60, 0.5)
+    assert shop.ask("shop", "api", "web") == "web" and shop.ask("shop", "game", shop.find_address("shop", "api")) == ""
