@@ -13,11 +13,12 @@ import click
 from osvc_ha.agents.resource import noting
 from osvc_ha.cli.driver import Printer, Printing
 from osvc_ha.cluster.bindings import Access
-from osvc_ha.cluster.networks import find_network
+from osvc_ha.cluster.networks import find_network, list_joined, read_table
 from osvc_ha.cluster.our_resources import read_config
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.logins import find_silence, read_login, try_login
+from osvc_ha.machine.joining import write_hosts_file
 from osvc_ha.machine.mount_sources import refuse_leaving_mounts
 from osvc_ha.machine.parallel import of_each, run_together
 from osvc_ha.machine.tunnels import claim_addresses
@@ -88,6 +89,9 @@ def prepare_container(needs: Needs, read: Callable[[], Cluster], poll: Callable[
 
     waits = (partial(await_other, text) for text in needs.after)
     run_together(lambda: reconcile(system, config, cluster, Verb.PROVISION, host, report), join_network, await_stores, *waits)
+    for joined in list_joined(service, cluster.local):
+        if not inspect(config.engine, "container", joined.name, host).get("State", {}).get("Running"):
+            write_hosts_file(joined, read_table(cluster.object(network)).with_nodes(cluster), cluster.local, host)
     for name in needs.healthy:
         _await_health(config.engine, name, host)
     refuse_leaving_mounts(service, data_of(needs.service))

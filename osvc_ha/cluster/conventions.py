@@ -11,6 +11,9 @@ from osvc_ha.cluster.types import short_name
 
 # In an application's directory: the files from cfg and sec objects.
 GIVEN_FILES = "files"
+# There too: the hosts file of each container on a project's network.
+HOSTS_FILES = "names"
+LOCALHOST = "127.0.0.1 localhost\n::1 localhost ip6-localhost ip6-loopback\n"
 # The mode of the directory around a replicated folder, while the application may enter it.
 OPEN_FOLDER = 0o711
 # The methods of a replicated folder, and where the second mounts its file system in that directory.
@@ -35,6 +38,11 @@ def name_network(path: str) -> str:
 def locate_application(path: str) -> str:
     """Return the default directory of an application."""
     return f"/run/osvc_ha/applications/{short_name(path)}"
+
+
+def locate_hosts(path: str, container: str) -> str:
+    """Return the hosts file of a container on a project's network, by its name in the engine."""
+    return f"{locate_application(path)}/{HOSTS_FILES}/{container}"
 
 
 def locate_folder(path: str) -> str:

@@ -8,13 +8,16 @@ from __future__ import annotations
 
 import hashlib
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
+from contextlib import suppress
 from ipaddress import IPv4Network
 from typing import Dict, List, NamedTuple, Tuple
 
 from osvc_ha.cluster.alphabets import shown
 from osvc_ha.cluster.bindings import beside
-from osvc_ha.cluster.types import Cluster, Object, settings_of
+from osvc_ha.cluster.containers import RESOURCE_PREFIX, arguments, mounts_in, options_in
+from osvc_ha.cluster.conventions import locate_hosts
+from osvc_ha.cluster.types import Cluster, Object, filled, settings_of
 from osvc_ha.planner.errors import ConfigError
 
 PREFIX, MEMBER = "osvc.net.", "member."
@@ -90,6 +93,20 @@ class Table(NamedTuple):
         """Return the address at which a node's containers reach a member."""
         return str(self.subnet[member.number]) if member.kind == ONE else f"{self.find_prefix(node)}.{member.number}"
 
+    def list_names(self, networks: Collection[str], node: str) -> Iterator[Tuple[str, List[str]]]:
+        """Yield each address with its names, for a caller in these networks on this node. As in Docker, NAME.NETWORK is a name too."""
+        for member in self.members.values():
+            shared = {network: (*member.names, *member.networks[network]) for network in networks if network in member.networks}
+            if names := list(dict.fromkeys(name for several in shared.values() for name in several)):
+                qualified = [f"{name}.{network}" for network, several in shared.items() for name in several]
+                yield self.find_address(member, node), names + qualified
+                for other in self.nodes if member.kind in (EVERYWHERE, NODE) else ():
+                    yield self.find_address(member, other), [f"{name}.{other}" for name in names]
+
+    def render_hosts(self, networks: Collection[str], node: str) -> str:
+        """Return the same as the lines of a hosts file."""
+        return "".join(f"{address} {' '.join(names)}\n" for address, names in self.list_names(networks, node))
+
     def find_mac(self, member: Member) -> str:
         """Return the hardware address of a container that runs on one node. It moves along, so no caller has to ask for it again."""
         return member.mac or f"02:42:{self.subnet[member.number].packed.hex(':')}"
@@ -113,6 +130,24 @@ def find_network(service: Object) -> str:
 def list_needs(service: Object) -> Tuple[str, ...]:
     """Return the paths of the services without which an application does not work."""
     return tuple(beside(service.path, name) for name in service.env.get(NEEDS, "").split())
+
+
+class Joined(NamedTuple):
+    """Describes a container on its project's network. hosts: the file that it has as /etc/hosts. options: of its run_args."""
+
+    name: str
+    hosts: str
+    options: Mapping[str, List[str]]
+
+
+def list_joined(service: Object, node: str) -> Iterator[Joined]:
+    """Yield the containers of an application that mount a hosts file of ours."""
+    for keys in (keys for rid, keys in service.config.items() if rid.startswith(RESOURCE_PREFIX) and JOINS in service.env):
+        with suppress(ValueError):
+            options = options_in(arguments(filled(keys.get("run_args", ""), service, node)))
+            file = locate_hosts(service.path, keys.get("name", ""))
+            if "--ip" in options and any(mount.get("source") == file for mount in mounts_in(options)):
+                yield Joined(keys["name"], file, options)
 
 
 def has_table(service: Object) -> bool:

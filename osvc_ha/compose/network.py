@@ -9,7 +9,6 @@ from ipaddress import IPv4Network, ip_network
 from typing import Any, Dict, List, NamedTuple, Optional, Tuple
 
 from osvc_ha.cluster import bindings
-from osvc_ha.cluster.conventions import name_network
 from osvc_ha.cluster.imported import DIGEST, PROJECT
 from osvc_ha.cluster.networks import (
     EVERYWHERE,
@@ -53,17 +52,6 @@ class Network(NamedTuple):
     paths: Mapping[str, str]
     config: Sections
     public: Sections
-
-    @property
-    def name(self) -> str:
-        """The name of the engine's network."""
-        return name_network(self.path)
-
-    def list_sure_names(self, container: Container) -> List[str]:
-        """Return the names that the engine may answer by itself, because they mean this container to every caller."""
-        own, others = self.members[container.name], (member for name, member in self.members.items() if name != container.name)
-        taken = {name for member in others for name in (*member.names, *(alias for more in member.networks.values() for alias in more))}
-        return [name for name in own.names if name not in taken and "." not in name]
 
 
 def locate_network(choices: Choices) -> str:

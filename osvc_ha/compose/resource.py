@@ -14,7 +14,7 @@ from osvc_ha import PROGRAM
 from osvc_ha.cluster import given_files
 from osvc_ha.cluster.config_text import UNWRITABLE, joined
 from osvc_ha.cluster.containers import ON_FAILURE, UNLIMITED, mounts_in, options_in
-from osvc_ha.cluster.conventions import GIVEN_FILES, SNAPSHOTS, locate_application, locate_carried, name_network
+from osvc_ha.cluster.conventions import GIVEN_FILES, SNAPSHOTS, locate_application, locate_carried, locate_hosts, name_network
 from osvc_ha.cluster.node_ports import BOUND, CONTAINERS, NODES_ONLY
 from osvc_ha.cluster.types import Sections, short_name
 from osvc_ha.planner.errors import ConfigError
@@ -43,6 +43,7 @@ KEYWORDS = "hostname privileged stdin_open:interactive tty user userns_mode:user
 # The agents hand a secret to the engine's client in its environment, where these would change the client itself.
 OF_CLIENT = re.compile(r"PATH\Z|HOME\Z|TMPDIR\Z|DOCKER_|LD_|.*[^\w.-]", re.ASCII)
 LONGEST_SHOWN = 200
+HOSTS = "/etc/hosts"
 UNITS = {"h": 3600, "m": 60, "s": 1, "ms": 1e-3}
 IN_CONFIG = "it may have a secret, so only the deployed config has all of it"
 
@@ -165,7 +166,7 @@ class Resource:
             self._arguments += [(word, word) for word in ("--net", name_network((draft.network or draft.group).path))]
             if draft.network:
                 self._join(draft.network)
-            for alias in draft.network.list_sure_names(self._container) if draft.network else self._container.aliases:
+            for alias in () if draft.network else self._container.aliases:
                 self._add("network-alias", alias)
             if draft.choices.agent == "3":
                 # With the agent's own ndots:2, each lookup of a neighbour would first ask the provider's resolver for three other names.
@@ -183,6 +184,10 @@ class Resource:
             self._add("ip", table.find_address(member, ""))
             self._add("mac-address", table.find_mac(member))
         self._add("dns", table.resolver)
+        if HOSTS not in (*self._container.files, *(mount.target for mount in self._container.mounts)):
+            self._add(
+                "mount", _fields({"type": "bind", "source": locate_hosts(self._draft.group.path, self._section["name"]), "target": HOSTS})
+            )
 
     def _hosts(self) -> None:
         """A store's address differs between the nodes, so it needs a file."""
@@ -196,7 +201,7 @@ class Resource:
         lines += [f"{address.replace('host-gateway', given_files.GATEWAY)} {name}" for name, address in extra]
         # The container's own names are left to the engine's DNS, which knows its address.
         text = "\n".join(("127.0.0.1 localhost", "::1 localhost ip6-localhost ip6-loopback", *lines, ""))
-        self._mount_file("sec" if private else "cfg", "/etc/hosts", File(text))
+        self._mount_file("sec" if private else "cfg", HOSTS, File(text))
 
     def _ports(self) -> None:
         moves, spans = self._draft.group.moves, bool(self._draft.network)

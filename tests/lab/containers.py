@@ -156,6 +156,8 @@ def run_docker(machines: Machines, name: str) -> None:
 
 def start_docker(machines: Machines, name: str) -> None:
     """The daemon alone, on a node that is configured."""
+    # A newer client from elsewhere refuses options that this daemon knows.
+    _run(machines, name, ["sh", "-c", "test ! -e /usr/bin/docker || ln -sf /usr/bin/docker /usr/local/bin/docker"])
     _run(machines, name, ["sh", "-c", DOCKERD])
     ready = Host().wait(lambda: machines.run(name, ["docker", "version"]).code == 0, 60.0, every=0.5)
     assert ready, machines.run(name, ["tail", "/var/log/dockerd.log"]).out

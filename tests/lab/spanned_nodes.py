@@ -26,7 +26,8 @@ OSVC_HA, COMPOSE = (str(Path(sys.executable).with_name(name)) for name in ("osvc
 SNAPSHOT = "--snapshot /root/cluster.json"
 # Each container answers with its variable WHO.
 SERVE = ["sh", "-c", "trap exit TERM; mkdir /pages; echo $$WHO >/pages/index.html; httpd -f -h /pages & wait"]
-MAKE_IMAGE = """cd $(mktemp -d); chmod 755 .; mkdir bin; cp /bin/busybox bin; for name in sh mkdir httpd wget nslookup; do ln -s busybox bin/$name; done
+MAKE_IMAGE = """cd $(mktemp -d); chmod 755 .; mkdir bin; cp /bin/busybox bin
+for name in sh mkdir httpd wget nslookup; do ln -s busybox bin/$name; done
 tar -c . | docker import - peer:lab"""
 ECHO = """
 import socket
@@ -146,10 +147,10 @@ class SpannedNodes:
     def deploy(self, name, document, **choices):
         self.declare(name, document, **choices)
         for said in each(lambda node: self.drive("start", name, node), self.nodes).values():
-            assert said.endswith("\n0"), said
+            assert said.split()[-1] == "0", said
 
     def run_node_process(self, node):
-        self.sh(node, f"setsid {OSVC_HA} node {SNAPSHOT} >/root/node.log 2>&1 </dev/null & echo $! >/root/node.pid")
+        self.sh(node, f"setsid {OSVC_HA} node {SNAPSHOT} >/root/node.log 2>&1 </dev/null &")
         wait_until("the node process", lambda: "has begun" in self.attempt(node, "cat /root/node.log"), 60, 0.1)
 
     def write_start(self, name, container, node):
@@ -228,15 +229,15 @@ class SpannedNodes:
         assert all(container in reached for container, (_, reached) in expected.items())
         self.deploy(name, document)
         self.start_all(name, {container: self.nodes[number % 3] for number, container in enumerate(containers_)})
-        assert self.survey_import(name, names) == expected
+        assert (seen := self.survey_import(name, names)) == expected, (seen, expected)
         each(lambda number: self.move(name, containers_[number], self.nodes[(number + 1 + number // 3) % 3]), range(len(containers_)))
-        assert self.survey_import(name, names) == expected
+        assert (seen := self.survey_import(name, names)) == expected, (seen, expected)
 
     def purge(self, name):
         for node in self.nodes:
             self.sh(node, f"docker ps -aqf name={name}. | xargs -r docker rm -f")
         for said in each(lambda node: self.drive("unprovision", name, node), self.nodes).values():
-            assert said.endswith("\n0"), said
+            assert said.split()[-1] == "0", said
         del self.results[name]
         self.places = {key: node for key, node in self.places.items() if key[0] != name}
         self._write_snapshots()

@@ -21,7 +21,7 @@ def run_job(job: jobs.Job, hosting: Hosting) -> None:
     review = Review(SYSTEM, config, hosting)
     Thread(target=review.run, name=f"review {config.path}", daemon=True).start()
     try:
-        Watcher(config, job.order["containers"], hosting, may_end).run(review.wake)
+        Watcher(config, job.order["containers"], hosting, may_end, job.order.get("resolvers", {})).run(review.wake)
     finally:
         review.end()
 

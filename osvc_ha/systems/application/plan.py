@@ -18,7 +18,7 @@ from osvc_ha.cluster.containers import find_retried_containers, has_alias, lasti
 from osvc_ha.cluster.fencing import find_wrong_label
 from osvc_ha.cluster.given_files import GivenFile, given_files_of
 from osvc_ha.cluster.labels import list_listeners
-from osvc_ha.cluster.networks import find_network
+from osvc_ha.cluster.networks import find_network, list_joined
 from osvc_ha.cluster.node_ports import NODES_ONLY, list_member_ports, read_restriction
 from osvc_ha.cluster.stores import identity_of, store_listeners
 from osvc_ha.cluster.types import GOING, Cluster
@@ -62,6 +62,8 @@ def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
         retried, ignored = find_retried_containers(service)
         found = replace(found, retried=retried, ignored=ignored + find_wrong_label(service), aliased=has_alias(service, service.name))
         found = replace(found, hosts=tuple(list_member_ports(accesses, cluster).values()), joins=find_network(service))
+        asked = {one.name: one.options.get("--dns", ()) for one in list_joined(service, cluster.local)}
+        found = replace(found, resolvers={name: servers[0] if len(servers) == 1 else "" for name, servers in asked.items()})
     try:
         return replace(found, restriction=read_restriction(service, cluster, discovered))
     except ConfigError as error:

@@ -14,9 +14,9 @@ from pathlib import Path
 from typing import Dict, Tuple
 
 from osvc_ha.cluster.addresses import address_of
-from osvc_ha.cluster.networks import ONE, has_table, read_table
+from osvc_ha.cluster.networks import ONE, find_network, has_table, name_device, read_table
 from osvc_ha.cluster.our_resources import read_config
-from osvc_ha.cluster.types import Cluster
+from osvc_ha.cluster.types import Cluster, Object
 from osvc_ha.jobs.hosting import Hosting
 from osvc_ha.machine import distance
 from osvc_ha.machine.arp import call_addresses
@@ -50,6 +50,7 @@ class Keeper:
         # Path -> what it was last checked for, and when it is due again (Host.monotonic).
         self._checked: Dict[str, Tuple[object, float]] = {}
         self._failures: Dict[str, str] = {}
+        self._places: Dict[str, object] = {}
 
     def run(self) -> None:
         """Work until the node process ends."""
@@ -64,6 +65,17 @@ class Keeper:
                     before, due = self._checked.get(service.path, (None, 0.0))
                     if inputs != before or self._host.monotonic() >= due:
                         self._checked[service.path] = inputs, self._host.monotonic() + self._try_to_keep(service.path, cluster)
+                    self._find_containers(service, cluster)
+
+    def _find_containers(self, service: Object, cluster: Cluster) -> None:
+        """While a node was away, a bridge may have missed a move, or have learned of a second container with the same address."""
+        places = [other.placed() for other in cluster.objects.values() if find_network(other) == service.path], self._checked[service.path]
+        if places != self._places.get(service.path):
+            self._places[service.path] = places
+            with suppress(HaError):
+                table = read_table(service)
+                addresses = (table.find_address(member, "") for member in table.members.values() if member.kind == ONE)
+                call_addresses(name_device(service.path), addresses)
 
     def _measure_silences(self, cluster: Cluster) -> Dict[str, float]:
         found = {}
@@ -94,9 +106,6 @@ class Keeper:
             reconcile(SYSTEM, config, cluster, Verb.PROVISION, host, lambda step: LOG.info("%s: %s", path, step.line))
             unreached = find_unreached_nodes(path, cluster)
             self._write_file(config.file(UNREACHED), dict.fromkeys(unreached))
-        # While a node was away, a bridge may have missed a move, or have learned of a second container with the same address.
-        table = read_table(cluster.object(path))
-        call_addresses(config.bridge, (table.find_address(member, "") for member in table.members.values() if member.kind == ONE))
         return not unreached
 
     def _write_file(self, file: Path, content: Mapping[str, object]) -> None:

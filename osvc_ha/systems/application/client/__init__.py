@@ -10,6 +10,7 @@ from dataclasses import replace
 from typing import Dict, List
 
 from osvc_ha.agents import servers
+from osvc_ha.cluster.conventions import HOSTS_FILES
 from osvc_ha.cluster.node_ports import Restriction
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
@@ -209,6 +210,7 @@ def _remove(config: Config, step: Step, host: Host) -> None:
         _remove_file(config, name, host)
     firewall.forget_bridge(config.path, host)
     host.remove_tree(config.file(FILES))
+    host.remove_tree(config.file(HOSTS_FILES))
     host.remove_directory(config.file(BINDINGS))
     host.remove_directory(config.file(""))
 

@@ -12,16 +12,18 @@ import logging
 import threading
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, List, Optional
+from typing import Any, Dict, List, Optional
 
 from osvc_ha.agents.om import is_queued, reason_of
 from osvc_ha.agents.push import push
 from osvc_ha.agents.raw import short
+from osvc_ha.cluster.conventions import locate_hosts
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.jobs.hosting import Hosting
 from osvc_ha.machine.connect import reach
 from osvc_ha.machine.deaths import Deaths
+from osvc_ha.machine.joining import adjust_container
 from osvc_ha.planner.errors import HaError, ObserveError
 from osvc_ha.planner.reconcile import Health
 from osvc_ha.planner.types import Status
@@ -146,7 +148,11 @@ class Retried:
 class Watcher:
     """Checks the containers of one application, and acts on their failures."""
 
-    def __init__(self, config: Config, names: Mapping[str, str], hosting: Hosting, retried: Sequence[Retried] = ()) -> None:
+    def __init__(
+        self, config: Config, names: Mapping[str, str], hosting: Hosting, retried: Sequence[Retried] = (), resolvers: Mapping[str, str] = {}
+    ) -> None:
+        self._resolvers = resolvers
+        self._adjusted: Dict[str, int] = {}
         self._config, self._host, self._retried = config, hosting.host, retried
         self._feed, self._ended = hosting.feed, hosting.ended
         self._containers = [Container(rid, name, rid == min(names) and config.health != NONE) for rid, name in names.items()]
@@ -175,7 +181,15 @@ class Watcher:
                 woken.clear()
 
     def _inspect(self, name: str) -> Any:
-        return self._feed.engine.inspect(self._config.engine, "container", name)
+        """Each new process of a container is seen here first."""
+        found = self._feed.engine.inspect(self._config.engine, "container", name)
+        if name in self._resolvers and (pid := found.get("State", {}).get("Pid")) and self._adjusted.get(name) != pid:
+            self._adjusted[name] = pid
+            try:
+                adjust_container(found, locate_hosts(self._config.path, name), self._resolvers[name], self._host)
+            except (HaError, LookupError, ValueError) as error:
+                LOG.warning("%s is not set up for its network, and finds its peers only in /etc/hosts: %s", name, error)
+        return found
 
     def _say(self, health: str) -> None:
         if health != self._said:

@@ -97,6 +97,8 @@ class Desired:
     """The restrictions of the private stores that have the application as a guest."""
     joins: str = ""
     """The network service whose network its containers are on, in place of one of their own."""
+    resolvers: Mapping[str, str] = field(default_factory=dict)
+    """Each container on that network -> the project's resolver; "" where it has its own too."""
 
     @property
     def with_login(self) -> Dict[str, Access]:

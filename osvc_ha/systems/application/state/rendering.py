@@ -13,6 +13,7 @@ from typing import Dict, Optional
 
 from osvc_ha.cluster import given_files
 from osvc_ha.cluster.bindings import MOST, Access, Login
+from osvc_ha.cluster.conventions import LOCALHOST
 from osvc_ha.cluster.given_files import placeholder
 from osvc_ha.cluster.stores import Endpoint
 from osvc_ha.systems.application.config import BINDINGS, ENV, HOSTS, LUA, NONE, PROXY, Config
@@ -22,7 +23,6 @@ from . import Actual, Desired, Network
 KEYS = ("host", "port", "user", "password", "database", "uri")
 # The last number of an address. Containers get those below FIRST.
 GATEWAY, FIRST = 1, 128
-LOCALHOST = "127.0.0.1 localhost\n::1 localhost ip6-localhost ip6-loopback\n"
 TWO_OKS = b"+OK\r\n+OK\r\n"
 LOGIN = rf"""-- Logs a client in to Redis before its first command, and hides the two answers.
 core.register_action("log_in", {{"tcp-req"}}, function(txn, user, password, database)
@@ -132,4 +132,5 @@ def _listen(access: Access, login: Optional[Login], address: str, prefix: str, c
 def watched(desired: Desired) -> str:
     """Return what the watcher reads at its start."""
     retried = {"retried": desired.retried} if desired.retried else {}
-    return json.dumps({"config": asdict(desired.config), "containers": desired.containers, **retried}, sort_keys=True)
+    resolvers = {"resolvers": desired.resolvers} if desired.resolvers else {}
+    return json.dumps({"config": asdict(desired.config), "containers": desired.containers, **retried, **resolvers}, sort_keys=True)

@@ -104,11 +104,6 @@ class _Rules:
                 f"arp saddr ip {resolver} drop",
                 f"ip saddr {subnet} ip daddr {{ {subnet}, 224.0.0.0/4, 255.255.255.255 }} goto reach",
             ],
-            "tunnel": [
-                _hook("filter", "postrouting", 0),
-                # The tunnel tells TCP of its smaller MTU. A datagram would be lost for that, so the tunnel may split it.
-                f'oifname "{self._bridge}t*" ip protocol udp ip frag-off 0x4000 ip frag-off set 0',
-            ],
         }
 
     def list_routed(self) -> Dict[str, List[str]]:

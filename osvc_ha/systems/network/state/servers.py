@@ -10,7 +10,7 @@ import hashlib
 from collections.abc import Iterator
 from typing import Dict, List, NamedTuple, Tuple
 
-from osvc_ha.cluster.networks import EVERYWHERE, NODE, STORE, Member, Table
+from osvc_ha.cluster.networks import NODE, STORE, Member, Table
 from osvc_ha.systems.network.config import CONF, DOMAINS, HOSTS, PID, PROXY
 
 from . import Desired
@@ -80,26 +80,15 @@ def render_servers(table: Table, desired: Desired) -> Dict[str, Dict[str, str]]:
 
 
 def _render_resolver(port: int, view: View, table: Table, desired: Desired) -> Dict[str, str]:
-    stem, rows = f"dns{port}", list(_list_names(view, table, desired.local))
+    stem, rows = f"dns{port}", list(table.list_names(view.networks, desired.local))
     settings = RESOLVER.format(port=port, address=table.resolver, stem=desired.config.file(stem), pid=PID, hosts=HOSTS, domains=DOMAINS)
     # No question for such a name leaves the node, but those for the names below it do. `domain-needed` covers the names without a dot.
     dotted = sorted({name for _, names in rows for name in names if "." in name})
     return {
         stem + CONF: settings + "no-resolv\n" * (not view.forwards),
-        stem + HOSTS: "".join(f"{address} {' '.join(names)}\n" for address, names in rows),
+        stem + HOSTS: table.render_hosts(view.networks, desired.local),
         stem + DOMAINS: "".join(f"server=/{name}/\nserver=/*.{name}/#\n" for name in dotted),
     }
-
-
-def _list_names(view: View, table: Table, local: str) -> Iterator[Tuple[str, List[str]]]:
-    """Yield each address with its names. As in Docker, NAME.NETWORK is a name too."""
-    for member in table.members.values():
-        shared = {network: (*member.names, *member.networks[network]) for network in view.networks if network in member.networks}
-        if names := list(dict.fromkeys(name for several in shared.values() for name in several)):
-            qualified = [f"{name}.{network}" for network, several in shared.items() for name in several]
-            yield table.find_address(member, local), names + qualified
-            for node in table.nodes if member.kind in (EVERYWHERE, NODE) else ():
-                yield table.find_address(member, node), [f"{name}.{node}" for name in names]
 
 
 def _list_listeners(table: Table, desired: Desired) -> Iterator[str]:

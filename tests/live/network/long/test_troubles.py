@@ -5,8 +5,9 @@ import sys
 
 import pytest
 from namespaces import OUTSIDER
-from spanned_nodes import ASK, ECHO, describe, each
+from spanned_nodes import ASK, ECHO, OSVC_HA, SNAPSHOT, describe, each
 
+from osvc_ha.cluster.networks import name_device
 from osvc_ha.lab.processes import wait_until
 
 pytestmark = pytest.mark.timeout(600)
@@ -18,6 +19,7 @@ SERVICES = {
     "game": {"networks": ["edge"], "ports": ["7007:7/udp"]},
     "agent": {"networks": ["edge"]},
 }
+TUNNEL = f"/sys/class/net/{name_device('shop/svc/network', 't1')}"
 PLACES = {"web": "n1", "api": "n2", "game": "n2"}
 
 
@@ -26,6 +28,9 @@ def shop(lab):
     lab.deploy("shop", describe(SERVICES, NETWORKS), everywhere=("agent",))
     lab.start_all("shop", PLACES)
     each(lambda node: lab.start("shop", "agent", node), lab.nodes)
+    each(lab.run_node_process, lab.nodes)
+    for name in ("web", "game"):
+        lab.sh(PLACES[name], f"{OSVC_HA} resource application start --service shop/svc/{name} {SNAPSHOT} --set engine=docker")
     return lab
 
 
@@ -43,12 +48,13 @@ def test_more_generated_projects(lab, seed):
 
 
 def test_large_packets_pass_and_every_node_serves_a_udp_port(shop):
-    """No first datagram is lost, whatever its size."""
+    """No first datagram is lost, whatever its size. The sender of the large file has no watcher, so the tunnel tells it of the MTU."""
     shop.sh("n2", f"setsid {shop.beside('n2', 'shop.game', sys.executable, '-Sc', ECHO)} >/dev/null 2>&1 &")
     wait_until("the echo", lambda: ask_echo(shop, "n2", shop.find_address("shop", "game"), 7, 10), 20, 0.1)
     assert all(ask_echo(shop, "n1", shop.find_address("shop", "game"), 7, size, "shop.web") for size in (1400, 1200, 9000))
     shop.inside("shop", "api", "busybox head -c 3000000 /dev/zero >/pages/large")
-    assert shop.inside("shop", "web", "busybox timeout 20 wget -qO- http://api/large | busybox wc -c") == "3000000"
+    fetch = f"busybox timeout 20 busybox wget -qO- http://{shop.find_address('shop', 'api')}/large | wc -c"
+    assert shop.sh("n3", fetch) == shop.inside("shop", "web", fetch.replace("wc", "busybox wc")) == "3000000"
     for client, node in (("n3", "n1"), ("n3", "n2"), ("n1", "n3"), ("n1", "n1")):
         assert ask_echo(shop, client, shop.machines.addresses[node], 7007, 1000), (client, node)
 
@@ -61,13 +67,19 @@ def test_a_fixed_address_and_an_internal_network(shop):
 
 
 def test_a_container_on_every_node_is_found_on_the_caller_s_node(shop):
-    """Each instance has a name too, also for a client that asks the engine's resolver itself."""
+    """Each instance has a name too."""
     for node in shop.nodes:
         shop.sh(node, f"docker exec shop.agent sh -c 'echo {node} >/pages/index.html'")
     assert [shop.ask("shop", caller, "agent") for caller in ("web", "game")] == ["n1", "n2"]
     assert [shop.ask("shop", "web", f"agent.{node}") for node in shop.nodes] == shop.nodes
-    answer = shop.inside("shop", "web", "nslookup agent.n3 127.0.0.11")
-    assert shop.find_address("shop", "agent", "n3") in answer and "REFUSED" not in answer
+
+
+def test_a_program_that_asks_docker_s_resolver_itself_finds_its_peers(shop):
+    """nginx does so. The container keeps its own host name, and may write to its hosts file."""
+    for name, address in (("api", shop.find_address("shop", "api")), ("agent.n3", shop.find_address("shop", "agent", "n3"))):
+        answer = shop.inside("shop", "web", f"nslookup {name} 127.0.0.11")
+        assert f"Address: {address}" in answer and "REFUSED" not in answer and "NXDOMAIN" not in answer
+    assert shop.inside("shop", "web", "echo 127.0.0.1 mine >>/etc/hosts; wget -qO- http://$(busybox hostname)/ http://mine/") == "web\nweb"
 
 
 def test_two_projects_with_the_same_names_and_subnets_stay_apart(shop):
@@ -91,12 +103,12 @@ def test_a_subnet_that_the_vpn_uses_is_refused(shop):
 
 
 def count_tunnelled(lab, node):
-    return int(lab.sh(node, "cat /sys/class/net/osvcn*t1/statistics/rx_packets"))
+    return int(lab.sh(node, f"cat {TUNNEL}/statistics/rx_packets"))
 
 
 def test_only_the_nodes_reach_a_tunnel(shop):
     """A frame with the tunnel's number passes from a node. It does not from another address, or from a container of a node."""
-    number = shop.sh("n3", "cat /sys/class/net/osvcn*t1/ifalias").split("/")[0]
+    number = shop.sh("n3", f"cat {TUNNEL}/ifalias").split("/")[0]
     frame = f"bytes([8, 0, 0, 0]) + ({number} << 8).to_bytes(4, 'big') + bytes([2] * 6 + [6] * 6 + [0x88, 0xb5] + [0] * 50)"
     target = (shop.machines.addresses["n3"], 1240)
     script = f"import socket, sys; s = socket.socket(type=2); s.bind((sys.argv[1], 0)); [s.sendto({frame}, {target}) for _ in range(100)]"
@@ -116,7 +128,6 @@ def test_only_the_nodes_reach_a_tunnel(shop):
 
 def test_one_broken_link_is_passed_through_the_third_node(shop):
     """The node process notices it, and goes back to the link when that works again. It also restores flushed rules."""
-    each(shop.run_node_process, shop.nodes)
     ends = {"n1": shop.machines.addresses["n2"], "n2": shop.machines.addresses["n1"]}
     for node, other in ends.items():
         shop.sh(node, f"iptables -I INPUT -s {other} -j DROP")

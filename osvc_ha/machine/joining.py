@@ -1,0 +1,67 @@
+"""Gives a container on a project's network the names of its peers, and the size of the packets that reach them.
+
+Agent 3 sets `ndots` in each container, and Docker's resolver then passes on no name without a dot. So a container gets a hosts file before
+its start. Once it runs, what it asks Docker's resolver goes to the project's. That is for later peers, and for programs such as nginx that
+read no hosts file.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from ipaddress import IPv4Interface
+from pathlib import Path
+from typing import Any
+
+from osvc_ha.cluster.conventions import LOCALHOST
+from osvc_ha.cluster.networks import NAME, Joined, Table
+from osvc_ha.host import Host
+from osvc_ha.machine.routes import SECONDS
+from osvc_ha.planner.errors import ApplyError
+
+REDIRECTION = """table ip osvc_ha
+delete table ip osvc_ha
+table ip osvc_ha {{
+  chain guard {{ type filter hook prerouting priority -300; iif != lo ip daddr 127.0.0.0/8 drop; }}
+  chain ask {{ type nat hook output priority -110; ip daddr 127.0.0.11 meta l4proto {{ tcp, udp }} th dport 53 dnat to {resolver}; }}
+  chain leave {{ type nat hook postrouting priority 90; ip saddr 127.0.0.0/8 ip daddr {resolver} masquerade; }}
+}}
+"""
+# A question leaves with a loopback address. The chain `guard` closes what that setting would open.
+LOAD = "nft -f - && echo 1 >/proc/sys/net/ipv4/conf/all/route_localnet"
+# What a tunnel carries in a VPN with an MTU of 1280. The tunnel reports a smaller one by itself, but a datagram is lost for that.
+PEER_MTU = 1230
+
+
+def write_hosts_file(container: Joined, table: Table, node: str, host: Host) -> None:
+    """Write the file of a container that does not run. It may change that file, as under Compose."""
+    address = container.options["--ip"][-1]
+    own = next((member for member in table.members.values() if table.find_address(member, node) == address), None)
+    if own is None:
+        raise ApplyError(f"{container.name}: its address {address} is not in the project's network; repeat the import")
+    extra = (entry.partition(":") for entry in container.options.get("--add-host", ()))
+    lines = "".join(f"{at.replace('host-gateway', table.find_gateway(node)).strip('[]')} {name}\n" for name, _, at in extra)
+    host.replace(Path(container.hosts), LOCALHOST + lines + table.render_hosts(own.networks, node), 0o644)
+
+
+def adjust_container(container: Any, hosts: str, resolver: str, host: Host) -> None:
+    """Set up a running container that the engine has described. resolver: "" leaves the questions to Docker's."""
+    name, inside = container["Config"]["Hostname"], ["nsenter", "--net", f"--target={container['State']['Pid']}"]
+    own = container["NetworkSettings"]["Networks"][container["HostConfig"]["NetworkMode"]]
+    address = IPv4Interface(f"{own['IPAddress']}/{own['IPPrefixLen']}")
+    _run([*inside, *f"ip route replace {address.network} dev eth0 proto kernel src {address.ip} mtu {PEER_MTU}".split()], host)
+    if not resolver:
+        return
+    try:
+        # Only Docker's resolver has known the host name.
+        with open(hosts, "a", encoding="utf-8") as file:
+            file.write(f"{address.ip} {name}\n" if re.fullmatch(NAME, name, re.ASCII) else "")
+    except OSError as error:
+        raise ApplyError(f"{hosts}: cannot be written: {error.strerror}") from error
+    _run([*inside, "sh", "-c", LOAD], host, REDIRECTION.format(resolver=resolver))
+
+
+def _run(argv: Sequence[str], host: Host, text: str = "") -> None:
+    done = host.run(argv, SECONDS, text)
+    if done.code:
+        raise ApplyError(done.words)
