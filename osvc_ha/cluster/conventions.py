@@ -11,8 +11,8 @@ from osvc_ha.cluster.types import short_name
 
 # In an application's directory: the files from cfg and sec objects.
 GIVEN_FILES = "files"
-# There too: the hosts file of each container on a project's network.
-HOSTS_FILES = "names"
+# There too: the hosts file of each container on a project's network, and the mark of a start that has come past the containers.
+HOSTS_FILES, STARTED_FILE = "names", "started"
 LOCALHOST = "127.0.0.1 localhost\n::1 localhost ip6-localhost ip6-loopback\n"
 # The mode of the directory around a replicated folder, while the application may enter it.
 OPEN_FOLDER = 0o711

@@ -9,6 +9,7 @@ from typing import Any, Dict, FrozenSet, Iterator, Optional, Tuple
 
 from osvc_ha.cluster.containers import is_on
 from osvc_ha.cluster.listeners import Discovery
+from osvc_ha.cluster.networks import find_network, has_table
 from osvc_ha.cluster.reading import actor_path, some
 from osvc_ha.cluster.timers import Heartbeat, parse_seconds, read_heartbeat
 from osvc_ha.cluster.types import Cluster, Object, Sections
@@ -73,6 +74,9 @@ def longest_timeout(config: Sections, local: str) -> float:
 
 def _other_flex_min(service: Object) -> int:
     """Return the majority, for a service of ours that runs on all its nodes and has another flex_min; else 0."""
+    if has_table(service) or find_network(service):
+        # Each instance serves its own node, and no service names these in `parents`.
+        return 0
     keys, majority = service.config.get("DEFAULT", {}), len(service.scope) // 2 + 1
     least = keys.get("flex_min", "")
     if keys.get("flex_target", least) != "{#nodes}" or len(service.scope) < 3 or not any(_systems_in(service.config)):

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import json
+import os
 import shlex
 from collections.abc import Callable
 from contextlib import suppress
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, Tuple
 
+from osvc_ha.cluster.conventions import STARTED_FILE, locate_application
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.machine.ssh import ssh_to
@@ -46,26 +48,27 @@ def await_container(dependency: Dependency, seconds: float, read: Callable[[], C
 def _examine(dependency: Dependency, cluster: Cluster, host: Host) -> str:
     service = cluster.objects.get(dependency.path)
     if service is None:
-        # An import creates the services side by side.
-        return ABSENT
+        # The agents forget a service whose nodes are all lost.
+        return HOPELESS
     scope = [node for node in service.scope if node in cluster.alive() and (service.topology != "flex" or node == cluster.local)]
     if not scope:
         return HOPELESS
     if not (nodes := [node for node in scope if cluster.runs(service.path, node)]):
         has_failed = any(instance.state.endswith("failed") for instance in service.instances.values())
         return HOPELESS if has_failed and not cluster.standbys(service.path) else ABSENT
-    instance = service.instances[nodes[0]]
-    if instance.up and instance.state == "idle" and dependency.condition != HEALTHY:
-        return MET
     # The container may be ready long before its service, which may even wait for the caller.
-    return _judge_state(_read_state(dependency.container, nodes[0], cluster, host), dependency.condition)
+    state, is_started = _read_state(dependency, nodes[0], cluster, host)
+    return MET if is_started and dependency.condition != HEALTHY else _judge_state(state, dependency.condition)
 
 
-def _read_state(name: str, node: str, cluster: Cluster, host: Host) -> Any:
+def _read_state(dependency: Dependency, node: str, cluster: Cluster, host: Host) -> Tuple[Any, bool]:
+    """Also return whether all containers of its service have been started. One that has ended may be gone by then."""
+    mark = f"{locate_application(dependency.path)}/{STARTED_FILE}"
     if node == cluster.local:
-        return inspect("docker", "container", name, host).get("State", {})
-    line = shlex.join(("docker", "container", "inspect", "--format={{json .State}}", name))
-    return json.loads(host.run([*ssh_to(node), line], ASK_SECONDS).out.strip() or "{}")
+        return inspect("docker", "container", dependency.container, host).get("State", {}), os.path.exists(mark)
+    line = shlex.join(("docker", "container", "inspect", "--format={{json .State}}", dependency.container))
+    done = host.run([*ssh_to(node), f"{line}; test -e {shlex.quote(mark)}"], ASK_SECONDS)
+    return json.loads(done.out.strip() or "{}"), done.code == 0
 
 
 def _judge_state(state: Any, condition: str) -> str:

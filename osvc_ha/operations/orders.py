@@ -35,7 +35,7 @@ WAITING_AT_ONCE = 12
 # An agent refuses an order while it works on the one before.
 BUSY_SECONDS = 60.0
 # After its effect, an order lasts until each node has heard of that.
-ENDING_SECONDS = 15.0
+ENDING_SECONDS, NUDGE_SECONDS = 15.0, 4.0
 RESTING = {"down", "stdby up", "stdby down", "n/a"}
 
 
@@ -138,8 +138,13 @@ class Orders:
         return states
 
     def _await(self, path: str, goal: str, reached: Callable[[set[str]], bool]) -> None:
+        nudged = [self.host.monotonic()]
+
         def is_reached() -> bool:
             states = set(self._states(path).values())
+            if self.host.monotonic() > nudged[0] + NUDGE_SECONDS:
+                nudged[0] = self.host.monotonic()
+                self._nudge_lone_instance(path)
             if any(state.endswith("failed") for state in states):
                 cluster = self.read()
                 reasons = of_instances(cluster.object(path), cluster, reports_in(cluster.agent, self._reader.source.status, cluster.local))
@@ -149,6 +154,12 @@ class Orders:
 
         if not self.host.wait(is_reached, self.seconds, EVERY):
             raise NotConverged(f"{self._shown}: not {goal} after {self.seconds:g} s; see `osvc-ha status {path}`, and repeat this command")
+
+    def _nudge_lone_instance(self, path: str) -> None:
+        """Agent 3 leaves an order that comes during an evaluation until its next event, and without peers there may be none."""
+        instances = self.read().object(path).instances.values()
+        for instance in (one for one in instances if len(instances) == 1 and one.ordered and one.state == "idle"):
+            self.attempt(["om", path, *WORDS[self.agent]["instance_status"]], instance.node)
 
     def await_up(self, path: str) -> None:
         """Wait until a service runs, and the agents have nothing more to do."""

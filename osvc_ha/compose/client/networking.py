@@ -95,3 +95,5 @@ def _replace_config(path: str, config: Sections, orders: Orders) -> None:
     orders.extend(path, config)
     orders.await_copied(path, orders.read().alive())
     orders.host.wait(has_loaded, orders.seconds, 0.2)
+    # A config that is replaced freezes this node's instance.
+    orders.act(path, "thaw_instance")

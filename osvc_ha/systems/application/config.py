@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from osvc_ha.cluster.conventions import GIVEN_FILES, locate_application, name_network
+from osvc_ha.cluster.conventions import GIVEN_FILES, STARTED_FILE, locate_application, name_network
 from osvc_ha.cluster.types import full_path
 from osvc_ha.planner import keyword
 from osvc_ha.planner.reader import read
@@ -16,7 +16,7 @@ NONE = "none"
 # For the application.
 ENV, HOSTS, BINDINGS, FILES = "env", "hosts", "bindings", GIVEN_FILES
 # For the driver, the proxy and the watcher.
-STARTED, PROXY, LUA, LOADED, WATCHED, HEALTH, LOG = "started", "proxy.cfg", "login.lua", "proxy.loaded", "watched.json", "health", "log"
+STARTED, PROXY, LUA, LOADED, WATCHED, HEALTH, LOG = STARTED_FILE, "proxy.cfg", "login.lua", "proxy.loaded", "watched.json", "health", "log"
 # What the last start has had the firewall close.
 CLOSED = "closed.json"
 # The node process has ended the containers, because the agent's daemon was silent.

@@ -5,13 +5,14 @@ from __future__ import annotations
 import json
 from collections.abc import Iterable, Mapping
 from ipaddress import ip_address
+from pathlib import Path
 from typing import Optional
 
 from osvc_ha.host import Host
 from osvc_ha.machine.routes import SECONDS
 from osvc_ha.planner.errors import HaError
 from osvc_ha.plugins.findings import Finding, ok, unknown, warn
-from osvc_ha.systems.network.config import ADDRESSES, parse
+from osvc_ha.systems.network.config import ADDRESSES
 
 # The kinds of interface that VPNs make.
 VPNS = ("wireguard", "tun", "xfrm", "vti", "vti6", "ovpn", "ovpn-dco")
@@ -20,7 +21,7 @@ VPNS = ("wireguard", "tun", "xfrm", "vti", "vti6", "ovpn", "ovpn-dco")
 def examine(resources: Iterable[Mapping[str, str]], agent: str, host: Host) -> Optional[Finding]:
     """Do the containers' packets reach another node by a public address, and not through a VPN?"""
     try:
-        files = (host.read(parse(keywords).file(ADDRESSES)) or "{}" for keywords in resources)
+        files = (host.read(Path(keywords["directory"], ADDRESSES)) or "{}" for keywords in resources)
         public = {node: address for text in files for node, address in json.loads(text).items() if ip_address(address).is_global}
         exposed = [f"{node} ({address})" for node, address in sorted(public.items()) if _is_unencrypted(address, host)]
     except (HaError, ValueError, LookupError) as error:
