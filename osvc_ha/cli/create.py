@@ -68,7 +68,7 @@ def command(
     templates = {made.template: template_of(made.template, host) for made in KINDS.values()}
     values = dict(pair.partition("=")[::2] for pair in pairs)
     if values.get("image") and kind in STORES and not STORES[kind].group.agrees_on_image and not here:
-        values["image"] = _fix_image(STORES[kind].system, values, yes, Orders(seconds, say, host))
+        values["image"] = _fix_image(STORES[kind].system, values, yes, stopped, Orders(seconds, say, host))
     wanted = creations(kind, path, values, cluster, templates)
     new = [creation.planned(templates[creation.kind.template], cluster.nodes) for creation in wanted if not creation.exists]
     planned = replace(cluster, objects={made.path: made for made in new})
@@ -93,12 +93,15 @@ def command(
     return shape.show(form, {"commands": lines, "url": url, "done": yes}, [*(() if yes else lines), last])
 
 
-def _fix_image(system: str, values: Mapping[str, str], yes: bool, orders: Orders) -> str:
-    """Return the id of an image that has the server. It means the same on every node. A dry run pulls none."""
+def _fix_image(system: str, values: Mapping[str, str], yes: bool, is_adopted: bool, orders: Orders) -> str:
+    """Return the id of an image that has the server. It means the same on every node. A dry run pulls none.
+
+    is_adopted: the adoption finds the server's program later, wherever the image has it.
+    """
     image, engine = values["image"], values.get("engine", ENGINES[0])
     if yes:
         images.pull_missing_image(engine, image, orders)
-    if found := images.read_image_id(engine, image, orders):
+    if (found := images.read_image_id(engine, image, orders)) and not is_adopted:
         server = load_system(system).requires.programs[0]
         images.try_program(engine, image, server.keyword, values.get(server.keyword, server.usual), orders.host)
     return found or image

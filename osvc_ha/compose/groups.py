@@ -96,10 +96,15 @@ def groups_of(
         # A replicated folder cannot be split, and it is found by the name of its service.
         writers = {name for several in users.values() for name in several}
         ties += together + [[name for name in kept if name in writers or names.get(name) == service] for service, *kept in holders]
+
+    def rate_name(name: str) -> Tuple[object, ...]:
+        """A service keeps its name. A new one is called after the container that its users know."""
+        return ages.get(names[name], len(ages)), "ports" not in left[name].fields, choices.spans and left[name].may_end, name
+
     ranks, groups = _rank_containers(left), list[Group]()
     for members in find_connected(filter(None, ([name for name in tie if name in left] for tie in (*ties, *users.values())))):
         order = sorted(members, key=ranks.__getitem__) if choices.spans else _rank_containers({name: left[name] for name in members})
-        name = names[min(members, key=lambda name: (ages.get(names[name], len(ages)), "ports" not in left[name].fields, name))]
+        name = names[min(members, key=rate_name)]
         called = {other for member in members for other in (left[member].needs if choices.spans else left[member].calls)}
         bound = [replaced[other] for other in sorted(called) if other in replaced]
         rank = max(map(ranks.__getitem__, members))

@@ -47,8 +47,8 @@ def summarise(result: Import, convert: Callable[[Choices], Import], where: str) 
     yield f"keys: {', '.join(f'{verdicts[verdict]} {verdict}' for verdict in (KEPT, CHANGED, REFUSED))}; {where}"
     if result.choices.spans:
         counts, home = count_fates(result), result.choices.home
-        fates = f"{counts[MOVE]} move, {counts[STORES]} are replicated stores, {counts[EVERYWHERE]} run on every node"
-        yield f"{sum(counts.values())} containers: {fates}, {counts[STAY]} stay on {home}"
+        fates = f"{counts[MOVE]} moving, {counts[STORES]} replicated, {counts[EVERYWHERE]} on every node"
+        yield f"containers: {fates}, {counts[STAY]} staying on {home}"
         yield from _explain_staying(result, proposal) if is_large else ()
         yield from _warn_of_parted_data(proposal.result)
     if proposal.options:

@@ -65,6 +65,7 @@ import silent_node
 import snapshot_costs
 import snapshot_cuts
 import snapshot_rounds
+import spanned_networks
 import stalls
 import start_up
 import store_images
@@ -122,6 +123,7 @@ MODULES = (
     snapshot_costs,
     snapshot_cuts,
     snapshot_rounds,
+    spanned_networks,
     dns_cloudflare,
     dns_knot,
     agent_cost,

@@ -120,7 +120,7 @@ def test_the_next_import_names_each_edited_mount(run):
     for name in edited:
         os.utime(name, (0, Path("opensvc/.written").stat().st_mtime + 1))
     found = re.findall(r"/(\w)[.\w]* has changed since the last import; (\S+)", run(services).out)
-    assert found == [("a", "--deploy"), ("b", "--deploy"), ("c", "copy"), ("d", "once")]
+    assert found == [("a", "--deploy"), ("b", "--deploy"), ("c", "--deploy"), ("d", "once")]
 
 
 class LocalOrders(Orders):

@@ -130,7 +130,7 @@ def test_only_a_first_import_takes_this_way(run):
     services = {"db": DB, "web": {"environment": {"URL": "postgres://shop:old-Secret@db/shop"}}}
     assert "with its own image" in run(services).out
     options = yaml.safe_load(written()["opensvc/import.yaml"])
-    assert options.pop("own_image") == ["mongodb", "postgres", "redis"]
+    assert options.pop("own_image") == ["mongodb", "postgres", "redis"] and options.pop("networks") == "span"
     Path("opensvc/import.yaml").write_text(yaml.safe_dump(options))
     assert "replicated postgres\n" in run(services).out
     assert "with its own image" in run(services, "--own-image=postgres").out

@@ -122,9 +122,9 @@ def test_a_middleware_of_traefik_s_own_labels_goes_with_the_service_that_uses_it
 )
 def test_a_traefik_that_would_no_longer_work_stays_a_container(run, fields, why):
     """It is an error only for a user who has asked for it."""
-    refusal = run("--proxy=proxy", **fields)
+    refusal = run("--proxy=proxy", "--networks=local", **fields)
     assert refusal.code == 2 and why in refusal.err and not Path("opensvc").exists()
-    run(**fields)
+    run("--networks=local", **fields)
     assert f"it stays a container, because {why}" in read_report()
 
 
@@ -132,7 +132,9 @@ def test_a_traefik_that_an_earlier_import_has_kept_stays_until_it_is_asked_for(r
     """Earlier releases did not write the field."""
     run("--keep=proxy")
     file = Path("opensvc", CHOICES)
-    file.write_text(yaml.safe_dump({key: value for key, value in yaml.safe_load(file.read_text()).items() if key not in ("keep", "proxy")}))
+    file.write_text(
+        yaml.safe_dump({key: value for key, value in yaml.safe_load(file.read_text()).items() if key not in ("keep", "proxy", "networks")})
+    )
     run()
     assert "`--proxy proxy` runs it on every node" in read_report()
     run("--proxy=proxy")

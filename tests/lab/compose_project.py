@@ -60,7 +60,7 @@ def convert_file(file, cluster, agent="3", **choices):
     return imported(read_project([Path(file)], (), Host()), chosen, cluster or cluster_with(), templates)
 
 
-def convert_resolved(services, cluster=None, **choices):
+def convert_resolved(services, /, cluster=None, **choices):
     """Takes services as Compose prints them, which saves its start."""
     services = {name: {"image": "shop:1", "networks": {"default": None}, **fields} for name, fields in services.items()}
     Path("compose.json").write_text(json.dumps({"name": "shop", "services": services}))

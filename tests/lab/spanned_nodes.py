@@ -187,9 +187,9 @@ class SpannedNodes:
         """Who answers."""
         return self.inside(name, caller, f"busybox timeout 3 wget -qO- http://{host}/ 2>/dev/null")
 
-    def beside(self, node, container, *argv):
-        """The words that run a program of the node in a container's network."""
-        return f"nsenter -n -t $(docker inspect -f {{{{.State.Pid}}}} {container}) {shlex.join(map(str, argv))}"
+    def beside(self, container, *argv):
+        """The words that run a program of the node in a container's network; without a container, in the node's own."""
+        return f"nsenter -n -t $(docker inspect -f {{{{.State.Pid}}}} {container}) " * bool(container) + shlex.join(map(str, argv))
 
     def survey(self, running, names, addresses):
         """Map each caller to who answers at each name, and to the containers that it reaches by address.
@@ -201,14 +201,17 @@ class SpannedNodes:
         def look(container):
             node, own = running[container]
             answers = sorted(self.sh(node, f"docker exec {own} sh -c {shlex.quote(script)}").split())
-            reached = self.sh(node, self.beside(node, own, sys.executable, "-Sc", CONNECT, *addresses)).split()
+            reached = self.sh(node, self.beside(own, sys.executable, "-Sc", CONNECT, *addresses)).split()
             return [answer for answer in answers if not answer.endswith("=")], sorted({addresses[address] for address in reached})
 
         return each(look, running)
 
-    def survey_compose(self, name, document, names):
+    def start_compose(self, name, document):
         self.put("n1", f"/root/{name}/compose.yaml", json.dumps(document))
         self.sh("n1", f"cd /root/{name}; {COMPOSE} up -d")
+
+    def survey_compose(self, name, document, names):
+        self.start_compose(name, document)
         found = json.loads(self.sh("n1", f"docker inspect $(docker ps -qf label=com.docker.compose.project={name})"))
         services = {one["Config"]["Labels"]["com.docker.compose.service"]: one for one in found}
         addresses = {own["IPAddress"]: service for service, one in services.items() for own in one["NetworkSettings"]["Networks"].values()}

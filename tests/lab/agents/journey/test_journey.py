@@ -69,6 +69,7 @@ services:
     command: [python3, -u, /count.py]
     volumes: [./count.py:/count.py:ro]
 volumes: {documents: {}, rows: {}}
+networks: {default: {internal: true}}
 """
 # Its URL of MongoDB is that of a single server. PostgreSQL answers a login that needs no password with R and four zeros.
 COUNT = """
@@ -250,7 +251,7 @@ def test_the_import_ends_with_gitea_at_every_node(lab):
     with lab.user.watching("n1") as gaps:
         done = attempt(lab, MOVE)
     tell(f"Gitea was away for {sum(end - start for start, end in gaps):.1f} s; the limit is {lab.own_restart + 20:.1f} s")
-    assert done.code == 0 and "none of 6 services would stop or lose data" in done.out
+    assert done.code == 0 and "none of 7 services would stop or lose data" in done.out
     lab.user.assert_reads_all(*NODES)
     lab.user.commit("n3", "imported")
     assert not lab.shell("n1", OLD)
@@ -339,11 +340,11 @@ def test_a_new_project_runs_its_init_script_once(lab):
     lab.file("n1", "/root/notes/init.sql").write_text(INIT)
     done = attempt(lab, f"cd /root/notes; {PREPARE[-1]}")
     assert done.code == 0 and "notes/svc/index (index): replicated postgres, with its own image" in done.out
-    assert "none of 8 services would stop or lose data" in done.out
+    assert "none of 10 services would stop or lose data" in done.out
     lab.await_serving()
     (home,) = lab.cluster("n1").object("notes/svc/client").placed()
     lab.wait("the client's answer", lambda: "1|C|pg_stat_statements" in lab.shell(home, "docker logs notes.client 2>&1"))
-    for path in ("notes/svc/client", "notes/svc/index"):
+    for path in ("notes/svc/client", "notes/svc/network", "notes/svc/index"):
         lab.shell("n1", f"om {path} purge --wait")
     assert not [node for node in NODES if "notes.index" in lab.shell(node, "docker ps -a")]
 
@@ -420,8 +421,9 @@ def test_wordpress_and_rabbitmq_are_imported_with_snapshots(lab):
     if GITEA in lab.cluster("n1").objects:
         lab.shell("n1", f"om {GITEA} purge --wait && om 'gitea/svc/*' purge --wait")
     lab.blog, inside = wordpress_site.set_up(lab, "n1"), f"cd {wordpress_site.HOME}"
-    assert f"run `{PREPARE[0]}`" in attempt(lab, f"{inside}; osvc-ha import compose").out
-    said = [attempt(lab, f"{inside}; {line}") for line in (*PREPARE, TRIAL)]
+    first, together = attempt(lab, f"{inside}; osvc-ha import compose").out, "--together wordpress,db"
+    assert f"run `{PREPARE[0]}`" in first and f"`{together}` puts both into one snapshot" in first
+    said = [attempt(lab, f"{inside}; {line}") for line in (f"{PREPARE[0]} {together}", PREPARE[1], TRIAL)]
     assert "(db, wordpress): fails over, with its files by snapshots, because db is a database server" in said[0].out
     lab.blog.publish("n1", "after-the-trial")
     said.append(attempt(lab, f"{inside}; {MOVE}"))

@@ -71,9 +71,7 @@ def test_the_import_parts_the_project_and_its_containers_keep_their_peers(lab):
     """Services that wait for each other in a circle start, and each start has waited for what it depends on."""
     (proposed,) = re.findall(r"run `(osvc-ha import compose .*)`", attempt(lab, "osvc-ha import compose").out)
     said = [attempt(lab, line) for line in (proposed, DEPLOY, TRIAL, MOVE)]
-    assert [done.code for done in said] == [
-        0
-    ] * 4 and "10 containers: 8 move, 0 are replicated stores, 1 run on every node, 1 stay" in said[0].out
+    assert [done.code for done in said] == [0] * 4 and "containers: 8 moving, 0 replicated, 1 on every node, 1 staying" in said[0].out
     assert "preview): moves, but does not work without editor on n1" in said[0].out
     assert "the proxy in front of it has to run on every node" in said[-1].out
     for node in NODES:

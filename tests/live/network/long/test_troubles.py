@@ -35,9 +35,7 @@ def shop(lab):
 
 
 def ask_echo(lab, node, address, port, size, container=""):
-    argv = sys.executable, "-Sc", ASK, address, port, size
-    line = lab.beside(node, container, *argv) if container else lab.beside(node, "", *argv).partition(") ")[2]
-    return lab.attempt(node, line) == "True"
+    return lab.attempt(node, lab.beside(container, sys.executable, "-Sc", ASK, address, port, size)) == "True"
 
 
 @pytest.mark.parametrize("seed", range(2, 2 + int(os.environ.get("NETWORK_SEEDS", "2"))))
@@ -49,7 +47,7 @@ def test_more_generated_projects(lab, seed):
 
 def test_large_packets_pass_and_every_node_serves_a_udp_port(shop):
     """No first datagram is lost, whatever its size. The sender of the large file has no watcher, so the tunnel tells it of the MTU."""
-    shop.sh("n2", f"setsid {shop.beside('n2', 'shop.game', sys.executable, '-Sc', ECHO)} >/dev/null 2>&1 &")
+    shop.sh("n2", f"setsid {shop.beside('shop.game', sys.executable, '-Sc', ECHO)} >/dev/null 2>&1 &")
     wait_until("the echo", lambda: ask_echo(shop, "n2", shop.find_address("shop", "game"), 7, 10), 20, 0.1)
     assert all(ask_echo(shop, "n1", shop.find_address("shop", "game"), 7, size, "shop.web") for size in (1400, 1200, 9000))
     shop.inside("shop", "api", "busybox head -c 3000000 /dev/zero >/pages/large")
@@ -123,7 +121,7 @@ def test_only_the_nodes_reach_a_tunnel(shop):
     of_node = f'{sys.executable} -Sc "{script}"'
     assert count_passed(f"{of_node} {shop.machines.addresses['n1']}") >= 100
     assert count_passed(f"{of_node} {stranger}") < 50
-    assert count_passed(shop.beside("n1", "shop.web", sys.executable, "-Sc", script, "")) < 50
+    assert count_passed(shop.beside("shop.web", sys.executable, "-Sc", script, "")) < 50
 
 
 def test_one_broken_link_is_passed_through_the_third_node(shop):
