@@ -15,7 +15,7 @@ from osvc_ha.cli.driver import Printer, Printing
 from osvc_ha.cluster.bindings import Access
 from osvc_ha.cluster.networks import find_network, list_joined, read_table
 from osvc_ha.cluster.our_resources import read_config
-from osvc_ha.cluster.types import Cluster
+from osvc_ha.cluster.types import Cluster, Object
 from osvc_ha.host import Host
 from osvc_ha.logins import find_silence, read_login, try_login
 from osvc_ha.machine.joining import write_hosts_file
@@ -24,14 +24,14 @@ from osvc_ha.machine.parallel import of_each, run_together
 from osvc_ha.machine.tunnels import claim_addresses
 from osvc_ha.operations.dependencies import HEALTH_SECONDS, Dependency, await_container
 from osvc_ha.operations.folders import data_of
-from osvc_ha.planner.errors import ApplyError
+from osvc_ha.planner.errors import ApplyError, ConfigError
 from osvc_ha.planner.reconcile import reconcile
 from osvc_ha.planner.types import Verb
 from osvc_ha.registry import load_system
 from osvc_ha.sources.containers import inspect
 from osvc_ha.terminal import options
 
-EVERY = 0.3
+EVERY, LOADING_SECONDS = 0.3, 20.0
 
 
 @click.command(hidden=True)
@@ -65,6 +65,10 @@ def prepare_container(needs: Needs, read: Callable[[], Cluster], poll: Callable[
     cluster, system = read(), load_system("application")
     service = cluster.object(needs.service)
     config, network = read_config(system, service), find_network(service)
+    if network and not _has_members(cluster, service):
+        # An import has just added them, and a busy daemon loads that config seconds later.
+        host.wait(lambda: _has_members(poll(), service), LOADING_SECONDS, EVERY)
+        cluster = poll()
     # The network service has the bindings of its members.
     accesses = system.desired(replace(config, path=network or config.path), cluster, Verb.START).accesses if needs.stores else {}
     report = noting(config.path, lambda step: printer.print_out(step.line), host)
@@ -95,6 +99,14 @@ def prepare_container(needs: Needs, read: Callable[[], Cluster], poll: Callable[
     for name in needs.healthy:
         _await_health(config.engine, name, host)
     refuse_leaving_mounts(service, data_of(needs.service))
+
+
+def _has_members(cluster: Cluster, service: Object) -> bool:
+    try:
+        table = read_table(cluster.object(find_network(service))).with_nodes(cluster)
+    except ConfigError:
+        return False
+    return all(table.find_member(joined, cluster.local) for joined in list_joined(service, cluster.local))
 
 
 def _is_answering(access: Access, host: Host) -> bool:

@@ -11,7 +11,7 @@ import re
 from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
 from ipaddress import IPv4Network
-from typing import Dict, List, NamedTuple, Tuple
+from typing import Dict, List, NamedTuple, Optional, Tuple
 
 from osvc_ha.cluster.alphabets import shown
 from osvc_ha.cluster.bindings import beside
@@ -92,6 +92,10 @@ class Table(NamedTuple):
     def find_address(self, member: Member, node: str) -> str:
         """Return the address at which a node's containers reach a member."""
         return str(self.subnet[member.number]) if member.kind == ONE else f"{self.find_prefix(node)}.{member.number}"
+
+    def find_member(self, container: Joined, node: str) -> Optional[Member]:
+        """Return the member that has a container's address."""
+        return next((member for member in self.members.values() if self.find_address(member, node) in container.options["--ip"]), None)
 
     def list_names(self, networks: Collection[str], node: str) -> Iterator[Tuple[str, List[str]]]:
         """Yield each address with its names, for a caller in these networks on this node. As in Docker, NAME.NETWORK is a name too."""

@@ -15,7 +15,7 @@ from osvc_ha.cluster.databases import SQLITE_WAL
 from osvc_ha.cluster.fencing import STOP_WITHOUT_AGENT
 from osvc_ha.cluster.imported import DIGEST, FOLDERS, ORIGINALS, PROJECT
 from osvc_ha.cluster.labels import list_listeners
-from osvc_ha.cluster.networks import JOINS, NEEDS, Table, find_network, has_table
+from osvc_ha.cluster.networks import JOINS, MOST_NODES, NEEDS, PORT, Table, find_network, has_table
 from osvc_ha.cluster.spreading import ALL_NODES, Spreader
 from osvc_ha.cluster.stores import BY_CHECK, store_listeners
 from osvc_ha.cluster.types import Cluster, Object, Sections
@@ -116,7 +116,7 @@ def imported(project: Project, choices: Choices, cluster: Cluster, templates: Ma
     ways = {path: way_of(service.config) for path, service in existing.items() if FOLDERS in service.env}
     holders = [[existing[path].name, *_list_containers(existing[path])] for path in ways]
     groups, replaced = groups_of(containers, project, choices, report, holders)
-    kept_proxy = next((name for name, container in containers.items() if container.product == "traefik" and choices.spans), "")
+    kept_proxy = next((name for name, one in containers.items() if one.product == "traefik" and choices.spans and not proxy), "")
     for group in groups:
         place(group, project, choices, ways.get(group.path, ""), kept_proxy, report)
     note_unseen_folders(groups, [one.container for one in (*replaced, proxy) if one], report)
@@ -143,10 +143,8 @@ def imported(project: Project, choices: Choices, cluster: Cluster, templates: Ma
     services, folders, known = [], Folders(cluster, templates), list_secrets(project)
     spreader = Spreader(cluster, choices.home, choices.agent, existing)
     families = _find_families(groups)
-    # Such as the login service of a middleware.
-    guards = [group for group in groups if group.pinned and proxy and {one.name for one in group.containers} & proxy.container.needs]
-    for group in (group for group in groups if network and any(container.is_routed for container in group.containers)):
-        group.needs += [guard for guard in guards if guard is not group]
+    if network and proxy:
+        _add_needs_of_proxy(groups, proxy.container)
     for group in groups:
         draft = Draft(project, choices, group, node_port, network, _join_network(group, network) if network else _bindings(group, users))
         folder = folders.config(group.path, group.way, choices.home) if group.way else {}
@@ -176,6 +174,13 @@ def _find_families(groups: Sequence[Group]) -> Dict[str, List[Group]]:
     by_path = {group.path: group for group in groups}
     ties = ([group.path, *(other.path for other in group.needs if not (group.everywhere or other.everywhere))] for group in groups)
     return {path: [by_path[other] for other in sorted(family)] for family in find_connected(ties) for path in family}
+
+
+def _add_needs_of_proxy(groups: Sequence[Group], proxy: Container) -> None:
+    """No route works without what Traefik needs, such as the login service of a middleware. Only one that stays can be lost for long."""
+    staying = [group for group in groups if group.pinned and any(container.name in proxy.needs for container in group.containers)]
+    for group in (group for group in groups if any(container.is_routed for container in group.containers)):
+        group.needs += [other for other in staying if other is not group]
 
 
 def _join_network(group: Group, network: Network) -> Dict[str, str]:
@@ -369,6 +374,8 @@ def choose_networks(project: Project, choices: Choices, cluster: Cluster) -> str
 
 def _refuse_network(network: Network, cluster: Cluster) -> None:
     ports = {outer for member in network.table.members.values() for outer, _ in member.udp}
+    for port in (port for port in sorted(ports) if PORT <= port <= PORT + MOST_NODES):
+        raise UnsafePlan(f"the tunnels between the nodes have the UDP port {port}; publish another port")
     for path, table in list_tables(cluster).items():
         running = [other for other, service in cluster.objects.items() if find_network(service) == path and service.placed()]
         if path == network.path and table.subnet != network.table.subnet and running:

@@ -59,7 +59,9 @@ def has_only_socket(container: Container, project: Project, choices: Choices) ->
 
 def _find_ties(container: Container, project: Project, choices: Choices) -> Iterator[Tie]:
     fields = container.fields
-    if container.product == "traefik":
+    labels = (label for other in project.document["services"].values() for label in other.get("labels", ()))
+    # Without labels it finds the containers by name, as any other proxy does.
+    if container.product == "traefik" and (not choices.spans or any(label.startswith("traefik.") for label in labels)):
         yield Tie("sees only one node", "the report says why it does not run on every node")
     for mount in (mount for mount in container.mounts if mount.is_of_machine):
         yield Tie(f"mounts {mount.source}", OTHER_MOUNT * bool(SYSTEM.match(mount.source) and not MACHINE.match(mount.source)))

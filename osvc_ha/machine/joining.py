@@ -35,10 +35,8 @@ PEER_MTU = 1230
 
 def write_hosts_file(container: Joined, table: Table, node: str, host: Host) -> None:
     """Write the file of a container that does not run. It may change that file, as under Compose."""
-    address = container.options["--ip"][-1]
-    own = next((member for member in table.members.values() if table.find_address(member, node) == address), None)
-    if own is None:
-        raise ApplyError(f"{container.name}: its address {address} is not in the project's network; repeat the import")
+    if (own := table.find_member(container, node)) is None:
+        raise ApplyError(f"{container.name}: its address is not in the project's network; repeat the import")
     extra = (entry.partition(":") for entry in container.options.get("--add-host", ()))
     lines = "".join(f"{at.replace('host-gateway', table.find_gateway(node)).strip('[]')} {name}\n" for name, _, at in extra)
     host.replace(Path(container.hosts), LOCALHOST + lines + table.render_hosts(own.networks, node), 0o644)

@@ -3,6 +3,7 @@
 A Compose project of busybox web servers goes through `osvc-ha import compose --deploy`, on three nodes that boot, with the timers of
 `doctor --fix`. Half have a health check, a third use one Redis, and a sixth one PostgreSQL. An earlier import has made both stores.
 The baseline of the import is `docker compose up`, on one node. All three nodes share the machine's cores.
+Each service has a network of its own.
 `STACKS=3:24` measures only agent 3 with 24 applications.
 
 Then all applications are moved to one node, which loses power. The agents' decision counts as the earliest that their timers allow. The
@@ -248,7 +249,7 @@ class Stack:
 
     def _import_project(self, count: int) -> float:
         self._lab.file("n1", "/root/stack/compose.yaml").write_text(describe_project(count))
-        return self._run("n1", "cd /root/stack; osvc-ha import compose --deploy 2>/root/import.log || ! tail /root/import.log >&2")
+        return self._run("n1", "cd /root/stack; osvc-ha import compose --deploy --networks local 2>/root/log || ! tail /root/log >&2")
 
     def _measure_import(self) -> None:
         self._run("n1", "mkdir /root/stack")

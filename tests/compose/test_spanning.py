@@ -165,6 +165,12 @@ def test_traefik_runs_on_every_node_although_it_calls_a_container():
     assert f"--dns={result.network.table.resolver}" in result.proxy.config["container#1server"]["run_args"]
 
 
+def test_a_proxy_that_finds_the_containers_by_name_fails_over():
+    """That holds for a Traefik without labels too."""
+    proxies = {"caddy": {"image": "caddy:2", **port(80)}, "traefik": {"image": "traefik:v3", "command": ["--providers.file"], **port(81)}}
+    assert set(fates(span({**proxies, "web": {}})).values()) == {"fails over"}
+
+
 def test_a_new_container_changes_no_other_service_and_no_address():
     """It comes first by its name."""
     first = span({"web": {}, "worker": {}})

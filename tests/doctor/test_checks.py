@@ -132,6 +132,7 @@ WRONG: list[tuple[str, dict[str, Any], Verdict, str, str]] = [
         "without `-S /run/x`",
         "systemctl edit haproxy",
     ),
+    ("network", {"own": {"network": Finding(WARN, "a public network", "om node set")}}, WARN, "a public network", "om node set"),
     (
         "drbd",
         {"own": {"drbd": NO_MODULE}},

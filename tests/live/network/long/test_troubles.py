@@ -3,6 +3,7 @@
 import os
 import sys
 
+import containers
 import pytest
 from namespaces import OUTSIDER
 from spanned_nodes import ASK, ECHO, OSVC_HA, SNAPSHOT, describe, each
@@ -150,6 +151,20 @@ def test_a_node_returns_while_its_container_s_address_is_in_use_elsewhere(shop):
     )
     shop.sh("n2", "docker rm -f shop.api")
     wait_until("the heir", lambda: shop.ask("shop", "web", "api") == "heir", 60, 0.2)
+
+
+def test_a_pruned_network_and_a_restart_of_docker(shop):
+    """The next start of a container makes what is missing."""
+    shop.sh("n3", "docker rm -f $(docker ps -aq); docker network prune --force")
+    shop.start("shop", "api", "n3")
+    assert (shop.ask("shop", "web", "api"), shop.ask("shop", "api", "web")) == ("api", "web")
+    shop.sh("n3", "docker rm -f shop.api; pid=$(cat /run/docker.pid); kill $pid; while test -e /run/docker.pid; do sleep 0.1; done")
+    containers.start_docker(shop.machines, "n3")
+    shop.start("shop", "api", "n3")
+    resolver = shop.results["shop"].network.table.resolver
+    assert shop.ask("shop", "web", "api") == "api" and shop.find_address("shop", "web") in shop.inside(
+        "shop", "api", f"nslookup web {resolver}"
+    )
 
 
 def test_a_fourth_node_joins(shop):

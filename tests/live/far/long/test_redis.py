@@ -1,4 +1,4 @@
-"""Redis between nodes that are far apart. `long` has the other systems and faults."""
+"""Redis between nodes that are far apart. test_faults.py has the other systems and faults."""
 
 import contextlib
 import sys
