@@ -99,7 +99,9 @@ def groups_of(
 
     def rate_name(name: str) -> Tuple[object, ...]:
         """A service keeps its name. A new one is called after the container that its users know."""
-        return ages.get(names[name], len(ages)), "ports" not in left[name].fields, choices.spans and left[name].may_end, name
+        is_held, is_first = any(names[name] == service for service, *_ in holders), any(tie[:1] == [name] for tie in together)
+        asked = (not is_held, not is_first) if choices.spans else ()
+        return asked, ages.get(names[name], len(ages)), "ports" not in left[name].fields, choices.spans and left[name].may_end, name
 
     ranks, groups = _rank_containers(left), list[Group]()
     for members in find_connected(filter(None, ([name for name in tie if name in left] for tie in (*ties, *users.values())))):

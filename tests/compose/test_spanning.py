@@ -232,4 +232,6 @@ def test_a_database_and_its_files_are_offered_one_snapshot(run):
         "db": {"image": "mariadb:11", "volumes": ["./db:/var/lib/mysql"]},
     }
     assert "`--together blog,db` puts both into one snapshot" in run(services).out
-    assert "(db, blog): fails over, with its files by snapshots" in run(services, "--replicate=auto", "--together=blog,db").out
+    assert (
+        "shop/svc/blog (db, blog): fails over, with its files by snapshots" in run(services, "--replicate=auto", "--together=blog,db").out
+    )
