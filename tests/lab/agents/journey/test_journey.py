@@ -419,7 +419,8 @@ def test_a_node_that_refuses_clients_is_not_called_well_and_retry_starts_it(lab)
 def test_wordpress_and_rabbitmq_are_imported_with_snapshots(lab):
     """The first run prints the command for that. MariaDB and the uploads are one service. Gitea makes room for them."""
     if GITEA in lab.cluster("n1").objects:
-        lab.shell("n1", f"om {GITEA} purge --wait && om 'gitea/svc/*' purge --wait")
+        lab.shell("n1", f"om {GITEA} purge --wait")
+    lab.shell("n1", "om 'gitea/svc/*' purge --wait")
     lab.blog, inside = wordpress_site.set_up(lab, "n1"), f"cd {wordpress_site.HOME}"
     first, together = attempt(lab, f"{inside}; osvc-ha import compose").out, "--together wordpress,db"
     assert f"run `{PREPARE[0]}`" in first and f"`{together}` puts both into one snapshot" in first
