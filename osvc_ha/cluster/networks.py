@@ -208,7 +208,7 @@ def _parse_member(label: str, text: str) -> Member:
         read_one("service"),
         tuple(name for names in words.get("names", ()) for name in names),
         {network: tuple(aliases) for network, *aliases in words.get("in", ())},
-        {network: address for network, address in words.get("fixed", ())},  # noqa: C416
+        {network: "".join(address) for network, *address in words.get("fixed", ())},
         tuple((int(outer), int(inner)) for outer, inner in words.get("udp", ())),
         read_one("mac"),
         "dns" in words,

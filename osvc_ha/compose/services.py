@@ -10,7 +10,7 @@ from typing import Dict, List, NamedTuple, Optional, Tuple
 
 from osvc_ha.cluster import bindings
 from osvc_ha.cluster.config_text import text_of
-from osvc_ha.cluster.containers import RESOURCE_PREFIX
+from osvc_ha.cluster.containers import RESOURCE_PREFIX, arguments, mounts_in, options_in
 from osvc_ha.cluster.databases import SQLITE_WAL
 from osvc_ha.cluster.fencing import STOP_WITHOUT_AGENT
 from osvc_ha.cluster.imported import DIGEST, FOLDERS, ORIGINALS, PROJECT
@@ -23,7 +23,7 @@ from osvc_ha.operations.creation import claimed_ports
 from osvc_ha.operations.folders import Folders, data_of, merged, way_of
 from osvc_ha.planner.errors import ConfigError, UnsafePlan
 
-from .containers import SYSTEM, Container
+from .containers import SYSTEM, Container, is_within
 from .groups import NETWORK, Group, choose_containers, find_connected, groups_of
 from .network import NODE_PREFIX, Network, choose_subnet, list_tables, plan_network
 from .network import TEMPLATE as NETWORK_TEMPLATE
@@ -384,6 +384,19 @@ def _refuse_network(network: Network, cluster: Cluster) -> None:
             raise UnsafePlan(f"{path} forwards the UDP port {port} on every node already; publish another port")
 
 
+def _find_returns_to_originals(service: Object, groups: Sequence[Group]) -> Iterator[Tuple[str, str]]:
+    """Yield each container that has written to a replicated folder, and no longer counts as one of its users; with the mount's target."""
+    apart = {one.name: one for group in groups for one in group.containers if one.apart}
+    for keys in service.config.values() if way_of(service.config) else ():
+        if container := apart.get(keys.get("name", "").partition(".")[2]):
+            had = mounts_in(options_in(arguments(keys.get("run_args", ""))))
+            replicated = {
+                mount["target"] for mount in had if is_within(mount.get("device", mount.get("source", "")), data_of(service.path))
+            }
+            written = (mount for mount in container.mounts if mount.writable and mount.source in container.apart)
+            yield from ((container.name, mount.target) for mount in written if mount.target in replicated)
+
+
 def refuse_deploy(result: Import, cluster: Cluster) -> None:
     """Raise UnsafePlan where a deploy would replace somebody's service, lose commits, or lead a container back to older data."""
     if cluster.node(result.choices.home) and result.choices.agent != cluster.agent:
@@ -414,6 +427,8 @@ def refuse_deploy(result: Import, cluster: Cluster) -> None:
                 raise UnsafePlan(
                     f"the current data of {name} is in {path}, by {way_of(service.config)}, and would be left behind; {remedy}"
                 )
+        for container, target in _find_returns_to_originals(service, groups):
+            raise UnsafePlan(f"{container} has its current {target} in {path}, and would get the older original; {remedy}")
         names = {*_list_containers(service)} if way_of(service.config) else set()
         for name in sorted(names & {store.container.name for store in result.stores.values()}):
             raise UnsafePlan(f"the current data of {name} is in the folder of {path}, and would be left behind; add --keep {name}")

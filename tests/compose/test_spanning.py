@@ -126,6 +126,15 @@ def test_programs_that_share_a_tree_stay_together_until_one_is_set_apart():
     assert [fate.partition(",")[0] for fate in fates(span(services, apart=("index",))).values()] == ["fails over"] * 2 + ["stays on n1"]
 
 
+def test_a_container_with_a_replicated_folder_is_not_led_back_to_the_original():
+    """Not by an option, and not by new containers that make it look like their editor."""
+    app = {"app": {"volumes": [bind("data")]}}
+    cluster, more = deploy(span(app)), {name: {"volumes": [bind(f"data/{name}")]} for name in "ab"}
+    for result in (span(app, cluster, everywhere=("app",)), span({**app, **more}, cluster)):
+        with pytest.raises(UnsafePlan, match="app has its current /data in shop/svc/app"):
+            refuse_deploy(result, cluster)
+
+
 def test_read_only_folders_are_carried_or_pin():
     """Another node would start the container without them."""
     services = {"front": {"volumes": [bind("conf.d", read_only=True)]}, "films": {"volumes": [bind("/mnt/films", read_only=True)]}}

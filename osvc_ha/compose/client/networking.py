@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Iterator
 from functools import partial
 from typing import List
@@ -18,6 +17,7 @@ from osvc_ha.operations.obstacles import ask_node
 from osvc_ha.operations.orders import Orders
 from osvc_ha.operations.undoing import Undoing
 from osvc_ha.planner.errors import ApplyError
+from osvc_ha.sources.containers import inspect
 
 from .deploying import DOCKER, Deployment
 
@@ -52,9 +52,7 @@ def list_outsiders(deployment: Deployment) -> Iterator[str]:
     project = deployment.result.project
     ours = {old["Id"] for several in deployment.old.values() for old in several}
     for name in (fields["name"] for fields in project.document.get("networks", {}).values() if "name" in fields):
-        attached = json.loads(
-            deployment.orders.attempt([DOCKER, "network", "inspect", "--format={{json .Containers}}", name]).out.strip() or "{}"
-        )
+        attached = inspect(DOCKER, "network", name, deployment.orders.host).get("Containers")
         if others := sorted(container["Name"] for identity, container in (attached or {}).items() if identity not in ours):
             remedy = "import both as one project, or use published ports"
             yield f"! the project and {', '.join(others)} will no longer reach each other on the network {name}; {remedy}"
