@@ -3,17 +3,20 @@
 from __future__ import annotations
 
 import base64
-from collections.abc import Mapping
-from contextlib import suppress
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager, suppress
+from pathlib import Path
 from typing import Dict, Tuple, Union
 
 from osvc_ha.cluster.addresses import address_of
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
+from osvc_ha.machine.accounts import plain_environment
 from osvc_ha.machine.http_api import Api, Closed
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.machine.psql import CONTAINER_SECONDS, Login
 from osvc_ha.machine.secret_files import read_password
+from osvc_ha.machine.tls import readable
 from osvc_ha.planner.errors import ApplyError, HaError, ObserveError
 from osvc_ha.planner.types import Neighbours, Step, Verb
 from osvc_ha.planner.values import Tls, joined
@@ -78,6 +81,17 @@ def login(config: Config, host: Host) -> Login:
     if inside := enter_running(config, host):
         return Login(psql, config.role, password, ca=ca, inside=inside)
     return Login(psql, config.role, password, ca=ca, inside=enter_programs(config, host), delay=CONTAINER_SECONDS)
+
+
+@contextmanager
+def prepare_client(desired: Desired, program: str, role: str, host: Host) -> Iterator[Tuple[Tuple[str, ...], Dict[str, str]]]:
+    """Yield the command and the variables with which one of PostgreSQL's programs logs in to this node's member."""
+    config, own = desired.config, login(desired.config, host)
+    where = {"PGHOST": desired.addresses[desired.local], "PGPORT": str(config.port), "PGDATABASE": own.database}
+    variables = {**plain_environment(""), **where, "PGAPPNAME": "osvc_ha", "PGUSER": role, "PGPASSWORD": own.password}
+    with readable(own.ca) as ca:
+        variables.update({"PGSSLMODE": "verify-full", "PGSSLROOTCERT": ca} if ca else {})
+        yield (*own.inside, str(Path(own.psql).with_name(program))), variables
 
 
 def ask_server(desired: Desired, node: str, host: Host) -> Server:

@@ -1,0 +1,54 @@
+"""What the backups of PostgreSQL share, on one node and under Patroni."""
+
+from __future__ import annotations
+
+import json
+import os
+import select
+import subprocess
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
+from typing import Any, NamedTuple
+
+from osvc_ha.machine.child import command
+from osvc_ha.machine.output import clean
+from osvc_ha.planner.errors import ApplyError
+
+ANSWER_SECONDS = 60.0
+# The session is idle during the copy. Older versions lack some of these limits.
+HOLD = """SET client_min_messages = error; SET search_path = pg_catalog;
+SELECT count(set_config(name, '0', false)) AS lifted FROM pg_settings
+  WHERE name IN ('statement_timeout', 'idle_session_timeout', 'transaction_timeout') \\gset
+SELECT to_json(slot_name) FROM pg_create_physical_replication_slot('{slot}', true, true)"""
+
+
+class Session(NamedTuple):
+    """Holds a psql that stays connected. slot: the name of the slot that keeps its WAL."""
+
+    psql: subprocess.Popen[str]
+    slot: str
+
+    def fetch_json(self, statement: str, seconds: float = ANSWER_SECONDS) -> Any:
+        """Return the answer to a statement that gives one line of JSON. ApplyError if the session has ended, or is silent."""
+        assert self.psql.stdin and self.psql.stdout and self.psql.stderr
+        with suppress(BrokenPipeError):
+            self.psql.stdin.write(f"{statement};\n")
+            self.psql.stdin.flush()
+        poller = select.poll()
+        poller.register(self.psql.stdout, select.POLLIN)
+        if not poller.poll(seconds * 1000):
+            raise ApplyError(f"PostgreSQL has not answered within {seconds:g} s; check its disk, and repeat the backup")
+        if line := self.psql.stdout.readline():
+            return json.loads(line)
+        words = " ".join(clean(self.psql.stderr.read(2000)).split())
+        raise ApplyError(f"the backup's session with PostgreSQL has ended ({words}); after a restart or a failover, repeat the backup")
+
+
+@contextmanager
+def hold_wal(psql: Sequence[str], variables: Mapping[str, str]) -> Iterator[Session]:
+    """Keep all WAL from now on. The slot ends with its session, also when this process is killed. psql: with its login."""
+    with command([*psql, "-XqAtw", "-vON_ERROR_STOP=1"], variables) as child:
+        session = Session(child, f"osvc_ha_backup_{os.urandom(4).hex()}")
+        session.fetch_json(HOLD.format(slot=session.slot))
+        yield session
+        child.communicate()
