@@ -158,3 +158,18 @@ def test_each_guarantee_names_a_bench_or_a_test_that_exists() -> None:
     rows = re.findall(r"^\| (?!fault)(?:[^|\n]+\|){3}([^|\n]+)\|$", (TREE / "docs/guarantees.md").read_text(encoding="utf-8"), re.M)
     proofs = [[f"tests/bench/{name}.py" for name in re.findall(r"`(\w+)`", row)] or [row.strip()] for row in rows]
     assert len(proofs) > 12 and [name for names in proofs for name in names if not (TREE / name).is_file()] == []
+
+
+def count_words_by_hand(page: Path) -> int:
+    """Without what `make generated` writes, fenced code, and comments, which no reader sees. A table's bar or rule is no word."""
+    text = page.read_text(encoding="utf-8")
+    text = re.sub(r"^```.*?^```|<!-- Generated .*?<!-- End .*?-->|<!--.*?-->", "", text, flags=re.M | re.S)
+    for head in re.findall(r'^[A-Z_]+ = "(\| .*?)\\n', (TREE / "service_templates/generate.py").read_text(encoding="utf-8"), re.M):
+        text = re.sub(rf"^{re.escape(head)}\n(?:\|.*\n)+", "", text, flags=re.M)
+    return sum(bool(re.search(r"\w", word)) for word in text.replace("|", " ").split())
+
+
+def test_the_manual_has_under_40000_words_by_hand() -> None:
+    """Whoever adds a passage looks for one that repeats another. The bench's page and those of the templates are generated."""
+    pages = {TREE / "README.md", *(TREE / "docs").rglob("*.md")} - {TREE / "docs/bench.md", *(TREE / "docs/templates").iterdir()}
+    assert sum(map(count_words_by_hand, pages)) < 40_000
