@@ -14,7 +14,7 @@ from osvc_ha.planner.errors import ApplyError
 
 from . import SYSTEM
 from .client import backups
-from .client.scratch import read_info, run_server
+from .client.scratch import count_keys, run_server
 from .config import Config
 
 # The settings without which a dump may not load.
@@ -27,7 +27,7 @@ def verify(config: Config, file: Path, folder: Path, host: Host) -> str:
     backups.refuse_unfit(file)
     needed = NEEDED.findall(backups.read_configuration(config).decode(errors="replace"))
     with run_server(config, (*needed, *OWN), folder, _supply_dump(config, file, folder, host), host):
-        return f"{sum(map(int, re.findall(r':keys=([0-9]+)', read_info(folder, host))))} keys"
+        return count_keys(folder, host)
 
 
 def _supply_dump(config: Config, file: Path, folder: Path, host: Host) -> str:

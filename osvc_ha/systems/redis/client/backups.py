@@ -59,12 +59,12 @@ def save(desired: Desired, file: Path, host: Host) -> None:
     host.wait(lambda: said().get("rdb_bgsave_in_progress") == "0", SECONDS, POLL)
     if written() == before:
         raise ApplyError(f"{peer}: has not written {dump}; {folder}/redis.log says why")
-    with _open_server_file(desired.config, dump) as opened:
+    with open_server_file(desired.config, dump) as opened:
         shutil.copyfile(opened, file)
 
 
 @contextmanager
-def _open_server_file(config: Config, file: Path) -> Iterator[Path]:
+def open_server_file(config: Config, file: Path) -> Iterator[Path]:
     """Yield a path that reads a file of the server. A container chooses that file's name, and may put a link in its place."""
     if not config.in_container:
         yield file
@@ -84,7 +84,7 @@ def read_configuration(config: Config) -> bytes:
     file = server_directory(config) / "redis.conf"
     if not file.exists():
         return b""
-    with _open_server_file(config, file) as opened, open(opened, "rb") as source:
+    with open_server_file(config, file) as opened, open(opened, "rb") as source:
         return source.read(LARGEST)
 
 
