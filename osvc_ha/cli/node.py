@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from functools import partial
 from pathlib import Path
 from typing import Optional
@@ -12,15 +12,20 @@ import click
 
 from osvc_ha.agents import drained
 from osvc_ha.agents.feed import SettledFeed
+from osvc_ha.alerts.tasks import Alerts
 from osvc_ha.cli import watch
 from osvc_ha.cli.node_calls import plan_task
 from osvc_ha.follower.assembly import Follower, Sight
 from osvc_ha.follower.log_lines import Fields, make_handlers
 from osvc_ha.follower.loop import Watch
+from osvc_ha.host import Host
 from osvc_ha.jobs.files import Job
 from osvc_ha.jobs.hosting import PART, Hosting, Wake
+from osvc_ha.node.feed import NodeFeed
 from osvc_ha.node.logs import begin_log, logging_to, open_log
 from osvc_ha.node.process import NodeProcess
+from osvc_ha.node.workers import Work
+from osvc_ha.projects.warnings import list_backup_warnings
 from osvc_ha.registry import load_part
 
 
@@ -36,7 +41,12 @@ def command(snapshot: Optional[Path]) -> None:
     at once. SIGHUP causes a check of all followers. docs/node.md describes it.
     """
     begin_log()
-    NodeProcess(snapshot, partial(_run_job, snapshot), plan_task).run()
+    NodeProcess(snapshot, partial(_run_job, snapshot), plan_task, _list_work).run()
+
+
+def _list_work(feed: NodeFeed) -> Mapping[str, Work]:
+    alerts = Alerts(feed.read_with_status, list_backup_warnings, Host())
+    return {"alerts": alerts.watch_events, "alerts chores": alerts.repeat_chores}
 
 
 def _run_job(snapshot: Optional[Path], job: Job, hosting: Hosting) -> None:

@@ -9,7 +9,7 @@ from collections.abc import Iterator, Mapping
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
-from typing import List, NamedTuple, Optional
+from typing import Any, List, NamedTuple, Optional, Tuple
 
 from osvc_ha.agents.feed import JUST_STARTED
 from osvc_ha.agents.follow import follow_agent
@@ -33,13 +33,14 @@ LOADED_POLL = 0.2
 
 
 class Reading(NamedTuple):
-    """Holds one reading, or why it has failed. began, ended: by time.monotonic."""
+    """Holds one reading, or why it has failed. began, ended: by time.monotonic. status: the agent's document."""
 
     began: float
     ended: float
     cluster: Optional[Cluster] = None
     is_settled: bool = False
     error: Optional[HaError] = None
+    status: Mapping[str, Any] = {}
 
 
 @dataclass(eq=False)
@@ -99,10 +100,14 @@ class NodeFeed:
 
     def read_settled(self) -> Cluster:
         """Return a recent reading, unless the daemon is still learning the cluster."""
+        return self.read_with_status()[0]
+
+    def read_with_status(self) -> Tuple[Cluster, Mapping[str, Any]]:
+        """Return what ``read_settled`` does, and the agent's document that it was made of."""
         reading = self._read_recent()
         if reading.cluster and not reading.is_settled:
             raise ObserveError(JUST_STARTED)
-        return _unpack(reading)
+        return _unpack(reading), reading.status
 
     def evaluated(self, path: str, section: str) -> Mapping[str, str]:
         """Return the keywords of a service's section for this node."""
@@ -150,7 +155,7 @@ class NodeFeed:
             began = time.monotonic()
             try:
                 cluster = self._source.read()
-                self._reading = Reading(began, time.monotonic(), cluster, self._source.is_settled(cluster))
+                self._reading = Reading(began, time.monotonic(), cluster, self._source.is_settled(cluster), status=self._source.status)
                 self.last_settled = cluster if self._reading.is_settled else self.last_settled
             except HaError as error:
                 self._reading = Reading(began, time.monotonic(), error=error)

@@ -12,7 +12,7 @@ import signal
 import socket
 import sys
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from pathlib import Path
 from typing import Optional
@@ -26,7 +26,7 @@ from osvc_ha.jobs.process import DIRECTORY, PID_FILE
 from osvc_ha.machine.accounts import own_folder
 from osvc_ha.node.feed import NodeFeed
 from osvc_ha.node.server import Call, Server, Task, listen
-from osvc_ha.node.workers import END_SECONDS, Locks, Workers
+from osvc_ha.node.workers import END_SECONDS, Locks, Work, Workers
 from osvc_ha.planner.errors import HaError
 from osvc_ha.registry import find_systems, load_part
 
@@ -42,16 +42,21 @@ YOUNG_OBJECTS = 50_000
 ALLOCATOR = {-8: 1, -3: 256 * 1024}
 PlanTask = Callable[[Call, NodeFeed, Locks], Optional[Task]]
 RunJob = Callable[[Job, Hosting], None]
+ListWork = Callable[[NodeFeed], Mapping[str, Work]]
 
 
 class NodeProcess:
-    """Holds the parts of the process. run_job: does a job of any system. plan_task: says how a driver's command is run here."""
+    """Holds the parts of the process. run_job: does a job of any system. plan_task: says how a driver's command is run here.
 
-    def __init__(self, snapshot: Optional[Path], run_job: RunJob, plan_task: PlanTask) -> None:
+    list_work: returns the tasks of the layers above, by name.
+    """
+
+    def __init__(self, snapshot: Optional[Path], run_job: RunJob, plan_task: PlanTask, list_work: ListWork) -> None:
         self._host = Host()
         self._feed = NodeFeed(snapshot, self._host)
         self._workers = Workers(run_job, self._feed, self._host)
         self._plan_driver_task = plan_task
+        self._list_work = list_work
         # The programs that this process starts must not answer systemd in its name.
         self._systemd = os.environ.pop("NOTIFY_SOCKET", "")
 
@@ -84,6 +89,8 @@ class NodeProcess:
         for name in find_systems(PART):
             for task, work in getattr(load_part(name, PART), "TASKS", {}).items():
                 self._workers.add_work(f"{name} {task}", work)
+        for task, work in self._list_work(self._feed).items():
+            self._workers.add_work(task, work)
 
     def _watch_neighbours(self, hosting: Hosting) -> None:
         """Probe the other nodes, and watch the servers that no follower follows."""
