@@ -13,7 +13,6 @@ import yaml
 
 from osvc_ha.cluster.types import Cluster, short_name
 from osvc_ha.host import Host
-from osvc_ha.machine import scratch
 from osvc_ha.machine.secret_files import read_password
 from osvc_ha.planner.errors import ApplyError, ConfigError
 from osvc_ha.planner.values import at
@@ -23,7 +22,7 @@ from osvc_ha.plugins.containers import read_version
 from .client.folder import ADOPTED
 from .client.link import Peer, Session, Trouble, session
 from .client.reading import mapping
-from .client.scratch import run_server
+from .client.scratch import open_data
 from .config import NAME, Config
 from .state import old_server
 
@@ -32,6 +31,8 @@ SECONDS = 300.0
 HEAD = "# The settings of the container that this store has replaced. Keep the file equal on all nodes.\n"
 # A member of a set has its newest writes in the oplog alone. A start outside of the set would leave them there.
 REPLAY = ("--setParameter=recoverFromOplogAsStandalone=true", "--setParameter=takeUnstableCheckpointOnShutdown=true")
+# A collection in admin, so every member has it. It keeps the configuration of the old server's replica set for the way out.
+OLD_SET = "osvc_ha_old_set"
 
 
 def choose_values(path: str) -> Dict[str, str]:
@@ -85,30 +86,19 @@ def flush(old: OldServer, host: Host) -> None:
 
 def finish(config: Config, cluster: Cluster, found: Survey, host: Host) -> None:
     """The copy gets our user, and forgets its old replica set, whose member has the container's name."""
-    copy = Path(config.directory, COPY)
+    copy, storage = Path(config.directory, COPY), found.settings["storage"]
     if found.settings["set"]:
-        with _open_copy(config, found, host, *REPLAY):
+        with open_data(config, copy, storage, host, *REPLAY):
             pass
-    with _open_copy(config, found, host) as talk:
+    with open_data(config, copy, storage, host) as talk:
         if found.settings["set"]:
+            for old in talk.ask("find", "system.replset", "local")["cursor"]["firstBatch"]:
+                talk.write("update", OLD_SET, "admin", updates=[{"q": {}, "u": old, "upsert": True}])
             talk.ask("dropDatabase", 1, "local")
         login = {"pwd": read_password(config.password_file, host), "roles": [{"role": "root", "db": "admin"}]}
         talk.ask("createUser", config.username, config.auth_source, **login, writeConcern={"j": True})
     host.replace(copy / ADOPTED, "")
     keep_copy(config, Path(config.data), host)
-
-
-@contextmanager
-def _open_copy(config: Config, found: Survey, host: Host, *options: str) -> Iterator[Session]:
-    """The layout of the files depends on the old server's settings."""
-    with scratch.folder(host) as folder:
-        host.replace(folder / "mongod.conf", f'{{"storage": {found.settings["storage"]}}}\n', 0o644)
-        server = run_server(config, folder, Path(config.directory, COPY), (f"--config={folder}/mongod.conf", *options), host)
-        try:
-            with server as peer, session(peer, SECONDS) as talk:
-                yield talk
-        except Trouble as trouble:
-            raise ApplyError(f"the image does not open the copy: {trouble.words}") from trouble
 
 
 def list_folders(config: Config) -> List[Path]:

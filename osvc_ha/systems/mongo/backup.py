@@ -23,10 +23,11 @@ def verify(config: Config, file: Path, folder: Path, host: Host) -> str:
     backups.refuse_unfit(file)
     with run_server(config, folder, folder, (), host) as peer:
         backups.load(config, peer, file, host)
-        return _read_all(peer)
+        return read_all(peer)
 
 
-def _read_all(peer: Peer) -> str:
+def read_all(peer: Peer) -> str:
+    """Compare each collection with its indexes, and return how much the server holds."""
     collections = documents = 0
     with session(peer, scratch.SECONDS) as talk:
         for database in (entry["name"] for entry in talk.ask("listDatabases", nameOnly=True)["databases"] if entry["name"] not in OWN):

@@ -77,7 +77,7 @@ def save_data(config: Config, cluster: Cluster, saver: Saver, host: Host) -> Fac
     saver.add(saver.scratch)
     needed = "\n".join(NEEDED.findall(backups.read_configuration(config).decode(errors="replace")))
     # The members have the old server's names. Before Redis 7 there is no appenddirname.
-    names = {key: settings[key] for key in ("dbfilename", "appendfilename", "appenddirname") if key in settings}
+    names: Facts = {key: value for key, value in settings.items() if key in ("dbfilename", "appendfilename", "appenddirname")}
     return {"engine": config.engine, "program": config.redis_server, "directives": needed, **names}
 
 

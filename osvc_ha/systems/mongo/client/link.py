@@ -275,6 +275,11 @@ class Session:
             self.broken |= trouble.fault is not Fault.COMMAND
             raise
 
+    def write(self, command: str, collection: str, database: str, **more: Any) -> None:
+        """Insert, update or delete. Such a command reports a refused document in a reply that is ok."""
+        for error in self.ask(command, collection, database, **more).get("writeErrors", ()):
+            raise Trouble(Fault.COMMAND, f"{self.peer}: {command}: {error['errmsg']}", error["code"])
+
     def together(self, jobs: Sequence[Callable[[Session], None]]) -> None:
         """Send questions whose order does not matter. A kept client has a connection for each, so all take one round trip."""
 

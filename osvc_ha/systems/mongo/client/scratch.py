@@ -8,10 +8,11 @@ from pathlib import Path
 
 from osvc_ha.host import Host
 from osvc_ha.machine import scratch
+from osvc_ha.planner.errors import ApplyError
 from osvc_ha.plugins.containers import run_scratch_server
 from osvc_ha.systems.mongo.config import Config
 
-from .link import Peer, Trouble, session
+from .link import Peer, Session, Trouble, session
 from .process import error_in
 
 
@@ -35,3 +36,16 @@ def run_server(config: Config, folder: Path, data: Path, options: Sequence[str],
         )
     with server:
         yield peer
+
+
+@contextmanager
+def open_data(config: Config, data: Path, storage: str, host: Host, *options: str) -> Iterator[Session]:
+    """Yield a session on a copy of a server's data. storage: that section of its settings as JSON, on which the layout depends."""
+    with scratch.folder(host) as folder:
+        host.replace(folder / "mongod.conf", f'{{"storage": {storage}}}\n', 0o644)
+        server = run_server(config, folder, data, (f"--config={folder}/mongod.conf", *options), host)
+        try:
+            with server as peer, session(peer, scratch.SECONDS) as talk:
+                yield talk
+        except Trouble as trouble:
+            raise ApplyError(f"the image does not open the copy: {trouble.words}") from trouble

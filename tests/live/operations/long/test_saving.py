@@ -2,13 +2,17 @@
 
 import shutil
 import subprocess
+import sys
 from contextlib import contextmanager
+from pathlib import Path
 
 import pytest
 import redis as redis_py
-from adopted import adopt, engine, images, module, read_config, redis_image, start_old_server  # noqa: F401
+from adopted import adopt, engine, images, module, mongo_image, read_config, redis_image, start_old_mongod, start_old_server  # noqa: F401
 from operated import PATIENCE, other_version
 from private_engine import why_no_engine
+from pymongo import MongoClient
+from pymongo.errors import OperationFailure
 
 from osvc_ha.lab.processes import listening, wait_until
 from osvc_ha.planner.errors import HaError
@@ -18,6 +22,14 @@ from osvc_ha.sources.cluster import Source
 
 # ruff: noqa: F811
 pytestmark = [pytest.mark.timeout(900), pytest.mark.skipif(bool(why_no_engine()), reason=why_no_engine())]
+# A backup that has locked a member, and is slow.
+LOCKING = """import sys, time
+from osvc_ha.systems.mongo.client.link import Peer
+from osvc_ha.systems.mongo.client.write_lock import prepare_lock
+with prepare_lock(Peer(sys.argv[1], int(sys.argv[2]), "root", "weak")) as lock:
+    lock.take(60, 600)
+    time.sleep(600)
+"""
 
 
 class Layers:
@@ -145,3 +157,91 @@ def test_newer_servers_load_the_append_only_file(redis, engine, version):
     _, folder = release(redis, image, layers, save(redis, layers), parts)
     with run_plain(redis, engine, image, folder, old):
         assert redis_py.Redis(*old.at).keys() == [b"before"]
+
+
+def test_a_mongod_goes_back_to_its_container_as_it_was_at_the_moment(mongo, engine, mongo_image):
+    """While a secondary is locked, a majority takes writes and no status warns. No lock outlasts a killed backup or an election."""
+    mongo.give("mongo", replica_set=mongo.path.rpartition("/")[2])
+    old = start_old_mongod(mongo, engine, mongo_image, "--auth", "--directoryperdb", login=("root", "weak"))
+    login = {"username": "root", "password": "weak"}
+    with MongoClient(*old.at) as first:
+        first.admin.command("createUser", "root", pwd="weak", roles=["root"])
+    with MongoClient(*old.at, **login) as root:
+        root.still.notes.insert_one({"_id": "unchanged"})
+        root.gone.notes.insert_one({})
+    adopt(mongo, engine, old)
+    mongo.start("n1")
+    mongo.start("n2", "n3")
+    mongo.await_whole()
+    node = choose_source(mongo)
+    member = MongoClient(mongo.addresses[node], mongo.port, directConnection=True, **login)
+
+    def is_locked():
+        return member.admin.command("currentOp").get("fsyncLock", False)
+
+    with member, MongoClient(mongo.addresses["n1"], mongo.port, w="majority", wTimeoutMS=30_000, **login) as client:
+
+        def write_before():
+            client.drop_database("gone")
+            client.shop.command("insert", "bulk", documents=[{"text": "x" * 2000} for _ in range(5000)], writeConcern={"w": 1})
+            client.shop.command("insert", "orders", documents=[{"_id": "before"}], writeConcern={"w": 1})
+
+        def write_after():
+            client.shop.orders.insert_one({"_id": "after"})
+            assert is_locked() and "! " not in mongo.must(node, "plan mongo start") + mongo.must("n1", "plan mongo start")
+
+        layers = Layers(mongo, "saved", write_before, write_after)
+        facts = save(mongo, layers)
+        assert not is_locked() and not (layers.scratch / "still").exists()
+
+        backup = mongo.run.start("locking", [sys.executable, "-c", LOCKING, mongo.addresses[node], str(mongo.port)])
+        wait_until("the lock", is_locked, PATIENCE)
+        backup.kill()
+        wait_until("the end of the lock", lambda: not is_locked(), PATIENCE)
+
+        def fail_over():
+            client.admin.command("replSetStepDown", 5, secondaryCatchUpPeriodSecs=3)
+            wait_until("the end of the lock", lambda: not is_locked(), PATIENCE)
+
+        with pytest.raises(HaError, match="a member has changed its state"):
+            save(mongo, Layers(mongo, "failed", after=fail_over))
+
+    said, folder = release(mongo, mongo_image, layers, facts)
+    assert said == "5002 documents in 3 collections" and not [*folder.glob("osvc_ha*"), *folder.glob("gone/*")]
+    with run_plain(mongo, engine, mongo_image, folder, old), MongoClient(*old.at, **login) as root, MongoClient(*old.at) as nobody:
+        assert root.shop.orders.distinct("_id") == ["before"] and root.still.notes.distinct("_id") == ["unchanged"]
+        assert [user["user"] for user in root.admin.command("usersInfo")["users"]] == ["root"]
+        assert root.local.list_collection_names() == ["startup_log"]
+        with pytest.raises(OperationFailure, match="auth"):
+            nobody.shop.orders.find_one()
+
+    next(layers.folder.glob("still/collection*")).unlink()
+    with pytest.raises(HaError, match=r"still/collection.* is missing"):
+        release(mongo, mongo_image, layers, facts)
+
+
+def test_a_replica_set_of_one_member_comes_back_initiated(mongo, engine, mongo_image):
+    """The only member saves, and refuses a link in its data. The plain container takes writes, and can be adopted again."""
+    mongo.nodes = mongo.scope = ("n1",)
+    old = start_old_mongod(mongo, engine, mongo_image, "--replSet=rs0")
+    with MongoClient(*old.at, directConnection=True) as client:
+        client.admin.command("replSetInitiate")
+        wait_until("the primary", lambda: client.admin.command("hello")["isWritablePrimary"], PATIENCE)
+    adopt(mongo, engine, old)
+    mongo.start("n1")
+    with MongoClient(mongo.addresses["n1"], mongo.port, w=1) as client:
+        layers = Layers(mongo, "saved", lambda: client.shop.orders.insert_one({"_id": "before"}))
+        facts = save(mongo, layers)
+        client.shop.orders.insert_one({"_id": "after"})
+    Path(read_config(mongo).data, "link").symlink_to(layers.folder)
+    with pytest.raises(HaError, match="'link' is a symbolic link"):
+        save(mongo, Layers(mongo, "linked"))
+
+    said, folder = release(mongo, mongo_image, layers, facts)
+    assert said == "1 documents in 1 collections"
+    with run_plain(mongo, engine, mongo_image, folder, old), MongoClient(*old.at, replicaSet="rs0", w="majority") as client:
+        client.shop.orders.insert_one({"_id": "later"})
+        assert not [name for name in client.admin.list_collection_names() if "osvc_ha" in name]
+        adopt_again(mongo, engine, old)
+    with MongoClient(mongo.addresses["n1"], mongo.port, replicaSet="rs0") as client:
+        assert client.shop.orders.distinct("_id") == ["before", "later"]
