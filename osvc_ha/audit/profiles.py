@@ -25,6 +25,8 @@ STORE_IMAGE = re.compile(
     r"(?:.*/)?(redis|valkey|keydb|mongo(?:db)?|postgres(?:ql)?|postgis|pgvector|timescaledb|mariadb|mysql|percona|rabbitmq|minio|clickhouse"
     r"|elasticsearch|opensearch|influxdb|couchdb|cassandra|kafka)(?:-community|-stack)?(?:-server)?(?:[:@]|\Z)"
 )
+# Where a service without the value backup_dir saves its files.
+BACKUP_DIR = "/var/backups/osvc_ha"
 # Nothing there outlives a boot.
 VOLATILE = ("/run/", "/var/run/", "/tmp/", "/dev/", "/proc/", "/sys/")  # noqa: S108
 # A start makes these files.
@@ -131,12 +133,13 @@ def _ours(service: Object, rid: str, system: str) -> Traits:
     if system == "haproxy" and keyword("relay_port") in ("", "0"):
         yield "no_relay", rid
     if system in BY_SYSTEM:
-        if system == "patroni" and not keyword("pgbackrest_config"):
+        has_repository = system == "patroni" and bool(keyword("pgbackrest_config"))
+        if system == "patroni" and not has_repository and not is_on(service, {"on": keyword("launch")}, "on", True):
             yield "no_repository", rid
         elif service.env.get("backup_schedule", "@0") == "@0":
             yield "no_backups", rid
-        elif "backup_dir" in service.env and not service.env.get("backup_command"):
-            yield "local_backups", filled(service.env["backup_dir"], service)
+        elif not (has_repository or service.env.get("backup_command")):
+            yield "local_backups", filled(service.env.get("backup_dir") or BACKUP_DIR, service)
 
 
 def is_silence_off(system: str, written: str) -> bool:

@@ -8,11 +8,17 @@ import select
 import subprocess
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
+from pathlib import Path
 from typing import Any, NamedTuple
 
+from osvc_ha.host import Host
+from osvc_ha.machine.accounts import run_as
 from osvc_ha.machine.child import command
 from osvc_ha.machine.output import clean
+from osvc_ha.machine.scratch_postgres import Scratch
 from osvc_ha.planner.errors import ApplyError
+
+from .kinds import SECONDS
 
 ANSWER_SECONDS = 60.0
 # The session is idle during the copy. Older versions lack some of these limits.
@@ -52,3 +58,25 @@ def hold_wal(psql: Sequence[str], variables: Mapping[str, str]) -> Iterator[Sess
         session.fetch_json(HOLD.format(slot=session.slot))
         yield session
         child.communicate()
+
+
+def write_tar(pg_basebackup: Sequence[str], variables: Mapping[str, str], file: Path, host: Host) -> None:
+    """Save the data directory and its WAL. The WAL is copied last, so call this inside ``hold_wal``. pg_basebackup: with its login."""
+    options = "-w", "-D-", "-Ft", "--wal-method=fetch", "--checkpoint=fast"
+    done = host.run(["sh", "-c", 'exec "$@" >"$0"', str(file), *pg_basebackup, *options], SECONDS, env=variables)
+    if done.code:
+        raise ApplyError(done.words)
+
+
+def unpack_tar(file: Path, data: Path, user: str, host: Host) -> None:
+    """Unpack a backup with the rights of the server's account, because that server has written it."""
+    done = host.run(["sh", "-c", 'exec "$@" <"$0"', str(file), *run_as(user), "tar", "-xf-", "-C", str(data)], SECONDS)
+    if done.code:
+        raise ApplyError(f"{file}: cannot be unpacked into {data}: {done.words}")
+
+
+def verify_tar(file: Path, server: Scratch) -> str:
+    """Return what a backup holds. Each file is compared with its checksum before the prepared server starts."""
+    unpack_tar(file, server.data, server.user, server.host)
+    server.run("pg_verifybackup", str(server.data))
+    return server.read_all({})

@@ -135,12 +135,19 @@ def test_a_single_point_of_failure_is_named_with_its_fault(world, changes, fault
         ("shop env.osvc.bind.db.databse=a", "no such option"),
         ("redis env.backup_command=", "exists only in /var/backups/osvc_ha"),
         ("pg env.backup_schedule=@0", "no scheduled backup"),
-        ("pg env.pgbackrest_config=", "pgBackRest has no repository"),
     ],
 )
 def test_a_risk_is_named(world, change, said):
     """One fault alone stops nothing more."""
     assert said in world.set(change).said() and world.report().harmed == []
+
+
+def test_patroni_needs_a_repository_only_where_it_can_save_no_file(world):
+    """Its files have to leave the node, as those of the other stores. A repository is elsewhere already."""
+    assert world.set("pg env.backup_command=").said() == ""
+    assert "exists only in /var/backups/osvc_ha" in world.set("pg env.pgbackrest_config=").said()
+    assert world.set("pg env.backup_command=/bin/ship").said() == ""
+    assert "pgBackRest has no repository" in world.set("pg env.launch=false").said()
 
 
 @pytest.mark.parametrize(

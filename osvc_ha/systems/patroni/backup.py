@@ -1,4 +1,4 @@
-"""The backup of a Patroni cluster: a base backup of the leader, in pgBackRest's repository."""
+"""The backup of a Patroni cluster: a base backup of the leader, in pgBackRest's repository, or without one as a tar file."""
 
 from __future__ import annotations
 
@@ -7,21 +7,26 @@ from dataclasses import replace
 from pathlib import Path
 from typing import List
 
+from osvc_ha.backups.files import in_files
 from osvc_ha.backups.kinds import SECONDS, Backup, Saved, Storage
+from osvc_ha.backups.postgres import hold_wal, verify_tar, write_tar
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.machine.scratch_postgres import Scratch
-from osvc_ha.planner.errors import ApplyError, ObserveError, UnsafePlan
+from osvc_ha.planner.errors import ApplyError, ConfigError, ObserveError, UnsafePlan
 from osvc_ha.planner.types import Verb
 
+from . import SYSTEM
 from .client import observe, repository
 from .client.container import enter_image, supply_scripts
 from .client.images import find_data_image
+from .client.members import prepare_client
 from .client.process import program
 from .client.store import open_keys
 from .config import DATA, Config
 from .plan import desired
 from .plan.steps import stranger
+from .state import Desired
 from .state.keys import ARCHIVE
 from .state.rendering import pgbackrest
 
@@ -61,12 +66,7 @@ def verify(config: Config, label: str, folder: Path, host: Host) -> str:
     missing = repository.choose(stanza, None, None, accept_gap=True)[2]
     if missing:
         raise ApplyError(f"the WAL archive of {stanza.name} has a gap at {missing}; take a new backup: `osvc-ha backup {config.path}`")
-    there = replace(config, directory=str(folder))
-    server = Scratch(there.file(DATA), config.programs, config.user, config.role, host)
-    server.prepare(folder, config.file(DATA))
-    if config.image:
-        image, loan = find_data_image(config, host), supply_scripts(there, program(config), host)
-        server = server._replace(programs=image.programs, inside=enter_image(there, image, host, *loan))
+    there, server = replace(config, directory=str(folder)), _prepare_scratch(config, folder, program(config), host)
     number = next((backup.repository for backup in stanza.backups if backup.label == label), 1)
     # pgBackRest allows one restore or backup of a stanza at a time.
     own = f"--lock-path={server.home}/lock", "--log-level-file=off"
@@ -78,4 +78,37 @@ def verify(config: Config, label: str, folder: Path, host: Host) -> str:
     return server.read_all({"restore_command": f'{get} %f "%p"', **target})
 
 
-BACKUP = Backup(source, take, saved, verify)
+def _prepare_scratch(config: Config, folder: Path, patroni: str, host: Host) -> Scratch:
+    """patroni: "" unless a container needs the node's programs."""
+    there = replace(config, directory=str(folder))
+    server = Scratch(there.file(DATA), config.programs, config.user, config.role, host)
+    server.prepare(folder, config.file(DATA))
+    if not config.image:
+        return server
+    image, loan = find_data_image(config, host), supply_scripts(there, patroni, host)
+    return server._replace(programs=image.programs, inside=enter_image(there, image, host, *loan))
+
+
+def _save_file(wanted: Desired, file: Path, host: Host) -> None:
+    config = wanted.config
+    if not config.launch:
+        raise ConfigError(f"service {config.path}: with launch=false only the container has the login for a copy; set pgbackrest_config")
+    holder, copier = prepare_client(wanted, "psql", config.role, host), prepare_client(wanted, "pg_basebackup", config.replicator, host)
+    with holder as psql, copier as pg_basebackup, hold_wal(*psql):
+        write_tar(*pg_basebackup, file, host)
+
+
+def _verify_file(config: Config, file: Path, folder: Path, host: Host) -> str:
+    return verify_tar(file, _prepare_scratch(config, folder, "", host))
+
+
+def _choose_kind(config: Config) -> Backup:
+    return Backup(source, take, saved, verify) if config.pgbackrest_config else in_files(SYSTEM, "tar", source, _save_file, _verify_file)
+
+
+BACKUP = Backup(
+    source,
+    lambda config, cluster, storage, host: _choose_kind(config).take(config, cluster, storage, host),
+    lambda config, storage, host: _choose_kind(config).saved(config, storage, host),
+    lambda config, name, folder, host: _choose_kind(config).verify(config, name, folder, host),
+)

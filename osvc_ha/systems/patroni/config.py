@@ -98,7 +98,9 @@ class Config:
     )
     grace: int = keyword.number("Seconds for which WAL is kept for a member that is gone (Patroni 4).", 1800, 0, 2_592_000, unit="s")
     wal_keep_mb: int = keyword.number("The most WAL that is kept for one replica.", 10240, 1, 10_000_000, unit="MB")
-    pgbackrest_config: str = keyword.file("pgBackRest's configuration, with a repository that all nodes share. Empty: no WAL is archived.")
+    pgbackrest_config: str = keyword.file(
+        "pgBackRest's configuration, with a repository that all nodes share. Empty: backups are tar files."
+    )
     stanza: str = keyword.text("The stanza of pgBackRest that this service writes to.", SCOPE, "a name", "<scope>", derived=True)
     pooler_port: int = keyword.number("The port of PgBouncer on the members' nodes, which a planned move pauses. 0: none.", 0, 0, 65535)
     ready_timeout: float = keyword.seconds("Seconds that a start waits. A member that still copies data then is a warning.", 120, 1, 500)

@@ -6,7 +6,7 @@ import json
 from dataclasses import replace
 from datetime import datetime, timezone
 from pathlib import Path
-from typing import Optional, Tuple
+from typing import Any, Optional, Tuple
 
 import click
 
@@ -14,8 +14,8 @@ from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ConfigError, ObserveError, UnsafePlan
 from osvc_ha.planner.types import Verb
-from osvc_ha.plugins.operations import Action, OnNode, Operations, Result
-from osvc_ha.systems.patroni.client import observe, repository, rotation, upgrade
+from osvc_ha.plugins.operations import FILE, Action, OnNode, Operations, Result, existing
+from osvc_ha.systems.patroni.client import observe, repository, restoring, rotation, upgrade
 from osvc_ha.systems.patroni.client.store import keys_of
 from osvc_ha.systems.patroni.config import DATA, SCOPE
 from osvc_ha.systems.patroni.plan import desired
@@ -26,8 +26,60 @@ from osvc_ha.systems.patroni.state.keys import FIRST, HAS, RESTORE, SOURCE, Posi
 from .config import Config
 from .plan.stop import switchover
 
+# The parts of a restore from a file, in their order. The second one is that of the other nodes.
+UNPACK, EMPTY, BEGIN = "unpack", "empty", "begin"
 
-def restore(
+
+def restore(config: Config, cluster: Cluster, host: Host, yes: bool, file: Optional[Path], part: Optional[str], **chosen: Any) -> Result:
+    """Replace the database with the backup FILE. Stop the service first. Each node keeps its old data beside the new.
+    With pgbackrest_config, the backup comes from that repository at the next start. Then move the data directory away on every node
+    first. The cluster's keys in etcd are deleted.
+    """
+    if config.pgbackrest_config:
+        if file:
+            raise ConfigError(f"FILE {file}: {config.path} has pgbackrest_config, and restores from that repository; leave FILE out")
+        return _restore_from_repository(config, cluster, host, yes, **chosen)
+    if given := [option.opts[0] for option in RESTORING if chosen[str(option.name)]]:
+        raise ConfigError(f"{given[0]}: needs a repository, and {config.path} has no pgbackrest_config; name only a FILE")
+    if not config.launch:
+        raise UnsafePlan("with launch=false the container has the data; restore it there")
+    if not part:
+        raise ConfigError(f"a restore from a file changes all nodes; run `osvc-ha restore {config.path} FILE`, without --here")
+    return _restore_from_file(config, cluster, host, yes, file, part)
+
+
+def _restore_from_file(config: Config, cluster: Cluster, host: Host, yes: bool, file: Optional[Path], part: str) -> Result:
+    actual, wanted = with_etcd(config, cluster, host)
+    _refuse_running(actual, wanted)
+    aside = restoring.name_aside(config)
+    if part == UNPACK:
+        restoring.refuse_unfit(config, actual, existing(file), host)
+    if yes and part == UNPACK:
+        restoring.unpack_backup(config, actual, existing(file), host)
+    elif yes and part == EMPTY:
+        restoring.move_aside(config, actual, aside, host)
+    elif yes:
+        restoring.begin_with_backup(actual, wanted, aside, host)
+    does = "copies from the leader at its next start" if part == EMPTY else f"gets the data of {file}, and leads first"
+    return Result({}, [f"{wanted.local} {does}" + f"; its data moves to {aside}" * actual.disk.filled])
+
+
+def restore_cluster(config: Config, cluster: Cluster, on: OnNode, yes: bool, file: Optional[Path], **others: Any) -> Result:
+    """All nodes check before any node changes. A node that kept its data could be elected, and would undo the restore."""
+    if config.pgbackrest_config:
+        return on(cluster.local, yes)
+    replicas = [node for node in cluster.object(config.path).scope if node != cluster.local]
+    if down := [node for node in replicas if not cluster.node(node).alive]:
+        raise UnsafePlan(f"{down[0]} is down, and would come back with the old data; start it, or take it out of the service's `nodes`")
+    results = [on(cluster.local, False, part=UNPACK), *(on(node, False, file=None, part=EMPTY) for node in replicas)]
+    if yes:
+        on(cluster.local, True, part=UNPACK)
+        emptied = [on(node, True, file=None, part=EMPTY) for node in replicas]
+        results = [on(cluster.local, True, part=BEGIN), *emptied]
+    return Result({"backup": str(file)}, [line for result in results for line in result.lines], "start the service")
+
+
+def _restore_from_repository(
     config: Config,
     cluster: Cluster,
     host: Host,
@@ -38,9 +90,6 @@ def restore(
     take_over: bool,
     accept_gap: bool,
 ) -> Result:
-    """Replace the database with a backup from pgBackRest's repository, at the next start. Stop the service and move its data directory
-    away on every node first. The cluster's keys in etcd are deleted.
-    """
     if stanza and not SCOPE.match(stanza):
         raise ConfigError(f"--from {stanza}: is no name of a stanza; `pgbackrest info` lists them")
     actual, wanted = with_etcd(config, cluster, host)
@@ -141,6 +190,12 @@ RESTORING = (
     click.Option(["--take-over"], is_flag=True, help="patroni: write to the stanza of another service, which is gone for good."),
     click.Option(["--accept-gap"], is_flag=True, help="patroni: end at a gap in the WAL archive, and lose the later commits."),
 )
+PART = click.Option(["--part"], type=click.Choice([UNPACK, EMPTY, BEGIN]), hidden=True)
 OLD = click.Option(["--from", "programs"], type=click.Path(resolve_path=True), help="patroni: the directory of the old programs.")
 NEW_IMAGE = click.Option(["--new-image"], is_flag=True, help="patroni: bring the data to the image of the keyword.")
-OPERATIONS = Operations(switchover, rotation.STEPS, Action(restore, RESTORING), Action(upgrade_node, (OLD, NEW_IMAGE), upgrade_cluster))
+OPERATIONS = Operations(
+    switchover,
+    rotation.STEPS,
+    Action(restore, (FILE, PART, *RESTORING), restore_cluster),
+    Action(upgrade_node, (OLD, NEW_IMAGE), upgrade_cluster),
+)

@@ -45,7 +45,7 @@ def test_a_database_from_the_templates_outlives_the_stop_of_its_leader(agent, be
     lab.order(next(node for node in lab.names if lab.machines.addresses[node] == old), "stop", seconds=90.0, path=PG)
     assert sql("TABLE first") == old != sql("SELECT inet_server_addr()")
     done = lab.machines.run("n3", ["sh", "-c", f"om {PG} instance run --rid task#backup 2>&1"], seconds=60.0)
-    assert "takes the backups" in done.out or "pgbackrest_config is empty" in done.out, done.out
+    assert "takes the backups" in done.out or "is complete" in done.out, done.out
     for path in ("prod/svc/pooler", PG, "prod/svc/etcd"):
         lab.order("n1", "purge", seconds=90.0, path=path)
     lab.wait("no server", lambda: not any(lab.machines.run(node, ["pgrep", "postgres|patroni|etcd|pgbouncer"]).out for node in lab.names))

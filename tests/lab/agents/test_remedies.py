@@ -53,10 +53,12 @@ def find(lab, wanted):
 
 
 def paste_remedy(lab, cause, **placeholders):
-    (remedy,) = {finding["remedy"] for finding in find(lab, lambda finding: cause in finding["cause"])}
-    for placeholder, value in placeholders.items():
-        remedy = remedy.replace(placeholder, str(value))
-    lab.shell("n1", remedy, 600)
+    remedies = {finding["remedy"] for finding in find(lab, lambda finding: cause in finding["cause"])}
+    assert remedies, cause
+    for remedy in remedies:
+        for placeholder, value in placeholders.items():
+            remedy = remedy.replace(placeholder, str(value))
+        lab.shell("n1", remedy, 600)
     until(f"an audit without {cause}", lambda: not find(lab, lambda finding: cause in finding["cause"]), 60)
 
 
@@ -65,15 +67,14 @@ def test_after_the_remedies_the_agent_s_task_leaves_backups_outside_of_the_node(
     """One remedy can bring the next finding up."""
     for kind, path in (("postgres", PG), ("redis", REDIS)):
         lab.shell("n1", f"{OSVC_HA} create {kind} {path} --yes", 600)
-    (share / "pgbackrest.conf").write_text(f"[global]\nrepo1-path={share}/repository\nrepo1-retention-full=7\n")
     (share / "upload").write_text(f'#!/bin/sh\ncp "$1" {share}\n')
     (share / "upload").chmod(0o755)
-    for cause in ("no backup", "no scheduled backup", "each backup exists only"):
-        paste_remedy(lab, cause, FILE=share / "pgbackrest.conf", PROGRAM=share / "upload")
+    for cause in ("no scheduled backup", "each backup exists only"):
+        paste_remedy(lab, cause, PROGRAM=share / "upload")
     assert not find(lab, lambda finding: "backup" in finding["cause"])
     for node in lab.names:
         lab.shell(node, " && ".join(f"om {path} instance run --rid task#backup" for path in (PG, REDIS)), 200)
-    assert list(share.glob("*.rdb")) and list(share.glob("repository/backup/prod.pg/*F"))
+    assert list(share.glob("*.rdb")) and list(share.glob("prod.pg-*.tar"))
     for path in (PG, REDIS):
         lab.shell("n2", f"{OSVC_HA} backup {path} --verify", 200)
     checks = json.loads(lab.osvc_ha("n1", "doctor", "--format=json", seconds=120).out)["checks"]

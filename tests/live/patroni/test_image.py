@@ -98,7 +98,7 @@ def test_a_new_major_version_is_refused_with_the_command_that_upgrades(lab, engi
 
 
 def test_a_new_database_is_backed_up_verified_and_restored(lab, engine):
-    """The node's pgBackRest archives and restores inside the image. The member has TLS, and gets a new password."""
+    """The node's pgBackRest archives and restores inside the image. The member has TLS, gets a new password, and can save a file too."""
     lab.nodes = lab.scope = ("n1",)
     repository = lab.run.directory / "repository"
     repository.mkdir()
@@ -113,6 +113,10 @@ def test_a_new_database_is_backed_up_verified_and_restored(lab, engine):
     lab.start("n1")
     assert lab.rotate("n3w-secret").code == 0 and lab.password_file.read_text().strip() == "n3w-secret"
     lab.password_file.write_text("n3w-secret")
+    configured = read_config(lab, "n1").pgbackrest_config
+    lab.give("patroni", pgbackrest_config="")
+    assert ".tar on n1 is complete" in lab.must("n1", f"backup {lab.path} --to={lab.run.directory}/files")
+    lab.give("patroni", pgbackrest_config=configured)
     lab.must("n1", f"backup {lab.path}")
     assert "1 databases" in lab.must("n1", f"backup {lab.path} --verify")
     file = lab.sql("n1", "CREATE TABLE late AS SELECT 7; SELECT pg_walfile_name(pg_switch_wal() - 1)")

@@ -135,7 +135,7 @@ ALTER ROLE "{role}" IN DATABASE postgres SET client_encoding = UTF8; END IF; END
 # One statement a line. The server reads its own files, with all that they include.
 STATEMENTS = """\
 SET password_encryption = 'scram-sha-256'
-DO 'BEGIN CREATE ROLE {replicator}; EXCEPTION WHEN duplicate_object THEN NULL; END'
+DO $$BEGIN IF to_regrole('{replicator}') IS NULL THEN CREATE ROLE {replicator}; END IF; END$$
 ALTER ROLE {replicator} LOGIN REPLICATION PASSWORD E{password}
 ALTER ROLE "{role}" PASSWORD E{password}
 SELECT encode(convert_to(json_build_array(\

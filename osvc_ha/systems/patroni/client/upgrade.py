@@ -104,7 +104,7 @@ def upgrade(actual: Actual, wanted: Desired, old: Config, aside: Path, really: b
         host.remove_tree(new)
         return
     run("sync", "-f", new)
-    _begin_anew(actual, wanted, old, host)
+    begin_anew(actual, wanted, old, host)
     host.move(data, aside)
     host.move(new, data)
 
@@ -114,7 +114,7 @@ def move_to_image(actual: Actual, wanted: Desired, old: Image, new: Image, aside
     config = wanted.config
     data, made = config.file(DATA), config.file(f"{DATA}.upgrading")
     reload_data(config, old, new, made, [data / name for name in ("postgresql.conf", *SETTINGS) if name in host.names(data)], host)
-    _begin_anew(actual, wanted, config, host)
+    begin_anew(actual, wanted, config, host)
     host.move(data, aside)
     host.move(made, data)
     keys_of(wanted, actual.given).put(PINNED, new.text)
@@ -132,8 +132,8 @@ def _cause(output: str, host: Host) -> str:
     return f"{errors[-1]} (see {log[1]}){remedy}"
 
 
-def _begin_anew(actual: Actual, wanted: Desired, old: Config, host: Host) -> None:
-    """Before the data is exchanged, so that the command can be repeated."""
+def begin_anew(actual: Actual, wanted: Desired, old: Config, host: Host) -> None:
+    """Let this node start first, as with an import. An upgrade does this before it exchanges the data, so that it can be repeated."""
     keys = keys_of(wanted, actual.given)
     keys.clear(BEGIN)
     keys.put(HAS + wanted.local, read_position(old, True, host).text)
