@@ -26,6 +26,7 @@ PURE = sorted(
     + [PACKAGE / "backups" / "verdict.py", PACKAGE / "operations" / "creation.py", PACKAGE / "operations" / "folders.py"]
     + [PACKAGE / "operations" / "questions.py", PACKAGE / "sentinel" / "listeners.py"]
     + [PACKAGE / "plugins" / "questions.py", PACKAGE / "plugins" / "findings.py"]
+    + [PACKAGE / "alerts" / f"{name}.py" for name in ("findings", "ledger", "messages")]
     + [*(PACKAGE / "compose").glob("*.py")]
     + [file for file in (PACKAGE / "audit").glob("*.py") if file.name != "gather.py"]
     + [
@@ -41,12 +42,12 @@ PURE = sorted(
 FIVE_PARTS = {"__init__", "config", "state", "plan", "client"}
 # What a command or the node process finds in a system's folder.
 OPTIONAL_PARTS = (
-    "adoption backup certificates commands copies doctor drill groups node operations questions recover store strangers timeline"
+    "adoption backup certificates commands copies doctor drill groups node operations questions recover saving store strangers timeline"
 )
 # From the bottom up. A module imports only from its own layer and from those before it. No node needs the last three.
 LAYERS = (
     "__init__+version+former_names planner registry cluster machine+host jobs sentinel backups agents site_opensvc sources logins plugins "
-    "terminal systems follower node operations install doctor audit compose drill cli testing lab conformance"
+    "terminal systems follower node operations projects alerts install doctor audit compose drill cli testing lab conformance"
 )
 # What a pure file may import beside its own kind: no clock, no chance, no file, no network.
 PURE_MODULES = """

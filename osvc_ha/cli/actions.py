@@ -8,6 +8,8 @@ from typing import Any, Dict, Optional
 
 import click
 
+from osvc_ha.cli import project_restore
+from osvc_ha.cli.projects import or_of_project
 from osvc_ha.cli.verbs import MEANT_FOR, refuse_wrong_node, restart_instances, show
 from osvc_ha.machine.deadline import TimedHost
 from osvc_ha.planner.errors import ConfigError
@@ -35,12 +37,18 @@ def with_actions(command: click.Command) -> click.Command:
 @HERE
 @MEANT_FOR
 @shape.within(DAY, "The time limit for each node.", click.IntRange(1))
+@project_restore.add_options
 @shape.confirmed
+@or_of_project(project_restore.restore, project_restore.OWN, project_restore.SHARED)
 @of_service(PART)
 def restore(target: Target, here: bool, meant_for: str, seconds: int, yes: bool, form: str, **given: Any) -> None:
     """Replace the data of SERVICE with a backup. FILE is a file on this node.
 
+    SERVICE may be a project: also one that is removed, or of another cluster. What it replaces is kept.
+
     \b
+    osvc-ha restore gitea --yes
+    osvc-ha restore gitea --repository sftp:backup@example.com:/srv/gitea --password-file /root/password --yes
     osvc-ha restore prod/svc/redis backup.rdb --yes
     osvc-ha restore prod/svc/pg --time '2026-01-31 14:00:00+0100' --yes
     """

@@ -16,7 +16,8 @@ from osvc_ha.backups import history
 from osvc_ha.backups.files import take_cold
 from osvc_ha.backups.kinds import PART, Storage, backup_of
 from osvc_ha.backups.verdict import BACKUP, VERIFICATION
-from osvc_ha.cli import page
+from osvc_ha.cli import page, project_backup
+from osvc_ha.cli.projects import or_of_project
 from osvc_ha.cluster.types import short_name
 from osvc_ha.machine import scratch
 from osvc_ha.planner.errors import ApplyError, ConfigError, HaError, ObserveError
@@ -53,16 +54,22 @@ class Request(NamedTuple):
 @shape.within(backups.SECONDS, "The time limit.", click.IntRange(1, 1_000_000))
 @click.option("--here", is_flag=True, help="For a schedule on every node: ask no other node, and do nothing when it is another's turn.")
 @click.option("--name", hidden=True)
+@project_backup.add_options
+@or_of_project(project_backup.back_up, project_backup.OWN, project_backup.SHARED)
 @of_service(PART, stays=lambda own: True)
 def command(target: Target, lists: bool, verify: bool, cold: bool, here: bool, form: str, **said: Any) -> None:
     """Take a backup of SERVICE on the node whose turn it is. For Redis, MongoDB, etcd and PostgreSQL.
+
+    SERVICE may be an imported project, whose stores, folders, files and images become one restore point. For a project,
+    --repository, --credentials, --schedule and --keep are remembered, and take no backup.
 
     \b
     osvc-ha backup prod/svc/db
     osvc-ha backup prod/svc/db --list
     osvc-ha backup prod/svc/db --verify
+    osvc-ha backup gitea --schedule nightly --repository sftp:backup@example.com:/srv/gitea
 
-    docs/backups.md says how to restore one.
+    docs/backups.md and docs/second-day.md say how to restore one.
     """
     request = Request(**said)
     if lists + verify + cold > 1:

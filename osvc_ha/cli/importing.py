@@ -21,7 +21,7 @@ from osvc_ha.cluster.conventions import COPIES, SNAPSHOTS
 from osvc_ha.cluster.imported import DIGEST, PROJECT
 from osvc_ha.cluster.types import Cluster, Node, Sections, full_path
 from osvc_ha.compose import network, own_image, proxy
-from osvc_ha.compose.client import adopting, edits, output, reading, trial
+from osvc_ha.compose.client import adopting, edits, output, reading, recording, trial
 from osvc_ha.compose.client.cutover import Cutover
 from osvc_ha.compose.client.deploying import Deployment
 from osvc_ha.compose.containers import Mount
@@ -48,6 +48,7 @@ from osvc_ha.operations.undoing import Undoing, interruptible
 from osvc_ha.planner.errors import ConfigError, HaError, NotConverged, UnsafePlan
 from osvc_ha.plugins.copies import load_copies
 from osvc_ha.plugins.findings import Finding
+from osvc_ha.projects.versions import MIGRATIONS, Version
 from osvc_ha.terminal import options, shape
 
 AGENTS = ("2.1", "3")
@@ -105,7 +106,7 @@ def compose(
     if files or not choices.files:
         choices = choices._replace(files=tuple(os.path.relpath(file, folder) for file in files or reading.usual_files()))
     cluster = _cluster(host, needed=deploy)
-    result = _converted(choices, folder, cluster, host)
+    result = convert_project(choices, folder, cluster, host)
     if cluster and deploy:
         refuse_deploy(result, cluster)
     edited = edits.describe_edits(result, output.read_time(folder))
@@ -123,12 +124,12 @@ def compose(
         shape.show(form, {}, [*difference, *edited, *lines])
     if not deploy or dry_run:
         return shape.show(form, {**document, "messages": [], "done": False}, ())
-    deployment = _prepared(result, folder, seconds, host)
+    deployment, versions = _prepared(result, folder, seconds, host)
     if deployment.waits:
         lines = [f"the services wait for the data and containers of Compose; go on with `osvc-ha import data --to {folder}`"]
         return shape.show(form, {**document, "messages": lines, "done": False}, lines)
     _refuse(trial.rehearse(deployment)[1])
-    return _cut_over(result, seconds, keep_timers, document, form)
+    return _cut_over(result, folder, versions, seconds, keep_timers, document, form)
 
 
 @command.command()
@@ -151,14 +152,14 @@ def data(folder: Path, keep_timers: bool, seconds: int, yes: bool, form: str) ->
     choices = output.read_choices(folder, host)
     if not choices.files:
         raise ConfigError(f"--to {folder}: has no import; run `osvc-ha import compose --deploy` first")
-    orders = _orders(seconds, host)
-    result = _converted(choices, folder, orders.read(), host)
+    orders = make_orders(seconds, host)
+    result = convert_project(choices, folder, orders.read(), host)
     refuse_deploy(result, orders.read())
     # This refuses a file that was changed by hand.
     output.write(result, choices, folder, True, host)
     if output.has_changed(result, folder, host) or result.stores.keys() - orders.read().objects.keys():
         raise ConfigError("the project has changed, or its stores are missing; run `osvc-ha import compose --deploy` first")
-    deployment = _prepared(result, folder, seconds, host) if yes else Deployment(result, orders)
+    deployment, versions = _prepared(result, folder, seconds, host) if yes else (Deployment(result, orders), [])
     lines, obstacles = trial.rehearse(deployment)
     _refuse(obstacles)
     copied = (one for one in deployment.fillings if folders.way_of(one.folder) == COPIES)
@@ -169,7 +170,7 @@ def data(folder: Path, keep_timers: bool, seconds: int, yes: bool, form: str) ->
         return shape.show(form, {"messages": lines, "done": False}, [*lines, shape.UNCONFIRMED])
     for line in lines:
         deployment.orders.say(line)
-    return _cut_over(result, seconds, keep_timers, {}, form)
+    return _cut_over(result, folder, versions, seconds, keep_timers, {}, form)
 
 
 @command.command("folder")
@@ -194,7 +195,7 @@ def one_folder(source: str, service: str, way: str, seconds: int, yes: bool, for
     if not Mount("bind", source, "", True).is_data:
         raise ConfigError(f"{source}: belongs to the system; name the folder of an application")
     warnings = _warn_of_database(source) if way == COPIES else []
-    orders, saved = _orders(seconds, host), filling.Mark(path, "config.json", host)
+    orders, saved = make_orders(seconds, host), filling.Mark(path, "config.json", host)
     cluster, target = orders.read(), f"{folders.data_of(path)}/{name}"
     found = cluster.objects.get(path)
     if way == folders.AUTO:
@@ -282,7 +283,8 @@ def _cluster(host: Host, needed: bool) -> Optional[Cluster]:
     return None
 
 
-def _orders(seconds: int, host: Host) -> Orders:
+def make_orders(seconds: int, host: Host) -> Orders:
+    """Return orders for a cluster in which each node is alive, takes orders, and is reached by ssh."""
     orders = Orders(seconds, shape.progress(), host)
     refuse_unready(orders.read())
     _refuse(find_unreached(orders))
@@ -293,13 +295,14 @@ def _templates(agent: str, host: Host) -> Dict[str, Sections]:
     return {name: template_of(name, host, agent) for name in ("app", network.TEMPLATE, proxy.TEMPLATE, *folders.TEMPLATES)}
 
 
-def _converted(choices: Choices, folder: Path, cluster: Optional[Cluster], host: Host) -> Import:
+def convert_project(choices: Choices, folder: Path, cluster: Optional[Cluster], host: Host) -> Import:
+    """Read a project, and return the services that it becomes."""
     agent, home = choices.agent or (cluster.agent if cluster else ""), choices.home or (cluster.local if cluster else local_name())
     if agent not in AGENTS:
         raise ConfigError("no agent answers here; add --agent 2.1 or --agent 3")
     if choices.namespace and allowed(choices.namespace) != choices.namespace:
         raise ConfigError(f"--namespace {choices.namespace}: is not allowed; write {allowed(choices.namespace)}")
-    files = _list_files(choices, folder)
+    files = list_files(choices, folder)
     project = reading.read_project(files, choices.profile, host)
     project = project._replace(routes=list_routes(host)) if cluster else project
     choices = choices._replace(agent=agent, home=home, namespace=choices.namespace or allowed(project.name))
@@ -316,13 +319,14 @@ def _make_up_cluster(home: str) -> Cluster:
     return Cluster("", "", home, {name: Node(name, True) for name in (home, SECOND_NODE)}, {})
 
 
-def _list_files(choices: Choices, folder: Path) -> List[Path]:
+def list_files(choices: Choices, folder: Path) -> List[Path]:
+    """Return the Compose files of an import."""
     return [Path(os.path.normpath(folder / file)) for file in choices.files]
 
 
-def _prepared(result: Import, folder: Path, seconds: int, host: Host) -> Deployment:
-    """Do what disturbs nothing that runs."""
-    deployment = Deployment(result, _orders(seconds, host))
+def _prepared(result: Import, folder: Path, seconds: int, host: Host) -> Tuple[Deployment, List[Version]]:
+    """Do what disturbs nothing that runs. Also return the versions that the deploy replaces."""
+    deployment = Deployment(result, make_orders(seconds, host))
     deployment.supply_images()
     cluster = deployment.orders.read()
     if not result.stores and not ingress_of(cluster) and any("osvc.l4.enable" in service.config["env"] for service in result.services):
@@ -333,9 +337,10 @@ def _prepared(result: Import, folder: Path, seconds: int, host: Host) -> Deploym
         else:
             _create(store.kind, path, store.values, seconds)
     for store in deployment.unborn:
-        adopting.initialise_server(store, _list_files(result.choices, folder), deployment)
+        adopting.initialise_server(store, list_files(result.choices, folder), deployment)
+    versions = deployment.read_versions()
     deployment.store_objects()
-    return deployment
+    return deployment, versions
 
 
 def _create(kind: str, path: str, values: Mapping[str, str], seconds: int, stopped: bool = False) -> None:
@@ -390,12 +395,16 @@ def _shorten_timers(host: Host) -> List[str]:
     return failures or _explain_kept_timers(takeover(readings[-1]))
 
 
-def _cut_over(result: Import, seconds: int, keep_timers: bool, document: Dict[str, Any], form: str) -> None:
+def _cut_over(
+    result: Import, folder: Path, versions: List[Version], seconds: int, keep_timers: bool, document: Dict[str, Any], form: str
+) -> None:
     host = Host()
     with interruptible(seconds, shape.progress()) as (orders, undoing):
         edits.carry_edits(result, deployed(result.project, result.choices, orders.read()), orders)
         deployment = Deployment(result, orders)
-        lines = Cutover(deployment, undoing).run()
+        lines = Cutover(deployment, undoing, versions).run()
+        recording.record_deploy(deployment, folder, bool(versions))
+    lines += [f"`osvc-ha rollback {result.choices.namespace} --yes` returns to the version before; {MIGRATIONS}"] * bool(versions)
     # Somebody may have chosen other timers since the first import.
     applications = (
         service for path, service in deployment.earlier.items() if path not in (one.path for one in (result.proxy, result.network) if one)

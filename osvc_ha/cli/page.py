@@ -156,6 +156,11 @@ def fill_page(console: Any, document: dict[str, Any], taken: str = "") -> None:
     for path, service in sorted(document["services"].items()):
         table.add_row(path, *(_instance(service, name) for name in names), document["states"][path])
     console.print(table)
+    if document.get("containers"):
+        console.print(_make_container_table(document["containers"]))
+    for project, facts in document.get("backups", {}).items():
+        for name, text in facts.items():
+            console.print(f"{project}: {name}: {text}")
     if document["stores"]:
         console.print(serving.store_table(document["stores"]))
     if document["listeners"]:
@@ -172,6 +177,13 @@ def fill_page(console: Any, document: dict[str, Any], taken: str = "") -> None:
     _print_systems(console, document)
     for sentence in (line for _, service in sorted(document["services"].items()) for line in service.get("warnings", ())):
         console.print(f"! {sentence}")
+
+
+def _make_container_table(rows: list[dict[str, str]]) -> Any:
+    table = listing.make_table(("container", "node", "image", "health"))
+    for row in rows:
+        table.add_row(row["container"], row["node"] or "-", row["image"], row["health"])
+    return table
 
 
 def _when(document: dict[str, Any], taken: str) -> str:

@@ -12,7 +12,7 @@ from osvc_ha.agents import service_login
 from osvc_ha.cluster.types import full_path
 from osvc_ha.host import Host
 from osvc_ha.machine.output import unfiltered_stdout
-from osvc_ha.planner.errors import ConfigError, ObserveError
+from osvc_ha.planner.errors import ConfigError, HaError, ObserveError
 from osvc_ha.terminal import options, shape
 
 
@@ -25,7 +25,7 @@ from osvc_ha.terminal import options, shape
 @shape.via
 @shape.output
 def command(service: str, task: str, allowed: bool, forwarded: Optional[int], via: str, form: str) -> None:
-    """Show the password of SERVICE.
+    """Show the password of SERVICE. For the name of a project, that is the password of its backups.
 
     \b
     osvc-ha password prod/svc/redis
@@ -47,8 +47,20 @@ def command(service: str, task: str, allowed: bool, forwarded: Optional[int], vi
         if options.Source(None, "", host).read().is_last(path):
             service_login.release(path, host)
     else:
-        password = _shown(path, via, host)
+        password = _find_backup_password(service, host) or _shown(path, via, host)
         click.echo(json.dumps({"password": password}) if form == "json" else password, file=unfiltered_stdout())
+
+
+def _find_backup_password(name: str, host: Host) -> str:
+    """Return the password of a project's backups; "" for a service."""
+    if "/" in name:
+        return ""
+    from osvc_ha.projects.settings import find_settings
+
+    with suppress(HaError):
+        if not service_login.Sec(service_login.kept_at(name), host).exists() and (settings := find_settings(name, host)):
+            return settings.password
+    return ""
 
 
 def _shown(path: str, via: str, host: Host) -> str:

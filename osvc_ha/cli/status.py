@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from functools import lru_cache
 from pathlib import Path
 from typing import Any, List, Optional, Tuple
@@ -16,6 +17,7 @@ from osvc_ha.cli import page, serving
 from osvc_ha.cluster.labels import discover
 from osvc_ha.cluster.links import broken
 from osvc_ha.cluster.needed_ports import clashes
+from osvc_ha.cluster.projects import is_project, list_members, list_projects
 from osvc_ha.cluster.reasons import JUST_STARTED, Reason
 from osvc_ha.cluster.types import Cluster, full_path
 from osvc_ha.follower.probes import links_of
@@ -37,7 +39,7 @@ Systems = List[Tuple[System[Any, Any, Any], Any]]
 @click.command()
 @click.argument(
     "names",
-    metavar="[SERVICE|SYSTEM]...",
+    metavar="[PROJECT|SERVICE|SYSTEM]...",
     nargs=-1,
     shell_complete=lambda *asked: shape.complete_service(*asked) + shape.complete_system(*asked),
 )
@@ -60,6 +62,8 @@ def command(
 ) -> None:
     """Show whether each service is serving, and if not, why. With a SERVICE, only that one. With a SYSTEM, its state on this node.
 
+    A PROJECT also gets its containers, with their node, image and health.
+
     \b
     osvc-ha status
     osvc-ha status prod/svc/pg --watch
@@ -78,12 +82,14 @@ def command(
 
     def look() -> Page:
         cluster = reader.read()
-        paths = [_service(name, cluster) for name in services] or list(cluster.objects)
+        paths = [path for name in services for path in _select(name, cluster)] or list(cluster.objects)
         systems = wanted.of(cluster, reader)
         # A snapshot may come from another time and other machines, so this node's agent is not asked.
         evaluated = evaluate_snapshot(cluster) if snapshot else reader.evaluated
         document = _page(reader, cluster, paths, _credentials(cluster, systems, logins, reader), evaluated, not snapshot, host)
         document = page.only(document, paths) if services else document
+        if not snapshot:
+            _add_projects(document, services, cluster, host)
         unknown = not systems and reader.is_joining(cluster)
         if unknown and not document["reasons"]:
             document["reasons"] = [Reason("", cluster.local, JUST_STARTED)._asdict()]
@@ -109,17 +115,36 @@ def _credentials(cluster: Cluster, systems: Systems, haproxy: options.Wanted, re
         return Path(options.load_system("haproxy").parse({}).credentials_dir)
 
 
-def _service(name: str, cluster: Cluster) -> str:
-    """Return its path. A bare name will do where only one service has it."""
+def _add_projects(document: dict[str, Any], names: List[str], cluster: Cluster, host: Host) -> None:
+    """Add the containers of each project that is named, and the state of its backups. The whole page gets only their warnings."""
+    from osvc_ha.operations.orders import Orders
+    from osvc_ha.projects.containers import list_rows
+    from osvc_ha.projects.warnings import judge_backups
+
+    named = [name for name in names if is_project(name, cluster)]
+    paths = [path for name in named for path in list_members(name, cluster)]
+    document["containers"] = [row._asdict() for row in list_rows(paths, Orders(0, lambda line: None, host))] if paths else []
+    document["backups"] = {}
+    for project in named if names else list_projects(cluster):
+        with suppress(HaError):
+            verdict = judge_backups(project, cluster, host)
+            document["backups"][project] = dict(verdict.facts())
+            document["reasons"] += (Reason(project, "", warning)._asdict() for warning in verdict.warnings())
+
+
+def _select(name: str, cluster: Cluster) -> List[str]:
+    """Return the path of a service, or those of a project. A bare name will do where only one service has it."""
     if full_path(name) in cluster.objects:
-        return full_path(name)
+        return [full_path(name)]
     same = [path for path, service in cluster.objects.items() if service.name == name]
+    if len(same) != 1 and is_project(name, cluster):
+        return list_members(name, cluster)
     if len(same) != 1:
         raise ConfigError(
             f"{name}: no such system, and no service of this cluster; {cluster.services_in_words()}; "
             f"the systems are {', '.join(options.SYSTEMS)}"
         )
-    return same[0]
+    return same
 
 
 def _page(

@@ -18,6 +18,7 @@ from osvc_ha.registry import find_systems
 TASKS = {
     "See what is going on": {
         "status": "Show whether each service is serving, and if not, why.",
+        "logs": "Show what the containers of a project or a service have printed, on all nodes.",
         "audit": "Show what stops, and what is lost, when one node or one link fails.",
         "timeline": "Tell the last failover of a service, from the logs of all nodes.",
         "labels": "List the services that opted in to L4 load balancing, with their labels' errors.",
@@ -28,21 +29,27 @@ TASKS = {
     "Maintain a service": {
         "create": "Create Redis, MongoDB, PostgreSQL, the ingress, Traefik or DNS, with what it needs.",
         "import": "Turn a Compose project into services, move its data in, or replicate a folder.",
+        "exec": "Run a command in a container, on whichever node it runs.",
+        "update": "Deploy the changed Compose files or a new image, and take it back if it does not become healthy.",
+        "rollback": "Return a project or a service to the version before its last update.",
         "unreplicate": "Turn a folder by snapshots into a plain directory on one node.",
         "switchover": "Move the leader of a service to another node.",
         "restart": "Restart the instances of a service one at a time, the leader last.",
         "upgrade": "Bring a service to the version that is installed now.",
         "rotate-password": "Change the password of a service while it serves.",
-        "backup": "Take a backup of a service, list its backups, or verify that the newest one restores.",
+        "backup": "Take a backup of a project or a store, list its backups, or verify that the newest one restores.",
+        "remove": "Take a project or a service off all nodes. Its data stays.",
+        "leave": "Put the current data of a project back where its Compose file expects it, and start it there.",
     },
     "Repair a service": {
         "retry": "Let the agents try a failed start again.",
-        "restore": "Replace the data of a service with a backup.",
+        "restore": "Replace a project, or the data of a store, with a backup.",
         "recover": "Go on with the survivors of a service that has lost its majority for good.",
     },
     "Set up a node": {
         "install": "Install hooks, templates and drivers for OpenSVC on this node, or remove them.",
         "doctor": "Find problems on this node and in the cluster that would break a failover, with the command that fixes each.",
+        "alerts": "Choose where the cluster sends a message when something fails, and send a test.",
         "completion": "Print the completion script for bash, zsh or fish.",
         "man": "Print the manual page.",
     },
@@ -63,7 +70,7 @@ TASKS = {
 SYSTEMS = {name: f"`osvc-ha {name} --help` lists them." for name in find_systems("commands")}
 COMMANDS = {name: text for commands in (*TASKS.values(), SYSTEMS) for name, text in commands.items()}
 # Only programs call these.
-HANDLERS = ("thaw", "receive", "prepare", "close-ports")
+HANDLERS = ("thaw", "receive", "prepare", "close-ports", "project-part")
 # Module and name of the commands that are not `command` in the file of their name.
 PLACES = {
     **{verb: ("cli.verbs", verb.replace("-", "_")) for verb in ("switchover", "restart", "rotate-password")},
@@ -72,6 +79,9 @@ PLACES = {
     **{name: ("cli.plan", name) for name in ("plan", "apply")},
     **{name: ("cli.shell", name) for name in ("man", "completion")},
     "import": ("cli.importing", "command"),
+    "exec": ("cli.executing", "command"),
+    "rollback": ("cli.update", "rollback"),
+    "project-part": ("cli.project_parts", "command"),
     "close-ports": ("cli.close_ports", "command"),
     "demo": ("lab.cli", "command"),
     "conformance": ("conformance.cli", "command"),

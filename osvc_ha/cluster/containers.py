@@ -127,12 +127,15 @@ def containers_in(entries: Iterable[Any]) -> Tuple[Container, ...]:
 def names_of_resources(cluster: Cluster) -> Dict[str, str]:
     """Map container name to object path, for every container resource."""
     return {
-        _name_of(found, rid): path for path, found in cluster.objects.items() for rid in found.config if rid.startswith(RESOURCE_PREFIX)
+        name_container(found, rid): path
+        for path, found in cluster.objects.items()
+        for rid in found.config
+        if rid.startswith(RESOURCE_PREFIX)
     }
 
 
-def _name_of(service: Object, rid: str) -> str:
-    """Both agents form the names like this."""
+def name_container(service: Object, rid: str) -> str:
+    """Return the name that both agents give a resource's container."""
     namespace, _, name = service.path.split("/")
     given = service.config[rid].get("name")
     return filled(given, service) if given else f"{name if namespace == 'root' else f'{namespace}..{name}'}.{rid.replace('#', '.')}"
@@ -141,7 +144,7 @@ def _name_of(service: Object, rid: str) -> str:
 def lasting_containers(service: Object) -> Dict[str, str]:
     """Map resource to container name, for the containers that have to run as long as the service does."""
     return {
-        rid: _name_of(service, rid)
+        rid: name_container(service, rid)
         for rid, keys in service.config.items()
         if rid.startswith(RESOURCE_PREFIX)
         and not is_on(service, keys, "disable")
@@ -168,7 +171,7 @@ def find_retried_containers(service: Object) -> Tuple[Dict[str, Tuple[str, Optio
         elif value != UNLIMITED and not is_whole(value):
             mistakes.append(f"{label} is ignored; write a number of restarts, or {UNLIMITED}")
         elif not is_on(service, service.config[rid], "disable"):
-            found[rid] = _name_of(service, rid), None if value == UNLIMITED else int(value)
+            found[rid] = name_container(service, rid), None if value == UNLIMITED else int(value)
     return found, tuple(mistakes)
 
 

@@ -15,6 +15,7 @@ from osvc_ha.cluster import given_files
 from osvc_ha.cluster.config_text import UNWRITABLE, joined
 from osvc_ha.cluster.containers import ON_FAILURE, UNLIMITED, mounts_in, options_in
 from osvc_ha.cluster.conventions import GIVEN_FILES, SNAPSHOTS, locate_application, locate_carried, locate_hosts, name_network
+from osvc_ha.cluster.imported import STOP_FIRST, UPDATE
 from osvc_ha.cluster.node_ports import BOUND, CONTAINERS, NODES_ONLY
 from osvc_ha.cluster.types import Sections, short_name
 from osvc_ha.planner.errors import ConfigError
@@ -347,6 +348,8 @@ class Resource:
         keys, section = self._keys, self._section
         for key in ("scale", "deploy.replicas", "deploy.mode"):
             keys.take(key, "one container runs on every node" if self._draft.group.everywhere else "one container runs, and fails over")
+        if keys.take("deploy.update_config.order") == STOP_FIRST:
+            self._draft.env[UPDATE] = STOP_FIRST
         grace = math.ceil(
             sum(float(n) * UNITS[unit] for n, unit in re.findall(r"([\d.]+)(ms|[hms])", keys.take("stop_grace_period") or "10s"))
         )

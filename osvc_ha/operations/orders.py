@@ -88,6 +88,18 @@ class Orders:
         for result in given:
             result.result()
 
+    def quietly(self) -> Orders:
+        """Return orders that show no progress."""
+        own = copy(self)
+        own.given, own.say = [], lambda line: None
+        return own
+
+    def patiently(self) -> Orders:
+        """Return orders that no signal interrupts."""
+        own = copy(self)
+        own.host = Host()
+        return own
+
     def attempt(self, argv: Sequence[str], node: str = "", seconds: float = 0) -> Completed:
         """Run a program here, or on another node."""
         return self.host.run(argv if node in ("", self.local) else [*ssh_to(node), shlex.join(argv)], seconds or self.seconds)
@@ -102,9 +114,7 @@ class Orders:
     def finish(self, argv: Sequence[str], node: str = "") -> None:
         """Run a program that has to succeed, and that no interruption of this command may cut short."""
         self.host.sleep(0)
-        patient = copy(self)
-        patient.host = Host()
-        patient.run(argv, node)
+        self.patiently().run(argv, node)
 
     def act(self, path: str, what: str, node: str = "", *options: str) -> None:
         """Have one node's agent act on its instance, without waiting for the cluster to agree. what: a key of WORDS."""
@@ -118,8 +128,9 @@ class Orders:
         """Run one command of `om PATH`. Agent 3 refuses the next one until each node has reported the service."""
 
         def is_known() -> bool:
-            service = self.read().objects.get(argv[1])
-            return service is not None and bool(service.scope) and service.instances.keys() >= set(service.scope)
+            cluster = self.read()
+            service = cluster.objects.get(argv[1])
+            return service is not None and bool(service.scope) and service.instances.keys() >= {*service.scope} & {*cluster.alive()}
 
         self.say(shlex.join(argv))
         if argv[2] == "create":
@@ -176,7 +187,9 @@ class Orders:
         if not self.attempt(argv := ["om", path, "abort"]).code:
             self.given.append(shlex.join(argv))
 
-    def _clear(self, path: str) -> None:
+    def clear(self, path: str) -> None:
+        """Have the agents forget that an action on a service has failed."""
+
         def has_failed() -> bool:
             return any(state.endswith("failed") for state in self._states(path).values())
 
@@ -188,7 +201,7 @@ class Orders:
     def start(self, path: str) -> None:
         """Start a service, and provision it where it is not."""
         standbys = _list_unprovisioned_standbys(self.read().object(path))
-        self._clear(path)
+        self.clear(path)
         service = self.read().object(path)
         if would_provision_twice(service):
             # A new instance is frozen.
@@ -202,7 +215,7 @@ class Orders:
 
     def stop(self, path: str) -> None:
         """Stop a service on all nodes."""
-        self._clear(path)
+        self.clear(path)
         if set(self._states(path).values()) - RESTING:
             self.give(["om", path, "stop"])
             self._await(path, "stopped", RESTING.issuperset)
@@ -294,7 +307,8 @@ class Orders:
         file = config_file(path)
 
         def is_copied() -> bool:
-            return len({done.out for done in of_each(lambda node: self.attempt(["sha256sum", str(file)], node), nodes).values()}) == 1
+            living = {*nodes} & {*self.read().alive()}
+            return len({done.out for done in of_each(lambda node: self.attempt(["sha256sum", str(file)], node), living).values()}) == 1
 
         if not self.host.wait(is_copied, self.seconds, 2 * EVERY):
             raise NotConverged(f"{file} differs between the nodes after {self.seconds:g} s; `osvc-ha doctor` checks heartbeats and ssh")

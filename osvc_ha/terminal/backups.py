@@ -89,18 +89,18 @@ def record_task(asked: options.Asked, word: str, work: Callable[[], Optional[str
         raise ApplyError(f"{asked.config.path}: process {running} still runs the last {word}; wait for it, or end it: `kill {running}`")
     _write(asked, word, began=began, pid=os.getpid(), identity=identity(os.getpid(), host))
     try:
-        with _limit_time(word, seconds):
+        with limit_time(word, seconds):
             name = work()
     except (HaError, OSError, KeyboardInterrupt) as error:
-        _write(asked, word, pid=0, failed=host.now(), error=_describe_error(error))
+        _write(asked, word, pid=0, failed=host.now(), error=describe_error(error))
         raise
     good = {"failed": 0.0, "error": "", "ended": host.now(), "seconds": host.now() - began, "name": name, "node": asked.cluster.local}
     _write(asked, word, pid=0, **(good if name else {}))
     return name
 
 
-def _describe_error(error: BaseException) -> str:
-    """Other processes show it, and they have not read this one's secrets."""
+def describe_error(error: BaseException) -> str:
+    """Return an error for the status. Other processes show it, and they have not read this one's secrets."""
     return " ".join(clean(without_secrets(str(error))).split())[:LONGEST_ERROR] or "stopped"
 
 
@@ -118,7 +118,7 @@ def _write(asked: options.Asked, word: str, **changes: Any) -> None:
 
 
 @contextmanager
-def _limit_time(word: str, seconds: int) -> Iterator[None]:
+def limit_time(word: str, seconds: int) -> Iterator[None]:
     """ApplyError after these seconds or SIGTERM, when the programs that were started have been ended."""
 
     def end(number: int, _: object) -> None:

@@ -133,6 +133,7 @@ def complete_service(ctx: click.Context, parameter: click.Parameter, typed: str)
 
 
 service = click.argument("service", shell_complete=complete_service)
+project_or_service = click.argument("service", metavar="PROJECT|SERVICE", shell_complete=complete_service)
 
 
 # The option --watch of `status` and `drbd status`, which refreshes a page.

@@ -33,7 +33,8 @@ SYNONYMS = {
     "--path",
 }
 # Their output is a file for another program. The node process prints no result, and each follower's log has its own format.
-NO_JSON = {"completion", "man", "node"}
+# The output of `exec` is its command's.
+NO_JSON = {"completion", "man", "node", "exec"}
 # Prints the commands of the package in the current directory, with their options.
 WALK = """
 import click, json

@@ -14,6 +14,7 @@ from typing import Any, Dict, List, Tuple
 
 from osvc_ha import PROGRAM
 from osvc_ha.cluster.agent_words import spelled
+from osvc_ha.cluster.imported import DATA, OWNER, PARTS
 from osvc_ha.cluster.labels import list_listeners
 from osvc_ha.cluster.node_ports import label_private
 from osvc_ha.cluster.our_resources import read_config
@@ -99,12 +100,20 @@ class StoreAdoption:
         self._adoption.discard(self._config, orders.read(), orders.host)
         folders = (*self._adoption.list_folders(self._config), Path(self._config.directory, COPY))
         of_each(lambda node: orders.run(["rm", "-rf", "--", *map(str, folders)], node), self._list_nodes())
-        change_values(self.path, {**_close_ports(self._store), **self._survey.values}, orders)
+        change_values(self.path, {**_close_ports(self._store), **self._survey.values, **self._describe_data()}, orders)
         self._config = read_store_config(self.path, self._store, orders)
         orders.run([PROGRAM, "password", self.path, "--write"])
         for file, text in self._survey.files.items():
             orders.host.replace(Path(file), text, 0o600)
             spread_file(file, self.path, orders, "--ignore-times")
+
+    def _describe_data(self) -> Dict[str, str]:
+        """Return where the data has to go, if it ever returns to Compose."""
+        found = {DATA: os.path.normpath(self._survey.data), PARTS: " ".join(self._survey.parts)}
+        with suppress(OSError):
+            facts = os.lstat(f"/proc/{self.server['State']['Pid']}/root{found[DATA]}")
+            found[OWNER] = f"{facts.st_uid}:{facts.st_gid}"
+        return found
 
     def copy_ahead(self) -> None:
         """Copy while the old server runs. A copy that a power cut has interrupted cannot be trusted, so ``clear`` has deleted it."""
@@ -205,7 +214,7 @@ def initialise_server(store: Store, files: Sequence[Path], deployment: Deploymen
     """Let the image's own entrypoint make the data of a new project. Its init scripts run on a server that no other container reaches."""
     orders, name = deployment.orders, store.container.name
     orders.say(f"starting {name} under Compose, so that it makes its data")
-    reading.start_container(files, deployment.result.choices.profile, name, orders.seconds, orders.host)
+    reading.run_compose(files, deployment.result.choices.profile, ("up", "--detach", "--no-deps", name), orders.seconds, orders.host)
     started = Deployment(deployment.result, orders).server_of(store.container)["Id"]
 
     def listens() -> bool:

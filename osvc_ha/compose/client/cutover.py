@@ -10,6 +10,7 @@ from __future__ import annotations
 import json
 from collections.abc import Iterator, Sequence
 from concurrent.futures import Executor, Future, ThreadPoolExecutor
+from contextlib import ExitStack
 from functools import partial
 from typing import Any, Dict, List, Set
 
@@ -28,6 +29,8 @@ from osvc_ha.operations.folders import way_of
 from osvc_ha.operations.orders import AT_ONCE, WAITING_AT_ONCE, Orders
 from osvc_ha.operations.undoing import Undoing
 from osvc_ha.planner.errors import NotConverged
+from osvc_ha.projects.updating import can_swap, put_back, replace_version
+from osvc_ha.projects.versions import Version, keep_versions, restore_inputs
 
 from . import adopting, carrying, handover, moving, networking
 from .deploying import DOCKER, MOVED, Deployment, name_of
@@ -38,13 +41,16 @@ ENDED = "not running"
 
 
 class Cutover:
-    """Does one run. Its deployment has an InterruptibleHost."""
+    """Does one run. Its deployment has an InterruptibleHost. versions: what has run of the services that change."""
 
-    def __init__(self, deployment: Deployment, undoing: Undoing) -> None:
+    def __init__(self, deployment: Deployment, undoing: Undoing, versions: Sequence[Version] = ()) -> None:
         self._deployment, self._orders, self._undoing = deployment, deployment.orders, undoing
         self._proxy, self._services = deployment.result.proxy, {service.group.path: service for service in deployment.result.services}
         self._network = deployment.result.network
         self._changed = deployment.find_changed_configs()
+        self._versions = versions
+        # The services of which only the containers are replaced, in the order of their dependencies.
+        self._swapped = {version.path: self._changed.pop(version.path) for version in self._choose_swapped()}
         self._gone = sorted(deployment.earlier.keys() - deployment.result.configs.keys())
         self._ran = {path for path, service in deployment.earlier.items() if service.placed() and has_containers(service.config)}
         self._new_proxy = self._proxy.path if self._proxy and (deployment.running_proxy() or self._proxy.path not in self._ran) else ""
@@ -63,11 +69,19 @@ class Cutover:
     def run(self) -> List[str]:
         """Return what is left for a person."""
         deployment, orders = self._deployment, self._orders
-        with self._undoing:
+        with self._undoing, ExitStack() as last:
+            # The last note is worked off first, so each service that starts again has its own image and files.
+            last.callback(self._undoing.note, self._restore_inputs)
+            keep_versions(self._versions, orders, self._undoing)
+            for version in (version for version in self._versions if version.path in self._swapped):
+                self._undoing.note(partial(put_back, version))
             self._prepare()
             self._stop_earlier_services()
             self._replace_containers()
             self._await_serving()
+            for path, config in self._swapped.items():
+                deployment.make_pinned_folders(path)
+                replace_version(path, config, orders)
         orders.for_each(self._open_listeners, sorted(self._held), "opening the listeners")
         unfinished = sorted({*self._adopted, *adopting.list_unfinished(deployment)})
         run_together(self._release, partial(orders.for_each, _add_members, unfinished, "adding members"))
@@ -75,6 +89,17 @@ class Cutover:
         for filling in deployment.fillings:
             filling.await_standbys()
         return [f"{path} is no longer in the project, and is stopped; `om {path} purge` removes it" for path in self._gone]
+
+    def _choose_swapped(self) -> List[Version]:
+        """While data moves, each service that mounts an original has to stop."""
+        deployment = self._deployment
+        own = (version for version in self._versions if version.path in self._services and version.path in self._changed)
+        found = (one for one in own if can_swap(deployment.earlier[one.path], self._changed[one.path]))
+        return [] if deployment.fillings or deployment.stores else sorted(found, key=lambda one: self._services[one.path].group.rank)
+
+    def _restore_inputs(self, orders: Orders) -> None:
+        for version in self._versions:
+            restore_inputs(version, orders)
 
     def _prepare(self) -> None:
         deployment, orders = self._deployment, self._orders
@@ -248,7 +273,7 @@ class Cutover:
         # Those that were stopped for an update come first, because their clients wait.
         # A start that waits for another service keeps its turn, so that service has to come before it.
         ranks = {path: service.group.rank for path, service in self._services.items() if self._network}
-        others = deployment.result.configs.keys() - {self._new_proxy, self._network.path if self._network else ""}
+        others = deployment.result.configs.keys() - {self._new_proxy, self._network.path if self._network else "", *self._swapped}
         paths = sorted(others, key=lambda path: (ranks.get(path, -1), path not in self._ran, path))
         orders.for_each(self._start, paths, "starting", AT_ONCE if self._held else WAITING_AT_ONCE)
 

@@ -14,10 +14,12 @@ from osvc_ha.cluster.types import Sections
 from osvc_ha.compose.containers import SYSTEM, Container
 from osvc_ha.compose.project import digest
 from osvc_ha.compose.services import Import, Service, deployed
+from osvc_ha.machine.parallel import of_each
 from osvc_ha.operations import images
 from osvc_ha.operations.filling import Filling, Mark
-from osvc_ha.operations.orders import Orders
+from osvc_ha.operations.orders import AT_ONCE, Orders
 from osvc_ha.planner.errors import ConfigError, UnsafePlan
+from osvc_ha.projects.versions import Version, read_version
 from osvc_ha.sources.containers import inspect
 
 DOCKER = "docker"
@@ -134,6 +136,14 @@ class Deployment:
         if container.fields.get("healthcheck", {}).get("test", [""])[0] == "CMD" and orders.attempt(shell).code == 127:
             raise ConfigError(f"services.{container.name}.healthcheck: {image} has no /bin/sh to run it; move the check into the image")
         images.copy_image(DOCKER, image, nodes, orders)
+
+    def read_versions(self) -> List[Version]:
+        """Return what runs of each service that is about to change. Call this before ``store_objects``."""
+        objects, now = {service.group.path: service.objects for service in self.result.services}, self._host.now()
+        paths = [path for path in self.find_changed_configs() if path in self.earlier and DIGEST in self.earlier[path].env]
+        return list(
+            of_each(lambda path: read_version(self.earlier[path], objects.get(path, {}), now, self.orders), paths, AT_ONCE).values()
+        )
 
     def store_objects(self) -> None:
         """Write the cfg and sec objects."""

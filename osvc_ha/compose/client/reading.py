@@ -74,12 +74,13 @@ def read_project(files: Sequence[Path], profiles: Sequence[str], host: Host) -> 
     )
 
 
-def start_container(files: Sequence[Path], profiles: Sequence[str], name: str, seconds: float, host: Host) -> None:
-    """Have Compose start one service without those that it depends on."""
+def run_compose(files: Sequence[Path], profiles: Sequence[str], words: Sequence[str], seconds: float, host: Host) -> str:
+    """Run a command of Compose for a project, and return its output."""
     with tempfile.TemporaryDirectory() as folder:
-        done = host.run([*_name_project(files, profiles, Path(folder), host), "up", "--detach", "--no-deps", name], seconds)
+        done = host.run([*_name_project(files, profiles, Path(folder), host), *words], seconds)
     if done.code:
-        raise ConfigError(f"Compose has not started {name}: {done.words.splitlines()[-1]}")
+        raise ConfigError(f"`docker compose {' '.join(words)}` has failed: {done.words.splitlines()[-1]}")
+    return done.out
 
 
 def _name_project(files: Sequence[Path], profiles: Sequence[str], folder: Path, host: Host) -> List[str]:

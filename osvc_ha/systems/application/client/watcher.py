@@ -24,6 +24,7 @@ from osvc_ha.jobs.hosting import Hosting
 from osvc_ha.machine.connect import reach
 from osvc_ha.machine.deaths import Deaths
 from osvc_ha.machine.joining import adjust_container
+from osvc_ha.machine.kept_logs import keep_log
 from osvc_ha.planner.errors import HaError, ObserveError
 from osvc_ha.planner.reconcile import Health
 from osvc_ha.planner.types import Status
@@ -153,6 +154,7 @@ class Watcher:
     ) -> None:
         self._resolvers = resolvers
         self._adjusted: Dict[str, int] = {}
+        self._described: Dict[str, Any] = {}
         self._config, self._host, self._retried = config, hosting.host, retried
         self._feed, self._ended = hosting.feed, hosting.ended
         self._containers = [Container(rid, name, rid == min(names) and config.health != NONE) for rid, name in names.items()]
@@ -170,6 +172,8 @@ class Watcher:
             while not self._ended.is_set():
                 began = self._host.monotonic()
                 verdicts = [*map(self._attend, self._containers), *map(self._retry, self._retried)]
+                for described in self._described.values():
+                    keep_log(described)
                 before = self._said
                 self._say(max(verdicts, key=lambda verdict: (verdict != HEALTHY, verdict != STARTING)))
                 if before != self._said and {before, self._said} - {"", HEALTHY, STARTING}:
@@ -183,6 +187,7 @@ class Watcher:
     def _inspect(self, name: str) -> Any:
         """Each new process of a container is seen here first."""
         found = self._feed.engine.inspect(self._config.engine, "container", name)
+        self._described[name] = found
         if name in self._resolvers and (pid := found.get("State", {}).get("Pid")) and self._adjusted.get(name) != pid:
             self._adjusted[name] = pid
             try:

@@ -14,6 +14,7 @@ from typing import Dict
 from osvc_ha.host import Host
 from osvc_ha.machine.accounts import own_folder, plain_environment
 from osvc_ha.machine.daemon import KEEPER
+from osvc_ha.machine.freezer import LONGEST_PAUSE
 from osvc_ha.machine.lazy_log import LazyLog
 from osvc_ha.machine.logs import Logs
 from osvc_ha.machine.parallel import of_each
@@ -24,7 +25,7 @@ from osvc_ha.systems.folder.config import FINISH, ORDERS, Config
 from osvc_ha.systems.folder.state import Copy, Desired
 
 from .disk import SnapshotDisk
-from .pausing import LONGEST_PAUSE, resume_writers
+from .pausing import resume_writers
 from .stream import Stream
 
 LOG = LazyLog("osvc_ha.folder")

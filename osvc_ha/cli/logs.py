@@ -1,0 +1,123 @@
+"""osvc-ha logs: the output of a project's containers, from all nodes."""
+
+from __future__ import annotations
+
+import json
+import threading
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from datetime import datetime, timezone
+from typing import Any, Dict, List
+
+import click
+
+from osvc_ha.cluster.projects import is_project, list_imported, select_services
+from osvc_ha.host import Host
+from osvc_ha.machine.child import command as run_child
+from osvc_ha.machine.parallel import of_each
+from osvc_ha.planner.errors import ConfigError, HaError, ObserveError
+from osvc_ha.projects.containers import find_store_system, list_containers
+from osvc_ha.projects.logs import BILLION, Line, clean_line
+from osvc_ha.projects.reaching import PART, spell_command
+from osvc_ha.terminal import options, shape
+
+ASK_SECONDS, AGAIN_SECONDS = 120.0, 2.0
+# For the time in which a node could not be asked.
+MOST_MISSED = 10_000
+
+
+@click.command()
+@shape.project_or_service
+@click.option("--follow", "-f", is_flag=True, help="Go on with new lines until stopped, also after a failover.")
+@click.option("--tail", "-n", type=click.IntRange(0, 1_000_000), default=100, show_default=True, help="The lines of each container.")
+@click.option("--timestamps", "-t", is_flag=True, help="Show the time of each line.")
+@shape.output
+def command(service: str, follow: bool, tail: int, timestamps: bool, form: str) -> None:
+    """Show what the containers of PROJECT or SERVICE have printed, also on the nodes where they ran before.
+
+    \b
+    osvc-ha logs gitea --follow
+    osvc-ha logs gitea/svc/db --tail 20
+
+    A store's log is shown when the store is named. With --follow, JSON is one document a line.
+    """
+    host = Host()
+    cluster = options.Source(None, "", host).read()
+    paths = list_imported(service, cluster) if is_project(service, cluster) else select_services(service, cluster)
+    services = [found for found in map(cluster.object, paths) if list_containers(found) or find_store_system(found)]
+    if not services:
+        raise ConfigError(f"{service}: has no container and no store; `om {paths[0]} logs` shows what the agent has done")
+    nodes = sorted({node for found in services for node in found.scope})
+    lock, began = threading.Lock(), int(host.now() * BILLION)
+
+    def spell(node: str, *more: str) -> List[str]:
+        return spell_command(node, cluster.local, (PART, "logs", *(found.path for found in services), *more))
+
+    def show(node: str, line: Line) -> None:
+        with lock:
+            click.echo(json.dumps(_describe(node, line)) if form == "json" else _spell_line(node, line, timestamps))
+
+    answers = of_each(lambda node: _ask(spell(node, f"--tail={tail}"), host) if cluster.node(node).alive else "it is down", nodes)
+    notes = [f"{node}: {answer}, so its lines are missing" for node, answer in answers.items() if isinstance(answer, str)]
+    if len(notes) == len(nodes) and not follow:
+        raise ObserveError(f"{'; '.join(notes)}; see `osvc-ha status`")
+    past = _keep_last([(node, line) for node, answer in answers.items() if not isinstance(answer, str) for line in answer], tail)
+    if form == "json" and not follow:
+        return shape.show(form, {"lines": [_describe(*pair) for pair in past], "notes": notes}, ())
+    for note in notes:
+        click.echo(f"! {note}", err=True)
+    for pair in past:
+        show(*pair)
+    if follow:
+        last = {node: max((line.time for other, line in past if other == node), default=began) for node in nodes}
+        _follow_nodes(last, spell, show)
+    return None
+
+
+def _ask(argv: Sequence[str], host: Host) -> List[Line] | str:
+    """Return a node's lines, or why it has not answered."""
+    try:
+        done = host.run(argv, ASK_SECONDS)
+        return done.words.splitlines()[-1] if done.code else [Line(*json.loads(text)) for text in done.out.splitlines()]
+    except (HaError, ValueError) as error:
+        return str(error)
+
+
+def _keep_last(lines: List[tuple[str, Line]], tail: int) -> List[tuple[str, Line]]:
+    """A container that has moved has lines on several nodes. Each member of a store keeps its own."""
+    counts: Dict[object, int] = {}
+    kept = []
+    for node, line in reversed(sorted(lines, key=lambda pair: pair[1].time)):  # noqa: C413
+        key = (node, line.source) if "/" in line.source else line.source
+        counts[key] = counts.get(key, 0) + 1
+        kept += [(node, line)] * (counts[key] <= tail)
+    return kept[::-1]
+
+
+def _follow_nodes(last: Dict[str, int], spell: Callable[..., List[str]], show: Callable[[str, Line], None]) -> None:
+    """Each node's reader ends with its standard input, so none outlives this process."""
+    ended = threading.Event()
+
+    def follow_node(node: str) -> None:
+        with suppress(BrokenPipeError):
+            while True:
+                argv = spell(node, "--follow", f"--since={last[node]}", f"--tail={MOST_MISSED}")
+                with suppress(HaError, ValueError), run_child(argv, None) as reader:
+                    for text in reader.stdout or ():
+                        show(node, line := Line(*json.loads(text)))
+                        last[node] = max(last[node], line.time)
+                ended.wait(AGAIN_SECONDS)
+        ended.set()
+
+    for node in last:
+        threading.Thread(target=follow_node, args=(node,), daemon=True).start()
+    ended.wait()
+
+
+def _describe(node: str, line: Line) -> Dict[str, Any]:
+    return {"time": line.time / BILLION, "node": node, "container": line.source, "text": line.text.rstrip("\n")}
+
+
+def _spell_line(node: str, line: Line, timestamps: bool) -> str:
+    time = f"{datetime.fromtimestamp(line.time / BILLION, timezone.utc):%Y-%m-%d %H:%M:%S}Z " * timestamps
+    return f"{time}{clean_line(line.source)} {node} | {clean_line(line.text)}"

@@ -1,0 +1,130 @@
+"""osvc-ha project-part: one node's part of a verb for projects. Only osvc-ha calls this."""
+
+from __future__ import annotations
+
+import json
+import os
+import queue
+import sys
+import threading
+from typing import Any, Tuple
+
+import click
+
+from osvc_ha.agents.sockets import local_name
+from osvc_ha.host import Host
+from osvc_ha.machine.interruption import InterruptibleHost
+from osvc_ha.operations.file_copies import LONGEST
+from osvc_ha.operations.orders import Orders
+from osvc_ha.planner.errors import ApplyError, NotConverged
+from osvc_ha.projects import node_saving
+from osvc_ha.projects.logs import Line, Reader
+from osvc_ha.projects.records import Place, load_fields
+from osvc_ha.projects.repositories import receive_copy
+from osvc_ha.projects.restic import Repository, Restic
+from osvc_ha.projects.swapping import Swap
+from osvc_ha.projects.updating import sum_config
+from osvc_ha.terminal import options, shape
+
+LOAD_SECONDS = 60.0
+
+
+@click.group(hidden=True)
+def command() -> None:
+    """Do this node's part of logs, update or backup."""
+
+
+def _send(message: object) -> None:
+    click.echo(json.dumps(message))
+
+
+@command.command()
+@click.argument("paths", nargs=-1)
+@click.option("--tail", type=int, required=True)
+@click.option("--since", type=int, default=0)
+@click.option("--follow", is_flag=True)
+def logs(paths: Tuple[str, ...], tail: int, since: int, follow: bool) -> None:
+    """Print each line as JSON. --follow ends with the standard input."""
+    host, lock, ended = Host(), threading.Lock(), threading.Event()
+    cluster = options.Source(None, "", host).read()
+    reader = Reader([cluster.object(path) for path in paths], tail, since, host)
+
+    def emit(line: Line) -> None:
+        with lock:
+            _send(line)
+
+    def await_end() -> None:
+        while os.read(0, 1):
+            pass
+        ended.set()
+
+    for line in reader.read_past():
+        emit(line)
+    if follow:
+        threading.Thread(target=await_end, daemon=True).start()
+        reader.follow(emit, ended)
+
+
+@command.command()
+@click.argument("path")
+@click.option("--sum", "checksum", required=True)
+@click.option("--beside", is_flag=True)
+@click.option("--unless", multiple=True)
+@click.option("--within", "seconds", type=float, required=True)
+@shape.output
+def swap(path: str, checksum: str, beside: bool, unless: Tuple[str, ...], seconds: float, form: str) -> None:
+    """Replace a service's containers by those of the config with this checksum."""
+    orders = Orders(seconds, lambda line: None, Host())
+
+    def is_ready() -> bool:
+        service = orders.read().object(path)
+        return sum_config(service.config) == checksum and orders.local in service.instances and service.instances[orders.local].frozen
+
+    if not orders.host.wait(is_ready, LOAD_SECONDS, 0.1):
+        raise NotConverged(f"the agent has not frozen the instance and loaded its config after {LOAD_SECONDS:g} s; repeat this command")
+    work = Swap(path, orders)
+    work.prepare(beside)
+    if not work.has_containers(unless):
+        work.replace_beside() if beside else work.replace_in_place()
+    shape.show(form, {"done": True}, ())
+
+
+@command.command()
+@click.argument("project")
+def save(project: str) -> None:
+    """Save folders and stores. The standard input has the order, and then a line for each step."""
+    host, lines = InterruptibleHost(), queue.SimpleQueue[Any]()
+    orders, order = Orders(LONGEST, lambda line: None, host), json.loads(sys.stdin.readline())
+
+    def listen() -> None:
+        """The end of the input also ends a copy that runs."""
+        while line := os.read(0, 4096):
+            lines.put(line)
+        lines.put(None)
+        host.interrupt()
+
+    def meet(step: str) -> None:
+        _send(step)
+        if lines.get() is None:
+            raise ApplyError("the node that leads the backup is gone")
+
+    if "repository" in order:
+        sink = node_saving.sink_into_repository(Restic(load_fields(Repository, order["repository"]), orders.local, host), order["point"])
+    else:
+        sink = node_saving.sink_into_folder(order["node"], order["folder"], orders)
+    threading.Thread(target=listen, daemon=True).start()
+    places = [load_fields(Place, fields) for fields in order["places"]]
+    _send(node_saving.Work(project, sink, "repository" in order, orders).run(places, order["images"], meet, host.interrupt))
+
+
+@command.command()
+@click.argument("ids", nargs=-1)
+def copy(ids: Tuple[str, ...]) -> None:
+    """Copy snapshots from this node's repository to the one on the standard input."""
+    receive_copy(load_fields(Repository, json.load(sys.stdin)), ids, Orders(LONGEST, lambda line: None, Host()))
+
+
+@command.command()
+def reach() -> None:
+    """Fail unless this node reads the repository on the standard input."""
+    Restic(load_fields(Repository, json.load(sys.stdin)), local_name(), Host()).list_snapshots()

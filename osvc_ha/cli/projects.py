@@ -1,0 +1,69 @@
+"""What the verbs for projects share."""
+
+from __future__ import annotations
+
+import functools
+import sys
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from typing import Any
+
+import click
+
+from osvc_ha.cluster.projects import is_project, list_imported, read_namespace
+from osvc_ha.cluster.types import full_path
+from osvc_ha.host import Host
+from osvc_ha.operations.orders import Orders
+from osvc_ha.planner.errors import ConfigError, HaError
+from osvc_ha.projects.reaching import pass_command
+from osvc_ha.projects.settings import find_settings
+from osvc_ha.terminal import options, shape
+
+PATIENCE = shape.within(600, "The time limit for each step, except for copies.", click.IntRange(20, 86400))
+HERE = click.option("--here", is_flag=True, help="Work on this node, and not on the one that has the project's directory.")
+Command = Callable[..., Any]
+
+
+def go_on_at(node: str, here: bool, orders: Orders, *more: str) -> None:
+    """Run the current command on another living node, and exit. more: what keeps that node from passing it on."""
+    if not here and node != orders.local and node in orders.read().alive():
+        click.echo(f"{node} goes on", err=True)
+        click.get_current_context().exit(pass_command(node, (*sys.argv[1:], *(more or ("--here",)))))
+
+
+def spell_size(size: int) -> str:
+    """Return bytes for people."""
+    return f"{size / 2**30:.1f} GB" if size >= 2**30 else f"{size / 2**20:.1f} MB"
+
+
+def or_of_project(handler: Command, own: Sequence[str], shared: Sequence[str]) -> Callable[[Command], Command]:
+    """Let a verb for stores take a project too. own: the parameters that only a project takes. shared: those that both take."""
+
+    def decorate(function: Command) -> Command:
+        @functools.wraps(function)
+        def command(service: str, **given: Any) -> Any:
+            project = "" if given["snapshot"] else _find_project(service, bool(given.get("repository")))
+            ctx, taken = click.get_current_context(), {*own, *shared, "form", "dry_run"} if project else given.keys() - {*own}
+            for parameter in (one for one in ctx.command.params if one.name in given and one.name not in taken):
+                if ctx.get_parameter_source(str(parameter.name)) is click.core.ParameterSource.COMMANDLINE:
+                    raise ConfigError(
+                        f"{parameter.opts[0]}: is for a {'store' if project else 'project'}, and {service} is none; leave it out"
+                    )
+            values = {name: value for name, value in given.items() if name in taken}
+            return handler(project, **values) if project else function(service=service, **values)
+
+        return command
+
+    return decorate
+
+
+def _find_project(name: str, has_repository: bool) -> str:
+    """Return the project that a word names, also by one of its applications; "" for any other word. A removed one may have backups."""
+    host = Host()
+    with suppress(HaError):
+        cluster = options.Source(None, "", host).read()
+        if (path := full_path(name)) in cluster.objects:
+            return read_namespace(path) if path in list_imported(read_namespace(path), cluster) else ""
+        if "/" not in name and (is_project(name, cluster) or find_settings(name, host)):
+            return name
+    return name if has_repository and "/" not in name else ""

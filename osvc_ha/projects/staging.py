@@ -1,0 +1,91 @@
+"""Makes the files of a project from their layers, in a folder of this node. They are what its containers of Compose would have."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from osvc_ha.operations.file_copies import LONGEST
+from osvc_ha.operations.images import read_image_id
+from osvc_ha.operations.obstacles import ROOM, read_free_bytes
+from osvc_ha.operations.orders import Orders
+from osvc_ha.planner.errors import ApplyError, HaError, UnsafePlan
+from osvc_ha.plugins.saving import load_saving
+
+from . import points
+from .containers import DOCKER
+from .folder_layers import finish_folder, lay_over
+from .records import Image, Place, Record
+from .repositories import Opened
+
+STAGING = Path("/var/lib/osvc_ha/restoring")
+
+
+class Staged(NamedTuple):
+    """Holds each folder, file or store's directory. holds: a sentence for each store."""
+
+    paths: Mapping[Place, Path]
+    holds: Sequence[str]
+
+
+def assemble_places(
+    record: Record, parts: Mapping[str, Mapping[str, Any]], fetch: Callable[[str], Iterator[Path]], orders: Orders
+) -> Staged:
+    """fetch: yields the layers of a part, the lowest first. A place that the parts lack is left out."""
+    paths, holds = {}, []
+    for place in (place for place in record.places if points.name_place(place) in parts):
+        name, layers = points.name_place(place), fetch(points.name_place(place))
+        orders.say(f"making {place.title}")
+        if (folder := next(layers, None)) is None:
+            raise ApplyError(f"the files of {place.title} are missing; choose another backup")
+        for layer in layers:
+            lay_over(layer, folder, orders.host)
+            orders.host.remove_tree(layer)
+        if place.system:
+            try:
+                said = load_saving(place.system).release(place.image, folder, parts[name]["facts"], place.parts, orders.host)
+            except HaError as error:
+                raise ApplyError(f"the data of {place.container} does not open: {error}") from error
+            holds.append(f"{place.container}: {said}")
+        paths[place] = folder if place.system else finish_folder(folder, parts[name]["facts"], orders.host)
+    return Staged(paths, holds)
+
+
+def fetch_point(opened: Opened, point: points.Point, record: Record, parts: Mapping[str, Any], root: Path, orders: Orders) -> Staged:
+    """Bring a restore point's images into the engine, and its data below an empty folder."""
+    if ROOM * point.size > (free := read_free_bytes(str(root), orders.local, orders)):
+        raise UnsafePlan(
+            f"{orders.local} has {free >> 20} MB free in {root}, and the backup needs {int(ROOM * point.size) >> 20} MB; make room"
+        )
+    for image in record.images:
+        _supply_image(image, opened, root, orders)
+
+    def fetch(name: str) -> Iterator[Path]:
+        for snapshot in points.list_layers(name, point, opened.snapshots):
+            yield opened.restic.fetch_folder(snapshot, root / snapshot.host)
+
+    return assemble_places(record, parts, fetch, orders)
+
+
+def _supply_image(image: Image, opened: Opened, root: Path, orders: Orders) -> None:
+    if read_image_id(DOCKER, image.id, orders):
+        return
+    saved = [one for one in opened.snapshots if one.host == points.name_image(image.id)]
+    orders.say(f"{'loading' if saved else 'pulling'} {image.name}")
+    if saved:
+        file = opened.restic.fetch_folder(saved[-1], root / saved[-1].host) / "image.tar"
+        orders.run([DOCKER, "load", f"--input={file}"], seconds=LONGEST)
+        os.unlink(file)
+    else:
+        orders.run([DOCKER, "pull", image.digest or image.name], seconds=LONGEST)
+
+
+def name_images(record: Record, orders: Orders) -> None:
+    """Give each image of a record its name on this node."""
+    for image in (image for image in record.images if "@" not in image.name):
+        # Another kind of image store gives the same image another id.
+        known = next((name for name in (image.id, image.digest) if name and read_image_id(DOCKER, name, orders)), "")
+        if known:
+            orders.run([DOCKER, "tag", known, image.name])

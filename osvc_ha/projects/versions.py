@@ -1,0 +1,109 @@
+"""A version of a service: its config, the values of its cfg and sec objects, and its images. An update keeps the one that it replaces."""
+
+from __future__ import annotations
+
+import re
+import shlex
+from collections.abc import Collection, Mapping, Sequence
+from functools import partial
+from typing import Dict, List, NamedTuple, Optional
+
+from osvc_ha.agents.service_login import Sec
+from osvc_ha.cluster.projects import read_namespace
+from osvc_ha.cluster.types import Object, Sections, filled
+from osvc_ha.host import Host
+from osvc_ha.machine.parallel import of_each
+from osvc_ha.operations import images
+from osvc_ha.operations.orders import Orders
+from osvc_ha.operations.undoing import Undoing
+from osvc_ha.planner.errors import ApplyError
+from osvc_ha.sources.containers import command_of
+
+from .containers import DOCKER, list_containers, list_nodes
+from .records import OF_DEPLOYS, load_fields, read_value, store_values
+
+MIGRATIONS = "a migration that a version has made in its database is not undone"
+
+
+class Version(NamedTuple):
+    """Holds a version. images: name -> id. containers: node -> the ids of those that ran it. replaced: when, by the clock."""
+
+    path: str
+    config: Sections
+    objects: Mapping[str, Mapping[str, str]]
+    images: Mapping[str, str]
+    containers: Mapping[str, Sequence[str]]
+    replaced: float
+
+
+def read_version(service: Object, keys: Mapping[str, Collection[str]], now: float, orders: Orders) -> Version:
+    """Return what runs. keys: object -> the keys that are about to change. A tag may mean another image by now, so containers tell."""
+    objects = {path: {key: value for key in names if (value := Sec(path, orders.host).read_plain(key))} for path, names in keys.items()}
+    ids: Dict[str, str] = {}
+    containers: Dict[str, List[str]] = {}
+    for node in list_nodes(service, orders.read()):
+        for container in list_containers(service):
+            argv = [*command_of(container.engine, orders.host), "container", "inspect", "--format={{.Id}} {{.Image}} {{.State.Running}}"]
+            if len(words := orders.attempt([*argv, container.name], node).out.split()) == 3:
+                ids[filled(service.config[container.rid]["image"], service)] = words[1]
+                containers.setdefault(node, []).extend(words[:1] * (words[2] == "true"))
+    return Version(service.path, {name: dict(keys) for name, keys in service.config.items()}, objects, ids, containers, now)
+
+
+def _name_key(path: str) -> str:
+    return f"before.{path.rpartition('/')[2]}"
+
+
+def find_engine(config: Sections) -> str:
+    """Return what runs a service's containers."""
+    return "podman" if any(keys.get("type") == "podman" for keys in config.values()) else DOCKER
+
+
+def name_kept_images(path: str) -> str:
+    """Return the name under which a service's earlier images are kept. Each has a tag of its own."""
+    return f"osvc-ha-before/{re.sub('[^a-z0-9]+', '-', path.lower())}"
+
+
+def keep_versions(versions: Sequence[Version], orders: Orders, undoing: Undoing) -> None:
+    """Remember versions before they are replaced, so that a rollback also works when this node is lost meanwhile."""
+    if versions:
+        undoing.note(partial(_store_versions, {version.path: find_earlier(version.path, orders.host) for version in versions}))
+        _store_versions({version.path: version for version in versions}, orders)
+
+
+def _store_versions(versions: Mapping[str, Optional[Version]], orders: Orders) -> None:
+    """Their images get a name, because `docker image prune` removes those without one."""
+    values = {_name_key(path): version and version._asdict() for path, version in versions.items()}
+    store_values(read_namespace(next(iter(versions))), OF_DEPLOYS, values, orders)
+    tags = [
+        shlex.join((find_engine(version.config), "tag", identity, f"{name_kept_images(version.path)}:{number}"))
+        for version in filter(None, versions.values())
+        for number, identity in enumerate(version.images.values(), 1)
+    ]
+    of_each(partial(orders.attempt, ["sh", "-c", "; ".join(tags)]), orders.read().alive())
+
+
+def find_earlier(path: str, host: Host) -> Optional[Version]:
+    """Return the version before a service's last update; None if it has had none."""
+    fields = read_value(read_namespace(path), OF_DEPLOYS, _name_key(path), host)
+    return load_fields(Version, fields) if fields else None
+
+
+def restore_inputs(version: Version, orders: Orders) -> None:
+    """Give the objects a version's values, and each image's name its meaning. The config is left to the caller."""
+    for path, values in version.objects.items():
+        if values:
+            orders.store(path, values)
+    engine, cluster = find_engine(version.config), orders.read()
+    nodes = [node for node in cluster.object(version.path).scope if node in cluster.alive()]
+    for name, identity in version.images.items():
+        of_each(partial(_name_image, engine, name, identity, orders), nodes)
+
+
+def _name_image(engine: str, name: str, identity: str, orders: Orders, node: str) -> None:
+    if images.read_image_id(engine, name, orders, node).removeprefix("sha256:") == identity.removeprefix("sha256:"):
+        return
+    if node != orders.local and images.read_image_id(engine, identity, orders):
+        images.copy_image(engine, identity, [node], orders)
+    if (done := orders.attempt([engine, "tag", identity, name], node)).code and node in orders.read().alive():
+        raise ApplyError(f"{node} no longer has the earlier image of {name} ({done.words}); deploy that version from its Compose file")
