@@ -6,9 +6,12 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Dict, List, NamedTuple, Tuple
 
+from osvc_ha.backups.verdict import schedule_of
+from osvc_ha.cluster import projects
 from osvc_ha.cluster.addresses import is_loopback
 from osvc_ha.cluster.agent_words import spelled
 from osvc_ha.cluster.bindings import forbidden
+from osvc_ha.cluster.imported import OFF_SITE
 from osvc_ha.cluster.needed_ports import clashes
 from osvc_ha.cluster.networks import list_needs
 from osvc_ha.cluster.schedules import add_all_weeks
@@ -206,7 +209,7 @@ def _risks(forecast: Forecast, path: str) -> Iterator[Tuple[str, str]]:
             cause = "it publishes a port on loopback, so the proxy in front of it has to run on every node"
             yield cause, "osvc-ha labels  # shows the ports; install that proxy on each node"
     nightly = f"env.backup_schedule={add_all_weeks(NIGHTLY) if cluster.agent == '3' else NIGHTLY}"
-    if profile.no_backups:
+    if profile.no_backups and not _is_saved_with_project(path, cluster):
         yield "it has no scheduled backup", forecast.set(path, nightly)
     if profile.no_repository:
         # `osvc-ha restart` would refuse until each follower has taken the keyword.
@@ -267,8 +270,29 @@ def _spell_new_key(agent: str, name: str, key: str) -> str:
     return spelled(agent, "add_key", "KEY" if "*" in key else key, "--from", "FILE", path=name)
 
 
+def _can_save_project(project: str, cluster: Cluster) -> bool:
+    """A store from the nodes' packages has backups of its own."""
+    return all(cluster.objects[path].env.get("image") for path in projects.list_stores(project, cluster))
+
+
+def _is_saved_with_project(path: str, cluster: Cluster) -> bool:
+    project = projects.read_namespace(path)
+    return path in projects.list_stores(project, cluster) and _can_save_project(project, cluster)
+
+
+def _of_projects(cluster: Cluster) -> Iterator[Finding]:
+    for project in (name for name in projects.list_projects(cluster) if _can_save_project(name, cluster)):
+        scheduler = cluster.objects.get(projects.locate_scheduler(project))
+        if not scheduler or not schedule_of(scheduler):
+            yield Finding(RISK, (), (), f"the project {project} has no scheduled backup", f"osvc-ha backup {project} --schedule nightly")
+        elif scheduler.env.get(OFF_SITE) != "true":
+            remedy = f"osvc-ha backup {project} --repository URL  # docs/second-day.md, Backups"
+            yield Finding(RISK, (), (), f"the backups of {project} are only on the nodes, and are lost with them", remedy)
+
+
 def _of_cluster(forecast: Forecast) -> Iterator[Finding]:
     cluster, known = forecast.cluster, forecast.known
+    yield from _of_projects(cluster)
     for problem in (*forecast.discovery.problems, *clashes(cluster, forecast.discovery.listeners)):
         yield Finding(RISK, (problem.path,), (), problem.message, forecast.edit(problem.path, "correct the label or the published port"))
     if any(map(forecast.may_run_twice, cluster.objects.values())):

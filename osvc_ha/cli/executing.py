@@ -10,7 +10,8 @@ from typing import List, Tuple
 import click
 
 from osvc_ha.cluster.projects import is_project, select_services
-from osvc_ha.cluster.types import Cluster
+from osvc_ha.cluster.stores import BY_SYSTEM
+from osvc_ha.cluster.types import Cluster, Object, filled
 from osvc_ha.host import Host
 from osvc_ha.machine.ssh import ssh_to
 from osvc_ha.operations.orders import Orders
@@ -48,6 +49,7 @@ def command(user: str, node: str, service: str, words: Tuple[str, ...]) -> None:
         node = node or targets.find_target(found.path, "", None, None, "", "backup").state()[0]
         if not node:
             raise ObserveError(f"{found.path}: has no leader; name a member with --node, or see `osvc-ha status {found.path}`")
+        _tell_of_port(found)
     rows = [row for row in list_rows(paths, orders) if node in ("", row.node) and name in ("", row.container)]
     has_terminal = sys.stdin.isatty() and sys.stdout.isatty()
     if rows or not is_store:
@@ -60,6 +62,13 @@ def command(user: str, node: str, service: str, words: Tuple[str, ...]) -> None:
     if cluster.node(node).name != cluster.local:
         argv = [*ssh_to(node, *("-qt",) * has_terminal), shlex.join(argv)]
     os.execvp(argv[0], argv)  # noqa: S606
+
+
+def _tell_of_port(store: Object) -> None:
+    """A member is in its node's network, where the usual port may lead to another store. Only psql is told of its own."""
+    kind, port = BY_SYSTEM.get(find_store_system(store)), filled(store.env.get("osvc.l4.port", ""), store)
+    if kind and kind.system != "patroni" and port not in ("", str(kind.clients.port)):
+        click.echo(f"! {store.path} has the port {port}; a client that takes the usual one may reach another store", err=True)
 
 
 def _find_container(project: str, name: str, paths: List[str], cluster: Cluster) -> Tuple[List[str], str]:

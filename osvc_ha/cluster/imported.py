@@ -2,8 +2,11 @@
 
 # ORIGINALS has NAME:CHECKSUM for each text file that is mounted without :ro.
 # It and DIGEST cover secrets, so only the deployed config has them.
-MARKS = PROJECT, FOLDERS, DIGEST, ORIGINALS = "compose_project", "compose_folders", "compose_digest", "compose_originals"
+PROJECT, FOLDERS, DIGEST, ORIGINALS = "compose_project", "compose_folders", "compose_digest", "compose_originals"
 # In an adopted store: the old server's data directory in its container, the owner of that directory, and the only entries that count.
 DATA, OWNER, PARTS = "compose_data", "compose_owner", "compose_parts"
 # In an application: STOP_FIRST keeps two versions from running at once.
 UPDATE, STOP_FIRST = "osvc.update", "stop-first"
+# In the service of a project's scheduled backups: whether they leave the cluster.
+OFF_SITE = "backup_off_site"
+MARKS = PROJECT, FOLDERS, DIGEST, ORIGINALS, DATA, OWNER, PARTS, OFF_SITE

@@ -9,8 +9,8 @@ from osvc_ha.cluster.imported import DATA, PROJECT
 from osvc_ha.cluster.types import Cluster, full_path
 from osvc_ha.planner.errors import ConfigError
 
-# The service that runs a project's scheduled backups, and the value of its [env] that says whether they leave the cluster.
-SCHEDULER, OFF_SITE = "osvc-ha-backup", "backup_off_site"
+# The service that runs a project's scheduled backups.
+SCHEDULER = "osvc-ha-backup"
 
 
 def read_namespace(path: str) -> str:

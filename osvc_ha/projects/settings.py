@@ -9,7 +9,8 @@ from typing import Dict, List, NamedTuple, Optional
 
 from osvc_ha import PROGRAM
 from osvc_ha.backups.kinds import Storage
-from osvc_ha.cluster.projects import OFF_SITE, locate_scheduler
+from osvc_ha.cluster.imported import OFF_SITE
+from osvc_ha.cluster.projects import locate_scheduler
 from osvc_ha.cluster.schedules import add_all_weeks
 from osvc_ha.cluster.types import Cluster, Sections
 from osvc_ha.host import Host
