@@ -404,7 +404,7 @@ def _cut_over(
         deployment = Deployment(result, orders)
         lines = Cutover(deployment, undoing, versions).run()
         recording.record_deploy(deployment, folder, bool(versions))
-    lines += [f"`osvc-ha rollback {result.choices.namespace} --yes` returns to the version before; {MIGRATIONS}"] * bool(versions)
+    lines += [f"`osvc-ha rollback {result.choices.namespace} --yes` takes this back; {MIGRATIONS}"] * bool(versions)
     # Somebody may have chosen other timers since the first import.
     applications = (
         service for path, service in deployment.earlier.items() if path not in (one.path for one in (result.proxy, result.network) if one)

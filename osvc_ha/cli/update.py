@@ -11,7 +11,7 @@ from typing import List
 import click
 
 from osvc_ha import PROGRAM
-from osvc_ha.cli import importing
+from osvc_ha.cli import importing, page
 from osvc_ha.cli.projects import HERE, PATIENCE, go_on_at
 from osvc_ha.cluster.imported import PROJECT
 from osvc_ha.cluster.projects import is_project, list_imported, read_namespace, select_services
@@ -132,7 +132,7 @@ def _update_image(service: Object, image: str, pull: bool, backup: bool, yes: bo
         images.pull_missing_image(engine, image, hasty)
         images.copy_image(engine, image, set(service.scope) - {orders.local}, hasty)
         replace_version(path, config, hasty)
-    lines = [f"{path} runs {image}", f"`osvc-ha rollback {path} --yes` returns to the version before; {MIGRATIONS}"]
+    lines = [f"{path} runs {image}", f"`osvc-ha rollback {path} --yes` takes this back; {MIGRATIONS}"]
     return shape.show(form, {"messages": lines, "done": True}, lines)
 
 
@@ -160,7 +160,7 @@ def rollback(service: str, backup: bool, seconds: int, yes: bool, form: str) -> 
     if not versions:
         raise ConfigError(f"{service}: has had no update, so there is no version before")
     lines = [
-        f"{one.path} returns to {', '.join(one.images) or 'its earlier config'}: {describe_update(cluster.object(one.path), one.config)}"
+        f"{one.path} returns to the version that ran until {page.written(one.replaced)}: {describe_update(cluster.object(one.path), one.config)}"
         for one in versions
     ]
     lines += (f"! {node} is down, and keeps the newer image; repeat the deploy later" for node in cluster.nodes.keys() - {*cluster.alive()})

@@ -88,6 +88,10 @@ class Swap:
         self._remove(self._containers)
         rids = ",".join((*(container.rid for container in self._containers), *self._own))
         self._orders.act(self._service.path, "start_instance", "", "--rid", rids)
+        # The watcher would do this at its next check.
+        joined = {one.name: one.hosts for one in list_joined(self._service, self._cluster.local)}
+        for container in (container for container in self._containers if container.name in joined):
+            self._join_network(container, joined[container.name])
         for container in self._containers:
             await_ready(container.engine, container.name, expected[container], self._orders.seconds, self._host, keep_log)
 
@@ -176,13 +180,13 @@ class Swap:
             self._remove([twin])
             self._host.sleep(NOTICE_SECONDS)
 
-    def _join_network(self, twin: Container, hosts: str) -> None:
-        if (network := find_network(self._service)) and (described := self._inspect(twin))["State"]["Running"]:
+    def _join_network(self, container: Container, hosts: str) -> None:
+        if (network := find_network(self._service)) and (described := self._inspect(container)).get("State", {}).get("Running"):
             resolver = read_table(self._cluster.object(network)).resolver * (self._cluster.agent == "3")
             try:
                 adjust_container(described, hosts, resolver, self._host)
             except ApplyError:
-                if self._inspect(twin)["State"]["Running"]:
+                if self._inspect(container).get("State", {}).get("Running"):
                     raise
 
     def _read_secrets(self, entries: str) -> Dict[str, str]:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import hashlib
 import json
 from collections.abc import Mapping, Sequence
+from contextlib import ExitStack
 from dataclasses import replace
 from typing import List, Tuple
 
@@ -51,39 +52,30 @@ def describe_update(service: Object, config: Sections) -> str:
 
 
 def replace_version(path: str, config: Sections, orders: Orders, unless: Mapping[str, Sequence[str]] = {}) -> None:
-    """Install a config, and run its containers. unless: node -> containers that need no replacement while they run."""
+    """Install a config, and run its containers. unless: node -> containers that need no replacement while they run.
+
+    After a failure the instance stays frozen until ``put_back``, or the agent would restart the failed container, or move it.
+    """
     service = orders.read().object(path)
     if not can_swap(service, config):
         orders.install(path, config)
         return orders.start(path)
     new, nodes = replace(service, config=config), list_nodes(service, orders.read())
     is_beside = not find_hindrance(service, new)
-    frozen = [node for node in nodes if not service.instances[node].frozen]
-    try:
-        # The other nodes stay free to start the service, if this one is lost meanwhile.
-        for node in frozen:
-            orders.quietly().act(path, "freeze_instance", node)
-        if is_beside:
-            _reserve_address(new, orders)
-        _install(service, config, nodes, orders)
-        for node in nodes:
-            if not unless:
-                orders.say(f"{path} on {node}: {describe_update(service, config)}")
-            _swap(path, node, ["--beside"] * is_beside + [f"--unless={identity}" for identity in unless.get(node, ())], orders)
-    finally:
-        patient = orders.patiently().quietly()
-        for node in (node for node in frozen if node in patient.read().alive()):
-            _try_to_thaw(path, node, patient)
+    thawed = [node for node in nodes if not service.instances[node].frozen]
+    # The other nodes stay free to start the service, if this one is lost meanwhile.
+    for node in thawed:
+        orders.quietly().act(path, "freeze_instance", node)
+    if is_beside:
+        _reserve_address(new, orders)
+    _install(service, config, nodes, orders)
+    for node in nodes:
+        if not unless:
+            orders.say(f"{path} on {node}: {describe_update(service, config)}")
+        _swap(path, node, ["--beside"] * is_beside + [f"--unless={identity}" for identity in unless.get(node, ())], orders)
+    for node in thawed:
+        orders.quietly().act(path, "thaw_instance", node)
     return None
-
-
-def _try_to_thaw(path: str, node: str, orders: Orders) -> None:
-    try:
-        orders.act(path, "thaw_instance", node)
-    except HaError:
-        if orders.host.wait(lambda: node not in orders.read().alive(), 30.0, EVERY):
-            return
-        raise
 
 
 def _install(service: Object, config: Sections, running: Sequence[str], orders: Orders) -> None:
@@ -145,13 +137,18 @@ def put_back(version: Version, orders: Orders) -> None:
 
     if not orders.read().object(path).placed() or version.containers.keys() - {*orders.read().alive()}:
         orders.host.wait(is_settled, min(orders.seconds, 120.0), EVERY)
-    orders.clear(path)
-    return replace_version(path, version.config, orders, version.containers)
+    try:
+        orders.clear(path)
+        return replace_version(path, version.config, orders, version.containers)
+    finally:
+        for node in {*orders.read().alive()} & {*orders.read().object(path).scope} - {*version.frozen}:
+            orders.quietly().act(path, "thaw_instance", node)
 
 
 def return_to(versions: Sequence[Version], orders: Orders) -> None:
     """Run earlier versions again, with their objects and images."""
-    for version in versions:
-        restore_inputs(version, orders)
-    for version in versions:
-        put_back(version, orders)
+    with ExitStack() as later:
+        for version in versions:
+            later.callback(put_back, version, orders)
+        for version in versions:
+            restore_inputs(version, orders)

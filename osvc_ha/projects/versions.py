@@ -22,11 +22,14 @@ from osvc_ha.sources.containers import command_of
 from .containers import DOCKER, list_containers, list_nodes
 from .records import OF_DEPLOYS, load_fields, read_value, store_values
 
-MIGRATIONS = "a migration that a version has made in its database is not undone"
+MIGRATIONS = "a database's migration is not undone by a return to the older version"
 
 
 class Version(NamedTuple):
-    """Holds a version. images: name -> id. containers: node -> the ids of those that ran it. replaced: when, by the clock."""
+    """Holds a version. images: name -> id. containers: node -> the ids of those that ran it. replaced: when, by the clock.
+
+    frozen: the nodes whose instance a person had frozen.
+    """
 
     path: str
     config: Sections
@@ -34,6 +37,7 @@ class Version(NamedTuple):
     images: Mapping[str, str]
     containers: Mapping[str, Sequence[str]]
     replaced: float
+    frozen: Sequence[str] = ()
 
 
 def read_version(service: Object, keys: Mapping[str, Collection[str]], now: float, orders: Orders) -> Version:
@@ -47,7 +51,8 @@ def read_version(service: Object, keys: Mapping[str, Collection[str]], now: floa
             if len(words := orders.attempt([*argv, container.name], node).out.split()) == 3:
                 ids[filled(service.config[container.rid]["image"], service)] = words[1]
                 containers.setdefault(node, []).extend(words[:1] * (words[2] == "true"))
-    return Version(service.path, {name: dict(keys) for name, keys in service.config.items()}, objects, ids, containers, now)
+    frozen = [node for node, instance in service.instances.items() if instance.frozen]
+    return Version(service.path, {name: dict(keys) for name, keys in service.config.items()}, objects, ids, containers, now, frozen)
 
 
 def _name_key(path: str) -> str:

@@ -158,7 +158,7 @@ def test_gitea_is_updated_on_its_node_and_a_bad_update_takes_itself_back(lab):
     change_gitea(lab, 'printf "#!/bin/sh\\necho broken on purpose; exit 9" >/usr/bin/entrypoint')
     assert attempt(lab, "osvc-ha update gitea --yes").code == 5
     lab.wait("Gitea", lambda: all(map(lab.user.is_served, NODES)))
-    logs = run(lab, f"osvc-ha logs {GITEA} --tail 5000 | grep -v HTTPRequest")
+    logs = run(lab, f"osvc-ha logs {GITEA} --tail 5000 | grep -E 'broken|Shutting down'")
     assert "gitea.server n1 | " in logs and "gitea.server n3 | broken on purpose" in logs
     lab.await_serving()
 
