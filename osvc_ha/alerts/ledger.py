@@ -71,7 +71,7 @@ def parse_ledger(text: str) -> Ledger:
         found = json.loads(text)
         unsent = {mark: tuple(Event(str(a), bool(b), float(c)) for a, b, c in events) for mark, events in found["unsent"].items()}
         return Ledger(int(found["serial"]), str(found["sender"]), {key: str(node) for key, node in found["told"].items()}, unsent)
-    except (ValueError, TypeError, KeyError, AttributeError):
+    except (ValueError, TypeError, KeyError, AttributeError, RecursionError):
         return Ledger()
 
 

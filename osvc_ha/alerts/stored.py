@@ -48,7 +48,7 @@ def parse_settings(text: str) -> Settings:
     try:
         found = json.loads(text) if text else Settings()._asdict()
         settings = Settings(tuple(map(str, found["urls"])), str(found["ping"]))
-    except (ValueError, TypeError, KeyError):
+    except (ValueError, TypeError, KeyError, RecursionError):
         raise ConfigError(f"{SETTINGS}: its key {KEY} is damaged; run `osvc-ha alerts --off --yes`, and set the URLs again") from None
     note(*settings.urls, settings.ping)
     return settings

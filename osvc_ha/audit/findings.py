@@ -15,6 +15,7 @@ from osvc_ha.cluster.imported import OFF_SITE
 from osvc_ha.cluster.needed_ports import clashes
 from osvc_ha.cluster.networks import list_needs
 from osvc_ha.cluster.schedules import add_all_weeks
+from osvc_ha.cluster.types import Cluster
 from osvc_ha.doctor.checks.cluster import SLOW_TAKEOVER
 
 from .forecast import COPY_MIDDLEWARE, DOWN, OUTCOMES, Effect, Forecast, relay, supply

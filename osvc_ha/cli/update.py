@@ -160,7 +160,8 @@ def rollback(service: str, backup: bool, seconds: int, yes: bool, form: str) -> 
     if not versions:
         raise ConfigError(f"{service}: has had no update, so there is no version before")
     lines = [
-        f"{one.path} returns to the version that ran until {page.written(one.replaced)}: {describe_update(cluster.object(one.path), one.config)}"
+        f"{one.path} returns to the version that ran until {page.written(one.replaced)}: "
+        + describe_update(cluster.object(one.path), one.config)
         for one in versions
     ]
     lines += (f"! {node} is down, and keeps the newer image; repeat the deploy later" for node in cluster.nodes.keys() - {*cluster.alive()})

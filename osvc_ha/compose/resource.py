@@ -348,7 +348,7 @@ class Resource:
         keys, section = self._keys, self._section
         for key in ("scale", "deploy.replicas", "deploy.mode"):
             keys.take(key, "one container runs on every node" if self._draft.group.everywhere else "one container runs, and fails over")
-        if keys.take("deploy.update_config.order") == STOP_FIRST:
+        if keys.take("deploy.update_config.order", "with a writable folder, the old container always stops first") == STOP_FIRST:
             self._draft.env[UPDATE] = STOP_FIRST
         grace = math.ceil(
             sum(float(n) * UNITS[unit] for n, unit in re.findall(r"([\d.]+)(ms|[hms])", keys.take("stop_grace_period") or "10s"))

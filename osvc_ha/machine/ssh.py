@@ -9,6 +9,8 @@ from typing import Tuple
 OPTIONS = ("-o", "BatchMode=yes", "-o", "ConnectTimeout=5", "-o", "ServerAliveInterval=5")
 # `om cluster ssh trust` of agent 3 makes the first. A key that is named replaces ssh's usual ones, so these are named too.
 KEYS = ("opensvc", "id_ed25519", "id_ecdsa", "id_rsa")
+# The exit code of ssh itself.
+SSH_FAILED = 255
 
 
 def find_key_options() -> Tuple[str, ...]:

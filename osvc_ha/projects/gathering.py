@@ -6,10 +6,11 @@ import json
 import subprocess
 from collections.abc import Mapping, Sequence
 from contextlib import ExitStack, suppress
-from typing import Any, Dict, List, NamedTuple, Optional
+from typing import Any, Dict, List, NamedTuple
 
 from osvc_ha.cluster.our_resources import read_config
 from osvc_ha.machine.child import command
+from osvc_ha.machine.ssh import SSH_FAILED
 from osvc_ha.operations.orders import Orders
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.plugins.saving import load_saving
@@ -82,8 +83,10 @@ def _hear(node: str, worker: subprocess.Popen[str]) -> Any:
     assert worker.stdout and worker.stderr
     if line := worker.stdout.readline():
         return json.loads(line)
-    words: Optional[str] = next(reversed(worker.stderr.read().strip().splitlines()), None)
-    raise ApplyError(f"{node}: {(words or 'the connection has ended').removeprefix('osvc-ha: ')}")
+    words = next(reversed(worker.stderr.read().strip().splitlines()), "it has said nothing")
+    if worker.wait() == SSH_FAILED:
+        raise ApplyError(f"{node} was lost meanwhile ({words}); repeat this command when `osvc-ha status` shows that everything serves")
+    raise ApplyError(f"{node}: {words.removeprefix('osvc-ha: ')}")
 
 
 def _dismiss(worker: subprocess.Popen[str]) -> None:

@@ -8,12 +8,11 @@ from collections.abc import Sequence
 from typing import List
 
 from osvc_ha import PROGRAM
-from osvc_ha.machine.ssh import ssh_to
+from osvc_ha.machine.ssh import SSH_FAILED, ssh_to
 from osvc_ha.planner.errors import ObserveError
 
 # The hidden command that does one node's part of a verb.
 PART = "project-part"
-SSH_FAILED = 255
 
 
 def spell_command(node: str, local: str, words: Sequence[str]) -> List[str]:

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator, Sequence
-from typing import Any, Dict, List, NamedTuple, Tuple
+from collections.abc import Callable, Iterator, Sequence
+from functools import partial
+from typing import Any, Dict, List, NamedTuple, Tuple, TypeVar, Union
 
 from osvc_ha.backups.kinds import SECONDS
+from osvc_ha.machine.parallel import of_each
 from osvc_ha.operations.images import read_image_id
 from osvc_ha.operations.orders import Orders
 from osvc_ha.planner.errors import ApplyError, ConfigError, HaError, ObserveError
@@ -16,12 +18,13 @@ from .containers import DOCKER
 from .gathering import find_holder, gather_parts
 from .reaching import PART, spell_command
 from .records import Place, Record, write_record
-from .restic import ON_NODE, OPEN_SECONDS, Missing, Repository, Restic, Snapshot, locate_on_node
+from .restic import LOCKED, ON_NODE, OPEN_SECONDS, Missing, Repository, Restic, Snapshot, locate_on_node
 from .settings import Settings
 
 FORMAT = 1
 MANIFEST_FILE = "manifest.json"
 SHORT_PAUSE = 1.0
+T = TypeVar("T")
 
 
 class Opened(NamedTuple):
@@ -49,17 +52,22 @@ class Taken(NamedTuple):
 
 def open_repositories(repositories: Sequence[Repository], orders: Orders) -> Tuple[List[Opened], List[HaError]]:
     """Return those that answer, and the errors of the others. One that does not exist yet has no snapshots."""
-    opened, errors = [], list[HaError]()
-    for repository in repositories:
+    alive = orders.read().alive()
+
+    def open_repository(number: int) -> Union[Opened, HaError]:
+        repository = repositories[number]
         restic = Restic(repository, orders.local, orders.host)
+        if repository.url.startswith(ON_NODE) and repository.url.removeprefix(ON_NODE) not in alive:
+            return ObserveError(f"{restic.name}: that node is down")
         try:
-            if repository.url.startswith(ON_NODE) and repository.url.removeprefix(ON_NODE) not in orders.read().alive():
-                raise ObserveError(f"{restic.name}: that node is down")
-            opened.append(Opened(repository, restic, restic.list_snapshots()))
+            return Opened(repository, restic, restic.list_snapshots())
         except Missing:
-            opened.append(Opened(repository, restic, ()))
+            return Opened(repository, restic, ())
         except HaError as error:
-            errors.append(error)
+            return error
+
+    answers = of_each(open_repository, range(len(repositories))).values()
+    opened, errors = [one for one in answers if isinstance(one, Opened)], [one for one in answers if isinstance(one, HaError)]
     if not opened:
         raise type(errors[0])("; ".join(map(str, errors)))
     return opened, errors
@@ -71,6 +79,18 @@ def begin_repository(opened: Opened) -> None:
         opened.snapshots or opened.restic.list_snapshots()
     except Missing:
         opened.restic.run("init", seconds=OPEN_SECONDS)
+
+
+def _despite_dead_locks(work: Callable[[], T], repositories: Sequence[Opened], orders: Orders) -> T:
+    """Each call of restic spends half a second on its key, so the locks are read only when one is in the way."""
+    try:
+        return work()
+    except ApplyError as error:
+        if LOCKED not in str(error):
+            raise
+    for opened in repositories:
+        _remove_dead_locks(opened.restic, orders)
+    return work()
 
 
 def _remove_dead_locks(restic: Restic, orders: Orders) -> None:
@@ -91,14 +111,13 @@ def take_point(project: str, name: str, record: Record, settings: Settings, orde
     """Save a project as one restore point."""
     (first, *others), errors = open_repositories(settings.list_repositories(project), orders)
     begin_repository(first)
-    for opened in (one for one in (first, *others) if one is first or one.snapshots):
-        _remove_dead_locks(opened.restic, orders)
     holders, lacking = _find_holders(record, orders)
     saved = {one.host for one in first.snapshots}
     own = [image for image in record.images if not image.digest]
     images = dict(_find_images([image.id for image in own if points.name_image(image.id) not in saved], record, orders))
     orders.say(f"{project}: saving {len(holders)} folders and stores, and {len(images)} images, in {first.restic.name}")
-    gathered = gather_parts(project, holders, images, {"repository": first.repository._asdict(), "point": name}, orders)
+    sink = {"repository": first.repository._asdict(), "point": name}
+    gathered = _despite_dead_locks(partial(gather_parts, project, holders, images, sink, orders), (first,), orders)
     _refuse_moves(holders, record, orders)
     manifest = {"format": FORMAT, "record": write_record(record), "parts": gathered.parts, "settings": settings._asdict()}
     size, number = (
@@ -145,23 +164,31 @@ def _find_images(ids: Sequence[str], record: Record, orders: Orders) -> Iterator
 
 def _spread_point(first: Opened, others: Sequence[Opened], keep: int, orders: Orders) -> Tuple[List[str], List[str]]:
     """Give the other repositories the newest point, and remove the old ones. Return those that have it, and what has failed."""
-    snapshots = first.restic.list_snapshots()
-    ids, names, failures = [one.id for one in points.list_own(points.list_points(snapshots)[-1:], snapshots)], [], []
-    for opened in (*others, first):
+    first = first._replace(snapshots=first.restic.list_snapshots())
+    newest, having, failures = list(points.list_own(first.points[-1:], first.snapshots)), [first], []
+    for other in others:
         try:
-            if opened is not first:
-                _copy_snapshots(first.repository, opened.repository, ids, orders)
-            names.append(opened.restic.name)
-            if outdated := points.list_outdated(snapshots if opened is first else opened.restic.list_snapshots(), keep):
-                opened.restic.run("forget", "--quiet", "--prune", *(one.id for one in outdated))
+            _despite_dead_locks(partial(_copy_snapshots, first.repository, other.repository, newest, orders), (first, other), orders)
+            having.append(other)
         except HaError as error:
             failures.append(str(error))
-    return sorted(names), failures
+
+    def remove_outdated(number: int) -> str:
+        opened = having[number]
+        try:
+            if ids := [one.id for one in points.list_outdated([*opened.snapshots, *newest * (opened is not first)], keep)]:
+                _despite_dead_locks(partial(opened.restic.run, "forget", "--quiet", "--prune", *ids), (opened,), orders)
+        except HaError as error:
+            return str(error)
+        return ""
+
+    failures += filter(None, of_each(remove_outdated, range(len(having))).values())
+    return sorted(opened.restic.name for opened in having), failures
 
 
-def _copy_snapshots(source: Repository, target: Repository, ids: Sequence[str], orders: Orders) -> None:
+def _copy_snapshots(source: Repository, target: Repository, snapshots: Sequence[Snapshot], orders: Orders) -> None:
     """restic has one set of options for ssh, so the node with the source makes the copy."""
-    argv = spell_command(source.url.removeprefix(ON_NODE), orders.local, (PART, "copy", *ids))
+    argv = spell_command(source.url.removeprefix(ON_NODE), orders.local, (PART, "copy", *(one.id for one in snapshots)))
     if (done := orders.host.run(argv, SECONDS, write_way(target))).code:
         raise ApplyError(done.words.splitlines()[-1].removeprefix("osvc-ha: "))
 

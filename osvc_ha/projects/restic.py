@@ -7,6 +7,7 @@ import os
 import re
 import shlex
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import Any, List, NamedTuple, Tuple
 
@@ -27,13 +28,20 @@ OPEN_SECONDS = 90.0
 INCOMPLETE = 3
 MISSING = re.compile(r"does not exist|no such file|Is there a repository")
 UNREACHED = re.compile(r"dial tcp|connection refused|Access Denied|signature|unable to start the sftp|ssh:|no such host", re.IGNORECASE)
-# A part of restic's message -> the remedy.
+LOCKED = "another restic works on it; wait for that, or run `restic unlock` if it has ended"
+# The lines of a stack trace, and a question that follows any failure to open.
+NOISE = re.compile(r"\s|\S+\.\S+$|Is there a repository")
+# A part of restic's message -> the remedy. The first that fits is given.
 REMEDIES = {
     "wrong password": "it has another password; name another repository, or give that password by --password-file",
     "no space left": "its disk is full; make room there, or lower --keep",
     "SSH_FX_FAILURE": "its disk may be full; make room there, or lower --keep",
-    "already locked": "another restic works on it; wait for that, or run `restic unlock` if it has ended",
+    "already locked": LOCKED,
     "Host key verification": "log in there once by ssh, from each node",
+    "unable to start the sftp": "check that root of each node logs in there by ssh, with its key",
+    "dial tcp": "check that each node reaches that server",
+    "Access Denied": "give its logins by --credentials",
+    "signature": "give its logins by --credentials",
 }
 
 
@@ -91,7 +99,8 @@ class Restic:
             raise ApplyError(f"{self.name}: {str(error).partition('; ')[0]}; {remedy}") from error
 
     def _explain(self, done: Completed) -> str:
-        lines = [line for line in done.words.replace(self._url, "").splitlines() if line.strip() and not re.match(r"\s|\S+\.\S+$", line)]
+        text = "\n".join(map(_unwrap_error, done.words.splitlines())).replace(self._url, "")
+        lines = [line for line in text.splitlines() if line.strip() and not NOISE.match(line)]
         remedy = next((remedy for sign, remedy in REMEDIES.items() if sign in done.err), "")
         return f"{self.name}: {' '.join(dict.fromkeys((*lines[:1], *lines[-1:])))[:300]}{remedy and '; '}{remedy}"
 
@@ -104,7 +113,7 @@ class Restic:
     def list_snapshots(self) -> List[Snapshot]:
         """Return the snapshots, the oldest first. Missing where no repository is, ConfigError for another password."""
         done = self._attempt(("snapshots", "--json", "--no-lock"), OPEN_SECONDS)
-        if done.code and MISSING.search(done.err) and not UNREACHED.search(done.err):
+        if _is_missing(done):
             raise Missing(f"{self.name}: has no backup")
         if done.code:
             raise (ConfigError if "wrong password" in done.err else ObserveError)(self._explain(done))
@@ -134,12 +143,26 @@ class Restic:
     def copy_from(self, folder: Path, ids: Sequence[str]) -> None:
         """Copy snapshots from a repository of this node with the same password. The first copy makes this repository."""
         password = {"RESTIC_FROM_PASSWORD": self._repository.variables["RESTIC_PASSWORD"]}
-        try:
-            self.list_snapshots()
-        except Missing:
+        words = "copy", "--quiet", f"--from-repo={folder}", *ids
+        done = self._attempt(words, SECONDS, (), "", **password)
+        if _is_missing(done):
             # With other parameters nothing would be deduplicated, when this repository takes the next backup.
             self.run("init", f"--from-repo={folder}", "--copy-chunker-params", seconds=OPEN_SECONDS, text="", **password)
-        self.run("copy", "--quiet", f"--from-repo={folder}", *ids, seconds=SECONDS, text="", **password)
+            done = self._attempt(words, SECONDS, (), "", **password)
+        if done.code:
+            raise ApplyError(self._explain(done))
+
+
+def _is_missing(done: Completed) -> bool:
+    return bool(done.code and MISSING.search(done.err) and not UNREACHED.search(done.err))
+
+
+def _unwrap_error(line: str) -> str:
+    """With --json, restic 0.17 and later write their errors as JSON too."""
+    with suppress(ValueError, LookupError, TypeError):
+        entry = json.loads(line)
+        return str(entry["message"] if "message" in entry else entry["error"]["message"])
+    return line
 
 
 def _parse_snapshot(entry: Mapping[str, Any]) -> Snapshot:

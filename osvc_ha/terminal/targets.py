@@ -20,7 +20,7 @@ from osvc_ha.agents.siblings import list_resources
 from osvc_ha.cluster.types import full_path
 from osvc_ha.host import Host
 from osvc_ha.machine import scratch
-from osvc_ha.machine.ssh import ssh_to
+from osvc_ha.machine.ssh import SSH_FAILED, ssh_to
 from osvc_ha.planner.errors import KINDS, ApplyError, ConfigError, ObserveError
 from osvc_ha.plugins.operations import refuse_pipe
 from osvc_ha.plugins.target import Resource, Target
@@ -32,7 +32,6 @@ PATIENCE = shape.within(180, "The time limit for each step.", click.IntRange(20,
 LOCAL = ("settings", "snapshot", "node", "forwarded")
 # The parameter that names a file of this node. Another node gets the content.
 UPLOAD = "file"
-SSH_FAILED = 255
 Command = Callable[..., None]
 
 

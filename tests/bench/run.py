@@ -60,6 +60,7 @@ import postgres_drbd
 import postgres_kills
 import reloads
 import restores
+import second_day
 import shared_port
 import silent_node
 import snapshot_costs
@@ -135,6 +136,7 @@ MODULES = (
     watching_cost,
     observing,
     restores,
+    second_day,
 )
 BENCHES: Mapping[str, ModuleType] = {module.__name__: module for module in MODULES}
 

@@ -78,7 +78,8 @@ def test_a_mistake_is_named_and_nothing_is_written(run, text, option, words):
         ({"ports": ["53:53/udp"]}, "because web publishes 53/udp"),
         ({"ports": ["127.0.0.1:80:80"]}, "web.ports.0.host_ip: it gets no listener"),
         ({"build": "."}, "changed services.web.build: `docker compose build` makes"),
-        ({"deploy": {"update_config": {"order": "start-first"}}}, "refused services.web.deploy.update_config.order"),
+        ({"deploy": {"update_config": {"order": "start-first"}}}, "changed services.web.deploy.update_config.order: with a writable"),
+        ({"deploy": {"update_config": {"delay": "5s"}}}, "refused services.web.deploy.update_config.delay"),
     ],
 )
 def test_the_report_says_what_cannot_move_or_has_changed(run, fields, words):

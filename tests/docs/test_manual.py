@@ -7,6 +7,7 @@ import importlib.util
 import re
 import shlex
 from collections.abc import Iterator
+from itertools import takewhile
 from pathlib import Path
 
 import click
@@ -87,6 +88,9 @@ def unknown(line: str) -> str:
         if found is None:
             return name
         command = found
+    if command.context_settings.get("allow_interspersed_args") is False:
+        # The other words are those of a container's command.
+        words = list(takewhile(lambda word: word.startswith("-"), words))
     known = {option for each in command.params for option in (*each.opts, *each.secondary_opts)} | {"--help", "-h"}
     return " ".join(word for word in words if word.startswith("-") and word.partition("=")[0] not in known)
 

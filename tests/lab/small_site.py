@@ -1,4 +1,4 @@
-"""A project of two tiny web servers on nodes that boot, in several versions; its clients outside; and an inbox for the cluster's messages."""
+"""A project of two tiny web servers on nodes that boot, in several versions; its clients; and an inbox for the cluster's messages."""
 
 from __future__ import annotations
 
@@ -37,8 +37,10 @@ services:
 # A version needs a second for its start. `sick` runs and never serves, and `dead` ends at once.
 SERVE = 'printf "\\033[31mversion %s\\033[0m\\033]0;title\\007\\n" $(cat /www/index.html); sleep 1; exec httpd -f -h /www'
 STARTS = {"1": SERVE, "2": SERVE, "sick": "echo no database; exec sleep 1000", "dead": "echo no such option; exit 3"}
-IMAGE = """cd $(mktemp -d); mkdir bin www; cp /usr/bin/busybox bin; for name in $(busybox --list); do ln -s busybox bin/$name 2>/dev/null; done
-echo -n {version} >www/index.html; cp /root/start-{version} start; tar -c . | docker import -c 'CMD ["sh", "/start"]' -c 'EXPOSE 80' - site:{version}"""
+IMAGE = """cd $(mktemp -d); mkdir bin www; cp /usr/bin/busybox bin
+for name in $(busybox --list); do ln -s busybox bin/$name 2>/dev/null; done
+echo -n {version} >www/index.html; cp /root/start-{version} start
+tar -c . | docker import -c 'CMD ["sh", "/start"]' -c 'EXPOSE 80' - site:{version}"""
 
 
 def set_up(lab, node="n1"):

@@ -46,6 +46,7 @@ NEAR = {
     "systems/mongo/drill.py": "a client, with the time-outs of an application",
     "systems/postgres/": "this node's server",
     "compose/client/adopting.py": "a container of this node",
+    "projects/readiness.py": "a container of this node",
     "systems/redis/client/process.py": "this node's servers",
 }
 

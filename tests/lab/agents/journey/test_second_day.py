@@ -141,7 +141,9 @@ def test_bad_input_an_image_that_never_serves(lab, version, words):
 
 def change_gitea(lab, script):
     settings = """-c 'ENTRYPOINT ["/usr/bin/entrypoint"]' -c 'CMD ["web"]'"""
-    lab.shell("n1", f"docker run --name next --entrypoint sh {IMAGE} -c '{script}' && docker commit {settings} next {IMAGE}; docker rm next")
+    lab.shell(
+        "n1", f"docker run --name next --entrypoint sh {IMAGE} -c '{script}' && docker commit {settings} next {IMAGE}; docker rm next"
+    )
 
 
 def test_gitea_is_updated_on_its_node_and_a_bad_update_takes_itself_back(lab):
@@ -204,15 +206,18 @@ def test_a_backup_is_scheduled_listed_and_verified(lab):
 def test_bad_input_repositories(lab):
     """One is full, locked by a process that has died, unreachable, or has another password. The status warns until a backup works."""
     restic = f"restic -r {REPOSITORY} --password-file /root/backup-password"
-    lab.shell("n2", f"mkfifo /run/never; timeout -s KILL 8 {restic} backup --stdin <>/run/never; test -n \"$({restic} list locks --no-lock)\"")
-    run(lab, BACKUP)
+    lab.shell(
+        "n2", f'mkfifo /run/never; timeout -s KILL 8 {restic} backup --stdin <>/run/never; test -n "$({restic} list locks --no-lock)"'
+    )
+    run(lab, f"{BACKUP} --keep 1 && {BACKUP} && {BACKUP} --keep 7")
     assert not lab.shell("n2", f"{restic} list locks --no-lock --quiet").strip()
-    fill = f"cp -a {REPOSITORY} /root/full; mount -t tmpfs -o size=$(du -sk /root/full | cut -f1)k full {REPOSITORY}; cp -a /root/full/. {REPOSITORY}"
+    fill = f"cp -a {REPOSITORY} /root/full; mount -t tmpfs -o size=$(du -sk /root/full | cut -f1)k full {REPOSITORY}"
+    fill += f"; cp -a /root/full/. {REPOSITORY}"
     with damaged(lab, "n2", f"{fill}; cat /dev/zero >{REPOSITORY}/zeros; true", f"umount {REPOSITORY}; rm -r /root/full"):
         done = attempt(lab, BACKUP, "n3")
     assert done.code == 5 and "make room there" in done.out and "gitea: the backup failed" in lab.osvc_ha("n3", "status").out
     done = attempt(lab, "osvc-ha backup gitea --repository sftp:backup@127.0.0.1:/nowhere")
-    assert done.code == 3 and "sftp:backup@127.0.0.1" in done.out
+    assert done.code == 3 and "sftp:backup@127.0.0.1" in done.out and "message_type" not in done.out
     done = attempt(lab, "echo other >/root/other; osvc-ha backup gitea --password-file /root/other")
     assert done.code == 2 and "it has another password" in done.out
     run(lab, BACKUP)

@@ -13,7 +13,7 @@ from threading import Event
 from typing import Any, Optional
 
 from osvc_ha.machine.lazy_log import LazyLog
-from osvc_ha.machine.ssh import ssh_to
+from osvc_ha.machine.ssh import SSH_FAILED, ssh_to
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.systems.folder.client.link import LONGEST, QUESTION_SECONDS, Link
 from osvc_ha.systems.folder.state import Copy, Record, Term
@@ -22,7 +22,6 @@ from .chain import find_common, name_snapshot
 from .disk import SnapshotDisk
 
 LOG = LazyLog("osvc_ha.folder")
-SSH_FAILED = 255
 CHECK_SECONDS = 0.1
 
 
