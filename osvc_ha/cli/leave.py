@@ -67,7 +67,7 @@ def command(project: str, here: bool, seconds: int, yes: bool, form: str) -> Non
     work.run_compose("config", "--quiet")
     staged = _stop_and_copy(project, record, holders, root, orders)
     try:
-        aside = removal.remove_services(members, project, orders)
+        aside = removal.remove_services(project, members, orders)
         work.place_data(staged.paths, for_import=False)
     except (HaError, OSError) as error:
         left = "; ".join(f"{place.title} in {path}" for place, path in staged.paths.items() if os.path.lexists(path))

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+import io
 import os
-import sys
 from collections.abc import Callable
 from contextlib import redirect_stdout, suppress
 from pathlib import Path
@@ -56,13 +56,15 @@ def restore(
         raise UnsafePlan(f"--as {name}: is taken, or is no name of lower-case letters, digits and -; choose another")
     if not (stored or way["password_file"]):
         raise ConfigError(f"this cluster knows no backup of {project}; add --repository URL and --password-file FILE")
-    if (known := find_record(project, orders.host)) and not (directory or any(way.values())):
-        go_on_at(known.home, here, orders)
     settings = choose_nodes(change_settings(stored or Settings(""), host=orders.host, **way), "", cluster)
     opened, errors = repositories.open_repositories(settings.list_repositories(project), orders)
     chosen, found = repositories.choose_point(opened, point, project)
     manifest = repositories.read_manifest(chosen, found)
     original = load_record(manifest["record"])
+    # An interrupted restore has removed the record.
+    home = (find_record(project, orders.host) or original).home
+    if home in cluster.nodes and not (directory or any(way.values())):
+        go_on_at(home, here, orders)
     is_beside = name != project and project in list_projects(cluster)
     record = _adapt_record(original, name if name != project else "", directory, is_beside, orders.local)
     replaced = list_members(name, cluster)
@@ -125,8 +127,8 @@ def _adapt_record(original: Record, name: str, directory: Optional[str], is_besi
 def _replace_project(name: str, record: Record, staged: staging.Staged, replaced: List[str], orders: Orders) -> List[str]:
     lines, work = list[str](), returning.Returning(record, orders)
     try:
-        if replaced:
-            aside = removal.remove_services(replaced, name, orders)
+        if replaced or removal.find_unfinished(name, orders.host):
+            aside = removal.remove_services(name, replaced, orders)
             lines += (
                 f"{left.node} keeps what it had in {aside}, {spell_size(left.size)}" for left in removal.measure_data([aside], orders)
             )
@@ -148,8 +150,9 @@ def _import_project(record: Record, has_data: bool, orders: Orders) -> None:
     deployment = Deployment(importing.convert_project(choices, folder, orders.read(), orders.host), orders)
     for store in deployment.result.stores.values():
         adopting.initialise_server(store, importing.list_files(choices, folder), deployment)
-    # An audit that finds a service down ends the import with a code. The wait that follows says more.
-    with redirect_stdout(sys.stderr), suppress(click.exceptions.Exit):
+    # The import's summary would name steps that are done here. An audit that finds a service down ends it with a code,
+    # and the wait that follows says more.
+    with redirect_stdout(io.StringIO()), suppress(click.exceptions.Exit):
         ctx.invoke(importing.compose, folder=folder, deploy=True, seconds=seconds)
         if has_data:
             ctx.invoke(importing.data, folder=folder, yes=True, seconds=seconds)

@@ -2,15 +2,19 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Sequence
+from typing import List, Tuple
 
 import click
 
 from osvc_ha.agents.service_login import Sec
 from osvc_ha.cli import importing
 from osvc_ha.cli.projects import PATIENCE, spell_size
-from osvc_ha.cluster.projects import is_project, select_services
+from osvc_ha.cluster.projects import is_project, list_members, select_services
+from osvc_ha.cluster.types import Cluster, full_path
 from osvc_ha.host import Host
+from osvc_ha.planner.errors import ApplyError, HaError
 from osvc_ha.projects import removal
 from osvc_ha.projects.records import OF_BACKUPS, find_record, locate_object
 from osvc_ha.projects.restic import hide_login, locate_on_node
@@ -35,15 +39,19 @@ def command(service: str, delete_data: bool, seconds: int, yes: bool, form: str)
     """
     orders = importing.make_orders(seconds, Host())
     cluster = orders.read()
-    paths, project = select_services(service, cluster), service * is_project(service, cluster)
+    name, paths = _select_removal(service, cluster, orders.host)
+    project, traces = name * ("/" not in name), removal.list_traces(name, paths, orders)
     removal.refuse_removal(paths, cluster)
     record, settings = (find_record(project, orders.host), find_settings(project, orders.host)) if project else (None, None)
     backups = [str(locate_on_node(project))] * bool(project)
-    data = [folder for path in paths for folder in removal.list_data(cluster.object(path))]
+    data = [folder for one in traces.values() for folder in one.data]
     if yes:
-        data = [removal.remove_services(paths, project, orders)]
+        try:
+            data = [removal.remove_services(name, paths, orders)]
+        except HaError as error:
+            raise ApplyError(f"{error}. {service} is only partly removed; repeat this command") from error
     left = removal.measure_data([*data, *backups], orders)
-    lines = [f"{path} {'is' if yes else 'would be'} removed" for path in paths]
+    lines = [f"{path} {'is' if yes else 'would be'} removed" for path in traces]
     lines += describe_data(left, ("has deleted" if yes else "would delete") if delete_data else "keeps" if yes else "would keep")
     lines += (f"{record.home} keeps {place.current}" for place in record.places if not place.service) if record else ()
     if settings and settings.repository:
@@ -52,8 +60,19 @@ def command(service: str, delete_data: bool, seconds: int, yes: bool, form: str)
         removal.delete_data([*data, *backups], orders)
         if settings and not settings.repository:
             Sec(locate_object(project, OF_BACKUPS), orders.host).delete()
-    document = {"services": paths, "data": [{"node": one.node, "path": one.path, "bytes": one.size} for one in left]}
+    document = {"services": list(traces), "data": [{"node": one.node, "path": one.path, "bytes": one.size} for one in left]}
     shape.show(form, {**document, "messages": lines, "done": yes}, [*lines, *[shape.UNCONFIRMED] * (not yes)])
+
+
+def _select_removal(word: str, cluster: Cluster, host: Host) -> Tuple[str, List[str]]:
+    """Return the project or the service's path, and those of its services that still exist."""
+    if is_project(word, cluster):
+        return word, list_members(word, cluster)
+    if full_path(word) not in cluster.objects and re.fullmatch(r"[\w.-]+(/[\w.-]+){0,2}", word, re.ASCII):
+        for name in (name for name in dict.fromkeys((word, full_path(word))) if removal.find_unfinished(name, host)):
+            return name, [] if "/" in name else list_members(name, cluster)
+    (path,) = select_services(word, cluster)
+    return path, [path]
 
 
 def describe_data(left: Sequence[removal.Left], verb: str) -> Iterator[str]:

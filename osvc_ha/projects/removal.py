@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from functools import partial
-from typing import Dict, List, NamedTuple
+from typing import Dict, List, NamedTuple, Tuple
 
 from osvc_ha.agents.service_login import Sec, kept_at
 from osvc_ha.cluster.bindings import bindings_of
@@ -14,6 +14,7 @@ from osvc_ha.cluster.imported import PROJECT
 from osvc_ha.cluster.networks import find_network, has_table
 from osvc_ha.cluster.projects import read_namespace
 from osvc_ha.cluster.types import Cluster, Object, filled, short_name
+from osvc_ha.host import Host
 from osvc_ha.machine import kept_logs
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.operations.file_copies import LONGEST
@@ -24,10 +25,11 @@ from osvc_ha.planner.errors import NotConverged, UnsafePlan
 
 from .containers import DOCKER, find_store_system, list_containers
 from .points import name_point
-from .records import OF_DEPLOYS, locate_object
+from .records import OF_DEPLOYS, load_fields, locate_object, read_value, store_values
 from .versions import name_kept_images
 
 OURS, REMOVED = "/var/lib/osvc_ha/", "/var/lib/osvc_ha/removed"
+OF_REMOVALS, KEY = "osvc-ha-removal", "services"
 # The arguments are pairs of a path and its new one.
 SET_ASIDE = f"""while test $# != 0; do
     if test -e "$1"; then
@@ -46,8 +48,17 @@ class Left(NamedTuple):
     size: int
 
 
+class Traces(NamedTuple):
+    """Names what a purged service leaves: its files and folders on each node, its containers' logs, and its cfg and sec objects."""
+
+    data: Sequence[str]
+    containers: Sequence[str]
+    objects: Sequence[str]
+
+
 def refuse_removal(paths: Sequence[str], cluster: Cluster) -> None:
-    """Raise UnsafePlan if another service needs one of these."""
+    """Raise UnsafePlan if a node is down, or another service needs one of these."""
+    _list_nodes(cluster)
     for path, service in cluster.objects.items():
         needed = {find_network(service), *(binding.store for binding in bindings_of(service)[0]), service.env.get("etcd", "")}
         for other in sorted(needed & {*paths}) if path not in paths else ():
@@ -75,21 +86,49 @@ def measure_data(paths: Sequence[str], orders: Orders) -> List[Left]:
     return [left for several in of_each(measure, orders.read().alive() if paths else ()).values() for left in several]
 
 
-def remove_services(paths: Sequence[str], project: str, orders: Orders) -> str:
-    """Purge services, and return the folder in which each node has their data. project: "" unless all of one goes."""
-    services = {path: orders.read().object(path) for path in paths}
+def _locate_note(name: str) -> Tuple[str, str]:
+    """Return the namespace and the name of the sec object with the traces. name: a project, or a service's path."""
+    return read_namespace(name), "-".join((OF_REMOVALS, *name.split("/")[2:]))
+
+
+def find_unfinished(name: str, host: Host) -> Dict[str, Traces]:
+    """Return the services of a removal that was interrupted. The agents may have forgotten them. name: a project, or a service's path."""
+    return {path: load_fields(Traces, fields) for path, fields in (read_value(*_locate_note(name), KEY, host) or {}).items()}
+
+
+def list_traces(name: str, paths: Sequence[str], orders: Orders) -> Dict[str, Traces]:
+    """Return what these services would leave, and what those of an interrupted removal have left."""
+    cluster = orders.read()
+    gone = {path: traces for path, traces in find_unfinished(name, orders.host).items() if path not in cluster.objects}
+    return {**gone, **{path: _describe_traces(cluster.object(path)) for path in paths}}
+
+
+def _describe_traces(service: Object) -> Traces:
+    objects = [f"{read_namespace(service.path)}/{kind}/{service.name}-compose" for kind in ("cfg", "sec") if PROJECT in service.env]
+    containers = [one.name for one in list_containers(service) if one.engine == DOCKER]
+    return Traces(list(list_data(service)), containers, [kept_at(service.path), *objects])
+
+
+def remove_services(name: str, paths: Sequence[str], orders: Orders) -> str:
+    """Purge services, and return the folder in which each node has their data. name: their project, or the path of the only one."""
+    traces, services = list_traces(name, paths, orders), {path: orders.read().object(path) for path in paths}
+    store_values(*_locate_note(name), {KEY: {path: one._asdict() for path, one in traces.items()}}, orders)
     # An application revokes its logins at its store, and leaves its network.
     for rank in range(3):
         own = [path for path, service in services.items() if (2 if find_store_system(service) else has_table(service)) == rank]
         orders.for_each(_purge, own, "removing", WAITING_AT_ONCE)
-    for path in (
-        *(name for service in services.values() for name in _list_objects(service)),
-        *[locate_object(project, OF_DEPLOYS)] * bool(project),
-    ):
+    aside = f"{REMOVED}/{short_name(name) if '/' in name else name}-{name_point(orders.host.now())}"
+    of_each(partial(_clean_node, traces, aside, orders), _list_nodes(orders.read()))
+    objects = [path for one in traces.values() for path in one.objects] + [locate_object(name, OF_DEPLOYS)] * ("/" not in name)
+    for path in (*objects, locate_object(*_locate_note(name))):
         Sec(path, orders.host).delete()
-    aside = f"{REMOVED}/{project or short_name(paths[0])}-{name_point(orders.host.now())}"
-    of_each(partial(_clean_node, list(services.values()), aside, orders), orders.read().alive())
     return aside
+
+
+def _list_nodes(cluster: Cluster) -> Sequence[str]:
+    for node in sorted(cluster.nodes.keys() - {*cluster.alive()}):
+        raise UnsafePlan(f"{node} is down, and would bring the services back; start it, or take it out of the cluster: docs/runbooks.md")
+    return cluster.alive()
 
 
 def _purge(orders: Orders, path: str) -> None:
@@ -97,32 +136,25 @@ def _purge(orders: Orders, path: str) -> None:
     orders.clear(path)
 
     def is_gone() -> bool:
-        return path not in orders.read().objects
+        _list_nodes(cluster := orders.read())
+        return path not in cluster.objects
 
     # An agent refuses the order while it works on another one.
     orders.host.wait(lambda: is_gone() or not orders.attempt(["om", path, "purge"]).code, orders.seconds, 2.0)
     if not orders.host.wait(is_gone, orders.seconds, 0.5):
-        raise NotConverged(f"{path}: is not purged after {orders.seconds:g} s; see `om {path} logs`, and repeat this command")
+        raise NotConverged(f"{path}: is not purged after {orders.seconds:g} s; `om {path} logs` says why")
 
 
-def _list_objects(service: Object) -> Iterator[str]:
-    yield kept_at(service.path)
-    if PROJECT in service.env:
-        yield from (f"{read_namespace(service.path)}/{kind}/{service.name}-compose" for kind in ("cfg", "sec"))
-
-
-def _clean_node(services: Sequence[Object], aside: str, orders: Orders, node: str) -> None:
-    moves: Dict[str, str] = {path: f"{aside}/{'.'.join(path.split('/')[-2:])}" for service in services for path in list_data(service)}
-    marks = [str(MARKS / short_name(service.path)) for service in services]
-    lines = [shlex.join(("rm", "-rf", "--", *marks))]
-    if names := [one.name for service in services for one in list_containers(service) if one.engine == DOCKER]:
-        lines.append(f'cd "$(docker info --format={{{{.DockerRootDir}}}})/{kept_logs.FOLDER}" && rm -rf -- {shlex.join(names)}')
-        for service in services:
+def _clean_node(traces: Mapping[str, Traces], aside: str, orders: Orders, node: str) -> None:
+    moves = {path: f"{aside}/{'.'.join(path.split('/')[-2:])}" for one in traces.values() for path in one.data}
+    lines = [shlex.join(("rm", "-rf", "--", *(str(MARKS / short_name(path)) for path in traces)))]
+    for path, names in ((path, one.containers) for path, one in traces.items() if one.containers):
+        lines += (
+            f'cd "$(docker info --format={{{{.DockerRootDir}}}})/{kept_logs.FOLDER}" && rm -rf -- {shlex.join(names)}',
             # These volumes only lead into the replicated folder.
-            lines.append(
-                f"docker volume ls -q | grep {shlex.quote(f'^osvc-ha[.]{short_name(service.path)}[.]')} | xargs -r docker volume rm"
-            )
-            lines.append(f"docker images --format={{{{.Repository}}}}:{{{{.Tag}}}} {name_kept_images(service.path)} | xargs -r docker rmi")
+            f"docker volume ls -q | grep {shlex.quote(f'^osvc-ha[.]{short_name(path)}[.]')} | xargs -r docker volume rm",
+            f"docker images --format={{{{.Repository}}}}:{{{{.Tag}}}} {name_kept_images(path)} | xargs -r docker rmi",
+        )
     orders.attempt(["sh", "-c", "\n".join(lines)], node)
     orders.run(["sh", "-c", SET_ASIDE, "sh", *(word for pair in moves.items() for word in pair)], node, LONGEST)
 

@@ -117,7 +117,7 @@ class User:
     def assert_reads_all(self, *nodes):
         for node in nodes:
             files = [self.ask(node, "GET", f"/{USER}/notes/raw/branch/main/{name}") for name in self.files]
-            assert files == [(200, name) for name in self.files], node
+            assert files == [(200, name) for name in self.files], (node, files)
             assert set(re.findall(r"about-([\w-]+)", self.ask(node, "GET", f"/{USER}/notes/issues")[1])) == set(self.files), node
 
     @contextmanager

@@ -213,7 +213,7 @@ def choose_values(path: str, store: Store, deployment: Deployment) -> Dict[str, 
 def initialise_server(store: Store, files: Sequence[Path], deployment: Deployment) -> None:
     """Let the image's own entrypoint make the data of a new project. Its init scripts run on a server that no other container reaches."""
     orders, name = deployment.orders, store.container.name
-    orders.say(f"starting {name} under Compose, so that it makes its data")
+    orders.say(f"starting {name} under Compose, so that it makes or opens its data")
     reading.run_compose(files, deployment.result.choices.profile, ("up", "--detach", "--no-deps", name), orders.seconds, orders.host)
     started = Deployment(deployment.result, orders).server_of(store.container)["Id"]
 
