@@ -8,7 +8,6 @@ from typing import List, Tuple
 
 import click
 
-from osvc_ha.agents.service_login import Sec
 from osvc_ha.cli import importing
 from osvc_ha.cli.projects import PATIENCE, spell_size
 from osvc_ha.cluster.projects import is_project, list_members, select_services
@@ -59,7 +58,7 @@ def command(service: str, delete_data: bool, seconds: int, yes: bool, form: str)
     if yes and delete_data:
         removal.delete_data([*data, *backups], orders)
         if settings and not settings.repository:
-            Sec(locate_object(project, OF_BACKUPS), orders.host).delete()
+            removal.delete_objects([locate_object(project, OF_BACKUPS)], orders)
     document = {"services": list(traces), "data": [{"node": one.node, "path": one.path, "bytes": one.size} for one in left]}
     shape.show(form, {**document, "messages": lines, "done": yes}, [*lines, *[shape.UNCONFIRMED] * (not yes)])
 

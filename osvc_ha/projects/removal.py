@@ -78,9 +78,10 @@ def list_data(service: Object) -> Iterator[str]:
 
 def measure_data(paths: Sequence[str], orders: Orders) -> List[Left]:
     """Return those of these paths that each node has. Of a folder by snapshots, the file with its file system counts."""
+    mounted = [f"--exclude={path}/{SNAPSHOT_DISK}" for path in paths]
 
     def measure(node: str) -> List[Left]:
-        rows = (line.split("\t") for line in orders.attempt(["du", "-sxB1", "--", *paths], node, LONGEST).out.splitlines())
+        rows = (line.split("\t") for line in orders.attempt(["du", "-sB1", *mounted, "--", *paths], node, LONGEST).out.splitlines())
         return [Left(node, path, int(size)) for size, path in rows]
 
     return [left for several in of_each(measure, orders.read().alive() if paths else ()).values() for left in several]
@@ -120,9 +121,18 @@ def remove_services(name: str, paths: Sequence[str], orders: Orders) -> str:
     aside = f"{REMOVED}/{short_name(name) if '/' in name else name}-{name_point(orders.host.now())}"
     of_each(partial(_clean_node, traces, aside, orders), _list_nodes(orders.read()))
     objects = [path for one in traces.values() for path in one.objects] + [locate_object(name, OF_DEPLOYS)] * ("/" not in name)
-    for path in (*objects, locate_object(*_locate_note(name))):
-        Sec(path, orders.host).delete()
+    delete_objects(objects, orders)
+    delete_objects([locate_object(*_locate_note(name))], orders)
     return aside
+
+
+def delete_objects(paths: Sequence[str], orders: Orders) -> None:
+    """Delete cfg and sec objects. Agent 3 does that later, and would take a new object of the same name along."""
+    objects = [Sec(path, orders.host) for path in paths]
+    for one in objects:
+        one.delete()
+    if not orders.host.wait(lambda: not any(one.exists() for one in objects), orders.seconds, 0.2):
+        raise NotConverged(f"the agents have not deleted all of {', '.join(paths)} after {orders.seconds:g} s")
 
 
 def _list_nodes(cluster: Cluster) -> Sequence[str]:

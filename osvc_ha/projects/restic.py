@@ -39,6 +39,7 @@ REMEDIES = {
     "already locked": LOCKED,
     "Host key verification": "log in there once by ssh, from each node",
     "unable to start the sftp": "check that root of each node logs in there by ssh, with its key",
+    "permission denied": "let that account write there",
     "dial tcp": "check that each node reaches that server",
     "Access Denied": "give its logins by --credentials",
     "signature": "give its logins by --credentials",
@@ -99,7 +100,8 @@ class Restic:
             raise ApplyError(f"{self.name}: {str(error).partition('; ')[0]}; {remedy}") from error
 
     def _explain(self, done: Completed) -> str:
-        text = "\n".join(map(_unwrap_error, done.words.splitlines())).replace(self._url, "")
+        text = "\n".join(map(_unwrap_error, done.words.splitlines()))
+        text = re.sub(f"(?: at )?{re.escape(self._url)}", "", text)
         lines = [line for line in text.splitlines() if line.strip() and not NOISE.match(line)]
         remedy = next((remedy for sign, remedy in REMEDIES.items() if sign in done.err), "")
         return f"{self.name}: {' '.join(dict.fromkeys((*lines[:1], *lines[-1:])))[:300]}{remedy and '; '}{remedy}"

@@ -48,7 +48,7 @@ def begin(lab):
 
 
 def attempt(lab, line, node="n1"):
-    done = lab.machines.run(node, ["sh", "-c", f"cd {HOME} 2>/dev/null; {line} 2>&1"], 900)
+    done = lab.machines.run(node, ["sh", "-c", f"cd {HOME} 2>/dev/null; exec 2>&1; {line}"], 900)
     tell(f"{line}: exit code {done.code}\n{done.out}")
     return done
 

@@ -25,7 +25,7 @@ UPDATE, ROLLBACK = lines("second-day", "Updates")
 SCHEDULE, BACKUP, LIST, VERIFY, KEEP_PASSWORD, OFF_SITE = lines("second-day", "Backups")
 IN_PLACE, AS_COPY, FROM_OFF_SITE = lines("second-day", "Restore")
 REPOSITORY = "/var/backups/osvc_ha/projects/gitea"
-VAULT = "useradd -m -d /home/backup backup 2>/dev/null || usermod -d /home/backup -s /bin/sh backup; install -d -o backup /home/backup/.ssh"
+VAULT = "usermod -d /home/backup -s /bin/sh backup; install -d -o backup /home/backup /home/backup/.ssh"
 
 
 def import_gitea(lab):
@@ -247,10 +247,13 @@ def test_a_restore_in_place_needs_yes_and_keeps_what_it_replaces(lab):
     with running(lab, "n1", f"{IN_PLACE} --within 60") as restore:
         await_words(lab, restore, "gitea/svc/db: purging")
         lab.cut_power("n3")
-        restore.wait(900)
+        assert restore.wait(900) == 5
+    assert "n3 is down" in attempt(lab, IN_PLACE).out
     lab.boot("n3")
-    lab.wait("the third node", lambda: lab.osvc_ha("n1", "status", "prod/svc/ingress").code == 0)
+    lab.wait("the third node", lambda: "n3" in lab.cluster("n1").alive() and lab.osvc_ha("n1", "status", "prod/svc/ingress").code == 0)
     assert "gitea serves" in run(lab, IN_PLACE)
+    # The client still has the MAC address from before the boot.
+    lab.wait("Gitea", lambda: lab.user.is_served("n3"))
     lab.user.assert_reads_all(*NODES)
     assert "after-the-backup" in lab.shell("n1", "grep -rahom1 after-the-backup /var/lib/osvc_ha/removed | sort -u")
     lab.await_serving()
@@ -263,12 +266,16 @@ def test_a_copy_under_another_name_is_removed_without_a_trace(lab):
     lab.user.assert_reads_all(*NODES)
     (remove,) = lines("second-day", "Remove a project")
     assert "would keep" in run(lab, remove.removesuffix(" --yes"))
-    assert len(re.findall(r"n\d keeps /var/lib/osvc_ha/removed/trial-\w+, \d+.\d MB", run(lab, remove))) == 3
+    assert len(re.findall(r"n\d keeps /var/lib/osvc_ha/removed/trial-\w+, \d{2,}.\d MB", run(lab, remove))) == 3
     run(lab, "osvc-ha remove site --delete-data --yes")
     places = "find /etc/osvc_ha /var/lib/osvc_ha /var/backups /var/lib/docker/osvc-ha-logs -maxdepth 3 -not -path '*/removed/trial*'"
-    for node in NODES:
-        left = lab.shell(node, f"om '**' ls; docker ps --format {{{{.Names}}}}; docker network ls; nft list ruleset; {places}; true")
-        assert re.findall(r".*\b(?:trial|site)[./].*", left) == []
+    names = f"om '**' ls; docker ps --format {{{{.Names}}}}; docker network ls; nft list ruleset; {places}; true"
+
+    def list_traces():
+        lab.seen = [line for node in NODES for line in re.findall(r".*\b(?:trial|site)[./].*", lab.shell(node, names))]
+        return lab.seen
+
+    lab.wait("the agents forget them", lambda: not list_traces())
     lab.await_serving()
 
 
@@ -297,9 +304,10 @@ def test_a_new_cluster_gets_everything_from_off_site(lab):
     let_into_vault(lab)
     lab.file("n2", "/root/backup-password").write_text(password)
     run(lab, FROM_OFF_SITE)
+    lab.wait("Gitea", lambda: all(map(lab.user.is_served, NODES)))
     lab.user.assert_reads_all(*NODES)
     assert clone(lab, "n3") == lab.original
-    assert json.loads(run(lab, f"{BACKUP} --format=json 2>/dev/null #", "n3"))["backup"]
+    assert json.loads(run(lab, f"{BACKUP} --format=json 2>/dev/null", "n3"))["backup"]
     assert "gitea --" not in attempt(lab, "osvc-ha audit").out
 
 
