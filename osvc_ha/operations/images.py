@@ -47,7 +47,12 @@ def copy_image(engine: str, image: str, nodes: Collection[str], orders: Orders) 
         if read_image_id(engine, image, orders, node) != own.get("Id") and own.get("RepoDigests") and image != own.get("Id"):
             orders.attempt([engine, "pull", image], node, SECONDS)
         if read_image_id(engine, image, orders, node) != own.get("Id"):
-            orders.say(f"copying the image {image} to {node}")
-            orders.run(["sh", "-c", f'"$0" save "$1" | {shlex.join(ssh_to(node))} "$0" load', engine, image], seconds=SECONDS)
+            send_image(engine, image, orders.local, node, orders)
 
     of_each(supply, nodes)
+
+
+def send_image(engine: str, image: str, source: str, target: str, orders: Orders) -> None:
+    """Copy an image from one node to another."""
+    orders.say(f"copying the image {image} to {target}")
+    orders.run(["sh", "-c", f'"$0" save "$1" | {shlex.join(ssh_to(target))} "$0" load', engine, image], source, SECONDS)

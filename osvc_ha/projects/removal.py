@@ -26,7 +26,7 @@ from osvc_ha.planner.errors import NotConverged, UnsafePlan
 from .containers import DOCKER, find_store_system, list_containers
 from .points import name_point
 from .records import OF_DEPLOYS, load_fields, locate_object, read_value, store_values
-from .versions import name_kept_images
+from .versions import forget_earlier, name_kept_images
 
 OURS, REMOVED = "/var/lib/osvc_ha/", "/var/lib/osvc_ha/removed"
 OF_REMOVALS, KEY = "osvc-ha-removal", "services"
@@ -120,7 +120,11 @@ def remove_services(name: str, paths: Sequence[str], orders: Orders) -> str:
         orders.for_each(_purge, own, "removing", WAITING_AT_ONCE)
     aside = f"{REMOVED}/{short_name(name) if '/' in name else name}-{name_point(orders.host.now())}"
     of_each(partial(_clean_node, traces, aside, orders), _list_nodes(orders.read()))
-    objects = [path for one in traces.values() for path in one.objects] + [locate_object(name, OF_DEPLOYS)] * ("/" not in name)
+    objects = [path for one in traces.values() for path in one.objects]
+    if "/" in name:
+        forget_earlier(name, orders)
+    else:
+        objects.append(locate_object(name, OF_DEPLOYS))
     delete_objects(objects, orders)
     delete_objects([locate_object(*_locate_note(name))], orders)
     return aside

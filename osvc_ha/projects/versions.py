@@ -94,6 +94,12 @@ def find_earlier(path: str, host: Host) -> Optional[Version]:
     return load_fields(Version, fields) if fields else None
 
 
+def forget_earlier(path: str, orders: Orders) -> None:
+    """Keep a later service of the same name from returning to this one's version."""
+    if find_earlier(path, orders.host):
+        _store_versions({path: None}, orders)
+
+
 def restore_inputs(version: Version, orders: Orders) -> None:
     """Give the objects a version's values, and each image's name its meaning. The config is left to the caller."""
     for path, values in version.objects.items():
@@ -108,7 +114,9 @@ def restore_inputs(version: Version, orders: Orders) -> None:
 def _name_image(engine: str, name: str, identity: str, orders: Orders, node: str) -> None:
     if images.read_image_id(engine, name, orders, node).removeprefix("sha256:") == identity.removeprefix("sha256:"):
         return
-    if node != orders.local and images.read_image_id(engine, identity, orders):
-        images.copy_image(engine, identity, [node], orders)
+    # Each node may have built or pulled an image of its own under that name.
+    holders = (holder for holder in (node, *orders.read().alive()) if images.read_image_id(engine, identity, orders, holder))
+    if (source := next(holders, node)) != node:
+        images.send_image(engine, identity, source, node, orders)
     if (done := orders.attempt([engine, "tag", identity, name], node)).code and node in orders.read().alive():
-        raise ApplyError(f"{node} no longer has the earlier image of {name} ({done.words}); deploy that version from its Compose file")
+        raise ApplyError(f"no node has the earlier image of {name} ({node}: {done.words}); pull or build it, and update to it")

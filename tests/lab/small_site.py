@@ -43,11 +43,15 @@ echo -n {version} >www/index.html; cp /root/start-{version} start
 tar -c . | docker import -c 'CMD ["sh", "/start"]' -c 'EXPOSE 80' - site:{version}"""
 
 
+def build_image(lab, node, version):
+    lab.file(node, f"/root/start-{version}").write_text(STARTS[version])
+    lab.shell(node, IMAGE.format(version=version))
+
+
 def set_up(lab, node="n1"):
     """Write the project, with the first version of both images."""
-    for version, start in STARTS.items():
-        lab.file(node, f"/root/start-{version}").write_text(start)
-        lab.shell(node, IMAGE.format(version=version))
+    for version in STARTS:
+        build_image(lab, node, version)
     lab.shell(node, f"mkdir -p {HOME}/data; echo TOKEN=first-Secret-0f-the-site >{HOME}/.env")
     lab.file(node, f"{HOME}/compose.yaml").write_text(COMPOSE)
     for name in ("front", "files"):

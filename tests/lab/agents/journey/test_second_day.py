@@ -139,6 +139,23 @@ def test_bad_input_an_image_that_never_serves(lab, version, words):
     lab.await_serving()
 
 
+def test_an_application_from_the_template_takes_the_same_verbs(lab):
+    """Only n1 has its later images. It has no health check of Docker."""
+    path, port = "prod/svc/shop", 8083
+    for node in lab.others("n1"):
+        small_site.build_image(lab, node, "1")
+    run(lab, f"osvc-ha create app {path} --env image=site:1 --env port={port} --yes", "n1")
+    lab.wait("the shop", lambda: {read_page(lab, node, port) for node in NODES} == {"1"})
+    with requesting(lab, NODES, (port,)) as answers:
+        run(lab, f"osvc-ha update {path} --image site:2 --yes", "n1")
+        assert attempt(lab, f"osvc-ha update {path} --image site:dead --yes").code == 5
+        assert run(lab, f"osvc-ha exec {path} cat /www/index.html") == "2"
+        run(lab, f"osvc-ha rollback {path} --yes")
+    assert list_failures(answers) == [] and answers[-1][1] == "1" and "version 2" in run(lab, f"osvc-ha logs {path}")
+    run(lab, f"osvc-ha remove {path} --yes")
+    assert path not in lab.cluster("n2").objects and not any("prod.shop" in lab.shell(node, "docker network ls") for node in NODES)
+
+
 def change_gitea(lab, script):
     settings = """-c 'ENTRYPOINT ["/usr/bin/entrypoint"]' -c 'CMD ["web"]'"""
     lab.shell(
