@@ -11,6 +11,7 @@ from osvc_ha.agents.service_login import Sec, kept_at
 from osvc_ha.cluster.bindings import bindings_of
 from osvc_ha.cluster.conventions import SNAPSHOT_DISK, locate_carried, locate_folder
 from osvc_ha.cluster.imported import PROJECT
+from osvc_ha.cluster.labels import ENABLE, discover
 from osvc_ha.cluster.networks import find_network, has_table
 from osvc_ha.cluster.projects import read_namespace
 from osvc_ha.cluster.types import Cluster, Object, filled, short_name
@@ -30,6 +31,7 @@ from .versions import forget_earlier, name_kept_images
 
 OURS, REMOVED = "/var/lib/osvc_ha/", "/var/lib/osvc_ha/removed"
 OF_REMOVALS, KEY = "osvc-ha-removal", "services"
+CLOSE_SECONDS = 20.0
 # The arguments are pairs of a path and its new one.
 SET_ASIDE = f"""while test $# != 0; do
     if test -e "$1"; then
@@ -117,6 +119,7 @@ def remove_services(name: str, paths: Sequence[str], orders: Orders) -> str:
     # An application revokes its logins at its store, and leaves its network.
     for rank in range(3):
         own = [path for path, service in services.items() if (2 if find_store_system(service) else has_table(service)) == rank]
+        _close_listeners(own, orders)
         orders.for_each(_purge, own, "removing", WAITING_AT_ONCE)
     aside = f"{REMOVED}/{short_name(name) if '/' in name else name}-{name_point(orders.host.now())}"
     of_each(partial(_clean_node, traces, aside, orders), _list_nodes(orders.read()))
@@ -143,6 +146,21 @@ def _list_nodes(cluster: Cluster) -> Sequence[str]:
     for node in sorted(cluster.nodes.keys() - {*cluster.alive()}):
         raise UnsafePlan(f"{node} is down, and would bring the services back; start it, or take it out of the cluster: docs/runbooks.md")
     return cluster.alive()
+
+
+def _close_listeners(paths: Sequence[str], orders: Orders) -> None:
+    """HAProxy keeps its last listeners if their services only disappear. Compose may need those ports next."""
+    listeners = discover(orders.read()).listeners
+    own = [listener for listener in listeners if listener.path in paths]
+    ports = {listener.port for listener in own} - {listener.port for listener in listeners if listener.path not in paths}
+    of_each(lambda path: orders.set_values(path, {ENABLE: "false"}), {listener.path for listener in own}, WAITING_AT_ONCE)
+
+    def is_listening(node: str) -> bool:
+        rows = (row.split() for row in orders.attempt(["ss", "-Hltnp"], node).out.splitlines() if '"haproxy"' in row)
+        return any(int(row[3].rpartition(":")[2]) in ports for row in rows)
+
+    if ports and not orders.host.wait(lambda: not any(of_each(is_listening, orders.read().alive()).values()), CLOSE_SECONDS, 0.3):
+        orders.say(f"HAProxy still listens on some of the ports {', '.join(map(str, sorted(ports)))}; `osvc-ha status` says why")
 
 
 def _purge(orders: Orders, path: str) -> None:

@@ -26,8 +26,8 @@ URL = re.compile(r"/|(?:s3|sftp|rest|b2|azure|gs|swift|rclone):.")
 OPEN_SECONDS = 90.0
 # The exit code of a backup that could not read some files.
 INCOMPLETE = 3
-MISSING = re.compile(r"does not exist|no such file|Is there a repository")
-UNREACHED = re.compile(r"dial tcp|connection refused|Access Denied|signature|unable to start the sftp|ssh:|no such host", re.IGNORECASE)
+MISSING = re.compile(r"does(?: not|n't) exist|no such file|Not ?Found|: 404\b")
+UNREACHED = re.compile(r"dial tcp|connection refused|Access (?:Denied|Key)|signature|unable to start the sftp|ssh:|no such host", re.IGNORECASE)
 LOCKED = "another restic works on it; wait for that, or run `restic unlock` if it has ended"
 # The lines of a stack trace, and a question that follows any failure to open.
 NOISE = re.compile(r"\s|\S+\.\S+$|Is there a repository")
@@ -41,8 +41,7 @@ REMEDIES = {
     "unable to start the sftp": "check that root of each node logs in there by ssh, with its key",
     "permission denied": "let that account write there",
     "dial tcp": "check that each node reaches that server",
-    "Access Denied": "give its logins by --credentials",
-    "signature": "give its logins by --credentials",
+    **dict.fromkeys(("Access Denied", "Access Key", "signature"), "give its logins by --credentials"),
 }
 
 
@@ -104,7 +103,7 @@ class Restic:
         text = re.sub(f"(?: at )?{re.escape(self._url)}", "", text)
         lines = [line for line in text.splitlines() if line.strip() and not NOISE.match(line)]
         remedy = next((remedy for sign, remedy in REMEDIES.items() if sign in done.err), "")
-        return f"{self.name}: {' '.join(dict.fromkeys((*lines[:1], *lines[-1:])))[:300]}{remedy and '; '}{remedy}"
+        return f"{self.name}: {' '.join(dict.fromkeys((*lines[:1], *lines[-1:])))[:300].rstrip('.')}{remedy and '; '}{remedy}"
 
     def run(self, *words: str, seconds: float = SECONDS, text: str = "", **variables: str) -> str:
         """Return the output of a command that has to succeed."""

@@ -342,3 +342,4 @@ def test_gitea_goes_on_under_compose_with_its_current_data(lab):
     lab.user.commit("n2", "under-compose")
     assert "osvc_ha" not in lab.shell("n2", f"cd {HOME} && docker compose exec db psql -U gitea -c '\\du'")
     assert not [path for path in lab.cluster("n1").objects if path.startswith("gitea/")]
+    assert not re.search(r":(222|6379|15432) .*haproxy", "".join(lab.shell(node, "ss -Hltnp") for node in NODES))
