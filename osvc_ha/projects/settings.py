@@ -28,6 +28,7 @@ NIGHTLY, WEEKLY = "02:00-04:00", "05:00-06:00 sun"
 # A word of --schedule -> the agents' schedules of the backup and of the verification.
 SCHEDULES = {"nightly": (NIGHTLY, WEEKLY), "none": ("", "")}
 SCHEDULE = re.compile(r"[\w@:,*%+ -]{2,80}\Z", re.ASCII)
+VARIABLE = re.compile(r"""(?:export +)?([A-Z][A-Z0-9_]*)\s*=\s*(?:"([^"\0]*)"|'([^'\0]*)'|([^\s\0]*))(?:\s+#.*)?""")
 COPIES = 2
 
 
@@ -73,8 +74,8 @@ def read_variables(text: str) -> Dict[str, str]:
     found = {}
     for number, line in enumerate(text.removeprefix("\ufeff").splitlines(), 1):
         if line.strip() and not line.strip().startswith("#"):
-            if not (match := re.fullmatch(r"""\s*(?:export +)?([A-Z][A-Z0-9_]*)\s*=\s*(?:"(.*)"|'(.*)'|([^\0]*?))\s*""", line)):
-                raise ConfigError(f"--credentials: line {number} is no NAME=VALUE; write one such as AWS_ACCESS_KEY_ID=…")
+            if not (match := VARIABLE.fullmatch(line.strip())):
+                raise ConfigError(f"--credentials: line {number} is no NAME=VALUE; write one such as AWS_ACCESS_KEY_ID=…, and quote its spaces")
             found[match[1]] = match[2] or match[3] or match[4] or ""
     return found
 

@@ -13,7 +13,7 @@ from osvc_ha.projects.settings import Settings, choose_nodes, read_variables
 
 def test_credentials_may_come_from_a_shell_or_from_windows():
     """With quotes, export, comments, a byte order mark and carriage returns."""
-    text = "\ufeff# S3\r\nexport AWS_ACCESS_KEY_ID='a b'\r\n\r\n AWS_SECRET_ACCESS_KEY = x/y+z= \r\nEMPTY=\"\"\r\n"
+    text = "\ufeff# S3\r\nexport AWS_ACCESS_KEY_ID='a b'\r\n\r\n AWS_SECRET_ACCESS_KEY = x/y+z=  # new\r\nEMPTY=\"\"\r\n"
     assert read_variables(text) == {"AWS_ACCESS_KEY_ID": "a b", "AWS_SECRET_ACCESS_KEY": "x/y+z=", "EMPTY": ""}
 
 
