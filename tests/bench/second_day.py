@@ -3,7 +3,8 @@
 Two small web servers are imported on nodes that boot. One has a folder by snapshots. During an update, 100 requests a second go through
 all nodes. An outage lasts from the first failed request to the last. Its baseline is `docker compose up -d` of the same change, before
 the import. For the backups the folder gets 2 GB of random files, and later one more megabyte. The bare tools do the same work: restic
-saves to one node by SFTP, copies to a second one, and prunes both. The first backup and the power cut run once.
+saves to one node by SFTP, copies to a second one, and prunes both. The first backup and the power cut run once. The nodes' disks
+take 16 GB of memory.
 """
 
 from __future__ import annotations

@@ -96,7 +96,7 @@ class Machines:
         self._host = Host()
         self._parents: dict[str, subprocess.Popen[str]] = {}
         self._inits: dict[str, int] = {}
-        ready = f"mount -t tmpfs -o mode=700 disks {DISKS} && echo ready && exec sleep infinity"
+        ready = f"mount -t tmpfs -o mode=700,size=80% disks {DISKS} && echo ready && exec sleep infinity"
         self._switch = subprocess.Popen(
             [*UNSHARE, "--mount", "sh", "-c", ready], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True
         )
