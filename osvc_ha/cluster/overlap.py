@@ -15,7 +15,7 @@ from osvc_ha.planner.values import truth
 # The keywords of both agents that become an option of `docker run`, with a value and without one.
 WITH_VALUE, SWITCHES = {"hostname": "hostname", "user": "user", "userns": "userns"}, ("interactive", "tty")
 # Those that are translated otherwise, or that only the agent needs.
-OTHERS = "type image name command run_args volume_mounts secrets_environment rm shared restart optional start_timeout stop_timeout"
+OTHERS = "comment type image name command run_args volume_mounts secrets_environment rm shared restart optional start_timeout stop_timeout"
 KNOWN = {*WITH_VALUE, *SWITCHES, *OTHERS.split(), "blocking_pre_start", "blocking_pre_provision"}
 # The options that name what only one container can have. Each has a value.
 OWN = ("--ip", "--mac-address", "--publish", "-p", "--name")

@@ -59,8 +59,7 @@ class Traces(NamedTuple):
 
 
 def refuse_removal(paths: Sequence[str], cluster: Cluster) -> None:
-    """Raise UnsafePlan if a node is down, or another service needs one of these."""
-    _list_nodes(cluster)
+    """Raise UnsafePlan if another service needs one of these."""
     for path, service in cluster.objects.items():
         needed = {find_network(service), *(binding.store for binding in bindings_of(service)[0]), service.env.get("etcd", "")}
         for other in sorted(needed & {*paths}) if path not in paths else ():
