@@ -42,7 +42,7 @@ RESTING = {"down", "stdby up", "stdby down", "n/a"}
 def refuse_unready(cluster: Cluster) -> None:
     """Raise UnsafePlan unless every node takes orders."""
     for node in (node for node in map(cluster.node, sorted(cluster.nodes)) if not node.alive or node.frozen):
-        raise UnsafePlan(f"{node.name} is {'frozen' if node.alive else 'down'}, so nothing was created; `osvc-ha status` has the remedy")
+        raise UnsafePlan(f"{node.name} is {'frozen' if node.alive else 'down'}, so nothing was changed; `osvc-ha status` has the remedy")
 
 
 def would_provision_twice(service: Object) -> bool:

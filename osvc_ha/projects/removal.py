@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from functools import partial
 from typing import Dict, List, NamedTuple, Tuple
 
@@ -22,7 +23,7 @@ from osvc_ha.operations.file_copies import LONGEST
 from osvc_ha.operations.filling import MARKS
 from osvc_ha.operations.folders import way_of
 from osvc_ha.operations.orders import WAITING_AT_ONCE, Orders
-from osvc_ha.planner.errors import NotConverged, UnsafePlan
+from osvc_ha.planner.errors import HaError, NotConverged, UnsafePlan
 
 from .containers import DOCKER, find_store_system, list_containers
 from .points import name_point
@@ -102,7 +103,7 @@ def list_traces(name: str, paths: Sequence[str], orders: Orders) -> Dict[str, Tr
     """Return what these services would leave, and what those of an interrupted removal have left."""
     cluster = orders.read()
     gone = {path: traces for path, traces in find_unfinished(name, orders.host).items() if path not in cluster.objects}
-    return {**gone, **{path: _describe_traces(cluster.object(path)) for path in paths}}
+    return {**gone, **{path: _describe_traces(cluster.objects[path]) for path in paths if path in cluster.objects}}
 
 
 def _describe_traces(service: Object) -> Traces:
@@ -113,7 +114,7 @@ def _describe_traces(service: Object) -> Traces:
 
 def remove_services(name: str, paths: Sequence[str], orders: Orders) -> str:
     """Purge services, and return the folder in which each node has their data. name: their project, or the path of the only one."""
-    traces, services = list_traces(name, paths, orders), {path: orders.read().object(path) for path in paths}
+    traces, services = list_traces(name, paths, orders), {path: one for path, one in orders.read().objects.items() if path in paths}
     store_values(*_locate_note(name), {KEY: {path: one._asdict() for path, one in traces.items()}}, orders)
     # An application revokes its logins at its store, and leaves its network.
     for rank in range(3):
@@ -147,12 +148,27 @@ def _list_nodes(cluster: Cluster) -> Sequence[str]:
     return cluster.alive()
 
 
+@contextmanager
+def _unless_gone(path: str, orders: Orders) -> Iterator[None]:
+    """The agents go on with the purge of an interrupted removal, so a service may disappear at any time."""
+    try:
+        yield
+    except HaError:
+        if path in orders.read().objects:
+            raise
+
+
 def _close_listeners(paths: Sequence[str], orders: Orders) -> None:
     """HAProxy keeps its last listeners if their services only disappear. Compose may need those ports next."""
     listeners = discover(orders.read()).listeners
     own = [listener for listener in listeners if listener.path in paths]
     ports = {listener.port for listener in own} - {listener.port for listener in listeners if listener.path not in paths}
-    of_each(lambda path: orders.set_values(path, {ENABLE: "false"}), {listener.path for listener in own}, WAITING_AT_ONCE)
+
+    def close(path: str) -> None:
+        with _unless_gone(path, orders):
+            orders.set_values(path, {ENABLE: "false"})
+
+    of_each(close, {listener.path for listener in own}, WAITING_AT_ONCE)
 
     def is_listening(node: str) -> bool:
         rows = (row.split() for row in orders.attempt(["ss", "-Hltnp"], node).out.splitlines() if '"haproxy"' in row)
@@ -164,7 +180,8 @@ def _close_listeners(paths: Sequence[str], orders: Orders) -> None:
 
 def _purge(orders: Orders, path: str) -> None:
     orders.say(f"{path}: purging")
-    orders.clear(path)
+    with _unless_gone(path, orders):
+        orders.clear(path)
 
     def is_gone() -> bool:
         _list_nodes(cluster := orders.read())

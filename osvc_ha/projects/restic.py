@@ -27,7 +27,9 @@ OPEN_SECONDS = 90.0
 # The exit code of a backup that could not read some files.
 INCOMPLETE = 3
 MISSING = re.compile(r"does(?: not|n't) exist|no such file|Not ?Found|: 404\b")
-UNREACHED = re.compile(r"dial tcp|connection refused|Access (?:Denied|Key)|signature|unable to start the sftp|ssh:|no such host", re.IGNORECASE)
+UNREACHED = re.compile(
+    r"dial tcp|connection refused|Access (?:Denied|Key)|signature|unable to start the sftp|ssh:|no such host", re.IGNORECASE
+)
 LOCKED = "another restic works on it; wait for that, or run `restic unlock` if it has ended"
 # The lines of a stack trace, and a question that follows any failure to open.
 NOISE = re.compile(r"\s|\S+\.\S+$|Is there a repository")

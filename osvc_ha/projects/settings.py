@@ -75,7 +75,9 @@ def read_variables(text: str) -> Dict[str, str]:
     for number, line in enumerate(text.removeprefix("\ufeff").splitlines(), 1):
         if line.strip() and not line.strip().startswith("#"):
             if not (match := VARIABLE.fullmatch(line.strip())):
-                raise ConfigError(f"--credentials: line {number} is no NAME=VALUE; write one such as AWS_ACCESS_KEY_ID=…, and quote its spaces")
+                raise ConfigError(
+                    f"--credentials: line {number} is no NAME=VALUE; write one such as AWS_ACCESS_KEY_ID=…, and quote its spaces"
+                )
             found[match[1]] = match[2] or match[3] or match[4] or ""
     return found
 
