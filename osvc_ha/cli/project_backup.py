@@ -87,12 +87,13 @@ def back_up(project: str, lists: bool, verify: bool, keep: Optional[int], here: 
         why = backups.describe_turn(first, project).replace("root/svc/", "") if cluster.has_majority() else "this node sees no majority"
         return shape.show(form, {"node": first, "backup": None}, [why])
     go_on_at(first, turn or settings != stored and verify, orders, "--turn")
-    with _take_lock(project, orders.host), backups.limit_time(VERIFICATION if verify else BACKUP, given["seconds"]):
+    with take_lock(project, orders.host), backups.limit_time(VERIFICATION if verify else BACKUP, given["seconds"]):
         found = _verify(project, settings, given["scratch"], orders) if verify else _take(project, settings, stored is None, orders)
     return shape.show(form, found, [*found["messages"], *(f"! {note}" for note in found["notes"])])
 
 
-def _take_lock(project: str, host: Host) -> Any:
+def take_lock(project: str, host: Host) -> Any:
+    """Return the lock that a backup, a verification and a restore of a project take on this node."""
     return host.lock(LOCKS / f"{project}.lock", 1.0)
 
 

@@ -14,7 +14,7 @@ import yaml
 
 from osvc_ha.cli import importing, page
 from osvc_ha.cli.doctor import template_of
-from osvc_ha.cli.project_backup import CREDENTIALS, PASSWORD, REPOSITORY, change_settings
+from osvc_ha.cli.project_backup import CREDENTIALS, PASSWORD, REPOSITORY, change_settings, take_lock
 from osvc_ha.cli.projects import go_on_at, spell_size
 from osvc_ha.cluster.projects import list_members, list_projects
 from osvc_ha.compose import renaming
@@ -80,7 +80,7 @@ def restore(
         lines += [f"{', '.join(replaced)} would be removed first, and their data kept in {removal.REMOVED}"] * bool(replaced)
         return shape.show(form, {"backup": found.name, "messages": lines, "done": False}, [*lines, shape.UNCONFIRMED])
     root = Path(os.path.realpath(staging.STAGING), name)
-    with orders.host.lock(Path(f"/run/osvc_ha/backups/{project}.lock"), 1.0):
+    with take_lock(project, orders.host):
         orders.host.remove_tree(root)
         root.mkdir(0o700, parents=True)
         try:
