@@ -53,8 +53,9 @@ def main() -> None:
     mount("-o", "loop", str(disk), str(mounted))
     overlay(wanted["image"], mounted, root)
     # Docker stacks no overlay on another one. It would copy the whole image for each container, as on no real node.
-    (mounted / "docker").mkdir(exist_ok=True)
-    mount("--mkdir", "--bind", str(mounted / "docker"), str(root / "var/lib/docker"))
+    for name in ("docker", "containerd"):
+        (mounted / name).mkdir(exist_ok=True)
+        mount("--mkdir", "--bind", str(mounted / name), str(root / "var/lib" / name))
     if new:
         if not os.fork():
             os.chroot(root)

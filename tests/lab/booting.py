@@ -47,6 +47,8 @@ LINKS = {
     f"{UNITS}/sysinit.target.requires/lab-switches.service": f"{UNITS}/lab-switches.service",
     **{f"{UNITS}/paths.target.wants/{name}": f"{UNITS}/{name}" for name in ("lab-crash.path", "lab-pages.path")},
 }
+# A fresh Docker 29 keeps its images in containerd, and an upgraded one does not. Debian 12's Docker ignores the setting.
+OWN_FILES = {"n2": {"/etc/docker/daemon.json": '{"features": {"containerd-snapshotter": true}}\n'}}
 # Where this machine has bound its controllers to cgroup v1, agent 3 starts nothing without one of them.
 HIERARCHIES = ("", "pids")
 
@@ -65,6 +67,7 @@ class BootingMachines(Machines):
         assert self._host.wait(lambda: not self._is_mounted(name), 60, 0.1), f"{name}: its disk is still in use"
         hosts = "".join(f"{address} {node}\n" for node, address in self.addresses.items())
         files = {**FILES, "/etc/hostname": f"{name}\n", "/etc/hosts": f"127.0.0.1 localhost\n{hosts}", **contents.files}
+        files |= OWN_FILES.get(name, {})
         files["/etc/fstab"] = "cgroup /run/cgroup-v1/pids cgroup pids 0 0\n" if len(self._cgroups) > 1 else ""
         wanted = {"name": name, "disk": f"{DISKS}/{name}", "image": str(self._image), "mounts": contents.mounts, "files": files}
         wanted |= {"links": {**LINKS, **contents.links}, "cgroups": [str(folder / self.cgroup(name)) for folder in self._cgroups]}
