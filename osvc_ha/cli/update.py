@@ -26,7 +26,7 @@ from osvc_ha.operations.orders import Orders
 from osvc_ha.operations.undoing import interruptible
 from osvc_ha.planner.errors import ApplyError, ConfigError, UnsafePlan
 from osvc_ha.projects.records import BEFORE, DEPLOYED, OF_DEPLOYS, read_record, read_value, store_values
-from osvc_ha.projects.updating import describe_update, replace_version, return_to
+from osvc_ha.projects.updating import describe_update, replace_version, return_to, sort_by_dependencies
 from osvc_ha.projects.versions import MIGRATIONS, Version, find_earlier, find_engine, keep_versions, read_version, restore_inputs
 from osvc_ha.terminal import shape
 
@@ -193,5 +193,5 @@ def _roll_back(versions: Sequence[Version], orders: Orders) -> None:
         undoing.note(partial(return_to, newer))
         for version in versions:
             restore_inputs(version, hasty)
-        for version in versions:
+        for version in sort_by_dependencies(versions):
             replace_version(version.path, version.config, hasty)

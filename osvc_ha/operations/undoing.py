@@ -40,6 +40,9 @@ class Undoing:
                 undo(self._orders)
             except (HaError, OSError) as failure:
                 failures.append(str(failure))
+            except Exception as failure:  # noqa: BLE001
+                # A bug in one note must not keep the others from thawing and starting their services.
+                failures.append(f"a bug in osvc-ha, {failure!r}")
         if failures:
             raise ApplyError(f"{str(error) or 'interrupted'}. Not everything runs as before: {'; '.join(failures)}") from error
         self._orders.say("everything runs as before")

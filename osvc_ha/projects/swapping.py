@@ -16,7 +16,7 @@ from typing import Any, Dict, List, Tuple
 
 from osvc_ha.agents.service_login import Sec
 from osvc_ha.agents.siblings import list_resources
-from osvc_ha.cluster.containers import is_on, ports_bound
+from osvc_ha.cluster.containers import is_on, names_of_resources, ports_bound
 from osvc_ha.cluster.conventions import locate_hosts
 from osvc_ha.cluster.networks import find_network, list_joined, read_table
 from osvc_ha.cluster.our_resources import read_config
@@ -35,8 +35,8 @@ from .readiness import PROBE, Expectation, await_ready, has_clients, list_ports,
 
 # Traefik ignores this sign in a name, and so takes both containers for servers of one service.
 TWIN = "_"
-# After the name of a member of a project's network: the member whose address its twin gets.
-SPARE = "-next"
+# After the name of a member of a project's network: the member whose address its twin gets. No other member has a `_` in its name.
+SPARE = "_next"
 # Traefik applies a change of the containers after two seconds at most, and tells nobody.
 NOTICE_SECONDS = 2.5
 DRAIN_SECONDS, PATIENCE = 3.0, 120.0
@@ -69,7 +69,7 @@ class Swap:
         triggers = (self._evaluate(container).get("blocking_pre_start") for container in self._containers)
         if trigger := next(filter(None, triggers), ""):
             self._orders.run([word for word in shlex.split(trigger) if not word.startswith(("--healthy=", "--after="))])
-        twins = [twin for container in self._containers if self._inspect(twin := container._replace(name=container.name + TWIN))]
+        twins = [twin for twin in map(self._name_twin, self._containers) if self._inspect(twin)]
         if twins:
             self._divert(())
             self._remove(twins)
@@ -98,7 +98,8 @@ class Swap:
     def replace_beside(self) -> None:
         """Do the same while a twin serves. The old container is not touched unless the twin becomes healthy."""
         (container,) = self._containers
-        old, twin = self._old[container.name], container._replace(name=container.name + TWIN)
+        old = self._old[container.name]
+        twin = self._name_twin(container)
         if not old or not old["State"]["Running"]:
             return self.replace_in_place()
         spare, options = self._choose_address(container, old)
@@ -117,6 +118,14 @@ class Swap:
                 self._host.sleep(NOTICE_SECONDS)
                 self._drain(twin)
         return None
+
+    def _name_twin(self, container: Container) -> Container:
+        """Return a container's twin, with a name that no container of any service has."""
+        taken = names_of_resources(self._cluster)
+        name = container.name + TWIN
+        while name in taken:
+            name += TWIN
+        return container._replace(name=name)
 
     def _inspect(self, container: Container) -> Any:
         return inspect(container.engine, "container", container.name, self._host)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import json
+import re
 from collections.abc import Mapping, Sequence
 from contextlib import ExitStack
 from dataclasses import replace
@@ -24,6 +25,8 @@ from .swapping import SPARE
 from .versions import Version, restore_inputs
 
 EVERY = 0.3
+# In a container's trigger: a service of its `depends_on`.
+AWAITED = re.compile(r"--after=([^:\s]+):")
 
 
 def sum_config(config: Sections) -> str:
@@ -107,13 +110,13 @@ def _reserve_address(service: Object, orders: Orders) -> None:
     """Give the project's network a member for the twin, with the container's networks and without its names. It stays for the next time."""
     if not (network := find_network(service)):
         return
-    table, name = read_table(orders.read().object(network)), service.name + SPARE
-    own = (table.find_member(joined, "") for joined in list_joined(service, orders.local))
+    cluster = orders.read()
+    table = read_table(cluster.object(network)).with_nodes(cluster)
+    name = service.name + SPARE
+    own = (table.find_member(joined, orders.local) for joined in list_joined(service, orders.local))
     networks = dict.fromkeys(next(filter(None, own), Member(ONE, 0, "")).networks, ())
     if name in table.members and table.members[name].networks == networks:
         return
-    if name in table.members and table.members[name].names:
-        raise ApplyError(f"{service.path}: its twin needs the name {name}; give it `deploy.update_config.order: stop-first`")
     taken = {member.number for other, member in table.members.items() if member.kind == ONE and other != name}
     if not (free := [number for number in NUMBERS[ONE] if number not in taken]):
         raise ApplyError(f"{network} has no address left for a twin; give {service.path} `deploy.update_config.order: stop-first`")
@@ -145,10 +148,28 @@ def put_back(version: Version, orders: Orders) -> None:
             orders.quietly().act(path, "thaw_instance", node)
 
 
+def sort_by_dependencies(versions: Sequence[Version]) -> List[Version]:
+    """Put each version after those that its start waits for. A container may not become healthy beside their other version."""
+    waiting = {version.path: version for version in versions}
+    found: List[Version] = []
+
+    def add_version(path: str) -> None:
+        if version := waiting.pop(path, None):
+            for keys in version.config.values():
+                for awaited in AWAITED.findall(keys.get("blocking_pre_start", "")):
+                    add_version(awaited)
+            found.append(version)
+
+    for version in versions:
+        add_version(version.path)
+    return found
+
+
 def return_to(versions: Sequence[Version], orders: Orders) -> None:
     """Run earlier versions again, with their objects and images."""
     with ExitStack() as later:
-        for version in versions:
+        # The last callback is the first to run.
+        for version in reversed(sort_by_dependencies(versions)):
             later.callback(put_back, version, orders)
         for version in versions:
             restore_inputs(version, orders)

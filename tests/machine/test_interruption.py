@@ -41,6 +41,7 @@ def test_a_step_that_cannot_be_undone_is_named_and_the_others_are_undone(undoing
     """Nothing claims that all is as before."""
     with pytest.raises(ApplyError, match=r"disk full\. Not everything runs as before: .*no-such-file"), undoing:
         undoing.note(lambda orders: orders.say("started again"))
+        undoing.note(lambda orders: ().index("a bug"))
         undoing.note(lambda orders: os.stat("/no-such-file"))
         raise ApplyError("disk full")
     assert said[-1] == "started again"

@@ -29,7 +29,7 @@ from osvc_ha.operations.folders import way_of
 from osvc_ha.operations.orders import AT_ONCE, WAITING_AT_ONCE, Orders
 from osvc_ha.operations.undoing import Undoing
 from osvc_ha.planner.errors import NotConverged
-from osvc_ha.projects.updating import can_swap, put_back, replace_version
+from osvc_ha.projects.updating import can_swap, put_back, replace_version, sort_by_dependencies
 from osvc_ha.projects.versions import Version, keep_versions, restore_inputs
 
 from . import adopting, carrying, handover, moving, networking
@@ -73,8 +73,9 @@ class Cutover:
             # The last note is worked off first, so each service that starts again has its own image and files.
             last.callback(self._undoing.note, self._restore_inputs)
             keep_versions(self._versions, orders, self._undoing)
-            for version in (version for version in self._versions if version.path in self._swapped):
-                self._undoing.note(partial(put_back, version))
+            for version in reversed(sort_by_dependencies(self._versions)):
+                if version.path in self._swapped:
+                    self._undoing.note(partial(put_back, version))
             self._prepare()
             self._stop_earlier_services()
             self._replace_containers()
