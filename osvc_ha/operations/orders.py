@@ -303,12 +303,20 @@ class Orders:
         self.await_copied(path, self.read().alive())
 
     def await_copied(self, path: str, nodes: Collection[str]) -> None:
-        """An agent starts a container without a word about a key or a change that it has not got yet."""
+        """Wait until these nodes have the same file of an object. An agent would start a container with an old one, and say nothing."""
         file = config_file(path)
 
         def is_copied() -> bool:
-            living = {*nodes} & {*self.read().alive()}
-            return len({done.out for done in of_each(lambda node: self.attempt(["sha256sum", str(file)], node), living).values()}) == 1
+            cluster = self.read()
+            service = cluster.objects.get(path)
+            asked = set(nodes)
+            if service and service.scope and self.local not in service.scope:
+                asked.update(service.scope)
+                # A node outside of the scope has the file only from a change there until the others have fetched it.
+                if not file.exists():
+                    asked.discard(self.local)
+            sums = of_each(lambda node: self.attempt(["sha256sum", str(file)], node).out, asked.intersection(cluster.alive()))
+            return len(set(sums.values())) <= 1
 
         if not self.host.wait(is_copied, self.seconds, 2 * EVERY):
             raise NotConverged(f"{file} differs between the nodes after {self.seconds:g} s; `osvc-ha doctor` checks heartbeats and ssh")

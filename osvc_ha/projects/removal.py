@@ -199,12 +199,21 @@ def _clean_node(traces: Mapping[str, Traces], aside: str, orders: Orders, node: 
     for path, names in ((path, one.containers) for path, one in traces.items() if one.containers):
         lines += (
             f'cd "$(docker info --format={{{{.DockerRootDir}}}})/{kept_logs.FOLDER}" && rm -rf -- {shlex.join(names)}',
-            # These volumes only lead into the replicated folder.
-            f"docker volume ls -q | grep {shlex.quote(f'^osvc-ha[.]{short_name(path)}[.]')} | xargs -r docker volume rm",
             f"docker images --format={{{{.Repository}}}}:{{{{.Tag}}}} {name_kept_images(path)} | xargs -r docker rmi",
         )
     orders.attempt(["sh", "-c", "\n".join(lines)], node)
+    remove_volumes([path for path, one in traces.items() if one.containers], orders, node)
     orders.run(["sh", "-c", SET_ASIDE, "sh", *(word for pair in moves.items() for word in pair)], node, LONGEST)
+
+
+def remove_volumes(paths: Sequence[str], orders: Orders, node: str) -> None:
+    """Remove the volumes of these services from a node. They only lead into the replicated folders."""
+    if not paths:
+        return
+    prefixes = tuple(f"osvc-ha.{short_name(path)}." for path in paths)
+    names = orders.attempt([DOCKER, "volume", "ls", "--quiet"], node).out.split()
+    if own := [name for name in names if name.startswith(prefixes)]:
+        orders.attempt([DOCKER, "volume", "rm", *own], node)
 
 
 def delete_data(paths: Sequence[str], orders: Orders) -> None:

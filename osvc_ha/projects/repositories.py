@@ -7,7 +7,9 @@ from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from typing import Any, Dict, List, NamedTuple, Tuple, TypeVar, Union
 
+from osvc_ha.agents.service_login import Sec
 from osvc_ha.backups.kinds import SECONDS
+from osvc_ha.host import Host
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.operations.images import read_image_id
 from osvc_ha.operations.orders import Orders
@@ -17,12 +19,13 @@ from . import points
 from .containers import DOCKER
 from .gathering import find_holder, gather_parts
 from .reaching import PART, spell_command
-from .records import Place, Record, write_record
+from .records import OF_BACKUPS, Place, Record, encode_value, locate_object, read_value, write_record
 from .restic import LOCKED, ON_NODE, OPEN_SECONDS, Missing, Repository, Restic, Snapshot, locate_on_node
 from .settings import Settings
 
 FORMAT = 1
 MANIFEST_FILE = "manifest.json"
+LAST_NUMBER = "last-number"
 SHORT_PAUSE = 1.0
 T = TypeVar("T")
 
@@ -120,10 +123,8 @@ def take_point(project: str, name: str, record: Record, settings: Settings, orde
     gathered = _despite_dead_locks(partial(gather_parts, project, holders, images, sink, orders), (first,), orders)
     _refuse_moves(holders, record, orders)
     manifest = {"format": FORMAT, "record": write_record(record), "parts": gathered.parts, "settings": settings._asdict()}
-    size, number = (
-        sum(part["bytes"] for part in gathered.parts.values()),
-        1 + max((p.number for o in (first, *others) for p in o.points), default=0),
-    )
+    size = sum(part["bytes"] for part in gathered.parts.values())
+    number = reserve_number(project, (first, *others), orders.host)
     tags = [(points.POINT, name), (points.NUMBER, number), (points.BYTES, size), *[(points.LACKS, len(lacking))] * bool(lacking)]
     tags += ((points.IMAGE, points.name_image(image.id)) for image in own)
     options = f"--host={points.MANIFEST}", "--stdin", f"--stdin-filename={MANIFEST_FILE}", *(f"--tag={key}={value}" for key, value in tags)
@@ -133,6 +134,15 @@ def take_point(project: str, name: str, record: Record, settings: Settings, orde
         notes.append(f"the writers of its folders were paused for {gathered.paused:.1f} s; a folder by snapshots needs a shorter pause")
     names, failures = _spread_point(first, others, settings.keep, orders)
     return Taken(size, gathered.paused, names, notes, [*(f"{why}, so the backup lacks it" for why in lacking), *failures])
+
+
+def reserve_number(project: str, opened: Sequence[Opened], host: Host) -> int:
+    """Return the number of a new point. The cluster remembers it, because a repository with later points may be away."""
+    # Without a remembered number, the time is above the numbers of any repository.
+    last: int = read_value(project, OF_BACKUPS, LAST_NUMBER, host) or int(host.now())
+    number = 1 + max([last, *(point.number for one in opened for point in one.points)])
+    Sec(locate_object(project, OF_BACKUPS), host).put(LAST_NUMBER, encode_value(number))
+    return number
 
 
 def _find_holders(record: Record, orders: Orders) -> Tuple[Dict[Place, str], List[str]]:
