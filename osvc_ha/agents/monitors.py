@@ -60,7 +60,12 @@ def _report(status: Entry, monitor: Entry, instances: Mapping[str, Tuple[Entry, 
         (sum(weight for weight, up in weights if up), sum(weight for weight, _ in weights)),
         {path: tuple(_lines(at(reported, "resources"))) for path, (reported, _) in services.items()},
         {path: _list_down(at(reported, "resources")) for path, (reported, _) in services.items()},
+        {path: _list_warnings(at(reported, "resources")) for path, (reported, _) in services.items()},
     )
+
+
+def _list_warnings(resources: Entry) -> Dict[str, Tuple[str, ...]]:
+    return {rid: tuple(text for level, text in _lines({rid: resources[rid]}) if level != "info") for rid in resources}
 
 
 def _list_down(resources: Entry) -> Tuple[str, ...]:

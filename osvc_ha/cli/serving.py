@@ -10,11 +10,13 @@ from typing import Any, Dict, List, Optional, Tuple
 from osvc_ha.agents.siblings import Evaluated, find_resources, list_resources
 from osvc_ha.backups import history
 from osvc_ha.backups.verdict import BACKUP
+from osvc_ha.cli.examining import Survey, needs_examination
 from osvc_ha.cluster.freezes import Reports
 from osvc_ha.cluster.listeners import Listener
 from osvc_ha.cluster.reasons import DEGRADED, DOWN, SERVING, STOPPED, Reason, of_instances, of_nodes, state_of
+from osvc_ha.cluster.risks import Examination, find_risks, is_frozen_for_failover, list_warnings
 from osvc_ha.cluster.stores import BY_SYSTEM, choose_scheme
-from osvc_ha.cluster.types import Cluster
+from osvc_ha.cluster.types import Cluster, Object
 from osvc_ha.host import Host
 from osvc_ha.machine.extras import missing
 from osvc_ha.machine.parallel import of_each
@@ -42,6 +44,8 @@ def judge(
     stores: Sequence[Row],
     closed: Mapping[str, str],
     answers: Sequence[Answer] = (),
+    survey: Survey = Survey(),  # noqa: B008
+    broken_links: Sequence[Tuple[str, str]] = (),
 ) -> Tuple[Dict[str, str], List[Reason]]:
     """Map each service to its state, and the reasons. closed: as ``stores.listeners_here`` has them."""
     states, reasons = {}, list(of_nodes(cluster, reports))
@@ -55,7 +59,40 @@ def judge(
         for worse, reason in _of_clients(path, answers) if states[path] in (SERVING, DEGRADED, UNKNOWN) else ():
             states[path] = min(states[path], worse, key=list(EXIT).index)
             reasons.append(reason)
+        if state == STOPPED:
+            continue
+        for worse, reason in _of_next_fault(cluster.object(path), cluster, reports, stores, survey, broken_links):
+            states[path] = min(states[path], worse, key=list(EXIT).index)
+            if reason and reason not in reasons:
+                reasons.append(reason)
     return states, reasons
+
+
+def _of_next_fault(
+    service: Object, cluster: Cluster, reports: Reports, stores: Sequence[Row], survey: Survey, broken_links: Sequence[Tuple[str, str]]
+) -> Iterator[Tuple[str, Optional[Reason]]]:
+    examined = survey.found.get(service.path, {})
+    for row in (store for store in stores if store["service"] == service.path):
+        if directory := examined.get(row["leader"], Examination()).full_directory:
+            yield DOWN, Reason(service.path, "", f"its leader {row['leader']} takes no writes, because {directory} has no room")
+    for reason in find_risks(service, cluster, reports, examined, broken_links):
+        yield DEGRADED, reason
+    if is_frozen_for_failover(service, cluster):
+        # The reasons of the nodes and of the instances name each freeze.
+        yield DEGRADED, None
+    for node, error in survey.errors.items():
+        if node in service.scope:
+            reason = Reason(service.path, node, f"the node was not examined: {error}", "osvc-ha doctor  # checks ssh and the versions")
+            yield UNKNOWN if needs_examination(service) else SERVING, reason
+
+
+def list_other_warnings(path: str, cluster: Cluster, reports: Reports, survey: Survey, said: Sequence[str]) -> List[str]:
+    """Return the warnings of a service's resources that are in none of these sentences, each once with its nodes."""
+    nodes: Dict[str, List[str]] = {}
+    for warning in list_warnings(cluster.object(path), cluster, reports, survey.found.get(path, {})):
+        if not any(warning.why in sentence for sentence in said):
+            nodes.setdefault(warning.why, []).append(warning.node)
+    return [f"{path} on {', '.join(where)}: {why}" for why, where in nodes.items()]
 
 
 def _of_clients(path: str, answers: Sequence[Answer]) -> Iterator[Tuple[str, Reason]]:
@@ -79,12 +116,14 @@ def _of_servers(path: str, local: str, stores: Sequence[Row], closed: Mapping[st
             yield DOWN, Reason(path, "", f"its leader {row['leader']} takes no writes" if row["leader"] else "no member leads", more)
         elif row["members"] and row["in_sync"] < row["members"]:
             yield DEGRADED, Reason(path, "", f"only {row['in_sync']} of {row['members']} members are in sync", more)
+        elif row["quorum"] is False and row["members"] > 2:
+            yield DEGRADED, Reason(path, "", "no new leader could be elected now", more)
     for key in (reason for reason, why in closed.items() if why and reason.rpartition(":")[0] == path):
         yield DOWN, Reason(path, local, f"HAProxy refuses the clients of {key}", "osvc-ha status haproxy")
 
 
 def exit_code(states: Mapping[str, str]) -> int:
-    """Return 0 only if everything that should run is serving."""
+    """Return 0 only if everything that should run is serving, and would survive the next fault."""
     return next((code for state, code in EXIT.items() if state in states.values()), 0)
 
 
@@ -144,6 +183,7 @@ def store_rows(
             "serving": group and bool(group.leader and group.takes_writes),
             "in_sync": group and group.healthy,
             "members": group and group.expected,
+            "quorum": group and group.quorum,
             "lag": max(group.lags.values(), default=None) if group else None,
             "lag_unit": group and group.unit,
             "url": (group and group.url) or _url(path, listeners, cluster),

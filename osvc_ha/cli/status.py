@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from contextlib import suppress
 from functools import lru_cache
 from pathlib import Path
@@ -14,6 +15,7 @@ from osvc_ha.agents.health import add_certificates, report_health
 from osvc_ha.agents.monitors import reports_in
 from osvc_ha.agents.siblings import Evaluated
 from osvc_ha.cli import page, serving
+from osvc_ha.cli.examining import Survey, examine_here, examine_nodes
 from osvc_ha.cluster.labels import discover
 from osvc_ha.cluster.links import broken
 from osvc_ha.cluster.needed_ports import clashes
@@ -43,6 +45,8 @@ Systems = List[Tuple[System[Any, Any, Any], Any]]
     nargs=-1,
     shell_complete=lambda *asked: shape.complete_service(*asked) + shape.complete_system(*asked),
 )
+@click.option("--here", is_flag=True, hidden=True)
+@shape.via
 @options.service
 @options.source
 @options.keywords
@@ -52,6 +56,8 @@ Systems = List[Tuple[System[Any, Any, Any], Any]]
 def command(
     ctx: click.Context,
     names: tuple[str, ...],
+    here: bool,
+    via: str,
     path: str,
     snapshot: Optional[Path],
     node: str,
@@ -69,10 +75,12 @@ def command(
     osvc-ha status prod/svc/pg --watch
     osvc-ha status haproxy redis --format json
 
-    Exit code: 0 everything that should run is serving, 1 something is down, 2 a label is wrong, 3 unknown state, 6 something is degraded.
-    With SYSTEMS, only these and the labels count.
+    Exit code: 0 everything that should run is serving and would survive the next fault, 1 something is down, 2 a label is wrong,
+    3 unknown state, 6 something is degraded. With SYSTEMS, only these and the labels count.
     """
     host = Host()
+    if here:
+        return _describe_node(names, options.Source(snapshot, node, host), host)
     system_names, services = [name for name in names if name in options.SYSTEMS], [name for name in names if name not in options.SYSTEMS]
     if path and not system_names:
         services, path = [*services, path], ""
@@ -86,7 +94,7 @@ def command(
         systems = wanted.of(cluster, reader)
         # A snapshot may come from another time and other machines, so this node's agent is not asked.
         evaluated = evaluate_snapshot(cluster) if snapshot else reader.evaluated
-        document = _page(reader, cluster, paths, _credentials(cluster, systems, logins, reader), evaluated, not snapshot, host)
+        document = _page(reader, cluster, paths, _credentials(cluster, systems, logins, reader), evaluated, not snapshot, via, host)
         document = page.only(document, paths) if services else document
         if not snapshot:
             _add_projects(document, services, cluster, host)
@@ -103,6 +111,13 @@ def command(
     document, worst = look()
     shape.show(form, document, [] if form == "json" else [text(document)])
     ctx.exit(worst)
+
+
+def _describe_node(paths: Sequence[str], reader: options.Source, host: Host) -> None:
+    """Answer the status of another node."""
+    cluster = reader.read()
+    services = {path: found._asdict() for path, found in examine_here(cluster, paths, reader, host).items()}
+    shape.show("json", {"node": cluster.local, "services": services}, ())
 
 
 def _credentials(cluster: Cluster, systems: Systems, haproxy: options.Wanted, reader: options.Source) -> Path:
@@ -148,7 +163,7 @@ def _select(name: str, cluster: Cluster) -> List[str]:
 
 
 def _page(
-    reader: options.Source, cluster: Cluster, paths: List[str], credentials: Path, evaluated: Evaluated, live: bool, host: Host
+    reader: options.Source, cluster: Cluster, paths: List[str], credentials: Path, evaluated: Evaluated, live: bool, via: str, host: Host
 ) -> dict[str, Any]:
     """live: the cluster is this node's, so its servers are asked."""
     reports = reports_in(cluster.agent, reader.status, cluster.local)
@@ -158,16 +173,24 @@ def _page(
     # A listener for replicas closes when none is left, and the service still serves.
     for_replicas = {listener.key for listener in found.listeners if listener.check.replicas}
     answers = ask_services(cluster, [path for path in paths if cluster.object(path).placed()], host) if live else ()
-    states, reasons = serving.judge(cluster, paths, reports, data, {key: closed[key] for key in closed.keys() - for_replicas}, answers)
+    survey = examine_nodes(cluster, paths, reader, via, host) if live else Survey()
     links = links_of(cluster) if live else ()
+    broken_links = broken(cluster, links, reports)
+    refusing = {key: closed[key] for key in closed.keys() - for_replicas}
+    states, reasons = serving.judge(cluster, paths, reports, data, refusing, answers, survey, broken_links)
     reported = (page.ages_in(cluster.agent, reader.status, host.now()), page.warnings(cluster, evaluated, host)) if live else ()
+    rows = page.cluster_rows(cluster, *reported)
+    for path in paths:
+        warnings = rows["services"][path]["warnings"]
+        said = [*warnings, *(reason.why for reason in reasons if reason.path == path)]
+        warnings += serving.list_other_warnings(path, cluster, reports, survey, said)
     return {
-        **page.cluster_rows(cluster, *reported),
+        **rows,
         "states": states,
         "reasons": [reason._asdict() for reason in reasons],
         "stores": data,
         "links": [link._asdict() for link in links],
-        "broken_links": [list(pair) for pair in broken(cluster, links, reports)],
+        "broken_links": [list(pair) for pair in broken_links],
         "listeners": listing.list_listener_rows(found),
         "groups": page.group_rows(cluster, evaluated, credentials, host),
         "sets": page.set_rows(cluster, host),

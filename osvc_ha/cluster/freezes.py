@@ -6,7 +6,7 @@ was frozen in its absence. It does the same with instances. A flag file has no a
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence
 from typing import FrozenSet, NamedTuple, Optional, Tuple
 
 from osvc_ha.cluster.types import Cluster
@@ -38,7 +38,7 @@ class Report(NamedTuple):
 
     sees is None for a peer of agent 2.1 that has not been asked: its heartbeats do not tell that.
     flags: by NODE or service. votes: of the arbitrators that are up, and of all. lines: service -> the log of its resources.
-    down: service -> its resources that are down.
+    down: service -> its resources that are down. warnings: service -> resource -> the lines of its log that are no facts.
     """
 
     state: str = ""
@@ -48,6 +48,7 @@ class Report(NamedTuple):
     votes: Tuple[int, int] = (0, 0)
     lines: Mapping[str, Tuple[Tuple[str, str], ...]] = {}
     down: Mapping[str, Tuple[str, ...]] = {}
+    warnings: Mapping[str, Mapping[str, Sequence[str]]] = {}
 
     @property
     def joining(self) -> bool:

@@ -15,6 +15,7 @@ from osvc_ha.cluster.types import Cluster, Instance, Object, Sections
 
 SERVING, DEGRADED, DOWN, STOPPED = "serving", "degraded", "down", "stopped"
 RESTING = ("down", "stdby up", "stdby down")
+NODE_DOWN = "the node is down, or cut off"
 JUST_STARTED = "its agent has just started, and waits for the other nodes"
 
 
@@ -115,7 +116,7 @@ def _why(service: Object, node: str, instance: Optional[Instance], cluster: Clus
     warnings = "; ".join(text for level, text in lines if level != "info")
     error = next((text.partition(": ")[2] for _, text in lines if text.startswith(FAILED_START)), "")
     if not cluster.node(node).alive:
-        return "the node is down, or cut off", ""
+        return NODE_DOWN, ""
     if instance is None:
         return "its agent has not reported this instance yet", look
     if instance.state.endswith("failed"):

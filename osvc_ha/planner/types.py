@@ -226,12 +226,14 @@ class Reporting(NamedTuple):
 
     notes: warnings for which there is no step, such as a wrong label. facts: names and values, such as the master; no colon in a name.
     measures: the follower's metrics. group: the row in `osvc-ha status`, for a system with a leader.
+    risks: why the next fault would not be survived. `osvc-ha status` then checks the resource anew on each node, also on a standby.
     """
 
     notes: Callable[[Any, Any], Tuple[str, ...]] = no_notes
     facts: Callable[[Any, Any], Facts] = no_facts
     measures: Optional[Callable[[Any, Any], Measures]] = None
     group: Optional[Callable[[Any, Any], Group]] = None
+    risks: Optional[Callable[[Any, Any], Tuple[str, ...]]] = None
 
 
 class Failover(NamedTuple):

@@ -143,7 +143,7 @@ def test_both_agents_reports_are_read():
     monitor = {"state": "idle", "state_updated_at": time % "", "local_expect_updated_at": never}
     three = {"status": {"frozen_at": time % ".250000000", "gen": {"n1": 4}}, "monitor": monitor, "instance": {PATH: {"status": told}}}
     wanted = Report("idle", 10.0, frozenset({"n1"}), {NODE: Flag(10.25), PATH: Flag(10.5)}, (0, 0), {PATH: (("warn", "late: 3 s"),)})
-    wanted = wanted._replace(down={PATH: ("app#1",)})
+    wanted = wanted._replace(down={PATH: ("app#1",)}, warnings={PATH: {"app#1": ("late: 3 s",)}})
     of_two, of_three = {"monitor": {"nodes": {"n1": two}}}, {"cluster": {"node": {"n1": three}}}
     assert reports_in("2.1", of_two, "n1") == reports_in("3", of_three, "n2") == {"n1": wanted}
     assert reports_in("2.1", of_two, "n2")["n1"].sees is None, "agent 2.1 keeps only a part of a peer's generations"

@@ -48,6 +48,7 @@ WantedBy=multi-user.target
 READY = {"2.1": "om daemon running", "3": "om cluster config show && om cluster ls"}
 # Not every kernel has /proc/sysrq-trigger, by which the agents crash a node without quorum. So a hook tells booting.py as well.
 CRASH_EVENTS = {"2.1": "crash", "3": "NodeSplitAction"}
+FOR_A_PERSON = ("has set aside files", "frozen, so the agent starts nothing")
 FIX = "osvc-ha doctor --fix --yes"
 # The doctor's checks that no node on this machine can pass.
 BEYOND = ("open files",) if resource.getrlimit(resource.RLIMIT_NOFILE)[1] < 65536 else ()
@@ -158,9 +159,17 @@ class BootLab(HaLab):
         return done.code, document
 
     def await_serving(self, name: str = "") -> None:
-        """Until `osvc-ha status` ends with 0."""
+        """Until `osvc-ha status` ends with 0, or names only what a fault leaves for a person."""
         name = name or self.alive()[0]
-        self.wait("everything serves", lambda: self._is_at_rest(name) and self.status(name)[0] == 0)
+        self.wait("everything serves", lambda: self._is_at_rest(name) and self._has_recovered(name))
+
+    def _has_recovered(self, name: str) -> bool:
+        code, document = self.status(name)
+        if code != 6:
+            return code == 0
+        troubled = {"", *(path for path, state in document["states"].items() if state == "degraded")}
+        reasons = [one["why"] for one in document["reasons"] if one["path"] in troubled]
+        return bool(reasons) and all(any(words in why for words in FOR_A_PERSON) for why in reasons)
 
     def _is_at_rest(self, name: str) -> bool:
         """A status takes a second of CPU from the starts that it waits for. The node's reader takes far less."""

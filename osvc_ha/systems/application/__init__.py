@@ -4,7 +4,7 @@ from osvc_ha.planner.types import Execution, Failover, Follows, Reporting, Syste
 
 from .client import apply, observe
 from .config import KEYWORDS, parse
-from .plan import desired, facts, guard, notes, plan
+from .plan import desired, facts, guard, notes, plan, risks
 
 SYSTEM = System(
     name="application",
@@ -17,6 +17,6 @@ SYSTEM = System(
     apply=apply,
     guard=guard,
     execution=Execution(stepwise=True, stops_alone=True, checked_in_node=True, run_in_node=True),
-    reporting=Reporting(notes=notes, facts=facts),
+    reporting=Reporting(notes=notes, facts=facts, risks=risks),
     failover=Failover(servers=lambda actual: tuple(filter(None, (actual.proxy, actual.old_watcher))) if actual.started else ()),
 )

@@ -212,6 +212,19 @@ def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
     return (*found, *(() if health in (HEALTHY, STARTING) else (health,)))
 
 
+def risks(actual: Actual, desired: Desired) -> Tuple[str, ...]:
+    """Return why a running application fails its clients, or why a standby would refuse its start."""
+    if not actual.started:
+        return tuple(f"this standby would refuse the start: {step.why}" for step in plan(actual, desired) if step.do == "resolve")
+    silent = ((access.store.path, actual.bound[name].silent) for name, access in desired.accesses.items())
+    found = [f"{store} does not answer: {why}" for store, why in silent if why]
+    health = actual.files.get(HEALTH, HEALTHY)
+    # An optional container may end.
+    if health not in (HEALTHY, STARTING) and health.partition(" ")[0] not in desired.retried:
+        found.append(health)
+    return tuple(found)
+
+
 def facts(actual: Actual, desired: Desired) -> Facts:
     """Return each binding's store and database, and the containers' health."""
     stores = ((name, f"{access.store.path} {access.database}".strip()) for name, access in desired.accesses.items())

@@ -10,7 +10,7 @@ from osvc_ha.planner.types import Execution, Follows, Reporting, System
 
 from .client import apply, observe
 from .config import KEYWORDS, Config, parse
-from .plan import desired, facts, guard, notes, plan
+from .plan import desired, facts, guard, notes, plan, risks
 from .state import Actual, Desired
 
 SYSTEM: System[Config, Actual, Desired] = System(
@@ -24,5 +24,5 @@ SYSTEM: System[Config, Actual, Desired] = System(
     apply=apply,
     guard=guard,
     execution=Execution(stops_alone=True),
-    reporting=Reporting(notes=notes, facts=facts),
+    reporting=Reporting(notes=notes, facts=facts, risks=risks),
 )

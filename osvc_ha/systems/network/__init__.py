@@ -4,7 +4,7 @@ from osvc_ha.planner.types import Execution, Failover, Follows, ProgramKeyword, 
 
 from .client import apply, observe
 from .config import KEYWORDS, parse
-from .plan import desired, facts, guard, notes, plan
+from .plan import desired, facts, guard, notes, plan, risks
 
 SYSTEM = System(
     name="network",
@@ -18,6 +18,6 @@ SYSTEM = System(
     guard=guard,
     requires=Requirements(programs=(ProgramKeyword("nft", "nft", "nftables"), ProgramKeyword("dnsmasq", "dnsmasq", "dnsmasq-base"))),
     execution=Execution(stepwise=True, stops_alone=True, checked_in_node=True, run_in_node=True),
-    reporting=Reporting(notes=notes, facts=facts),
+    reporting=Reporting(notes=notes, facts=facts, risks=risks),
     failover=Failover(servers=lambda actual: tuple(actual.servers.values()) if actual.started else ()),
 )

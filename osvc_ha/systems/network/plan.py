@@ -148,8 +148,13 @@ def guard(actual: Actual, desired: Desired, plan: Plan) -> None:
 
 def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
     """Return the warnings."""
+    return (*desired.mistakes, *risks(actual, desired))
+
+
+def risks(actual: Actual, desired: Desired) -> Tuple[str, ...]:
+    """Return the nodes on which a container would be cut off from the others."""
     remedy = f"let UDP port {PORT} pass between the nodes"
-    return (*desired.mistakes, *(f"the containers on {node} are not reached; {remedy}" for node in actual.unreached if actual.started))
+    return tuple(f"the containers on {node} are not reached; {remedy}" for node in actual.unreached if actual.started)
 
 
 def facts(actual: Actual, desired: Desired) -> Facts:

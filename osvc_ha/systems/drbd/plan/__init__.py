@@ -59,9 +59,9 @@ from osvc_ha.systems.drbd.state import Actual, Desired
 from .promote import Kind, Outlook, outlook
 from .provision import plan_provision, plan_stop, plan_unprovision
 from .start import check, plan_start
-from .status import facts, notes
+from .status import facts, notes, risks
 
-__all__ = ["Kind", "Outlook", "check", "desired", "facts", "guard", "notes", "outlook", "plan"]
+__all__ = ["Kind", "Outlook", "check", "desired", "facts", "guard", "notes", "outlook", "plan", "risks"]
 
 PLANS: Mapping[Verb, Callable[[Actual, Desired], Plan]] = {
     Verb.START: plan_start,

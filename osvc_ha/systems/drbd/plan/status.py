@@ -36,6 +36,11 @@ def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
     return (*found, *config_notes(actual, desired))
 
 
+def risks(actual: Actual, desired: Desired) -> Tuple[str, ...]:
+    """Return why a copy is not current, or not in use."""
+    return tuple(_resource_notes(actual, actual.resource)) if actual.resource else ()
+
+
 def _refusals(actual: Actual, desired: Desired) -> List[str]:
     found = (doubt_refusal(actual, desired), config_refusal(actual, desired), protection_refusal(actual, desired))
     return [line for line in found if line]

@@ -39,7 +39,7 @@ def test_a_majority_comes_back_without_the_third_node(cluster):
             cluster.boot(name)
         all_write(writers)
         assert durable_losses(writers) == []
-        cluster.wait("the child runs", lambda: cluster.status("n3", "child")[0] == 0)
+        cluster.wait("the child runs", lambda: "up" in cluster.status("n3", "child")[1]["services"]["prod/svc/child"]["instances"].values())
         cluster.wait("degraded, and no more", lambda: cluster.status("n3")[0] == 6)
         cluster.boot("n1")
         cluster.follow("runbooks", "A blackout")

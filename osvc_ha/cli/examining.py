@@ -1,0 +1,173 @@
+"""For `status`: each node examines itself when it is asked. So the answer is fresh, and an idle node does no work for it."""
+
+from __future__ import annotations
+
+import os
+import shlex
+from collections.abc import Collection, Iterator, Mapping
+from contextlib import suppress
+from pathlib import Path
+from typing import Any, Dict, List, NamedTuple, Optional, Tuple
+
+from osvc_ha.agents.siblings import list_resources
+from osvc_ha.alerts.disks import measure_disks
+from osvc_ha.audit.gather import lacking_here
+from osvc_ha.audit.knowledge import from_configs
+from osvc_ha.cluster.containers import lasting_containers
+from osvc_ha.cluster.risks import Examination
+from osvc_ha.cluster.types import Cluster, Object, filled
+from osvc_ha.host import Host
+from osvc_ha.machine.parallel import of_each
+from osvc_ha.planner.errors import HaError
+from osvc_ha.planner.reconcile import judge
+from osvc_ha.planner.types import Status, System, Verb
+from osvc_ha.registry import find_systems, load_system
+from osvc_ha.sources.containers import inspect
+from osvc_ha.sources.engine_rules import has_lost_rules
+from osvc_ha.terminal import options, targets
+from osvc_ha.terminal.service import is_disabled, read_service_keywords
+
+SECONDS = 20.0
+AT_ONCE = 8
+ENGINES = ("docker", "podman")
+FULL_PERCENT = 98
+# No service writes there.
+BOOT_DISKS = ("/boot", "/efi")
+# With less room, the next page or journal of a store does not fit.
+LEAST_BYTES = 2**20
+Risk = Tuple[str, str]
+
+
+class Survey(NamedTuple):
+    """Holds the answers. found: service -> node -> its examination. errors: node -> why it has not answered."""
+
+    found: Mapping[str, Mapping[str, Examination]] = {}
+    errors: Mapping[str, str] = {}
+
+
+def examine_nodes(cluster: Cluster, paths: Collection[str], reader: options.Source, via: str, host: Host) -> Survey:
+    """Ask the living nodes of these services, side by side."""
+    command_on = targets.make_route(via)
+    nodes = [node for node in cluster.alive() if any(node in cluster.object(path).scope for path in paths)]
+    errors = {}
+
+    def examine(node: str) -> Mapping[str, Examination]:
+        if node == cluster.local:
+            return examine_here(cluster, paths, reader, host)
+        try:
+            answer = targets.examine_node(node, command_on(node, ("status", "--here", *paths)), SECONDS, host)
+        except HaError as error:
+            errors[node] = str(error).removeprefix(f"{node}: ")
+            return {}
+        return {path: _parse_examination(fields) for path, fields in answer["services"].items()}
+
+    answers = of_each(examine, nodes)
+    return Survey({path: {node: answers[node][path] for node in nodes if path in answers[node]} for path in paths}, errors)
+
+
+def _parse_examination(fields: Mapping[str, Any]) -> Examination:
+    """A node with a later version may tell more."""
+    return Examination(**{name: value for name, value in fields.items() if name in Examination._fields})
+
+
+def needs_examination(service: Object) -> bool:
+    """Can only its own nodes tell whether the service is safe? A store's servers answer every node."""
+    systems = map(load_system, list_resources(service.config).values())
+    return bool(_list_containers(service)) or any(system.reporting.risks for system in systems)
+
+
+def examine_here(cluster: Cluster, paths: Collection[str], reader: options.Source, host: Host) -> Dict[str, Examination]:
+    """Examine this node's instances of these services."""
+    services = {path: service for path, service in cluster.objects.items() if path in paths and cluster.local in service.scope}
+    full_disks = list(_find_full_disks(cluster.local, host))
+    engine_faults = list(_find_engine_faults(cluster.local, reader, host)) if any(map(_list_containers, services.values())) else []
+    profiles = from_configs(cluster).profiles
+
+    def examine(path: str) -> Examination:
+        service = services[path]
+        instance = service.instances.get(cluster.local)
+        containers = _list_containers(service)
+        risks = [*full_disks, *(engine_faults if containers else ())]
+        # During a start or a stop, a part is missing by design.
+        if instance is None or instance.state != "idle" or (containers and reader.problems):
+            return Examination(risks)
+        running = [name for name, engine in containers.items() if inspect(engine, "container", name, host).get("State", {}).get("Running")]
+        if instance.up:
+            risks += [(f"the container {name} does not run", f"osvc-ha logs {path}") for name in containers if name not in running]
+        elif service.topology != "flex" and service.orchestrate == "ha":
+            lacking = (need for need in lacking_here(profiles[path].needs, host) if not need.startswith("origin "))
+            risks += [(f"this standby lacks the {need}, so it may not start", "osvc-ha audit  # has the remedy") for need in lacking]
+        found = _examine_resources(service, instance.up, cluster, reader, host)
+        return found._replace(risks=[*risks, *found.risks], containers=running)
+
+    return of_each(examine, services, AT_ONCE)
+
+
+def _list_containers(service: Object) -> Dict[str, str]:
+    """Map each container that has to run to its engine."""
+    engines = {name: filled(service.config[rid].get("type", ENGINES[0]), service) for rid, name in lasting_containers(service).items()}
+    return {name: engine for name, engine in engines.items() if engine in ENGINES}
+
+
+def _find_full_disks(local: str, host: Host) -> Iterator[Risk]:
+    for point, share in measure_disks(host).items():
+        if share >= FULL_PERCENT and not point.startswith(BOOT_DISKS):
+            yield f"the disk {point} is full ({share} %)", f"du -xh -d 2 {shlex.quote(point)}  # on {local}; shows what takes the room"
+
+
+def _find_engine_faults(local: str, reader: options.Source, host: Host) -> Iterator[Risk]:
+    for problem in reader.problems:
+        yield problem.message, ""
+    try:
+        if has_lost_rules(host):
+            why = "Docker's firewall rules are gone, so its containers have no way out, and those with a port do not start"
+            yield why, f"systemctl restart docker  # on {local}; restarts its containers"
+    except HaError as error:
+        yield f"Docker's firewall rules cannot be read: {error}", ""
+
+
+def _examine_resources(service: Object, is_up: bool, cluster: Cluster, reader: options.Source, host: Host) -> Examination:
+    """Check the resources that no follower checks. The agent shows a follower's findings at once."""
+    risks: List[str] = []
+    warnings = {}
+    full_directory = None
+    for rid, name in list_resources(service.config).items():
+        system = load_system(name)
+        is_store = is_up and name in find_systems("backup")
+        if not system.reporting.risks and not is_store:
+            continue
+        try:
+            if is_disabled(reader.evaluated(service.path, rid)):
+                continue
+            config = system.parse(read_service_keywords(system, service.path, rid, reader.evaluated, host))
+            if is_store:
+                full_directory = _find_full_directory(Path(config.directory))
+            else:
+                found, lines = _check_resource(system, config, is_up, cluster, host)
+                risks += found
+                warnings[rid] = lines
+        except HaError as error:
+            risks.append(f"{rid} cannot be checked: {error}")
+    return Examination([(why, "") for why in dict.fromkeys(risks)], warnings if is_up else {}, (), full_directory)
+
+
+def _check_resource(
+    system: System[Any, Any, Any], config: Any, is_up: bool, cluster: Cluster, host: Host
+) -> Tuple[Tuple[str, ...], Tuple[str, ...]]:
+    """Return the risks and the warnings."""
+    assert system.reporting.risks
+    actual = system.observe(config, cluster, host)
+    risks = system.reporting.risks(actual, system.desired(config, cluster, Verb.START))
+    health = judge(system, config, cluster, actual)
+    if is_up and health.status is not Status.UP:
+        risks += health.lines or (f"its resource {system.name} is {health.status.value}",)
+    return risks, health.lines
+
+
+def _find_full_directory(directory: Path) -> Optional[str]:
+    # The store's own status names a directory that is missing.
+    with suppress(OSError):
+        room = os.statvfs(directory)
+        if room.f_bavail * room.f_frsize < LEAST_BYTES:
+            return str(directory)
+    return None
