@@ -17,6 +17,7 @@ from typing import Any, Dict, Optional, Tuple
 from osvc_ha.agents import om, raw, rest
 from osvc_ha.agents.config_files import config_file
 from osvc_ha.agents.config_memory import ConfigMemory
+from osvc_ha.agents.last_heard import add_last_heard
 from osvc_ha.agents.moments import moment
 from osvc_ha.agents.peer_configs import PeerConfigs, is_of_peers
 from osvc_ha.agents.sockets import ONLY_ROOT, AgentSocket, find_agent, is_time_out, local_name
@@ -239,8 +240,8 @@ class StatusReader:
 
 def _parsed(agent: str, status: Mapping[str, Any], configs: Mapping[str, Sections], objects: Objects) -> Cluster:
     if agent == "2.1":
-        return cluster_from_v2(status, configs, local_name(), objects)
-    return cluster_from_v3(status, configs, local_name())
+        return add_last_heard(cluster_from_v2(status, configs, local_name(), objects), status)
+    return add_last_heard(cluster_from_v3(status, configs, local_name()), status)
 
 
 def _words(keywords: Mapping[str, Any]) -> Dict[str, Any]:

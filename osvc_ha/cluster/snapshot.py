@@ -39,7 +39,7 @@ def snapshot_of(cluster: Cluster, containers: Iterable[Mapping[str, Any]] = (), 
         "taken": taken,
         "local": cluster.local,
         "cluster": {"id": cluster.id, "name": cluster.name, "quorum": cluster.quorum_enabled},
-        "nodes": {name: {"alive": node.alive, "frozen": node.frozen, "labels": dict(node.labels)} for name, node in cluster.nodes.items()},
+        "nodes": {name: _node_out(node) for name, node in cluster.nodes.items()},
         "objects": {path: _object_out(found) for path, found in cluster.objects.items()},
         "resolved": dict(cluster.resolved),
         "containers": [container_out(entry) for entry in tuple(containers) or cluster.containers],
@@ -97,11 +97,22 @@ def _refuse_others(document: Mapping[str, Any]) -> None:
         )
 
 
+def _node_out(node: Node) -> Dict[str, Any]:
+    found: Dict[str, Any] = {"alive": node.alive, "frozen": node.frozen, "labels": dict(node.labels)}
+    if node.last_heard:
+        found["last_heard"] = dict(node.last_heard)
+    return found
+
+
 def _node(name: str, report: Mapping[str, Any]) -> Node:
     where = f"{WHAT}nodes.{name}"
     if type(report.get("alive")) is not bool:
         raise ObserveError(f"{where}.alive should be true or false")
-    return Node(name, report["alive"], report.get("frozen") is True, strings(some(report, where, "labels")))
+    last_heard = some(report, where, "last_heard")
+    if not all(isinstance(time, (int, float)) for time in last_heard.values()):
+        raise ObserveError(f"{where}.last_heard should have a number of seconds for each node")
+    labels = strings(some(report, where, "labels"))
+    return Node(name, report["alive"], report.get("frozen") is True, labels, last_heard=last_heard)
 
 
 def _object(path: str, report: Mapping[str, Any], known: Known) -> Object:

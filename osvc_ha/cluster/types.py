@@ -31,6 +31,7 @@ class Node:
     """A cluster node as the local agent sees it. alive: its heartbeat reaches this node, which is itself always alive.
 
     silent: its kernel has just left many questions without an answer, so nothing is asked there.
+    last_heard: for a node that is not alive, when each other node last heard its heartbeat, by that other node's clock.
     """
 
     name: str
@@ -38,6 +39,7 @@ class Node:
     frozen: bool = False
     labels: Mapping[str, str] = field(default_factory=lambda: _NONE)
     silent: bool = False
+    last_heard: Mapping[str, float] = field(default_factory=dict, compare=False)
 
     @property
     def address(self) -> Optional[str]:

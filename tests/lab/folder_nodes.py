@@ -44,9 +44,14 @@ class Nodes:
     def file(self, name, path):
         return Path(f"/proc/{self.machines.process(name)}/root{path}")
 
-    def attempt(self, name, verb, *keywords, lost=(), instances=None, rid="", config=None, service="files"):
-        """lost: nodes that have power, and that this node's agent misses. rid: the resource, as an agent names it."""
+    def attempt(self, name, verb, *keywords, lost=(), instances=None, rid="", config=None, service="files", last_heard=None):
+        """lost: nodes that have power, and that this node's agent misses. rid: the resource, as an agent names it.
+
+        last_heard: dead node -> listener -> time.
+        """
         nodes = {node: {"alive": node in self.alive() and node not in lost} for node in self.names}
+        for node, times in (last_heard or {}).items():
+            nodes[node]["last_heard"] = times
         head = {"format": "osvc-ha-snapshot", "version": 1, "local": name, "cluster": {"id": "lab", "name": "lab"}}
         objects = {f"prod/svc/{service}": {"scope": self.names, "instances": instances or {}, "config": config or {}}}
         self.file(name, "/run/cluster.json").write_text(json.dumps({**head, "nodes": nodes, "objects": objects}))

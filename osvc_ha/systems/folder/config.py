@@ -28,7 +28,10 @@ class Config:
     method: str = keyword.choice("copies: file by file, with rsync. snapshots: all files of one moment, with btrfs.", COPIES, SNAPSHOTS)
     interval: float = keyword.seconds("Seconds between two copies. After a slow copy, the pause is as long as that copy took.", 2, 1, 3600)
     max_age: float = keyword.seconds(
-        "A start is refused on a copy that is older and may lack writes. The failover's own time counts. 0: any age.", 600, 0, 31_536_000
+        "A start is refused on a copy that is older and may lack writes. The failover's own time counts. 0: any age or lag.",
+        600,
+        0,
+        31_536_000,
     )
     rescan: float = keyword.seconds("Seconds between two comparisons of all files, which find writes through mmap.", 600, 1, 86400)
     allow_start_alone: bool = keyword.flag(

@@ -2,14 +2,17 @@
 
 Each start begins a term. The nodes that answer promise to take nothing from an earlier term, and the start goes on from the newest of their
 copies. So a node that wrongly believes that it is active reaches no copy of the majority. A node that gets a copy which does not descend
-from its own sets aside whatever it has to replace. The clocks of two nodes are never compared.
+from its own sets aside whatever it has to replace. The clocks of two nodes with a copy are never compared.
+
+A dead writer always has some writes more than any copy. The start goes on without them only if the newest copy was current until
+that node's last heartbeat. After a blackout nobody knows when that was, and only ``max_age`` limits the loss.
 """
 
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator, Mapping
-from typing import Tuple, Union
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Optional, Tuple, Union
 
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.planner.errors import UnsafePlan
@@ -20,6 +23,8 @@ from .state import FINAL, Actual, Desired, Record, Standby
 
 # No agent takes a node for lost sooner.
 QUIET_SECONDS = 4.0
+# How far a copy may have been behind its writer, beyond two intervals. A round on a busy node stays below that.
+LAG_SECONDS = 30.0
 SLOW_SECONDS = 60.0
 
 
@@ -36,7 +41,8 @@ def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
     alive = tuple(node for node in peers if cluster.node(node).alive)
     instances = (service.instances[node] for node in alive if node in service.instances)
     idle = tuple(instance.node for instance in instances if instance.avail == "down" and not instance.state.endswith("ing"))
-    return Desired(verb, config, cluster.local, peers, alive, idle, cluster.has_majority(), service)
+    last_heard = {node: cluster.node(node).last_heard for node in peers}
+    return Desired(verb, config, cluster.local, peers, alive, idle, cluster.has_majority(), service, last_heard)
 
 
 def plan(actual: Actual, desired: Desired) -> Plan:
@@ -67,28 +73,70 @@ def refuse_start(records: Mapping[str, Record], errors: Mapping[str, str], desir
     for node, record in records.items():
         if record.active and node not in (desired.local, *desired.idle):
             raise UnsafePlan(f"the folder is still active on {node}; stop {config.path} there first")
-    last, copy, age = max(record.promised for record in records.values()), records[source].copy, records[source].age
+    last = max(record.promised for record in records.values())
+    copy = records[source].copy
     refuse_unheard(records, errors, desired, last.writer)
     if copy is None:
         if damaged := [f"{node}: {record.damage}" for node, record in records.items() if record.damage]:
             raise UnsafePlan(f"no node has a whole copy ({'; '.join(damaged)}); see docs/systems/folder.md, `Damage`")
         if filled := [node for node, record in records.items() if record.filled and not records[desired.local].filled]:
             raise UnsafePlan(f"the folder is empty here, and {filled[0]} has files in it; start {config.path} there first")
-    elif copy.serial != FINAL or (last > copy.term and last.writer not in records):
-        if last.writer not in records and age < QUIET_SECONDS:
-            raise StillWriting(f"{source} still gets copies from {last.writer}; stop {config.path} there first")
-        if config.max_age and age > config.max_age:
-            old = f"the newest copy, on {source}, is {age:.0f} s old, and max_age={config.max_age:.0f}"
-            raise UnsafePlan(f"{old}; start {last.writer}, or set max_age=0 to go on without its last writes")
+        return
+    # A later term may have ended before its first write. Its node then still has a copy, and no newer one than the others.
+    if last > copy.term and not records.get(last.writer, Record()).copy:
+        _refuse_old_copy(records, errors, desired, last.writer)
+    if copy.serial != FINAL:
+        _refuse_old_copy(records, errors, desired, copy.term.writer)
+
+
+def _refuse_old_copy(records: Mapping[str, Record], errors: Mapping[str, str], desired: Desired, writer: str) -> None:
+    """Raise UnsafePlan if the newest copy may lack more of this writer's data than its last seconds."""
+    config = desired.config
+    source = newest(records, desired.local)
+    copy = records[source].copy
+    # A node that was away while nothing changed has the newest copy too, but has not been told so.
+    age = min(record.age for record in records.values() if record.copy == copy)
+    if writer not in records and age < QUIET_SECONDS:
+        raise StillWriting(f"{source} still gets copies from {writer}; stop {config.path} there first")
+    lag = _measure_lag(age, writer, records, desired)
+    was_current = lag is not None and lag <= LAG_SECONDS + 2 * config.interval
+    unheard = [node for node in desired.peers if node not in records and (node != writer or node in errors)]
+    if unheard and not was_current and not config.allow_start_alone:
+        raise _describe_unheard(unheard, errors)
+    # A writer that answers without a copy may only have failed to fetch one.
+    is_complete = writer in records and copy is not None and copy.serial == FINAL
+    if is_complete or not config.max_age:
+        return
+    remedy = f"start {writer}, or set max_age=0 to go on without its last writes"
+    if lag is not None and not was_current:
+        raise UnsafePlan(f"the newest copy, on {source}, was {lag:.0f} s behind when {writer} was last heard; {remedy}")
+    if age > config.max_age:
+        raise UnsafePlan(f"the newest copy, on {source}, is {age:.0f} s old, and max_age={config.max_age:.0f}; {remedy}")
+
+
+def _measure_lag(age: float, writer: str, records: Mapping[str, Record], desired: Desired) -> Optional[float]:
+    """Return the seconds for which the writer has outlived a copy of this age; None if no agent knows of its end."""
+    silences = []
+    for listener, time in desired.last_heard.get(writer, {}).items():
+        # A listener outside of the service tells no time. It is the only witness when the one standby was away.
+        now = records.get(listener, Record()).clock or records[desired.local].clock
+        if now is not None:
+            silences.append(max(0.0, now - time))
+    return age - min(silences) if silences else None
 
 
 def refuse_unheard(records: Mapping[str, Record], errors: Mapping[str, str], desired: Desired, needed: str) -> None:
     """Raise UnsafePlan if too few nodes have answered. needed: this node has to be among them, unless it is down."""
-    silent = "; ".join(errors.get(node, f"{node} is down") for node in desired.peers if node not in records)
+    unheard = [node for node in desired.peers if node not in records]
     known = any(record.copy for record in records.values())
     enough = 2 * len(records) > len(desired.peers) + 1 or (desired.majority and not errors)
-    if silent and not desired.config.allow_start_alone and (not enough or not known or needed in errors):
-        raise UnsafePlan(f"another node may have a newer copy ({silent}); bring it back, or set allow_start_alone=true to go on without it")
+    if unheard and not desired.config.allow_start_alone and (not enough or not known or needed in errors):
+        raise _describe_unheard(unheard, errors)
+
+
+def _describe_unheard(nodes: Sequence[str], errors: Mapping[str, str]) -> UnsafePlan:
+    silent = "; ".join(errors.get(node, f"{node} is down") for node in nodes)
+    return UnsafePlan(f"another node may have a newer copy ({silent}); bring it back, or set allow_start_alone=true to go on without it")
 
 
 def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:

@@ -45,6 +45,7 @@ class Record(NamedTuple):
     """Describes one node. promised: it takes nothing from an earlier term. filled: ``data`` is not empty.
 
     age: seconds since its copy was last known to be current. aside: the folders with what it has set aside.
+    clock: its time of day; None from an earlier release.
     The rest is for snapshots. snapshots: the whole ones that it has. damage: why it has no copy. warnings: about its file system.
     """
 
@@ -57,6 +58,7 @@ class Record(NamedTuple):
     snapshots: Sequence[str] = ()
     damage: str = ""
     warnings: Sequence[str] = ()
+    clock: Optional[float] = None
 
 
 def copy_from(fields: Any) -> Copy:
@@ -95,7 +97,10 @@ class Actual:
 
 @dataclass(frozen=True)
 class Desired:
-    """Says what OpenSVC wants. peers: the service's other nodes. alive: those with a heartbeat. idle: those where the service is down."""
+    """Says what OpenSVC wants. peers: the service's other nodes. alive: those with a heartbeat. idle: those where the service is down.
+
+    last_heard: ``Node.last_heard`` of each peer.
+    """
 
     verb: Verb
     config: Config
@@ -105,6 +110,7 @@ class Desired:
     idle: Tuple[str, ...] = ()
     majority: bool = False
     service: Optional[Object] = field(default=None, repr=False, compare=False)
+    last_heard: Mapping[str, Mapping[str, float]] = field(default_factory=dict, compare=False)
 
     @property
     def orders(self) -> str:

@@ -41,7 +41,7 @@ class Disk:
 
     def read(self) -> Record:
         """Return the record. A copy that was removed or emptied behind our back counts as none."""
-        found = self._observe()
+        found = self._observe()._replace(clock=time.time())
         if (text := self._host.read(self._record)) is None:
             return found
         try:
