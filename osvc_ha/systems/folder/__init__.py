@@ -4,7 +4,7 @@ from osvc_ha.planner.types import Execution, Failover, Follows, ProgramKeyword, 
 
 from .client import apply, observe
 from .config import KEYWORDS, parse
-from .plan import desired, facts, notes, plan
+from .plan import desired, facts, notes, plan, risks
 
 SYSTEM = System(
     name="folder",
@@ -17,6 +17,6 @@ SYSTEM = System(
     apply=apply,
     requires=Requirements(programs=(ProgramKeyword("rsync", "rsync", "rsync", "rsync", (3, 2)),)),
     execution=Execution(stops_alone=True, checked_in_node=True),
-    reporting=Reporting(notes=notes, facts=facts),
+    reporting=Reporting(notes=notes, facts=facts, risks=risks),
     failover=Failover(servers=lambda actual: tuple(actual.senders.values())),
 )

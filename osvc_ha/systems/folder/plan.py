@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
 from typing import Optional, Tuple, Union
 
 from osvc_ha.cluster.types import Cluster
@@ -26,6 +27,8 @@ QUIET_SECONDS = 4.0
 # How far a copy may have been behind its writer, beyond two intervals. A round on a busy node stays below that.
 LAG_SECONDS = 30.0
 SLOW_SECONDS = 60.0
+# The status is asked anew each time, so it may name a shorter lag than the agent, which keeps a warning for minutes.
+CURRENT_SECONDS = 6.0
 
 
 class StillWriting(UnsafePlan):
@@ -153,6 +156,24 @@ def _notes(actual: Actual, desired: Desired) -> Iterator[str]:
         yield from (f"{node}: {warning}" for warning in state.warnings)
         if folders := state.aside:
             yield f"{node} has set aside files with writes that may be lost, in {' '.join(folders)}; take what you need, and delete that"
+
+
+def risks(actual: Actual, desired: Desired) -> Tuple[str, ...]:
+    """Return what the active node knows against each copy. ssh notices a cut connection too late, so the copy's age counts too."""
+    if not actual.record.active:
+        return ()
+    living = {node: standby for node, standby in actual.standbys.items() if node in desired.alive}
+    found = []
+    for node, standby in living.items():
+        if standby.error:
+            continue
+        if standby.age is None:
+            found.append(f"the copy on {node} is not current: the first copy has not ended")
+        elif standby.age > CURRENT_SECONDS + 2 * desired.config.interval:
+            found.append(f"the copy on {node} is not current: it is {standby.age:.0f} s old, and a power cut would lose the writes since")
+    # The worst lag of the last minute is over, or is named above.
+    present = {node: standby._replace(behind=None) for node, standby in living.items()}
+    return (*found, *_notes(replace(actual, standbys=present), desired))
 
 
 def facts(actual: Actual, desired: Desired) -> Facts:

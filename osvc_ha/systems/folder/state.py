@@ -73,12 +73,16 @@ def record_from(fields: Mapping[str, Any]) -> Record:
 
 
 class Standby(NamedTuple):
-    """Holds what the sender knows of another node. behind: the most seconds within the last minute; None before the first copy."""
+    """Holds what the sender knows of another node. behind: the most seconds within the last minute; None before the first copy.
+
+    age: the seconds that its copy is behind now.
+    """
 
     behind: Optional[float] = None
     error: str = ""
     aside: Tuple[str, ...] = ()
     warnings: Tuple[str, ...] = ()
+    age: Optional[float] = None
 
 
 @dataclass(frozen=True)

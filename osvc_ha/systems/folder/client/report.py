@@ -22,8 +22,9 @@ def read_report(config: Config, node: str, host: Host) -> Standby:
     if not (text := host.read(config.report(node))):
         return Standby()
     report = json.loads(text)
-    behind = report["current"] and max(report["worst"], host.monotonic() - report["current"])
-    return Standby(behind, report["error"], tuple(report["aside"]), tuple(report.get("warnings", ())))
+    age = report["current"] and host.monotonic() - report["current"]
+    behind = report["current"] and max(report["worst"], age)
+    return Standby(behind, report["error"], tuple(report["aside"]), tuple(report.get("warnings", ())), age)
 
 
 class Report:
