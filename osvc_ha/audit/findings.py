@@ -26,6 +26,7 @@ LINK = "a link"
 # A weakness that one fault alone does not turn into an outage; and what the audit could not check.
 RISK, UNCHECKED = "risk", "unchecked"
 MOST_NAMED = 5
+LAST_SECONDS = "so a power cut loses its last seconds"
 TO_DRBD = "use DRBD, if that is too much: docs/folders.md"
 TOGETHER = "keep the database in the folder's snapshots, if that matters more than its last seconds: docs/folders.md"
 # Trait of a Profile -> the cause, and the edit to make. {0} is the trait's entry.
@@ -45,8 +46,8 @@ TRAITS = {
     ),
     "unreadable": ("the run_args of {0} cannot be split into words, so they are not checked", "close the quote in {0}.run_args"),
     "guards": ("{0} reads the client's address, so other nodes serve it only by whole TLS connections", "use a plain ipallowlist"),
-    "copies": ("{0} is replicated by copies, so a power cut loses its last seconds", TO_DRBD),
-    "snapshots": ("{0} is replicated by snapshots, so a power cut loses its last seconds", TO_DRBD),
+    "copies": ("{0} is replicated by copies, " + LAST_SECONDS, TO_DRBD),
+    "snapshots": ("{0} is replicated by snapshots, " + LAST_SECONDS, TO_DRBD),
 }
 # Trait -> the keyword that makes its edit.
 KEYWORDS = {"kept": "{0}.rm=true", "floating": "{0}.image=IMAGE:TAG"}
@@ -96,12 +97,26 @@ class Report(NamedTuple):
 
     @property
     def summary(self) -> str:
-        """The verdict in one sentence."""
+        """The verdict in one line. It leaves out no kind of finding."""
         fault = "when one node or one link fails" if LINK in self.faults else f"without {self.faults[0]}"
+        lagging = {path for finding in self.findings if finding.cause.endswith(LAST_SECONDS) for path in finding.services}
+        lagging -= set(self.harmed)
         if self.down:
-            more = f", and {len(self.harmed)} would stop or lose data {fault}" * bool(self.harmed)
-            return f"{len(self.down)} of {len(self.effects)} services do not serve every client now{more}"
-        return f"{len(self.harmed) or 'none'} of {len(self.effects)} services would stop or lose data {fault}"
+            verdict = f"{len(self.down)} of {len(self.effects)} services do not serve every client now"
+            if self.harmed:
+                verdict += f", and {len(self.harmed)} would stop or lose data {fault}"
+        elif lagging and not self.harmed:
+            verdict = f"none of {len(self.effects)} services would stop {fault}"
+        else:
+            verdict = f"{len(self.harmed) or 'none'} of {len(self.effects)} services would stop or lose data {fault}"
+        parts = [verdict]
+        if lagging:
+            parts.append(f"a power cut loses the last seconds of {len(lagging)}{' more' if self.harmed else ''}")
+        if any(finding.outcome == RISK and not finding.cause.endswith(LAST_SECONDS) for finding in self.findings):
+            parts.append("risks remain")
+        if any(finding.outcome == UNCHECKED for finding in self.findings):
+            parts.append("not everything was checked")
+        return "; ".join(parts)
 
     def document(self) -> Dict[str, Any]:
         """Return what `--format json` prints."""

@@ -39,8 +39,8 @@ def command(without: str, html: Optional[Path], here: bool, seconds: int, via: s
     osvc-ha audit --html audit.html
     osvc-ha audit --without n2
 
-    Exit code: 0 every service serves, and none would stop or lose data; else 1. With --without: 0 the node may be stopped, 3 that is
-    unknown, 4 it may not.
+    Exit code: 0 every service serves, and none would stop or lose more than a folder's last seconds; else 1. With --without: 0 the node
+    may be stopped, 3 that is unknown, 4 it may not.
     """
     host = Host()
     if html and html.exists():

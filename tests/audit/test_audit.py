@@ -241,6 +241,8 @@ def test_a_server_in_snapshots_moves_and_files_beside_a_store_may_lag(world):
     world.set("shop env.folder=/srv/shop", "shop env.image=mariadb:11", "shop env.container_mounts=/srv/shop/data/db:/var/lib/mysql")
     assert world.row()[0] == "moves" and "a store in one container" not in world.said()
     assert "by snapshots, so a power cut loses" in world.said() and f"its files follow seconds behind {PG}" in world.said()
+    last_line = "none of 5 services would stop when one node or one link fails; a power cut loses the last seconds of 1; risks remain"
+    assert world.report().summary == last_line
 
 
 def test_an_application_stops_with_what_it_needs(world):

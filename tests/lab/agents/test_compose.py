@@ -90,7 +90,7 @@ def move_in(lab):
         assert_serves(lab, "n1", f"before{number}")
         # The journey has the other way. This import remembers the option.
         print(printed := typed(lab, line + " --own-image none" * (number == 0)))
-    assert "none of 6 services would stop or lose data" in printed
+    assert "none of 6 services would stop" in printed
 
 
 @pytest.fixture

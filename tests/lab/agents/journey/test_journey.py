@@ -202,7 +202,7 @@ def test_the_import_ends_with_gitea_at_every_node(lab):
     with lab.user.watching("n1") as gaps:
         done = attempt(lab, MOVE)
     tell(f"Gitea was away for {sum(end - start for start, end in gaps):.1f} s; the limit is {lab.own_restart + 20:.1f} s")
-    assert done.code == 0 and "none of 7 services would stop or lose data" in done.out
+    assert done.code == 0 and "none of 7 services would stop" in done.out
     lab.user.assert_reads_all(*NODES)
     lab.user.commit("n3", "imported")
     assert not lab.shell("n1", OLD)
@@ -291,7 +291,7 @@ def test_a_new_project_runs_its_init_script_once(lab):
     lab.file("n1", "/root/notes/init.sql").write_text(INIT)
     done = attempt(lab, f"cd /root/notes; {PREPARE[-1]}")
     assert done.code == 0 and "notes/svc/index (index): replicated postgres, with its own image" in done.out
-    assert "none of 10 services would stop or lose data" in done.out
+    assert "none of 10 services would stop" in done.out
     lab.await_serving()
     (home,) = lab.cluster("n1").object("notes/svc/client").placed()
     lab.wait("the client's answer", lambda: "1|C|pg_stat_statements" in lab.shell(home, "docker logs notes.client 2>&1"))
@@ -379,7 +379,7 @@ def test_wordpress_and_rabbitmq_are_imported_with_snapshots(lab):
     assert "(db, wordpress): fails over, with its files by snapshots, because db is a database server" in said[0].out
     lab.blog.publish("n1", "after-the-trial")
     said.append(attempt(lab, f"{inside}; {MOVE}"))
-    assert [done.code for done in said] == [0] * 4 and "services would stop or lose data" in said[-1].out
+    assert [done.code for done in said] == [0] * 4 and "services would stop" in said[-1].out
     assert "a store in one container" not in said[-1].out
     lab.wait("the posts and the queue", lambda: all(map(lab.blog.reads_all, NODES)))
 
