@@ -60,6 +60,9 @@ def survey(config: Config, old: OldServer, host: Host) -> Survey:
     ]
     notes += ["it would keep an append-only file, which the old server does not"] * (told.settings["appendonly"] != "yes")
     files, values = {config.settings: HEAD + "\n".join((*directives, ""))}, {"redis_server": config.redis_server}
+    if told.settings["appendfsync"] == "no":
+        # Its user has chosen that. everysec is also Redis' default, and gives way to the template's.
+        values["appendfsync"] = "no"
     parts = old_server.list_parts(told)
     return Survey(told.settings["dir"], int(told.facts["used_memory"]), files, {}, notes, values, parts)
 

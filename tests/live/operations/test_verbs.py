@@ -13,7 +13,7 @@ pytestmark = pytest.mark.timeout(400)
 
 
 def test_the_redis_master_goes_to_the_named_node_and_the_old_one_runs_on(redis):
-    """n2 would be next by its priority, which no follower may restore meanwhile. No acknowledged write is lost."""
+    """n3 is preferred for the move, and no follower may undo that meanwhile. No acknowledged write is lost."""
     redis.bring_up("n1")
     redis.await_whole()
     pid = redis.at("n1").info()["process_id"]
@@ -28,7 +28,7 @@ def test_the_redis_master_goes_to_the_named_node_and_the_old_one_runs_on(redis):
         with ThreadPoolExecutor() as pool:
             moved = pool.submit(redis.switch_over, "n2", "--to=n3", "--yes")
             while not moved.done():
-                redis.cli("n1", "apply redis follow")
+                redis.cli("n3", "apply redis follow")
         assert moved.result()["to"] == "n3"
 
     [ledger] = run_under([client], beside_a_busy_follower)

@@ -2,6 +2,7 @@
 
 import os
 import re
+import subprocess
 
 import pytest
 
@@ -95,7 +96,7 @@ def test_a_full_disk_is_named_and_nothing_is_started_on_it(alone, monkeypatch):
 def test_a_copy_that_overflows_the_buffer_is_named_on_both_sides(shared):
     """With the advised limit the replica gets in sync, and the sentences go."""
     shared.eventually(lambda: shared.server("n1", "EVAL", "for i = 1, 50 do redis.call('SET', 'key' .. i, i) end return 1", "0") == 1)
-    shared.server("n1", "CONFIG", "SET", "rdb-key-save-delay", "40000")
+    shared.server("n1", "CONFIG", "SET", "rdb-key-save-delay", "60000")
     shared.reconcile("n3", Verb.STOP)
     shared.server("n1", "CONFIG", "SET", "client-output-buffer-limit", "replica 1mb 1mb 60")
     for file in (shared.directory / "n3" / "server").glob("*.rdb"):
@@ -116,3 +117,21 @@ def test_a_copy_that_overflows_the_buffer_is_named_on_both_sides(shared):
     shared.server("n1", "CONFIG", "SET", "rdb-key-save-delay", "0")
     shared.eventually(lambda: shared.look().servers["n3"].link_up, 60)
     assert not says("n1", "has logged") and not says("n3", "has logged")
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root may mount a small disk")
+def test_a_replica_whose_disk_has_no_room_for_the_copy_names_the_disk(group):
+    """Redis deletes the part that it got, so the disk is not full when the status looks."""
+    small = group.directory / "n3"
+    small.mkdir(parents=True)
+    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=1m", "none", small], check=True)
+    try:
+        group.placed = {"n1", "n2"}
+        group.start("n1", "n2")
+        group.server("n1", "SET", "film", os.urandom(1_500_000).hex())
+        group.placed.add("n3")
+        with pytest.raises(ApplyError):
+            group.reconcile("n3", Verb.START, ready_timeout="3")
+        group.eventually(lambda: "its disk is full before the copy from n1 is complete" in " ".join(group.status("n3").lines))
+    finally:
+        subprocess.run(["umount", "--lazy", small], check=True)

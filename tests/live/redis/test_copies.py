@@ -71,8 +71,8 @@ def diverged(group):
     group.leaving = {"n1"}
     group.reconcile("n1", Verb.STOP)
     group.leaving = set()
-    group.eventually(lambda: group.server("n2", "MSET", "a", "1", "b", "2") == "OK")
-    group.eventually(lambda: group.look().servers["n3"].keys == 3)
+    group.eventually(lambda: group.server(group.master(), "MSET", "a", "1", "b", "2") == "OK")
+    group.eventually(lambda: group.look().servers["n2"].keys == group.look().servers["n3"].keys == 3)
     for node in ("n3", "n2"):
         group.kill(node, "sentinel")
         group.kill(node)

@@ -65,7 +65,7 @@ def test_clients_that_block_for_ever_do_not_hold_up_a_handover(running, command)
     end.set()
     for thread in blocked:
         thread.join(5)
-    assert running.master() == "n2"
+    assert running.master() in ("n2", "n3")
 
 
 def _block(group, command, end):

@@ -27,7 +27,7 @@ def handed_over(group):
     group.reconcile("n1", Verb.STOP)
     group.placed.discard("n1")
     group.eventually(lambda: group.status("n2").status is Status.UP)
-    return group.look().masters() == ("n2",)
+    return group.master() in ("n2", "n3")
 
 
 def test_a_group_with_passwords_and_users(make_group, tmp_path):
@@ -72,7 +72,7 @@ def test_a_new_password_reaches_replicas_and_sentinels(make_group, tmp_path):
     group.reconcile("n1", Verb.STOP)
     group.leaving = set()
     group.reconcile("n1", Verb.START)
-    assert group.look().masters() == ("n2",)
+    assert group.master() in ("n2", "n3")
 
 
 def test_a_new_password_of_the_sentinels_reaches_their_peers(make_group, tmp_path):
@@ -153,7 +153,7 @@ def test_a_group_that_speaks_tls_only(make_group, tmp_path):
     group.awake()
     group.leaving = {"n1"}
     group.reconcile("n1", Verb.STOP)
-    assert group.look().masters() == ("n2",)
+    assert group.master() in ("n2", "n3")
 
 
 def asked_as_a_page_does(group, folder):

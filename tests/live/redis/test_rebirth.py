@@ -50,10 +50,11 @@ def test_a_replica_keeps_its_data_from_a_new_empty_master_of_another_history(run
 def test_a_master_that_was_replaced_comes_back_as_a_replica(running):
     """The old master's own configuration still says master: it is started as a replica of nobody, then follows the new one."""
     running.kill("n1")
-    running.eventually(lambda: running.master() == "n2", 20)
-    running.eventually(lambda: running.server("n2", "SET", "later", "1") == "OK", 20)
+    running.eventually(running.master, 20)
+    heir = running.master()
+    running.eventually(lambda: running.server(heir, "SET", "later", "1") == "OK", 20)
     running.start("n1")
-    assert running.look().servers["n1"].master == "n2"
+    assert running.look().servers["n1"].master == heir
     running.eventually(lambda: running.server("n1", "GET", "later") == "1", 20)
 
 
@@ -96,7 +97,7 @@ def test_a_sentinel_restarted_with_an_empty_file_is_repaired(running):
 
 
 def test_a_group_whose_nodes_have_new_addresses_comes_back_with_its_data(make_group):
-    """The master is the same, and it is not the first of the scope. n3 still runs at its old address, and no second server joins it."""
+    """The master is the same, and it is not the first of the scope. A replica still runs at its old address, and no twin joins it."""
     group = make_group(6)
     new = dict(zip(group.nodes[:3], list(group.addresses.values())[3:]))
     group.nodes = group.scope = group.nodes[:3]
@@ -106,13 +107,15 @@ def test_a_group_whose_nodes_have_new_addresses_comes_back_with_its_data(make_gr
     group.leaving = {"n1"}
     group.reconcile("n1", Verb.STOP)
     group.leaving = set()
-    group.eventually(lambda: group.server("n2", "SET", "order", "1") == "OK")
-    left = group.pid("n3")
+    master = group.master()
+    (replica,) = {"n2", "n3"} - {master}
+    group.eventually(lambda: group.server(master, "SET", "order", "1") == "OK")
+    left = group.pid(replica)
     for node in ("n2", "n3"):
         group.kill(node, "sentinel")
-    group.kill("n2", number=signal.SIGTERM)
-    assert group.host.wait(lambda: group.refuses(f"{group.addresses['n2']}:{group.port}"), 30)
+    group.kill(master, number=signal.SIGTERM)
+    assert group.host.wait(lambda: group.refuses(f"{group.addresses[master]}:{group.port}"), 30)
     group.addresses = new
     group.start_fast()
-    assert group.master() == "n2" and not group.host.alive(left)
+    assert group.master() == master and not group.host.alive(left)
     assert [group.server(node, "GET", "order") for node in group.nodes] == ["1"] * 3

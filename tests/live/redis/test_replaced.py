@@ -53,10 +53,10 @@ def test_r22_a_failover_by_hand_loses_nothing(attended, writer):
     """SENTINEL FAILOVER while the master takes writes. The old one becomes a replica, without a fence."""
     with writer(attended) as load:
         assert attended.sentinel("n3", "SENTINEL", "FAILOVER", "grp") == "OK"
-        attended.eventually(lambda: attended.master() == "n2")
+        attended.eventually(lambda: attended.master() in ("n2", "n3"))
         load.progress()
     assert load.lost() == set()
-    attended.eventually(lambda: attended.look().servers["n1"].master == "n2")
+    attended.eventually(lambda: attended.look().servers["n1"].master == attended.master())
     assert attended.look().servers["n1"].min_replicas == 1
 
 
@@ -79,13 +79,15 @@ def test_a_follower_that_was_stopped_needs_no_event(running, writer, monkeypatch
         began = time.monotonic()
         wait_until("the end of the stop", lambda: time.monotonic() - began > 1.2)
         assert running.sentinel("n3", "SENTINEL", "FAILOVER", "grp") == "OK"
-        running.eventually(lambda: running.master() == "n2")
+        running.eventually(lambda: running.master() in ("n2", "n3"))
         load.progress()
     assert load.lost() == set()
 
 
 def test_a_failover_that_is_given_up_lets_the_writes_go_on(attended, writer):
     """The chosen replica hangs, and the Sentinel gives up after failover-timeout: the old master is still the master, without a fence."""
+    attended.server("n2", "CONFIG", "SET", "replica-priority", "1")
+    attended.eventually(lambda: attended.look().sentinels["n3"].replicas[0].priority == 1)
     with writer(attended) as load:
         attended.kill("n2", number=signal.SIGSTOP)
         assert attended.sentinel("n3", "SENTINEL", "FAILOVER", "grp") == "OK"
@@ -111,7 +113,7 @@ def test_it_works_where_everybody_has_to_log_in(make_group, tmp_path, caplog):
     with attending(group):
         asked = sentinel_peer(group.config("n1"), f"{group.addresses['n3']}:{group.sentinel_port}", group.host)
         assert links().call(asked, "SENTINEL", "FAILOVER", "grp", seconds=2) == "OK"
-        group.eventually(lambda: group.look().servers["n1"].master == "n2")
+        group.eventually(lambda: group.look().servers["n1"].master in ("n2", "n3"))
     said = [record.getMessage() for record in caplog.records]
     assert "a Sentinel replaces n1" in said[0]
     assert [record for record in caplog.records if record.levelno > logging.INFO] == []

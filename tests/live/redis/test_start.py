@@ -12,7 +12,7 @@ def test_three_nodes_become_one_group(group):
     actual = group.look()
     assert actual.masters() == ("n1",)
     assert {actual.servers[node].master for node in ("n2", "n3")} == {"n1"}
-    assert [actual.servers[node].priority for node in group.nodes] == [10, 20, 30]
+    assert [actual.servers[node].priority for node in group.nodes] == [10, 10, 10]
     assert [actual.servers[node].min_replicas for node in group.nodes] == [1, 1, 1]
     assert {sentinel.quorum for sentinel in actual.sentinels.values()} == {2}
     assert {group.status(node).status for node in group.nodes} == {Status.UP}

@@ -34,7 +34,7 @@ def test_checking_the_authority_opens_no_connection(shared):
 
 def test_drifted_settings_are_put_right_by_the_first_placed_node_only(shared):
     """Somebody changed settings by hand: only the first placed node's watcher writes them back, and only with a majority."""
-    for pair in (("min-replicas-to-write", "0"), ("replica-priority", "77")):
+    for pair in (("min-replicas-to-write", "0"), ("min-replicas-max-lag", "77")):
         assert shared.server("n2", "CONFIG", "SET", *pair) == "OK"
     shared.sentinel("n3", "SENTINEL", "SET", "grp", "down-after-milliseconds", "70000")
     assert shared.plan("n2", Verb.FOLLOW) == ()

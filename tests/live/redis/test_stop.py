@@ -14,7 +14,7 @@ def test_r8_stopping_the_master_hands_over_and_loses_no_acknowledged_write(runni
     steps = [step.do for step in done]
     assert steps[:5] == ["fence", "pause", "drain", "failover", "promoted"]
     assert running.look().servers["n1"].health is Health.ABSENT
-    assert running.master() == "n2"
+    assert running.master() in ("n2", "n3")
     assert load.lost() == set()
     assert running.status("n1").status is Status.DOWN
 

@@ -30,7 +30,6 @@ def test_nothing_that_a_replica_held_is_lost_and_the_old_master_becomes_a_replic
     with writer(settled, replicas=1) as load:
         settled.kill("n1")
         settled.reconcile("n1", Verb.TAKEOVER)
-        # n2, unless n1 died between sending a write to n3 and to n2.
         new = settled.master()
         assert new in ("n2", "n3")
         load.progress()
@@ -43,7 +42,7 @@ def test_nothing_that_a_replica_held_is_lost_and_the_old_master_becomes_a_replic
     assert settled.look().masters() == ()
 
 
-def test_a_write_that_only_the_less_preferred_replica_has_survives(settled):
+def test_a_write_that_only_one_replica_has_survives(settled):
     """n2 hangs while 40 MB are written, more than its connection holds, and then the master dies: n3 takes over, not n2."""
     settled.kill("n2", number=signal.SIGSTOP)
     for number in range(40):
@@ -66,7 +65,7 @@ def test_the_sentinel_dies_before_it_is_asked(settled):
 
     settled.kill("n1")
     settled.reconcile("n1", Verb.TAKEOVER, report)
-    assert settled.master() == "n2"
+    assert settled.master() in ("n2", "n3")
 
 
 @pytest.mark.parametrize("role", (("127.0.0.1", "1"), ("no", "one")), ids=("replica", "master"))
@@ -116,7 +115,7 @@ def test_a_server_that_a_person_started_is_watched_too(running):
         assert SYSTEM.servers(SYSTEM.observe(config, running.cluster("n3"), running.host)) == (server.pid, running.pid("n3", "sentinel"))
 
 
-def test_both_servers_with_the_best_places_die_at_once(settled):
+def test_the_master_and_a_replica_die_at_once(settled):
     """Two followers ask at the same time. The last server is the master, and takes writes when another is back."""
     settled.kill("n1")
     settled.kill("n2")
@@ -133,8 +132,8 @@ def test_the_master_dies_with_its_node(settled):
     settled.kill("n1", "sentinel")
     settled.dead = {"n1"}
     assert settled.errors_of(Verb.TAKEOVER, "n2", "n3") == {}
-    assert settled.master() == "n2"
-    assert settled.look().servers["n3"].master == "n2"
+    (other,) = {"n2", "n3"} - {settled.master()}
+    assert settled.look().servers[other].master == settled.master()
 
 
 def test_a_node_that_is_back_before_anybody_is_asked_stays_the_master(settled, monkeypatch):

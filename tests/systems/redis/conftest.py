@@ -13,6 +13,7 @@ import pytest
 from osvc_ha.planner.types import Step, Verb
 from osvc_ha.systems.redis.config import Config
 from osvc_ha.systems.redis.plan.roles import Move, part
+from osvc_ha.systems.redis.plan.steps import USUAL
 from osvc_ha.systems.redis.state import Actual, Desired, Disk, Health, Seen, Sentinel, Server
 
 CASES = Path(__file__).parent / "cases"
@@ -45,7 +46,7 @@ class World:
             link_up=True,
             offset=100,
             keys=5,
-            priority=self.desired.priority(node),
+            priority=USUAL,
             min_replicas=1,
             max_lag=3,
             announce=self.desired.addresses[node],
@@ -66,7 +67,7 @@ class World:
             failover_timeout=10000,
             flags=frozenset({"master"}),
             settled_for=600_000,
-            replicas=tuple(Seen(other, priority=self.desired.priority(other)) for other in NODES if other != master),
+            replicas=tuple(Seen(other, priority=USUAL) for other in NODES if other != master),
             sentinels=tuple(Seen(other) for other in NODES if other != node),
         )
 

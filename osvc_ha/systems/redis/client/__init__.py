@@ -17,10 +17,11 @@ from osvc_ha.sentinel.haproxy_push import backends_of
 from osvc_ha.sentinel.listeners import make_group_id
 from osvc_ha.systems.redis.config import Config
 from osvc_ha.systems.redis.plan import desired
+from osvc_ha.systems.redis.plan.priority import needs_ages
 from osvc_ha.systems.redis.plan.status import behind
 from osvc_ha.systems.redis.state import Actual, Desired, Proxy
 
-from . import directives, folders, process, renewal, settings, switching, takeover
+from . import ages, directives, folders, process, renewal, settings, switching, takeover
 from .directives import read_back
 from .log import replication_errors
 from .peers import server_peer
@@ -34,6 +35,8 @@ def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
     """Return the whole group in one round. ObserveError when this node's own processes are there but cannot be asked."""
     wanted = desired(config, cluster, Verb.FOLLOW)
     actual = observe_group(config, wanted.local, wanted.addresses, host, wanted.dead, wanted.silent)
+    if needs_ages(actual):
+        actual = ages.add_ages(actual, wanted, host)
     logged = replication_errors(folders.server_directory(config)) if behind(actual) else ()
     disk = replace(folders.disk(config, host), logged=logged, former=tuple(process.former_addresses(wanted, host)))
     found = replace(actual, disk=disk, proxies=proxies(config, host))
@@ -69,7 +72,7 @@ def proxies(config: Config, host: Host) -> Tuple[Proxy, ...]:
 
 
 Do = Callable[[Config, Step, Host], None]
-DO: Mapping[str, Do] = {**directives.DO, **folders.DO, **process.DO, **renewal.DO, **settings.DO, **switching.DO, **takeover.DO}
+DO: Mapping[str, Do] = {**ages.DO, **directives.DO, **folders.DO, **process.DO, **renewal.DO, **settings.DO, **switching.DO, **takeover.DO}
 
 
 def apply(config: Config, step: Step, host: Host) -> None:

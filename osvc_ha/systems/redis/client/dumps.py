@@ -12,6 +12,7 @@ import shutil
 from collections.abc import Mapping
 from contextlib import suppress
 from pathlib import Path
+from typing import Dict
 
 from osvc_ha.host import Host
 from osvc_ha.machine import untrusted
@@ -31,6 +32,22 @@ def dump_file(folder: Path, host: Host) -> Path:
     """Return where the server of this folder saves its dump."""
     said = _settings(folder, host)
     return Path(said["dir"]) / said["dbfilename"]
+
+
+def list_data_files(folder: Path, host: Host) -> Dict[str, os.stat_result]:
+    """Return the files, unless empty, that the server of this folder would load. Those of an unfinished copy or rewrite are left out."""
+    said = _settings(folder, host)
+    if said["appendonly"] == "yes":
+        several = Path(said["dir"], said["appenddirname"])
+        parts = [several / name for name in host.names(several) if name.startswith(said["appendfilename"])]
+        files = [Path(said["dir"], said["appendfilename"]), *(part for part in parts if part.suffix != ".manifest")]
+    else:
+        files = [Path(said["dir"], said["dbfilename"])]
+    found = {}
+    for file in files:
+        with suppress(OSError):
+            found[file.name] = file.lstat()
+    return {name: facts for name, facts in found.items() if facts.st_size}
 
 
 def read_history(folder: Path, host: Host) -> str:

@@ -21,6 +21,7 @@ from osvc_ha.systems.redis.config import Config
 from osvc_ha.systems.redis.state import Disk
 from osvc_ha.systems.redis.state.firstconfig import render_sentinel, render_server
 
+from .ages import note_age
 from .dumps import dump_of_another, ignored_dump, load_dump, read_history
 
 # What would keep a server from being started on this node, or a new one from being given its secrets: a sentence each.
@@ -164,6 +165,7 @@ def trim(config: Config, step: Step, host: Host) -> None:
     """Cut the zeros off. The folder is the account's, so a link is not followed."""
     folder = server_directory(config)
     name = os.path.relpath(step.arg("file"), folder)
+    note_age(folder, host)
     try:
         with untrusted.open_entry(folder, name) as entry, open(untrusted.name_descriptor(entry), "r+b") as file:
             file.truncate(_written(file))

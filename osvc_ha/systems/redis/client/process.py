@@ -25,10 +25,12 @@ from osvc_ha.plugins.containers import ContainerStart, forget_container, read_st
 from osvc_ha.sentinel.connections import Peer, Silence, links
 from osvc_ha.sentinel.protocol import Refusal
 from osvc_ha.systems.redis.config import USUAL_PING_PERIOD, Config
+from osvc_ha.systems.redis.plan.steps import BARRED
 from osvc_ha.systems.redis.state import Actual, Desired, Health, Sentinel, Server
 from osvc_ha.systems.redis.state.firstconfig import NOBODY, announced, readdressed
 from osvc_ha.systems.redis.state.replies import number, parse_info
 
+from .ages import note_age
 from .directives import options
 from .dumps import NOTE, note_dump
 from .folders import give_folder, sentinel_directory, server_directory
@@ -43,11 +45,12 @@ END_SECONDS = 15.0
 
 
 def launch_server(config: Config, step: Step, host: Host) -> None:
-    """Start redis-server as a replica of no server, whatever its configuration says by now."""
+    """Start redis-server as a replica of no server that Sentinel does not promote, whatever its configuration says by now."""
     folder = server_directory(config)
     peer = server_peer(config, step.arg("at"), host)
     host.remove(folder / NOTE)
-    argv = [config.redis_server, str(folder / "redis.conf"), "--replicaof", peer.host, str(NOBODY)]
+    note_age(folder, host)
+    argv = [config.redis_server, str(folder / "redis.conf"), "--replicaof", peer.host, str(NOBODY), "--replica-priority", str(BARRED)]
     if more := list(options(step.args, host.read(folder / "redis.conf", lossy=True) or "")):
         # A mistake in them must not keep the server down. Its status names what is not in force.
         with contextlib.suppress(Ended):

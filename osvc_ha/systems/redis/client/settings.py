@@ -2,11 +2,9 @@
 
 from __future__ import annotations
 
-import os
 import time
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import replace
-from pathlib import Path
 from typing import Dict, Tuple
 
 from osvc_ha.host import Host
@@ -16,13 +14,15 @@ from osvc_ha.planner.errors import ApplyError
 from osvc_ha.planner.types import Step
 from osvc_ha.sentinel.connections import Peer, links
 from osvc_ha.systems.redis.config import Config
+from osvc_ha.systems.redis.plan.priority import describe_bar, needs_ages, plan_priority
 from osvc_ha.systems.redis.plan.roles import Move, moved_master, named_master, part
 from osvc_ha.systems.redis.plan.settings import monitor_step
-from osvc_ha.systems.redis.plan.status import causes, missing
-from osvc_ha.systems.redis.plan.steps import at_sentinel
+from osvc_ha.systems.redis.plan.status import behind, causes, missing
+from osvc_ha.systems.redis.plan.steps import BARRED, USUAL, at_sentinel, at_server
 from osvc_ha.systems.redis.state import Actual, Desired, Health
 from osvc_ha.systems.redis.state.replies import parse_info
 
+from .ages import add_ages, tell_age
 from .folders import disk, server_directory
 from .log import replication_errors
 from .peers import ACT_SECONDS, sentinel_peer, server_peer, tell
@@ -30,54 +30,11 @@ from .process import end_sentinel, end_server, refuse_ended
 from .reading import observe_group
 from .switching import announce
 
-# When the data of each member was last written. Redis does not tell, so each START tells the others while it waits for its role:
-# by a subscription on its own server, which ends with it.
-
-ASK_SECONDS = 0.5
-
-
-def announce_age(config: Config, peer: Peer) -> Peer:
-    """Say on this node's server how old its data is. The connection to ``drop`` when that is of no use any more."""
-    reported = replace(peer, lane="age")
-    links().ask({reported: [("SUBSCRIBE", f"{_channel(config)}{_last_written(server_directory(config))}")]}, ASK_SECONDS)
-    return reported
-
-
-def ages(config: Config, peers: Mapping[str, Peer]) -> Dict[str, str]:
-    """Map each node to when its data was last written, of those that say so."""
-    answers = links().ask({peer: [("PUBSUB", "CHANNELS", f"{_channel(config)}*")] for peer in peers.values()}, ASK_SECONDS)
-    found = {}
-    for node, peer in peers.items():
-        answer = answers[peer]
-        if isinstance(answer, list) and isinstance(answer[0], list) and answer[0]:
-            found[node] = str(answer[0][0])[len(_channel(config)) :]
-    return found
-
-
-def _channel(config: Config) -> str:
-    return f"osvc_ha:written:{config.group}:"
-
-
-def _last_written(folder: Path) -> str:
-    newest = max(_times(folder), default=0.0)
-    return time.strftime("%Y-%m-%d %H:%M:%S UTC", time.gmtime(newest)) if newest else "never"
-
-
-def _times(folder: Path) -> Iterable[float]:
-    for where, _, names in os.walk(folder):
-        for name in names:
-            if ".aof" in name or name.endswith(".rdb"):
-                try:
-                    found = os.stat(os.path.join(where, name))
-                except OSError:
-                    continue
-                if found.st_size and not name.endswith(".manifest"):
-                    yield found.st_mtime
-
-
 POLL = 0.1
 LOADING_SECONDS = 10.0
 LINGER_SECONDS = 3.0
+LINK_SECONDS = 0.5
+LINK_POLL = 0.005
 
 
 def set_server(config: Config, step: Step, host: Host) -> None:
@@ -160,19 +117,25 @@ def join(config: Config, step: Step, host: Host) -> None:
     """Take the part that joining.part gives, as soon as it can be told. ApplyError when it may not, or not in time."""
     wanted: Desired = step.context
     give_up = host.monotonic() + config.ready_timeout
-    age = announce_age(config, server_peer(config, wanted.server_at(wanted.local), host))
-    try:
-        while True:
-            actual = _look_at_own(config, wanted, host, ("server",))
-            if master := moved_master(actual, wanted):
-                monitor(config, monitor_step(actual.watcher, wanted, f"{master} has a new address", master), host)
-            elif _took_part(config, wanted, actual, host):
-                return
-            if host.monotonic() >= give_up:
-                raise ApplyError(f"no role was decided within {config.ready_timeout:g} s: {_why_not(actual, wanted)}")
-            host.sleep(POLL)
-    finally:
-        links().drop(age)
+    while True:
+        actual = _look_at_own(config, wanted, host, ("server",))
+        _correct_priority(actual, wanted, host)
+        if master := moved_master(actual, wanted):
+            monitor(config, monitor_step(actual.watcher, wanted, f"{master} has a new address", master), host)
+        elif _took_part(config, wanted, actual, host):
+            return
+        if host.monotonic() >= give_up:
+            raise ApplyError(f"no role was decided within {config.ready_timeout:g} s: {_why_not(actual, wanted)}")
+        host.sleep(POLL)
+
+
+def _correct_priority(actual: Actual, wanted: Desired, host: Host) -> None:
+    """Do what plan/priority.py asks for now. A start does this all along, because the group changes while it waits."""
+    if needs_ages(actual):
+        actual = add_ages(actual, wanted, host)
+    for step in plan_priority(actual, wanted):
+        do = tell_age if step.do == "tell-age" else set_server
+        do(wanted.config, step, host)
 
 
 def _look(config: Config, wanted: Desired, host: Host) -> Actual:
@@ -210,7 +173,7 @@ def _took_part(config: Config, wanted: Desired, actual: Actual, host: Host) -> b
             end_sentinel(config, Step("end-sentinel", wanted.local, role.why, at_sentinel(wanted, wanted.local)), host)
         raise Refused(words)
     if role.move is Move.LEAD and actual.here.role != "master":
-        tell(peer, ("REPLICAOF", "NO", "ONE"))
+        tell(peer, ("REPLICAOF", "NO", "ONE"), ("CONFIG", "SET", "replica-priority", str(USUAL)))
     if role.move is Move.FOLLOW and actual.here.master != role.master:
         tell(peer, ("REPLICAOF", wanted.addresses[role.master], str(config.port)))
     return role.move in (Move.LEAD, Move.FOLLOW)
@@ -220,11 +183,14 @@ def _written(rivals: Tuple[str, ...], config: Config, wanted: Desired, host: Hos
     """When the data of each was last written; and time for the others to see the same, before this server ends."""
     if not rivals:
         return ""
-    peers, reported = {node: server_peer(config, wanted.server_at(node), host) for node in rivals}, {}
+    tell_age(config, Step("tell-age", wanted.local, "", at_server(wanted, wanted.local)), host)
+    reported: Dict[str, str] = {}
 
     def all_told() -> bool:
-        reported.update(ages(config, peers))
-        return len(reported) == len(peers)
+        for node, server in add_ages(_look(config, wanted, host), wanted, host).servers.items():
+            if server.written is not None:
+                reported[node] = time.strftime("%Y-%m-%d %H:%M:%S UTC", time.gmtime(server.written)) if server.written else "never"
+        return reported.keys() >= set(rivals)
 
     # A server answers a moment before its own start has told its age.
     host.wait(all_told, LINGER_SECONDS, POLL)
@@ -238,12 +204,28 @@ def wait_ready(config: Config, step: Step, host: Host) -> None:
 
     def reasons() -> str:
         own = replace(disk(config, host), logged=replication_errors(server_directory(config)))
-        return "".join(f"; {line}" for line in (own.obstacle, *causes(replace(_look(config, wanted, host), disk=own))) if line)
+        actual = replace(_look(config, wanted, host), disk=own)
+        return "".join(f"; {line}" for line in (own.obstacle, *causes(actual), *describe_bar(actual, wanted)) if line)
 
     def left() -> str:
-        return "; ".join(missing(_look_at_own(config, wanted, host, ("server", "sentinel")), wanted))
+        actual = _look_at_own(config, wanted, host, ("server", "sentinel"))
+        _correct_priority(actual, wanted, host)
+        if actual.here.priority == BARRED and actual.here in behind(actual):
+            _admit_at_link(server_peer(config, wanted.server_at(wanted.local), host), host)
+        return "; ".join(missing(actual, wanted))
 
     _wait(left, config, host, "not ready", reasons)
+
+
+def _admit_at_link(peer: Peer, host: Host) -> None:
+    """Give a replica its priority the moment that it is in sync. A Sentinel that finds it in sync reads it next in 10 s, not in 1 s."""
+
+    def is_linked() -> bool:
+        answer = links().ask({peer: [("ROLE",)]}, LINK_SECONDS)[peer]
+        return isinstance(answer, list) and isinstance(answer[0], list) and "connected" in answer[0]
+
+    if host.wait(is_linked, LINK_SECONDS, LINK_POLL):
+        tell(peer, ("CONFIG", "SET", "replica-priority", str(USUAL)))
 
 
 def wait_deposed(config: Config, step: Step, host: Host) -> None:
@@ -258,7 +240,7 @@ def wait_deposed(config: Config, step: Step, host: Host) -> None:
 
 
 def wait_preferred(config: Config, step: Step, host: Host) -> None:
-    """Wait until every Sentinel that answers has read the replica's new priority."""
+    """Wait until the Sentinel that will be asked has read the replica's new priority."""
     wanted: Desired = step.context
     master, heir = (server_peer(config, wanted.server_at(node), host) for node in (wanted.local, step.on))
     # Otherwise a follower would correct the priority.
@@ -267,9 +249,10 @@ def wait_preferred(config: Config, step: Step, host: Host) -> None:
     def left() -> str:
         # Again, because a correction may have been under way.
         tell(heir, ("CONFIG", "SET", "replica-priority", step.arg("priority")))
-        seen = {s.node: {r.where: r.priority for r in s.replicas} for s in _look(config, wanted, host).sentinels.values() if s.speaks}
-        late = sorted(node for node, replicas in seen.items() if replicas.get(step.on) != int(step.arg("priority")))
-        return f"the Sentinels on {' '.join(late)} have not read its new priority" if late else ""
+        sentinel = _look(config, wanted, host).sentinels[step.arg("sentinel")]
+        if any(seen.where == step.on and seen.priority == int(step.arg("priority")) for seen in sentinel.replicas):
+            return ""
+        return f"the Sentinel on {sentinel.node} has not read its new priority"
 
     _wait(left, config, host, f"{step.on} did not become the preferred replica")
 

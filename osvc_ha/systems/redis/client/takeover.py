@@ -14,7 +14,7 @@ from osvc_ha.sentinel.connections import Command, Peer, Silence, links
 from osvc_ha.sentinel.protocol import Refusal
 from osvc_ha.systems.redis.config import Config
 from osvc_ha.systems.redis.plan import takeover
-from osvc_ha.systems.redis.plan.steps import URGENT
+from osvc_ha.systems.redis.plan.steps import URGENT, USUAL
 from osvc_ha.systems.redis.state import Actual, Desired
 
 from .peers import sentinel_peer, server_peer
@@ -43,8 +43,16 @@ def level(config: Config, step: Step, host: Host) -> None:
     if takeover.hindrance(actual, wanted):
         raise ApplyError(takeover.hindrance(actual, wanted))
     heir = takeover.chosen(actual, wanted)
-    if heir and heir != takeover.heirs(actual, wanted)[0]:
-        _tell({_server(config, wanted, heir, host): (("CONFIG", "SET", "replica-priority", URGENT),)})
+    if heir and takeover.needs_preference(actual, wanted):
+        # A handover that was killed may have left another one preferred.
+        priorities = {node: USUAL for node in takeover.heirs(actual, wanted) if actual.servers[node].priority == URGENT}
+        priorities[heir] = URGENT
+        _set_priorities(config, wanted, priorities, host)
+
+
+def _set_priorities(config: Config, wanted: Desired, priorities: Mapping[str, int], host: Host) -> None:
+    commands = {node: ("CONFIG", "SET", "replica-priority", str(priority)) for node, priority in priorities.items()}
+    _tell({_server(config, wanted, node, host): (command,) for node, command in commands.items()})
 
 
 def _await_informed(config: Config, wanted: Desired, host: Host) -> Tuple[str, ...]:
@@ -135,6 +143,8 @@ def attach(config: Config, step: Step, host: Host) -> None:
         follow = ("REPLICAOF", wanted.addresses[risen[0]], str(config.port))
         late = [claim.node for claim in view.claims if claim.follows == old or (claim.node == old and claim.role == "master")]
         _tell({_server(config, wanted, node, host): (follow, ("CLIENT", "UNPAUSE")) for node in late})
+        # Its preference would outlast its data, once it is a replica again.
+        _set_priorities(config, wanted, {risen[0]: USUAL}, host)
 
 
 def _is_over(view: View, old: str) -> bool:

@@ -19,6 +19,7 @@ What the plans rest on:
    it, which would otherwise wait for down-after.
 6. *FOLLOW changes membership and settings, never roles* (follow.py), and only on the first placed node that sees a majority of the
    cluster.
+7. *The newest data wins* (priority.py): no member is preferred, and one that may lack writes is not promoted.
 
 Some steps decide late: ``join``, ``monitor`` and ``demote`` check again and use the same pure functions, because the master may change
 while a server loads its data.

@@ -1,6 +1,6 @@
 """FOLLOW: members come and go, and settings that drifted are corrected. Never a role. Pure.
 
-Each node sets its own server's `redis.<directive>`. For the group there is one writer.
+Each node sets its own server's `redis.<directive>` and priority. For the group there is one writer.
 Only the first placed node acts, and only while it sees a majority of the cluster. A member that is gone is
 forgotten by SENTINEL RESET on one Sentinel at a time, only while everything else is healthy, and at least 30 s apart, as Sentinel's
 documentation asks. RESET keeps the config epoch, which REMOVE and MONITOR lose. Run on all Sentinels at once, or in every loop, it leaves
@@ -17,6 +17,7 @@ from osvc_ha.planner.renewal import renewal_steps
 from osvc_ha.planner.types import Follows, Plan, Step
 from osvc_ha.systems.redis.state import Actual, Desired, Health, Seen, Sentinel
 
+from .priority import plan_priority
 from .roles import disagreement, foreign, masters_words, named_master
 from .settings import bound_quorum, bound_users, monitor_step, sentinel_drift, sentinel_logins, server_drift, server_login, upgrade_users
 from .steps import at_sentinel, resolve
@@ -27,14 +28,22 @@ APART = 30_000
 
 def plan(actual: Actual, desired: Desired) -> Plan:
     """Settings are corrected on every member. Then at most one Sentinel learns its master, or forgets a member that is gone."""
+    priority = plan_priority(actual, desired)
     if _busy(actual):
-        return ()
-    own = (*actual.tuning.steps(desired), *_renewals(actual, desired), *bound_users(actual, desired), *upgrade_users(actual, desired))
+        return priority
+    own = (
+        *priority,
+        *actual.tuning.steps(desired),
+        *_renewals(actual, desired),
+        *bound_users(actual, desired),
+        *upgrade_users(actual, desired),
+    )
     if not (desired.first and desired.majority):
         return own
     unclear = foreign(actual, desired) or _unclear(actual, desired)
     if unclear:
-        return (resolve(desired, unclear),)
+        # The priority matters most while there is no master.
+        return priority or (resolve(desired, unclear),)
     drift = (*_servers(actual, desired), *_sentinels(actual, desired))
     return tuple(replace(step, needs=Follows.MEMBERSHIP) for step in (*drift, *_one(actual, desired, bool(drift)), *own))
 

@@ -13,7 +13,7 @@ from osvc_ha.systems.redis.state import Actual, Desired, Health
 
 from . import stop
 from .settings import server_settings
-from .steps import resolve
+from .steps import BARRED, resolve
 
 # source:target[:options], as in volume_mounts and -v; or --mount's key=value pairs.
 TARGET = re.compile(r"(?:(?<=[^\s:=,]:)|(?:target|dst|destination)=)(/[^:,\s]*)")
@@ -44,7 +44,7 @@ def _first_configurations(actual: Actual, desired: Desired) -> Plan:
     if not disk.sentinel_config and actual.watcher.health is Health.ABSENT:
         steps.append(Step("write-sentinel-config", node, f"{node} has no sentinel.conf yet", here))
     if not disk.server_config and actual.here.health is Health.ABSENT:
-        settings = (*here, *server_settings(desired, node))
+        settings = (*here, *server_settings(desired, node), ("replica-priority", str(BARRED)))
         steps.append(Step("write-server-config", node, f"{node} has no redis.conf yet", settings))
     others = " ".join(at for other, at in desired.addresses.items() if other != node)
     for what, former in disk.former:

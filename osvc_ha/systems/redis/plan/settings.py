@@ -23,7 +23,6 @@ def server_settings(desired: Desired, node: str) -> Args:
     return (
         ("min-replicas-to-write", str(desired.min_replicas)),
         ("min-replicas-max-lag", str(desired.config.min_replicas_max_lag)),
-        ("replica-priority", str(desired.priority(node))),
         # Without it, Sentinel takes all replicas on loopback or behind NAT for one.
         ("replica-announce-ip", desired.addresses[node]),
     )
@@ -50,7 +49,7 @@ def server_drift(server: Server, desired: Desired) -> Iterator[Step]:
     All of them for a server that is about to start, since its old configuration is not read.
     """
     wanted = server_settings(desired, server.node)
-    actual = (str(server.min_replicas), str(server.max_lag), str(server.priority), server.announce)
+    actual = (str(server.min_replicas), str(server.max_lag), server.announce)
     if server.handover:
         return
     if server.answers:

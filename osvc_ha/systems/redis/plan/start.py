@@ -9,6 +9,7 @@ from osvc_ha.planner.types import Plan, Step
 from osvc_ha.systems.redis.state import Actual, Desired, Health
 
 from . import provision
+from .priority import plan_priority
 from .roles import Move, Part, named_master, part, related
 from .settings import bound_quorum, bound_users, monitor_step, sentinel_drift, sentinel_logins, server_drift, server_login
 from .status import missing, unready
@@ -29,7 +30,7 @@ def plan(actual: Actual, desired: Desired) -> Plan:
     if role.move is Move.REFUSE:
         return (resolve(desired, role.why),)
     # A replica must announce the right address before it connects to its master.
-    settings = (*server_drift(actual.here, desired), *_own_login(actual, desired))
+    settings = (*plan_priority(actual, desired), *server_drift(actual.here, desired), *_own_login(actual, desired))
     watcher, server = tuple(_watcher(actual, desired)), tuple(_server(actual, desired))
     # A Sentinel takes any group of this name that it hears for its own. So where the group may not replace this node's data, the server
     # starts and shows that data before the Sentinel starts.

@@ -18,6 +18,7 @@ from osvc_ha.planner.tuning import differences
 from osvc_ha.planner.types import Facts
 from osvc_ha.systems.redis.state import Actual, Desired, Health, Sentinel, Server
 
+from .priority import describe_bar
 from .roles import astray, disagreement, is_astray, named_master
 
 # Why a replica is not in sync, from its side and from its master's.
@@ -28,6 +29,7 @@ BUFFER = "client-output-buffer-limit"
 LARGER = f"raise it in the service's [env], such as `redis.{BUFFER} = replica 2gb 1gb 300`"
 # What a replica logs when its master closes the connection.
 CUT_OFF = ("connection lost", "Connection reset", "Connection with master lost", "I/O error reading")
+NO_ROOM = ("short write", "No space left on device", "Disk quota exceeded")
 
 
 def behind(actual: Actual) -> Tuple[Server, ...]:
@@ -54,6 +56,9 @@ def causes(actual: Actual) -> Iterator[str]:
 
 
 def _other_side(replica: Server, logged: str) -> str:
+    # Redis deletes the part that it has written, so the disk has room again when anybody looks.
+    if any(words in logged for words in NO_ROOM):
+        return f"; its disk is full before the copy from {replica.master} is complete, so make room there for twice the master's data"
     closed = any(words in logged for words in CUT_OFF)
     guess = f"; {replica.master} cuts a copy off when the writes meanwhile exceed its {BUFFER}" if closed else ""
     return f"{guess}; the status on {replica.master} has the master's reason"
@@ -192,7 +197,7 @@ def _blind_spots(sentinel: Sentinel, master: str, present: Tuple[str, ...]) -> I
     if sentinel.flags != {"master"}:
         yield f"{who} marks the master as {','.join(sorted(sentinel.flags))}"
     others = {seen.where for seen in sentinel.sentinels if seen.well}
-    replicas = {seen.where for seen in sentinel.replicas if seen.well and seen.link_up}
+    replicas = {seen.where for seen in sentinel.replicas if seen.well and seen.link_up and seen.priority}
     unheard = [node for node in present if node not in others and node != sentinel.node]
     unseen = [node for node in present if node not in replicas and node != master]
     if unheard:
@@ -239,6 +244,7 @@ def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
         *tilted(actual),
         *(line for line in missing(actual, desired) if line not in lines),
         *causes(actual),
+        *describe_bar(actual, desired),
         *unlike(actual, desired),
     )
 

@@ -8,8 +8,10 @@ from osvc_ha.planner.types import Follows, Step
 from osvc_ha.systems.redis.state import Desired
 
 Args = Tuple[Tuple[str, str], ...]
-# The replica-priority that Sentinel prefers to all others.
-URGENT = "1"
+# Values of replica-priority (priority.py): never promoted, preferred to all others during a switch, and that of every member in sync.
+BARRED = 0
+URGENT = 1
+USUAL = 10
 
 
 def at_server(desired: Desired, node: str) -> Args:

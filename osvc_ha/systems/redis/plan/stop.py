@@ -1,6 +1,7 @@
 """STOP: a master hands over before it ends. Pure. The order of these steps is what keeps every acknowledged write.
 
     fence       the master accepts writes only while all its replicas are connected (stays in force if this run is killed)
+    prefer      only if Sentinel could choose a replica that is not wanted           (the fence keeps that one from falling behind)
     pause       writes wait, for less than down_after, or Sentinel would take over  (ends by itself)
     drain       every replica that may be chosen has all data
     failover    the pause is prolonged, and one Sentinel is asked to fail over      (never Redis' own FAILOVER: Bitnami PR#14133)
@@ -23,16 +24,17 @@ FAILOVER on the servers (valkey#2779), and crashed Sentinels of 9.1.0 (valkey#40
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import Tuple
+from typing import Optional, Tuple
 
 from osvc_ha.planner.errors import UnsafePlan
 from osvc_ha.planner.round_trips import far_ones
 from osvc_ha.planner.types import Plan, Step
 from osvc_ha.systems.redis.state import Actual, Desired, Health, Seen, Sentinel
 
+from .priority import list_favourites
 from .roles import named_master
 from .status import tilted
-from .steps import URGENT, at_sentinel, at_server, group_step, resolve
+from .steps import BARRED, URGENT, USUAL, at_sentinel, at_server, group_step, resolve
 
 OVERRIDE = "allow_stop_without_handover=true"
 # The part of handover_timeout that all HAProxies together may take. The promotion may take half: both end before the pause does.
@@ -75,11 +77,11 @@ def handover_plan(actual: Actual, desired: Desired, to: str = "") -> Plan:
         return (resolve(desired, refusal, OVERRIDE),)
     heirs = takers(actual, desired)
     far = far_ones(heirs, actual.round_trips)
-    if not to and heirs[0] in far:
-        to = next(node for node in heirs if node not in far)
-    heir = to or heirs[0]
-    switch = (*_switch(heir, heirs, actual, desired), *_finish(actual, desired, heir))
-    return (*_prefer(to, heirs, desired), *switch, *_restore(to, heirs, desired))
+    wanted = (to,) if to else tuple(node for node in heirs if node not in far)
+    favourites = list_favourites(actual)
+    preferred = None if set(favourites) <= set(wanted) else wanted[0]
+    heir = preferred or " or ".join(favourites)
+    return (*_switch(heir, preferred, heirs, actual, desired), *_finish(actual, desired, heir), *_restore(preferred, desired))
 
 
 def switchover(actual: Actual, desired: Desired, to: str) -> Plan:
@@ -94,9 +96,9 @@ def switchover(actual: Actual, desired: Desired, to: str) -> Plan:
 
 
 def takers(actual: Actual, desired: Desired) -> Tuple[str, ...]:
-    """Return the replicas that Sentinel could promote now, in its order: lowest priority first (sentinelSelectSlave)."""
+    """Return the replicas that Sentinel could promote now, lowest priority first."""
     fit = [actual.servers[node] for node in desired.staying if not _unfit(actual, node)]
-    return tuple(server.node for server in sorted(fit, key=lambda server: (server.priority, -server.offset, server.node)))
+    return tuple(server.node for server in sorted(fit, key=lambda server: (server.priority, server.node)))
 
 
 def _risen(actual: Actual) -> str:
@@ -131,7 +133,7 @@ def _unfit(actual: Actual, node: str) -> str:
         return f"{node} is not a replica of {actual.local}"
     if not server.link_up:
         return f"{node} is not in sync"
-    if server.priority == 0:
+    if server.priority == BARRED:
         return f"{node} has replica-priority 0, so Sentinel never promotes it"
     seen = [_seen(sentinel, node) for sentinel in actual.sentinels.values() if sentinel.speaks]
     if not any(item.well and item.link_up and item.priority for item in seen):
@@ -162,32 +164,29 @@ def _asked(actual: Actual, desired: Desired) -> str:
     return ""
 
 
-def _prefer(to: str, heirs: Tuple[str, ...], desired: Desired) -> Iterator[Step]:
-    if to and heirs[0] != to:
-        why = f"{to} gets replica-priority {URGENT}, so that Sentinel chooses it"
-        yield Step("set-server", to, why, (*at_server(desired, to), ("replica-priority", URGENT)))
-        yield group_step(
-            "wait-preferred",
-            to,
-            f"wait until the Sentinels have read the new priority of {to}, which they do every 10 s",
-            desired,
-            (("priority", URGENT),),
-        )
+def _prefer(node: str, sentinel: str, desired: Desired) -> Iterator[Step]:
+    why = f"{node} gets replica-priority {URGENT}, so that Sentinel chooses it"
+    yield Step("set-server", node, why, (*at_server(desired, node), ("replica-priority", str(URGENT))))
+    why = f"wait until the Sentinel on {sentinel} has read the new priority of {node}, which it does every 10 s"
+    yield group_step("wait-preferred", node, why, desired, (("priority", str(URGENT)), ("sentinel", sentinel)))
 
 
-def _restore(to: str, heirs: Tuple[str, ...], desired: Desired) -> Iterator[Step]:
-    if to and heirs[0] != to:
-        usual = str(desired.priority(to))
-        yield Step(
-            "set-server", to, f"{to} gets its usual priority back", (*at_server(desired, to), ("replica-priority", usual)), always=True
-        )
+def _restore(preferred: Optional[str], desired: Desired) -> Iterator[Step]:
+    if preferred:
+        args = (*at_server(desired, preferred), ("replica-priority", str(USUAL)))
+        yield Step("set-server", preferred, f"{preferred} gets its usual priority back", args, always=True)
 
 
-def _switch(heir: str, heirs: Tuple[str, ...], actual: Actual, desired: Desired) -> Iterator[Step]:
+def _switch(heir: str, preferred: Optional[str], heirs: Tuple[str, ...], actual: Actual, desired: Desired) -> Iterator[Step]:
+    """Yield the steps up to the promotion. heir: who becomes the master, in words."""
     node = actual.local
     sentinel = _asked(actual, desired)
+    if preferred or not desired.config.coordinated:
+        yield _fence(heir, actual, desired)
+    if preferred:
+        yield from _prefer(preferred, sentinel, desired)
     if not desired.config.coordinated:
-        yield from _hold(heir, heirs, actual, desired)
+        yield from _hold(heirs, actual, desired)
     how = "COORDINATED" if desired.config.coordinated else ""
     yield Step(
         "failover",
@@ -195,19 +194,20 @@ def _switch(heir: str, heirs: Tuple[str, ...], actual: Actual, desired: Desired)
         f"ask the Sentinel on {sentinel} to make {heir} the master",
         (*at_sentinel(desired, sentinel), ("how", how), ("old", desired.server_at(node))),
     )
-    yield _with_heirs("promoted", heir, f"wait until {heir} is the master", heirs, desired)
+    yield _with_heirs("promoted", preferred or heirs[0], f"wait until {heir} is the master", heirs, desired)
 
 
-def _hold(heir: str, heirs: Tuple[str, ...], actual: Actual, desired: Desired) -> Iterator[Step]:
-    """Fence, pause and drain: what COORDINATED does inside the server."""
-    node, budget = actual.local, DRAIN_MARGIN * desired.config.drain_timeout
+def _fence(heir: str, actual: Actual, desired: Desired) -> Step:
+    node = actual.local
     fence = str(max(1, actual.here.good))
-    yield Step(
-        "fence",
-        node,
-        f"{node} gets min-replicas-to-write {fence}, so that its writes stop as soon as {heir} is promoted",
-        (*at_server(desired, node), ("min-replicas-to-write", fence)),
-    )
+    why = f"{node} gets min-replicas-to-write {fence}, so that its writes stop as soon as {heir} is promoted"
+    return Step("fence", node, why, (*at_server(desired, node), ("min-replicas-to-write", fence)))
+
+
+def _hold(heirs: Tuple[str, ...], actual: Actual, desired: Desired) -> Iterator[Step]:
+    """Pause and drain: what COORDINATED does inside the server."""
+    node = actual.local
+    budget = DRAIN_MARGIN * desired.config.drain_timeout
     yield Step("pause", node, f"pause writes on {node} for at most {budget:g} s", (*at_server(desired, node), ("seconds", f"{budget:g}")))
     why = f"wait until {' and '.join(heirs)} {'has' if len(heirs) == 1 else 'have'} all data of {node}"
     yield _with_heirs("drain", node, why, heirs, desired)

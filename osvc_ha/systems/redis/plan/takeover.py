@@ -5,15 +5,15 @@
     attach      as soon as a replica is promoted, the others replicate from it, so that it may take writes (min-replicas-to-write)
 
 *Why nothing that was acknowledged and replicated is lost.* Only a replica that had its master until the end is asked for, and of those the
-one with the most data. A write that any of them holds is therefore in the new master. Sentinel itself would look at priorities first and at
-offsets second. So where the offsets differ, the fullest replica gets the best priority. Sentinel reads INFO again between accepting
+one with the most data. A write that any of them holds is therefore in the new master. Sentinel itself may choose by offsets that it read
+a second ago. So where the offsets differ, the fullest replica gets the best priority. Sentinel reads INFO again between accepting
 SENTINEL FAILOVER and choosing, if its last reading is older than 1 s (sentinelSendPeriodicCommands). It does not wait for the answer, so
 only the Sentinel on that replica's own node is sure to get it in time. Another Sentinel is asked only when it knows the priority. A replica
 cannot simply copy from a fuller one: without a master itself, that one answers -NOMASTERLINK.
 
 *Who decides.* Sentinel. ``ask`` is refused by one that names another master, and ignored where a failover runs already (-INPROG).
 
-- The follower dies after ``level``: the priority stays until the next START or FOLLOW, and Sentinel fails over after down-after. After
+- The follower dies after ``level``: the fullest replica stays preferred, and Sentinel fails over after down-after. After
   ``ask``: Sentinel goes on, and attaches the other replicas itself, a second later.
 - Two followers ask: both ask the first Sentinel of the same order, and the second hears -INPROG.
 - The process is back before ``ask``: if it is the master again, nothing is asked. Back after it, as a replica: START gives it no role while
@@ -30,9 +30,10 @@ from osvc_ha.planner.round_trips import far_ones
 from osvc_ha.planner.types import Plan, Step
 from osvc_ha.systems.redis.state import Actual, Desired, Health, Sentinel, Server
 
+from .priority import list_favourites
 from .roles import named_master
 from .status import tilted
-from .steps import URGENT
+from .steps import BARRED, URGENT
 
 # Milliseconds after which a Sentinel that leads a failover reads a replica's INFO again (sentinelSendPeriodicCommands).
 READS_AGAIN = 1000
@@ -102,8 +103,11 @@ def heirs(actual: Actual, desired: Desired) -> Tuple[str, ...]:
     Sentinel may choose any of them, also one that is to stop.
     """
     dead = gone(actual, desired)
-    fit = [server for server in actual.servers.values() if server.answers and server.priority and _in_sync(server, dead, desired)]
-    return tuple(server.node for server in sorted(fit, key=lambda server: (server.priority, server.node)))
+    synced = [server for server in actual.servers.values() if server.answers and _in_sync(server, dead, desired)]
+    fit = sorted((server for server in synced if server.priority != BARRED), key=lambda server: (server.priority, server.node))
+    # A replica that has caught up a moment ago may have the most, and still be barred.
+    fuller = [server for server in synced if fit and server.offset > max(other.offset for other in fit)]
+    return tuple(server.node for server in (*fit, *fuller))
 
 
 def _in_sync(server: Server, dead: str, desired: Desired) -> bool:
@@ -112,13 +116,16 @@ def _in_sync(server: Server, dead: str, desired: Desired) -> bool:
 
 
 def chosen(actual: Actual, desired: Desired) -> str:
-    """Return the replica that is to be the master: with all data, not about to stop, near, and then the first in Sentinel's order; "" for
-    none.
-    """
+    """Return the replica that is to be the master, unless Sentinel takes another one that is as good; "" for none."""
+    return next(iter(_list_best(actual, desired)), "")
+
+
+def _list_best(actual: Actual, desired: Desired) -> Tuple[str, ...]:
+    """Return the replicas that have all data, are not about to stop, and are near."""
     equal = [node for node in _fullest(actual, heirs(actual, desired)) if node in desired.members]
     # Only the dead master's own node knows how far the others are from it.
     far = far_ones(equal, actual.round_trips) if gone(actual, desired) == actual.local else ()
-    return next((node for node in equal if node not in far), "")
+    return tuple(node for node in equal if node not in far)
 
 
 def _fullest(actual: Actual, nodes: Tuple[str, ...]) -> Tuple[str, ...]:
@@ -146,7 +153,13 @@ def _unsettled(sentinel: Sentinel) -> bool:
 
 def is_level(actual: Actual, desired: Desired) -> bool:
     """Have the replicas read everything, and would Sentinel choose the right one?"""
-    return not is_reading(actual, desired) and chosen(actual, desired) == heirs(actual, desired)[0]
+    return not is_reading(actual, desired) and not needs_preference(actual, desired)
+
+
+def needs_preference(actual: Actual, desired: Desired) -> bool:
+    """Could Sentinel choose a replica that is worse than the chosen one?"""
+    candidates = set(list_favourites(actual)) & set(heirs(actual, desired))
+    return not (candidates and candidates <= set(_list_best(actual, desired)))
 
 
 def is_reading(actual: Actual, desired: Desired) -> bool:
@@ -160,9 +173,9 @@ def informed(actual: Actual, desired: Desired) -> Tuple[str, ...]:
 
     def knows(node: str) -> bool:
         seen = next((seen for seen in actual.sentinels[node].replicas if seen.where == heir), None)
-        return seen is not None and (str(seen.priority) == URGENT or (node == heir and seen.read_ago > READS_AGAIN))
+        return seen is not None and (seen.priority == URGENT or (node == heir and seen.read_ago > READS_AGAIN))
 
-    return tuple(node for node in sentinels(actual, desired) if heir and (str(actual.servers[heir].priority) != URGENT or knows(node)))
+    return tuple(node for node in sentinels(actual, desired) if heir and (actual.servers[heir].priority != URGENT or knows(node)))
 
 
 def any_will_do(actual: Actual, desired: Desired) -> bool:

@@ -119,6 +119,8 @@ class Server:
     ``history``: the replication id. Offsets can be compared only under the same one.
     ``lost_for``: seconds since a replica lost its master; 0 while the link is up, NEVER when it never was.
     ``unwritten``: the files that it failed to write last time, in words. ``copying``: it receives a full copy.
+    ``quiet_for``: seconds since a replica heard from its master. ``clock``: its time, in seconds since the epoch.
+    ``written``: when its data was last written, by that clock; 0 without data, and None where it was not asked or has not told.
     """
 
     node: str
@@ -146,6 +148,9 @@ class Server:
     lost_for: int = 0
     unwritten: str = ""
     copying: bool = False
+    quiet_for: int = 0
+    clock: float = 0.0
+    written: Optional[float] = None
 
     @property
     def answers(self) -> bool:
@@ -310,10 +315,6 @@ class Desired:
     def most_quorum(self) -> int:
         """The configured quorum, or a majority of the Sentinels of the whole scope."""
         return self.config.quorum or len(self.scope) // 2 + 1
-
-    def priority(self, node: str) -> int:
-        """Return the replica-priority, in scope order. Never 0, which means "never promote"."""
-        return 10 * (self.scope.index(node) + 1)
 
     def server_at(self, node: str) -> str:
         """Return host:port of a node's redis-server."""

@@ -80,6 +80,8 @@ def parse_server(node: str, info: Mapping[str, str], settings: Mapping[str, str]
         lost_for=_lost_for(info),
         unwritten=" and ".join(file for key, file in WRITTEN.items() if info.get(key) == "err"),
         copying=info.get("master_sync_in_progress") == "1",
+        quiet_for=max(_lost_for(info), number(info.get("master_last_io_seconds_ago"))),
+        clock=number(info.get("server_time_usec")) / 1e6,
     )
 
 
