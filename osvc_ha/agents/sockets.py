@@ -65,6 +65,11 @@ def local_name() -> str:
     return socket.gethostname().lower()
 
 
+def find_var_directory() -> Path:
+    """Return the directory with the agent's state. ConfigError without an agent."""
+    return _directory().parent
+
+
 def _directory() -> Path:
     """Return the directory of the sockets. Agent 3 removes its sockets when it stops, 2.1 leaves them.
 

@@ -10,6 +10,7 @@ from osvc_ha.systems.application import SYSTEM, client
 from osvc_ha.systems.application.client.fence import Fence
 from osvc_ha.systems.application.client.review import Review
 from osvc_ha.systems.application.client.standby import Standbys
+from osvc_ha.systems.application.client.stops import forget_stops_of_last_boot
 from osvc_ha.systems.application.client.watcher import Retried, Watcher
 from osvc_ha.systems.application.config import WATCHED, Config
 
@@ -27,7 +28,11 @@ def run_job(job: jobs.Job, hosting: Hosting) -> None:
 
 
 # What it does for all applications of the node.
-TASKS = {"standbys": lambda hosting: Standbys(SYSTEM, hosting).run(), "fence": lambda hosting: Fence(hosting).run()}
+TASKS = {
+    "standbys": lambda hosting: Standbys(SYSTEM, hosting).run(),
+    "fence": lambda hosting: Fence(hosting).run(),
+    "stops": forget_stops_of_last_boot,
+}
 
 
 def find_old_process(config: Config, host: Host) -> int:

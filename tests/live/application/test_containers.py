@@ -24,6 +24,7 @@ JOBS = "ls /run/osvc_ha/node/jobs"
 class Node:
     def __init__(self, machines, engine):
         self.machines, self.engine, self.objects = machines, engine, {}
+        self.agent = "3"
         self.sh("umask 077; echo admins >/root/password")
         for name, port in STORES.items():
             self.sh(f"cd /root; echo 'requirepass admins' >{name}.conf; redis-server /root/{name}.conf --port {port} --daemonize yes")
@@ -39,7 +40,7 @@ class Node:
         config = {"env": env, **(sections or {"container#1": {"name": name}})}
         self.objects[f"prod/svc/{name}"] = {"scope": ["n1"], "instances": {"n1": {"avail": "up"}}, "config": config}
         nodes = {"n1": {"alive": True, "labels": {"osvc_ha_address": self.machines.addresses["n1"]}}}
-        head = {"format": "osvc-ha-snapshot", "version": 1, "local": "n1", "cluster": {"id": "lab", "name": "lab"}}
+        head = {"format": "osvc-ha-snapshot", "version": 1, "local": "n1", "cluster": {"id": "lab", "name": "lab"}, "agent": self.agent}
         self.sh(f"echo '{json.dumps({**head, 'nodes': nodes, 'objects': self.objects})}' >/root/cluster.json")
 
     def do(self, verb, name, more="", rid=""):
@@ -47,9 +48,9 @@ class Node:
         variables = f"OPENSVC_RID={rid}" if rid else ""
         return self.sh(f"{variables} {sys.executable} {applications.__file__} /root/secs {words}", verb != "status")
 
-    def run_node_process(self):
+    def run_node_process(self, variables=""):
         """The watcher asks the agent whether the instance is frozen. Here the snapshot answers."""
-        self.sh(f"setsid {sys.executable} -m osvc_ha.cli node --snapshot /root/cluster.json >/root/node.log 2>&1 </dev/null &")
+        self.sh(f"{variables} setsid {sys.executable} -m osvc_ha.cli node --snapshot /root/cluster.json >/root/node.log 2>&1 </dev/null &")
         wait_until("the node process", lambda: "has begun" in self.sh("cat /root/node.log", False), 60, 0.1)
 
     def run(self, name, command, image=CLI, options="--rm --user 4711"):
@@ -157,10 +158,54 @@ def test_a_proxy_that_is_replaced_or_removed_has_not_died(node):
 
 
 @pytest.mark.parametrize("node", ["docker"], indirect=True)
+@pytest.mark.parametrize("agent", ["3", "2.1"])
+def test_a_container_that_a_person_has_stopped_waits_for_its_start(node, agent):
+    """The second one is restarted after a failure, and ends with 137 here. A script notes the orders for the agent."""
+    node.agent = agent
+    sections = {"container#1": {"name": "shop"}, "container#2": {"name": "side", "optional": "true"}}
+    node.declare("shop", {"osvc.on_failure.2": "unlimited"}, sections)
+    node.do("provision", "shop")
+    node.sh("mkdir -p /root/agent/var/lsnr; : >/root/orders")
+    node.sh("cd /root/agent; printf '#!/bin/sh\\necho $2 >>/root/orders\\n' >om; chmod +x om")
+    for name in ("shop", "side"):
+        node.run("shop", "httpd -f", WEB, f"-d --name {name} --stop-timeout 0")
+    node.run_node_process("OSVC_ROOT_PATH=/root/agent PATH=/root/agent:$PATH")
+    node.do("start", "shop", "--set health_interval=1")
+    own = "/run/osvc_ha/applications/prod.shop"
+
+    def await_state(said, marked):
+        marks = "cd /root/agent/var/namespaces/prod/svc/shop 2>/dev/null && ls */stopped 2>/dev/null; true"
+        wait_until(said, lambda: said in node.sh(f"cat {own}/health") and node.sh(marks).count("stopped") == marked, 60, 0.2)
+
+    await_state("healthy", 0)
+    node.sh("docker stop shop side")
+    await_state("container#1 was stopped by a person; `docker start shop`", 2)
+    assert node.sh("docker ps -q") == ""
+    node.sh("docker start shop")
+    await_state("container#2 was stopped", 1)
+    node.sh("docker start side")
+    await_state("healthy", 0)
+    assert node.sh("uniq /root/orders").split() == {"3": [], "2.1": ["freeze", "thaw"]}[agent]
+    assert "again" not in node.sh(f"grep -v 'was stopped' {own}/log") and "restarts it" not in node.sh(f"cat {own}/log")
+    node.sh("docker kill shop")
+    await_state("does not run", 0)
+    assert "the agent restarts it" in node.sh(f"cat {own}/log")
+
+    node.sh("docker start shop")
+    await_state("healthy", 0)
+    node.sh("docker stop shop")
+    await_state("was stopped", 1)
+    node.sh(f"touch {own}/stopped-without-agent")
+    wait_until("its removal, before another node starts it", lambda: "shop" not in node.sh("docker ps -a --format={{.Names}}"), 60, 0.2)
+
+
+@pytest.mark.parametrize("node", ["docker"], indirect=True)
 def test_the_watcher_follows_a_container_through_a_restart_of_the_engine(node):
-    """What it has kept of the engine's answers ends with the stream of events."""
+    """What it has kept of the engine's answers ends with the stream of events. The engine's own stop is no person's wish."""
     node.declare("shop", {})
     node.do("provision", "shop")
+    node.sh("mkdir -p /root/agent/var/lsnr")
+    node.run_node_process("OSVC_ROOT_PATH=/root/agent")
     node.run("shop", "httpd -f", WEB, "-d --name shop --stop-signal KILL")
     keywords = "--set health=tcp --set health_interval=1"
     node.do("start", "shop", keywords)
@@ -172,14 +217,17 @@ def test_the_watcher_follows_a_container_through_a_restart_of_the_engine(node):
     node.sh("kill $(cat /run/docker.pid); while test -e /run/docker.pid; do sleep 0.1; done")
     await_status("does not run")
     containers.start_docker(node.machines, "n1")
+    assert node.sh("find /root/agent -name stopped") == ""
     node.sh("docker start shop")
     await_status("healthy")
 
 
 @pytest.mark.parametrize("node", ["docker"], indirect=True)
 def test_a_standby_has_its_network_and_files_before_the_failover(node):
-    """A prune removes the network, and it is made again. A missing image is named."""
-    sections = {"container#1": {"name": "shop", "image": "localhost:1/none:1"}, "app#1": {"type": "haapplication", "engine": "docker"}}
+    """A prune removes the network, and it is made again. A missing image is named. No container is left to be started again."""
+    container = {"name": "shop", "image": "localhost:1/none:1", "rm": "true"}
+    sections = {"container#1": container, "app#1": {"type": "haapplication", "engine": "docker"}}
+    node.sh(f"docker create --name shop {WEB.name} httpd -f")
     node.declare("shop", {}, sections)
     snapshot = json.loads(node.sh("cat /root/cluster.json"))
     snapshot["nodes"]["n2"] = {"alive": True, "labels": {"osvc_ha_address": "10.77.0.2"}}
@@ -190,6 +238,7 @@ def test_a_standby_has_its_network_and_files_before_the_failover(node):
         wait_until("the network", lambda: "osvc-ha.prod.shop" in node.sh("docker network ls"), 60, 0.5)
         wait_until("the files", lambda: "hosts" in node.sh("ls /run/osvc_ha/applications/prod.shop", False), 60, 0.2)
         wait_until("a warning", lambda: "it lacks the image localhost:1/none:1" in node.sh("cat /run/osvc_ha/node/node.log"), 60, 0.2)
+        assert node.sh("docker ps -aq") == ""
         node.sh("docker network prune --force")
 
 

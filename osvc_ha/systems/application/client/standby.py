@@ -9,7 +9,7 @@ import logging
 import threading
 from typing import Dict, Tuple
 
-from osvc_ha.cluster.containers import list_images
+from osvc_ha.cluster.containers import RESOURCE_PREFIX, is_on, list_images, name_container
 from osvc_ha.cluster.our_resources import is_of, read_config
 from osvc_ha.cluster.types import Cluster, Object
 from osvc_ha.jobs.hosting import Hosting
@@ -21,6 +21,7 @@ from osvc_ha.systems.application.config import NONE, Config
 from osvc_ha.systems.application.state import Actual, Desired
 
 from . import logins
+from .stops import remove_stopped_container
 
 LOG = logging.getLogger("osvc_ha.application.standby")
 # After a change, the agent's own starts get the CPU first.
@@ -89,6 +90,7 @@ class Standbys:
             if service is None or not is_standby(service, cluster):
                 return
             config = read_config(self._system, service)
+            self._remove_leftovers(service, config)
             steps = look(self._system, config, cluster, Verb.PROVISION, self._host).steps
             # Only the node that runs the application changes its logins.
             if steps and not any(step.do in logins.DO for step in steps):
@@ -96,6 +98,12 @@ class Standbys:
                 LOG.info("%s: this node is ready for a failover", path)
         for image in list_images(service, cluster.local) if config.engine != NONE else ():
             self._fetch_image(config.engine, image)
+
+    def _remove_leftovers(self, service: Object, config: Config) -> None:
+        """A boot leaves the service's containers here, and `docker start` would run them a second time."""
+        for rid, keys in service.config.items():
+            if rid.startswith(RESOURCE_PREFIX) and config.engine != NONE and is_on(service, keys, "rm"):
+                remove_stopped_container(config.engine, name_container(service, rid), self._host)
 
     def _fetch_image(self, engine: str, image: str) -> None:
         if not inspect(engine, "image", image, self._host):

@@ -4,6 +4,7 @@ An agent takes an unhealthy container for up, and sees a dead one only at its ne
 one that works, so it would never move a container that dies again and again.
 
 An agent cannot tell a container that has finished from one that has failed. So the watcher itself restarts those that may end.
+A container that a person has stopped has not failed (stops.py).
 """
 
 from __future__ import annotations
@@ -32,6 +33,8 @@ from osvc_ha.sources.containers import command_of
 from osvc_ha.systems.application.config import FENCED, HEALTH, NONE, Config
 from osvc_ha.systems.application.state import HEALTHY, STARTING
 
+from .stops import Stops
+
 LOG = logging.getLogger("osvc_ha.application")
 FALL = 3
 WINDOW_SECONDS = 600.0
@@ -40,6 +43,8 @@ RESTART_SECONDS = 45.0
 COMMAND_SECONDS = 60.0
 # The longest pause between two restarts of a container that may end, and between two checks of one that has ended.
 LONGEST_PAUSE = 60.0
+# How soon the start of a container that a person has stopped is noticed.
+STOPPED_SECONDS = 0.2
 GONE = "does not run"
 # A container's name -> what the engine knows of it.
 Inspect = Callable[[str], Any]
@@ -159,6 +164,7 @@ class Watcher:
         self._feed, self._ended = hosting.feed, hosting.ended
         self._containers = [Container(rid, name, rid == min(names) and config.health != NONE) for rid, name in names.items()]
         self._failures: List[float] = []
+        self._stops = Stops(config, [*names, *(container.rid for container in retried)], hosting)
         self._said = ""
 
     def run(self, warned: Callable[[], None]) -> None:
@@ -181,8 +187,15 @@ class Watcher:
                 deaths.watch(
                     "", [container.pid for container in self._containers if container.pid and self._host.alive(container.pid)], began
                 )
-                woken.wait(began + self._config.health_interval - self._host.monotonic())
+                self._await_next_check(woken, began + self._config.health_interval)
                 woken.clear()
+
+    def _await_next_check(self, woken: threading.Event, due: float) -> None:
+        """A container that a person starts again needs its network at once."""
+        while self._stops.has_stopped_containers() and self._host.monotonic() < due:
+            if woken.wait(STOPPED_SECONDS) or self._stops.has_news():
+                return
+        woken.wait(due - self._host.monotonic())
 
     def _inspect(self, name: str) -> Any:
         """Each new process of a container is seen here first."""
@@ -204,10 +217,14 @@ class Watcher:
 
     def _attend(self, container: Container) -> str:
         verdict = container.check(self._config, self._host, self._inspect)
-        if verdict in (HEALTHY, STARTING):
-            return verdict
         why = f"{container.rid} {verdict}"
         try:
+            if verdict != GONE:
+                self._stops.note_running(container.rid)
+            elif stopped := self._stops.explain_end(container.rid, container.name):
+                return stopped
+            if verdict in (HEALTHY, STARTING):
+                return verdict
             if self._host.monotonic() >= container.excused and self._may_act(cluster := self._feed.read()):
                 self._replace(container, why, cluster)
         except HaError as error:
@@ -216,7 +233,15 @@ class Watcher:
 
     def _retry(self, container: Retried) -> str:
         try:
-            if container.needs_restart(self._config, self._host, self._inspect) and self._may_act(self._feed.read()):
+            if self._stops.is_stopped(container.rid):
+                container.due = 0.0
+            is_due = self._host.monotonic() >= container.due
+            needs_restart = container.needs_restart(self._config, self._host, self._inspect)
+            if container.pid and self._host.alive(container.pid):
+                self._stops.note_running(container.rid)
+            elif (is_due or needs_restart) and (stopped := self._stops.explain_end(container.rid, container.name)):
+                return stopped
+            elif needs_restart and self._may_act(self._feed.read()):
                 container.restart(self._config, self._host)
         except HaError as error:
             return f"{container.verdict}, and is not restarted: {error}"
@@ -241,5 +266,6 @@ class Watcher:
             if not refused:
                 return
         LOG.warning("%s; the agent restarts it", why)
+        self._stops.excuse_end(container.rid, container.name)
         host.run([*command_of(config.engine, host), "stop", container.name], COMMAND_SECONDS)
         push(host, config.path, {container.rid: Health(Status.DOWN, (why,))})
