@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from types import TracebackType
 from typing import List, Optional, Tuple, Type
 
@@ -34,18 +34,20 @@ class Undoing:
         if error is None or not self._notes:
             return
         self._orders.say(f"{str(error) or 'interrupted'}; taking everything back")
-        failures = []
-        for undo in reversed(self._notes):
-            try:
-                undo(self._orders)
-            except (HaError, OSError) as failure:
-                failures.append(str(failure))
-            except Exception as failure:  # noqa: BLE001
-                # A bug in one note must not keep the others from thawing and starting their services.
-                failures.append(f"a bug in osvc-ha, {failure!r}")
+        failures: List[str] = []
+        # The stack begins with the last note. After a bug in one, the others still thaw and start their services.
+        with ExitStack() as stack:
+            for undo in self._notes:
+                stack.callback(self._try_to_undo, undo, failures)
         if failures:
             raise ApplyError(f"{str(error) or 'interrupted'}. Not everything runs as before: {'; '.join(failures)}") from error
         self._orders.say("everything runs as before")
+
+    def _try_to_undo(self, undo: Undo, failures: List[str]) -> None:
+        try:
+            undo(self._orders)
+        except (HaError, OSError) as failure:
+            failures.append(str(failure))
 
 
 @contextmanager

@@ -41,10 +41,18 @@ def test_a_step_that_cannot_be_undone_is_named_and_the_others_are_undone(undoing
     """Nothing claims that all is as before."""
     with pytest.raises(ApplyError, match=r"disk full\. Not everything runs as before: .*no-such-file"), undoing:
         undoing.note(lambda orders: orders.say("started again"))
-        undoing.note(lambda orders: ().index("a bug"))
         undoing.note(lambda orders: os.stat("/no-such-file"))
         raise ApplyError("disk full")
     assert said[-1] == "started again"
+
+
+def test_a_bug_in_one_undo_skips_no_other(undoing, said):
+    """Another service would stay frozen, or in its new version."""
+    with pytest.raises(ValueError, match="not in tuple"), undoing:
+        undoing.note(lambda orders: orders.say("thawed"))
+        undoing.note(lambda orders: ().index("a node"))
+        raise ApplyError("disk full")
+    assert said[-1] == "thawed"
 
 
 def test_a_terminal_that_is_lost_without_a_signal_interrupts():
