@@ -4,13 +4,16 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Mapping
+from pathlib import PurePosixPath
 from typing import Any, Dict, Optional, Tuple
 
 from .containers import Container, Mount
 from .project import Project
 from .stores import Kept
 
-USUAL = tuple(f"{folder}/traefik.{end}" for folder in ("/etc/traefik", "/.config", "") for end in ("toml", "yaml", "yml"))
+# The settings with a path at which the import looks for a file. Any other relative path works because `working_dir` stays.
+PATH_SETTING = re.compile(r"(?i)configfile|providers\.file\.(directory|filename)|certificatesresolvers\.[^.]+\.acme\.storage")
+USUAL = tuple(f"{folder}/traefik.{end}" for folder in ("/etc/traefik", "/.config", ".") for end in ("toml", "yaml", "yml"))
 VARIABLE = "TRAEFIK_"
 
 
@@ -30,10 +33,24 @@ def find_texts(container: Container, path: str, project: Project) -> Dict[str, s
 
 
 def read_static(container: Container, project: Project) -> Dict[str, str]:
-    """Return the static settings as options, with values as text. Traefik takes a file, else its options, else its variables."""
+    """Return the static settings as options, with values as text, and with absolute paths."""
+    settings = _read_settings(container, project)
+    return {name: _resolve_path(value, container) if value and PATH_SETTING.fullmatch(name) else value for name, value in settings.items()}
+
+
+def _resolve_path(path: str, container: Container) -> str:
+    """Traefik's image starts in /."""
+    resolved = PurePosixPath("/")
+    for part in PurePosixPath(container.fields.get("working_dir") or "", path).parts:
+        resolved = resolved.parent if part == ".." else resolved / part
+    return str(resolved)
+
+
+def _read_settings(container: Container, project: Project) -> Dict[str, str]:
+    """Traefik takes a file, else its options, else its variables."""
     options = dict(_split_options(container))
     named = next((value for name, value in options.items() if name.lower() == "configfile"), "")
-    for path in filter(None, (named, *USUAL)):
+    for path in (_resolve_path(name, container) for name in (named, *USUAL) if name):
         if (text := find_texts(container, path, project).get(path)) is not None:
             try:
                 return dict(_flatten(project.parse(path, text), ""))

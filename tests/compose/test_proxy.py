@@ -139,3 +139,14 @@ def test_a_traefik_that_an_earlier_import_has_kept_stays_until_it_is_asked_for(r
     assert "`--proxy proxy` runs it on every node" in read_report()
     run("--proxy=proxy")
     assert "runs on every node" in read_report().splitlines()[0]
+
+
+@pytest.mark.parametrize(("folder", "fields"), [("", {}), ("/srv", {"working_dir": "/srv"})])
+def test_relative_paths_begin_where_traefik_starts(run, folder, fields):
+    """That holds for its own file, the dynamic files and ACME's account."""
+    Path("conf/rules").mkdir(parents=True)
+    acme = "certificatesresolvers: {le: {acme: {storage: ./certs/acme.json}}}"
+    Path("conf/main.yml").write_text(AS_FILE.replace("{docker:", "{file: {directory: certs/../conf/rules/}, docker:") + acme)
+    volumes = [SOCKET, f"./conf:{folder}/conf:ro", f"acme:{folder}/certs"]
+    assert run("--proxy=proxy", command=["--configFile=conf/main.yml"], volumes=volumes, **fields).code == 0
+    assert f"acme.storage={folder}/certs/acme.json" in read_values()["options"]
