@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import shlex
 from collections.abc import Iterator, Mapping
 from typing import Dict, List, NamedTuple, Tuple
 
@@ -12,6 +13,7 @@ from osvc_ha.cluster.conventions import SNAPSHOTS
 from osvc_ha.cluster.label_sources import label_args
 from osvc_ha.cluster.our_resources import values_of
 from osvc_ha.cluster.stores import BY_SYSTEM, KINDS
+from osvc_ha.cluster.tool_commands import runs_only_tools
 from osvc_ha.cluster.types import Object, filled
 from osvc_ha.operations.folders import data_of
 
@@ -162,6 +164,15 @@ def _any_resource(service: Object, rid: str, keys: Mapping[str, str]) -> Traits:
     yield from (("calls", host) for host in CALLED.findall(text))
 
 
+def _runs_no_server(keys: Mapping[str, str], options: Mapping[str, List[str]]) -> bool:
+    command = keys.get("command", "")
+    try:
+        words = [*options.get("--entrypoint", ()), *shlex.split(keys.get("entrypoint", "")), *shlex.split(command)]
+    except ValueError:
+        words = []
+    return runs_only_tools(words) or any(kind.signs.runs_only_client(command) for kind in KINDS.values())
+
+
 def _container(service: Object, rid: str, keys: Mapping[str, str], watched: bool) -> Traits:
     try:
         words = arguments(keys.get("run_args", ""))
@@ -171,7 +182,7 @@ def _container(service: Object, rid: str, keys: Mapping[str, str], watched: bool
     options, engine, image = options_in(words), "podman" if keys.get("type") == "podman" else "docker", keys.get("image", "")
     network = keys.get("netns") or next(iter(options.get("--net", ())), "")
     flags = {
-        "stores": STORE_IMAGE.match(image) and not any(kind.signs.runs_only_client(keys.get("command", "")) for kind in KINDS.values()),
+        "stores": STORE_IMAGE.match(image) and not _runs_no_server(keys, options),
         "floating": image and "@" not in image and image.rpartition("/")[2].partition(":")[2] in ("", "latest"),
         "engine_restarts": {*options.get("--restart", ())} & {"always", "unless-stopped"} and service.topology != "flex",
         "no_network": not network and options.keys() & {"--network", "-p", "--publish"},

@@ -7,6 +7,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any, Dict, List, NamedTuple, Set
 
+from osvc_ha.cluster.tool_commands import runs_only_tools
 from osvc_ha.planner.errors import ConfigError
 
 from .project import File, Project, digest
@@ -46,7 +47,7 @@ class Mount(NamedTuple):
 class Container:
     """Describes one Compose service. files: by their path in the container. calls: the services that it needs or names.
 
-    is_client: it has the image of a store, and runs no server. needs: those of ``calls`` without which it is unlikely to work.
+    is_client: it runs no server, whatever its image is. needs: those of ``calls`` without which it is unlikely to work.
     everywhere: it runs on every node. apart: the sources that it mounts without joining the containers that write there.
     """
 
@@ -161,7 +162,9 @@ def _container(name: str, fields: Mapping[str, Any], project: Project) -> Contai
     aliases = dict.fromkeys(filter(None, (name, fields.get("container_name"), fields.get("hostname"), qualified, *more)))
     variables = {key: value for key, value in (fields.get("environment") or {}).items() if value is not None}
     image = fields.get("image") or f"{project.name}-{name}".lower()
-    return Container(name, fields, image, variables, dict(fields.get("labels", {})), mounts, files, list(aliases))
+    container = Container(name, fields, image, variables, dict(fields.get("labels", {})), mounts, files, list(aliases))
+    container.is_client = runs_only_tools(container.words, {target: file.text for target, file in files.items()})
+    return container
 
 
 def _mount(name: str, entry: Mapping[str, Any], project: Project) -> Mount:

@@ -213,6 +213,8 @@ def _find_stores(containers: Mapping[str, Container], project: Project, choices:
     """Return the kind of each store, and the stores that keep their image."""
     kinds, adoptable = {}, []
     for name, container in containers.items():
+        if container.is_client:
+            continue
         kind, named = own_image.recognise_server(container, project, choices.own_image), stores.KINDS.get(container.product)
         if kind and not own_image.is_translated(container, choices):
             kinds[name] = kind.name

@@ -26,7 +26,7 @@ def is_client(container: Container, signs: Signs) -> bool:
     """A backup container has the server's image, and often its variables."""
     # A server that shares a file of variables with its clients has its own name there.
     hosts = {container.variables.get(name, "") for name in signs.hosts} - {"", "localhost", "127.0.0.1", *container.aliases}
-    return any(not host.startswith("/") for host in hosts) or signs.runs_only_client(" ".join(container.words))
+    return container.is_client or any(not host.startswith("/") for host in hosts) or signs.runs_only_client(" ".join(container.words))
 
 
 def recognise_server(container: Container, project: Project, kinds: Sequence[str]) -> Optional[StoreKind]:

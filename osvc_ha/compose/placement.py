@@ -65,7 +65,7 @@ def place(group: Group, project: Project, choices: Choices, deployed_way: str, p
     named = [ways[container.name] for container in group.containers if container.name in ways]
     servers, databases = list(filter(is_server, group.containers)), list(find_databases(group, project))
     suspects = [found.container for found in databases if found.database.is_server]
-    suspects += (container.name for container in group.containers if SERVER_IMAGE.match(container.image) and _has_volume(container))
+    suspects += (one.name for one in group.containers if SERVER_IMAGE.match(one.image) and _has_volume(one) and not one.is_client)
     asked = next(iter(named), "")
     way = asked or ways.get("", "no")
     if way == AUTO:
@@ -127,8 +127,9 @@ def _has_volume(container: Container) -> bool:
 
 def is_server(container: Container) -> bool:
     """Is it a database server, by its image or by the place of its data?"""
-    has_name = STORE_IMAGE.match(container.image) and not container.is_client
-    return bool(has_name or any(SERVER_DATA.search(mount.target) for mount in container.mounts))
+    if container.is_client:
+        return False
+    return bool(STORE_IMAGE.match(container.image) or any(SERVER_DATA.search(mount.target) for mount in container.mounts))
 
 
 def _explain_ties(group: Group, project: Project, choices: Choices) -> Dict[str, str]:
