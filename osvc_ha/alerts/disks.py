@@ -26,7 +26,9 @@ def measure_disks(host: Host) -> Dict[str, int]:
     points: Dict[str, str] = {}
     for device, point, kind, options, *_ in (line.split() for line in (host.read(MOUNTS, lossy=True) or "").splitlines()):
         # The file of a folder by snapshots grows by itself, on a disk that is measured.
-        if kind in LOCAL and "ro" not in options.split(",") and not device.startswith("/dev/loop"):
+        is_disk = kind in LOCAL and not device.startswith("/dev/loop")
+        # The root of a container or an appliance may be of any kind.
+        if (is_disk or point == "/") and "ro" not in options.split(","):
             points.setdefault(device, plain(point))
     shares = {}
     for point in points.values():
