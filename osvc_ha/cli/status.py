@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from functools import lru_cache
 from pathlib import Path
@@ -167,13 +168,17 @@ def _page(
 ) -> dict[str, Any]:
     """live: the cluster is this node's, so its servers are asked."""
     reports = reports_in(cluster.agent, reader.status, cluster.local)
-    closed = serving.listeners_here(cluster, evaluated, host) if live else {}
-    found = discover(cluster, cluster.containers, (key for key, why in closed.items() if why not in ("labels", "config")))
-    data = serving.store_rows(cluster, paths, found.listeners, reports, evaluated, host) if live else []
+    # Each of these may wait for a node that does not answer.
+    with ThreadPoolExecutor() as pool:
+        examining = pool.submit(examine_nodes, cluster, paths, reader, via, host) if live else None
+        asking = pool.submit(ask_services, cluster, [path for path in paths if cluster.object(path).placed()], host) if live else None
+        closed = serving.listeners_here(cluster, evaluated, host) if live else {}
+        found = discover(cluster, cluster.containers, (key for key, why in closed.items() if why not in ("labels", "config")))
+        data = serving.store_rows(cluster, paths, found.listeners, reports, evaluated, host) if live else []
+    survey = examining.result() if examining else Survey()
+    answers = asking.result() if asking else ()
     # A listener for replicas closes when none is left, and the service still serves.
     for_replicas = {listener.key for listener in found.listeners if listener.check.replicas}
-    answers = ask_services(cluster, [path for path in paths if cluster.object(path).placed()], host) if live else ()
-    survey = examine_nodes(cluster, paths, reader, via, host) if live else Survey()
     links = links_of(cluster) if live else ()
     broken_links = broken(cluster, links, reports)
     refusing = {key: closed[key] for key in closed.keys() - for_replicas}
