@@ -17,6 +17,7 @@ from osvc_ha.agents.om import node_section
 from osvc_ha.agents.service_login import CLUSTER, Sec
 from osvc_ha.cluster.containers import lasting_containers
 from osvc_ha.cluster.freezes import Reports
+from osvc_ha.cluster.images import parse_image
 from osvc_ha.cluster.reasons import DOWN, state_of
 from osvc_ha.cluster.timers import parse_seconds
 from osvc_ha.cluster.types import Cluster, full_path
@@ -119,7 +120,7 @@ def needs_of(cluster: Cluster, known: Knowledge, node: str) -> Names:
 
 
 def lacking_here(needs: Names, host: Host) -> Iterator[str]:
-    """Yield the needs that this node lacks, and ``origin NEED`` for an image that it has not fetched from a registry."""
+    """Yield the needs that this node lacks, and ``origin NEED`` for an image that may be in no registry."""
     for need in needs:
         first, _, rest = need.partition(" ")
         kind, _, name = rest.partition(" ")
@@ -129,7 +130,7 @@ def lacking_here(needs: Names, host: Host) -> Iterator[str]:
         found = os.path.exists(rest) if first == "file" else inspect(first, kind, name, host)
         if not found:
             yield need
-        elif isinstance(found, dict) and kind == "image" and not found.get("RepoDigests"):
+        elif isinstance(found, dict) and kind == "image" and not parse_image(found).is_from_registry:
             yield f"origin {need}"
 
 

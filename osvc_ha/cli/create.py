@@ -13,6 +13,7 @@ from osvc_ha import logins
 from osvc_ha.agents.siblings import list_resources
 from osvc_ha.cli.doctor import template_of
 from osvc_ha.cli.url import urls_of
+from osvc_ha.cluster.images import ID
 from osvc_ha.cluster.labels import discover
 from osvc_ha.cluster.stores import BY_SYSTEM, store_listeners, store_of
 from osvc_ha.cluster.stores import KINDS as STORES
@@ -104,7 +105,7 @@ def _fix_image(system: str, values: Mapping[str, str], yes: bool, is_adopted: bo
     if (found := images.read_image_id(engine, image, orders)) and not is_adopted:
         server = load_system(system).requires.programs[0]
         images.try_program(engine, image, server.keyword, values.get(server.keyword, server.usual), orders.host)
-    return found or image
+    return image if ID.match(image) else found or image
 
 
 def _supply_image(creation: Creation, cluster: Cluster, orders: Orders) -> None:
@@ -112,7 +113,7 @@ def _supply_image(creation: Creation, cluster: Cluster, orders: Orders) -> None:
     image, engine = creation.values.get("image"), creation.values.get("engine", ENGINES[0])
     if image and not creation.exists and creation.kind.system in BY_SYSTEM:
         images.pull_missing_image(engine, image, orders)
-        images.copy_image(engine, image, cluster.nodes.keys() - {cluster.local}, orders)
+        images.copy_image(engine, image, cluster.nodes.keys() - {cluster.local}, orders, is_for_store=True)
 
 
 def _examine_here(planned: Cluster, host: Host) -> Dict[str, Any]:

@@ -25,6 +25,7 @@ from osvc_ha.node.feed import NodeFeed
 from osvc_ha.node.logs import begin_log, logging_to, open_log
 from osvc_ha.node.process import NodeProcess
 from osvc_ha.node.workers import Work
+from osvc_ha.operations.image_keeper import ImageKeeper
 from osvc_ha.projects.warnings import list_backup_warnings
 from osvc_ha.registry import load_part
 
@@ -46,7 +47,7 @@ def command(snapshot: Optional[Path]) -> None:
 
 def _list_work(feed: NodeFeed) -> Mapping[str, Work]:
     alerts = Alerts(feed.read_with_status, list_backup_warnings, Host())
-    return {"alerts": alerts.watch_events, "alerts chores": alerts.repeat_chores}
+    return {"alerts": alerts.watch_events, "alerts chores": alerts.repeat_chores, "images": lambda hosting: ImageKeeper(hosting).run()}
 
 
 def _run_job(snapshot: Optional[Path], job: Job, hosting: Hosting) -> None:

@@ -86,7 +86,7 @@ def _describe_changes(deployment: Deployment, paths: Sequence[str], name: str) -
     lines.update(dict.fromkeys(earlier.keys() - result.configs.keys(), "it is no longer in the project, and is stopped"))
     for path, store in result.stores.items():
         known = deployment.orders.read().objects.get(path)
-        if store.adopted and known and known.env.get("image") != images.read_image_id(DOCKER, store.container.image, deployment.orders):
+        if store.adopted and known and not images.is_same_image(DOCKER, known.env["image"], store.container.image, deployment.orders):
             lines[path] = "its members restart with the new image, one at a time; a rollback leaves that image"
     if "/" in name and (others := sorted(lines.keys() - set(paths))):
         raise UnsafePlan(f"{', '.join(others)} would change too; run `osvc-ha update {result.choices.namespace}`")

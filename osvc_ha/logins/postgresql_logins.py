@@ -26,6 +26,7 @@ from osvc_ha.logins import read_admin_password
 from osvc_ha.machine.accounts import PATH
 from osvc_ha.machine.psql import CONTAINER_SECONDS, VARIABLES, Login
 from osvc_ha.planner.errors import ApplyError, ConfigError, HaError
+from osvc_ha.sources.images import translate_reference
 
 PSQL = "psql"
 SECONDS = 30.0
@@ -36,11 +37,12 @@ ROUNDS = 4096
 PLAIN = "^[A-Za-z0-9_.-]+$"
 
 
-def _make_login(store: Store, user: str, password: str, database: str) -> Login:
+def _make_login(store: Store, user: str, password: str, database: str, host: Host) -> Login:
     """A node whose stores all run in images needs no package of PostgreSQL."""
     if not store.client or shutil.which(PSQL, path=PATH):
         return Login(PSQL, user, password, database)
-    engine, image = store.client
+    engine, reference = store.client
+    image = translate_reference(engine, reference, host)
     confined = "--user=65534:65534", *CONFINED, "--env=PGCONNECT_TIMEOUT=10"
     inside = engine, "run", "--rm", "-i", "--network=host", *confined, *(f"--env={name}" for name in VARIABLES), "--entrypoint=", image
     return Login(PSQL, user, password, database, inside=inside, delay=CONTAINER_SECONDS)
@@ -49,7 +51,7 @@ def _make_login(store: Store, user: str, password: str, database: str) -> Login:
 def find_refusal(store: Store, user: str, password: str, database: str, host: Host) -> str:
     """Log in through the listener."""
     try:
-        _make_login(store, user, password, database).ask(*store.at, "SELECT 1", host)
+        _make_login(store, user, password, database, host).ask(*store.at, "SELECT 1", host)
     except ApplyError as error:
         # libpq has no code for a failed login, and the server translates its text. In every language a refusal quotes one of the names.
         quoted = rf"[^\w\s] ?({re.escape(user)}|{re.escape(database)}) ?[^\w\s]"
@@ -64,7 +66,7 @@ def _is_granted(store: Store, user: str, password: str, database: str, host: Hos
     question = f"""SELECT rolpassword FROM pg_authid r, pg_database d WHERE rolname = '{user}' AND datname = '{database}'
         AND rolcanlogin AND coalesce(rolvaliduntil > now(), true) AND has_database_privilege(r.oid, d.oid, 'CONNECT')"""
     try:
-        stored = _make_login(store, store.admin, read_admin_password(store, host), "postgres").ask(*store.at, question, host)
+        stored = _make_login(store, store.admin, read_admin_password(store, host), "postgres", host).ask(*store.at, question, host)
     except HaError:
         return False
     salt = re.match(r"SCRAM-SHA-256\$\d+:([^$]+)", stored)
@@ -81,7 +83,8 @@ class _Admin:
         store = self._access.store
         # The database's owner could otherwise put functions of its own before PostgreSQL's.
         safe = f"SET search_path = pg_catalog; SET client_min_messages = error;\n{statement}"
-        return _make_login(store, store.admin, self._password, database).ask(*store.members.get(node, store.at), safe, self._host, SECONDS)
+        login = _make_login(store, store.admin, self._password, database, self._host)
+        return login.ask(*store.members.get(node, store.at), safe, self._host, SECONDS)
 
     def maker_of(self, role: str) -> str | None:
         """Return whose mark a role has; "" for a person's role, and None without the role."""

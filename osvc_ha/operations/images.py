@@ -2,27 +2,61 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Collection
+from contextlib import suppress
+from typing import List, Optional
 
+from osvc_ha.cluster.images import ID, Image
 from osvc_ha.cluster.own_images import CONFINED
 from osvc_ha.host import Host
 from osvc_ha.machine.parallel import of_each
-from osvc_ha.machine.ssh import ssh_to
-from osvc_ha.planner.errors import ConfigError
+from osvc_ha.planner.errors import ApplyError, ConfigError
 from osvc_ha.plugins.containers import ask_version
-from osvc_ha.sources.containers import inspect
+from osvc_ha.plugins.image_stores import MEMBER_NAME, RUNNING_NAME, ImageStore, open_store
 
+from .image_copies import SECONDS as SECONDS
+from .image_copies import Wanted, supply_image
 from .orders import Orders
 
-SECONDS = 3600.0
+REGISTRY_SECONDS = 20.0
+
+
+def open_images(engine: str, orders: Orders, node: str = "") -> ImageStore:
+    """Return the images of this node or another."""
+    return open_store(engine, node or orders.local, orders.local, orders.host)
 
 
 def read_image_id(engine: str, image: str, orders: Orders, node: str = "") -> str:
-    """Return the id that a name has on this node or another; "" without that image."""
-    if not node:
-        return str(inspect(engine, "image", image, orders.host).get("Id", ""))
-    return orders.attempt([engine, "image", "inspect", "--format={{.Id}}", image], node).out.strip()
+    """Return the id that a name, or the id of any node, has on this node or another; "" without that image."""
+    found = open_images(engine, orders, node).find_image(image)
+    return found.id if found else ""
+
+
+def locate_image(engine: str, reference: str, orders: Orders) -> Optional[Wanted]:
+    """Return an image of this node, or else of another living one; None if no node has it."""
+    for node in dict.fromkeys((orders.local, *orders.read().alive())):
+        store = open_images(engine, orders, node)
+        if image := store.find_image(reference):
+            return Wanted(reference, image, store)
+    return None
+
+
+def is_same_image(engine: str, recorded: str, reference: str, orders: Orders) -> bool:
+    """Does an id that a service has recorded mean the same files and settings as an image of this node?"""
+    own = open_images(engine, orders).find_image(reference)
+    other = locate_image(engine, recorded, orders)
+    return own is not None and other is not None and own.identity == other.image.identity
+
+
+def find_pulled_digest(engine: str, image: Image, orders: Orders) -> Optional[str]:
+    """Return the name by which a registry has an image; None if that is not certain."""
+    if image.is_from_registry:
+        return image.digests[0]
+    for digest in image.digests:
+        with suppress(ApplyError):
+            if orders.host.run([engine, "manifest", "inspect", digest], REGISTRY_SECONDS).code == 0:
+                return digest
+    return None
 
 
 def pull_missing_image(engine: str, image: str, orders: Orders) -> None:
@@ -39,20 +73,17 @@ def try_program(engine: str, image: str, keyword: str, program: str, host: Host)
         raise ConfigError(f"{program} does not run in the image {image}; choose another image, or add `--env {keyword}=PATH`: {reason}")
 
 
-def copy_image(engine: str, image: str, nodes: Collection[str], orders: Orders) -> None:
-    """A registry is asked first. Its tag may have moved on, or the image may be in none."""
-    own = inspect(engine, "image", image, orders.host)
-
-    def supply(node: str) -> None:
-        if read_image_id(engine, image, orders, node) != own.get("Id") and own.get("RepoDigests") and image != own.get("Id"):
-            orders.attempt([engine, "pull", image], node, SECONDS)
-        if read_image_id(engine, image, orders, node) != own.get("Id"):
-            send_image(engine, image, orders.local, node, orders)
-
-    of_each(supply, nodes)
-
-
-def send_image(engine: str, image: str, source: str, target: str, orders: Orders) -> None:
-    """Copy an image from one node to another."""
-    orders.say(f"copying the image {image} to {target}")
-    orders.run(["sh", "-c", f'"$0" save "$1" | {shlex.join(ssh_to(target))} "$0" load', engine, image], source, SECONDS)
+def copy_image(engine: str, reference: str, nodes: Collection[str], orders: Orders, is_for_store: bool = False) -> None:
+    """Let a name or an id mean on these nodes what it means here. Afterwards each of them knows the image by the ids of all."""
+    here = open_images(engine, orders)
+    own = here.find_image(reference)
+    if own is None:
+        raise ApplyError(f"{orders.local} lacks the image {reference}; pull or build it")
+    if here.uses_containerd():
+        here.keep_image(own.id, MEMBER_NAME if is_for_store else RUNNING_NAME)
+    wanted = Wanted(reference, own, here, is_for_store)
+    copies: List[Image] = list(of_each(lambda node: supply_image(wanted, open_images(engine, orders, node), orders.say), nodes).values())
+    ids = {image.id for image in (own, *copies) if image.identity == own.identity}
+    if ID.match(reference):
+        ids.add(reference)
+    of_each(lambda node: open_images(engine, orders, node).note_ids(ids), {orders.local, *nodes})

@@ -23,10 +23,14 @@ from osvc_ha.machine.daemon import Ended, Refused, Start, how_it_ended
 from osvc_ha.machine.logs import Logs, Matters
 from osvc_ha.planner.errors import ApplyError, ConfigError
 from osvc_ha.sources.containers import inspect
+from osvc_ha.sources.images import find_image, translate_reference
+
+from .image_stores import hold_member_image
 
 SECONDS = 60.0
 # A server whose data is kept writes all of it before it ends.
 END_SECONDS = 600.0
+REMEDY = "the node process copies it from a node that has it, and /run/osvc_ha/node/node.log says why it has not"
 
 
 class InImage(Protocol):
@@ -102,7 +106,8 @@ class ContainerStart(Start):
         if trouble := find_image_trouble(config, host):
             raise Refused(trouble)
         host.replace(self._note, config.image, 0o644)
-        words = [*confine_account(config), "--network=host", *options, "--entrypoint=", config.image, *argv]
+        image = hold_member_image(config.engine, config.image, host)
+        words = [*confine_account(config), "--network=host", *options, "--entrypoint=", image, *argv]
         self.watch(run_container(config.engine, self._name, words, host))
 
     def ended(self) -> Ended:
@@ -118,14 +123,13 @@ class ContainerStart(Start):
 def find_image_trouble(config: InImage, host: Host) -> str:
     """Return why a member cannot be started with its image, or ""."""
     engine, image = config.engine, config.image
-    found = inspect(engine, "image", image, host).get("Id")
+    found = find_image(engine, image, host)
     if not found and (done := host.run([engine, "version"], SECONDS)).code:
         return f"engine={engine} does not answer: {done.words.splitlines()[-1]}; start it"
     if not FIXED.match(image):
-        return (
-            f"image={image} is a tag, which may mean another image on each node; write its id{f', which here is {found}' if found else ''}"
-        )
-    return "" if found else f"this node lacks image={image}; run `{engine} save {image} | ssh NODE {engine} load` on a node that has it"
+        here = f", which here is {found.id}" if found else ""
+        return f"image={image} is a tag, which may mean another image on each node; write its id{here}"
+    return "" if found else f"this node lacks image={image}; {REMEDY}"
 
 
 def _locate_note(config: InImage, part: str) -> Path:
@@ -146,7 +150,8 @@ def forget_container(config: InImage, part: str, host: Host) -> None:
 
 def ask_version(engine: str, image: str, program: str, options: Sequence[str], host: Host) -> Tuple[Completed, str]:
     """Run a program of an image with --version. Return the result, and its words for an error. options: what confines the container."""
-    done = host.run([engine, "run", "--rm", "--network=none", *options, "--entrypoint=", image, program, "--version"], SECONDS)
+    own = translate_reference(engine, image, host)
+    done = host.run([engine, "run", "--rm", "--network=none", *options, "--entrypoint=", own, program, "--version"], SECONDS)
     return done, done.words.partition("\n")[0] if done.code <= 128 else how_it_ended(done.code, host)
 
 
@@ -166,7 +171,7 @@ def run_scratch_server(
     name, mounts = name_container(config, f"scratch-{os.urandom(4).hex()}"), (f"--volume={folder}:{folder}" for folder in (home, *folders))
     scratch.lend_folder(home, config.user, True, host)
     options = "--rm", f"--name={name}", "--network=none", "--oom-score-adj=1000", *confine_account(config), *mounts, f"--workdir={home}"
-    inside = config.engine, "run", *options, "--entrypoint=", config.image
+    inside = config.engine, "run", *options, "--entrypoint=", translate_reference(config.engine, config.image, host)
     try:
         # The engine passes SIGTERM on, and would leave the container after SIGKILL.
         with scratch.server(argv, home, ready, host, matters=matters, gentle=Signals.SIGTERM, patience=END_SECONDS, inside=inside):

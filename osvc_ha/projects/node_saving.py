@@ -22,6 +22,7 @@ from osvc_ha.planner.errors import ApplyError, HaError
 from osvc_ha.plugins.saving import Facts, load_saving
 from osvc_ha.registry import load_system
 from osvc_ha.sources.containers import inspect
+from osvc_ha.sources.images import translate_reference
 
 from .containers import DOCKER, list_containers
 from .folder_layers import copy_file, save_folder
@@ -202,5 +203,6 @@ class Work:
 
     def _save_image(self, identity: str) -> None:
         with scratch.folder(self._host, self._scratch) as folder:
-            self._orders.run([DOCKER, "save", f"--output={folder}/image.tar", identity], seconds=LONGEST)
+            own = translate_reference(DOCKER, identity, self._host)
+            self._orders.run([DOCKER, "save", f"--output={folder}/image.tar", own], seconds=LONGEST)
             self.take_layer(folder, name_image(identity), ())

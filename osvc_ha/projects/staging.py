@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import os
+import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
 from osvc_ha.operations.file_copies import LONGEST
-from osvc_ha.operations.images import read_image_id
+from osvc_ha.operations.images import open_images, read_image_id
 from osvc_ha.operations.obstacles import ROOM, read_free_bytes
 from osvc_ha.operations.orders import Orders
 from osvc_ha.planner.errors import ApplyError, HaError, UnsafePlan
@@ -44,8 +45,9 @@ def assemble_places(
             lay_over(layer, folder, orders.host)
             orders.host.remove_tree(layer)
         if place.system:
+            image = _choose_store_image(place, record, orders)
             try:
-                said = load_saving(place.system).release(place.image, folder, parts[name]["facts"], place.parts, orders.host)
+                said = load_saving(place.system).release(image, folder, parts[name]["facts"], place.parts, orders.host)
             except HaError as error:
                 raise ApplyError(f"the data of {place.container} does not open: {error}") from error
             holds.append(f"{place.container}: {said}")
@@ -69,23 +71,51 @@ def fetch_point(opened: Opened, point: points.Point, record: Record, parts: Mapp
     return assemble_places(record, parts, fetch, orders)
 
 
+def _choose_store_image(place: Place, record: Record, orders: Orders) -> str:
+    """Earlier backups have only the image that the store's tag meant, and that may be a later one than the store ran."""
+    candidates = (place.image, *(image.id for image in record.images if image.service == place.service))
+    return next(filter(None, (read_image_id(DOCKER, candidate, orders) for candidate in candidates if candidate)), place.image)
+
+
 def _supply_image(image: Image, opened: Opened, root: Path, orders: Orders) -> None:
-    if read_image_id(DOCKER, image.id, orders):
+    """Afterwards this node knows the image by its recorded id, whichever id it has here."""
+    store = open_images(DOCKER, orders)
+    if image.id and store.find_image(image.id):
         return
     saved = [one for one in opened.snapshots if one.host == points.name_image(image.id)]
     orders.say(f"{'loading' if saved else 'pulling'} {image.name}")
+    if not saved and not image.digest:
+        orders.run([DOCKER, "pull", image.name], seconds=LONGEST)
+        return
     if saved:
-        file = opened.restic.fetch_folder(saved[-1], root / saved[-1].host) / "image.tar"
-        orders.run([DOCKER, "load", f"--input={file}"], seconds=LONGEST)
-        os.unlink(file)
+        reference = _load_image(opened.restic.fetch_folder(saved[-1], root / saved[-1].host) / "image.tar", orders)
     else:
-        orders.run([DOCKER, "pull", image.digest or image.name], seconds=LONGEST)
+        reference = image.digest
+        orders.run([DOCKER, "pull", reference], seconds=LONGEST)
+    found = store.find_image(reference)
+    if found is None:
+        raise ApplyError(f"the image {image.name} has not arrived on {orders.local}; check Docker's free space")
+    architecture = store.read_architecture()
+    if not found.runs_on(architecture):
+        orders.attempt([DOCKER, "rmi", reference])
+        trouble = f"the backup's image {image.name} is for {found.architecture}, and {orders.local} is {architecture}"
+        raise UnsafePlan(f"{trouble}; restore on a node of that architecture")
+    store.note_ids({image.id, found.id})
+
+
+def _load_image(file: Path, orders: Orders) -> str:
+    """Return the id that the image has here."""
+    said = orders.run([DOCKER, "load", f"--input={file}"], seconds=LONGEST)
+    os.unlink(file)
+    loaded = re.search(r"^Loaded image(?: ID)?: (\S+)$", said, re.MULTILINE)
+    if loaded is None or "Error unpacking" in said:
+        raise ApplyError(f"Docker has not loaded an image of the backup: {said.strip()}; check its free space")
+    return loaded[1]
 
 
 def name_images(record: Record, orders: Orders) -> None:
     """Give each image of a record its name on this node."""
-    for image in (image for image in record.images if "@" not in image.name):
-        # Another kind of image store gives the same image another id.
-        known = next((name for name in (image.id, image.digest) if name and read_image_id(DOCKER, name, orders)), "")
-        if known:
-            orders.run([DOCKER, "tag", known, image.name])
+    store = open_images(DOCKER, orders)
+    for image in (image for image in record.images if image.id and "@" not in image.name):
+        if found := store.find_image(image.id):
+            store.name_image(found.id, image.name)

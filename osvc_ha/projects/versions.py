@@ -9,11 +9,13 @@ from functools import partial
 from typing import Dict, List, NamedTuple, Optional
 
 from osvc_ha.agents.service_login import Sec
+from osvc_ha.cluster.images import strip_algorithm
 from osvc_ha.cluster.projects import read_namespace
 from osvc_ha.cluster.types import Object, Sections, filled
 from osvc_ha.host import Host
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.operations import images
+from osvc_ha.operations.image_copies import Wanted, supply_image
 from osvc_ha.operations.orders import Orders
 from osvc_ha.operations.undoing import Undoing
 from osvc_ha.planner.errors import ApplyError
@@ -80,12 +82,33 @@ def _store_versions(versions: Mapping[str, Optional[Version]], orders: Orders) -
     """Their images get a name, because `docker image prune` removes those without one."""
     values = {_name_key(path): version and version._asdict() for path, version in versions.items()}
     store_values(read_namespace(next(iter(versions))), OF_DEPLOYS, values, orders)
-    tags = [
-        shlex.join((find_engine(version.config), "tag", identity, f"{name_kept_images(version.path)}:{number}"))
-        for version in filter(None, versions.values())
-        for number, identity in enumerate(version.images.values(), 1)
-    ]
-    of_each(partial(orders.attempt, ["sh", "-c", "; ".join(tags)]), orders.read().alive())
+    kept = [version for version in versions.values() if version]
+    for engine in {find_engine(version.config) for version in kept}:
+        names = {
+            f"{name_kept_images(version.path)}:{number}": image_id
+            for version in kept
+            if find_engine(version.config) == engine
+            for number, image_id in enumerate(version.images.values(), 1)
+        }
+        _keep_images(engine, names, orders)
+
+
+def _keep_images(engine: str, names: Mapping[str, str], orders: Orders) -> None:
+    """Name these images on each node that has them, under whichever id. names: name -> the id on a node that has run it."""
+    stores = {node: images.open_images(engine, orders, node) for node in orders.read().alive()}
+    listed = of_each(lambda node: stores[node].list_images(), stores)
+    identities = {strip_algorithm(image.id): image.identity for found in listed.values() for image in found}
+
+    def keep(node: str) -> None:
+        own_ids = {image.identity: image.id for image in listed[node]}
+        tags = []
+        for name, image_id in names.items():
+            if own_id := own_ids.get(identities.get(strip_algorithm(image_id), "")):
+                stores[node].note_ids({image_id, own_id})
+                tags.append(shlex.join((engine, "tag", own_id, name)))
+        orders.attempt(["sh", "-c", "; ".join(tags)], node)
+
+    of_each(keep, stores)
 
 
 def find_earlier(path: str, host: Host) -> Optional[Version]:
@@ -107,16 +130,17 @@ def restore_inputs(version: Version, orders: Orders) -> None:
             orders.store(path, values)
     engine, cluster = find_engine(version.config), orders.read()
     nodes = [node for node in cluster.object(version.path).scope if node in cluster.alive()]
-    for name, identity in version.images.items():
-        of_each(partial(_name_image, engine, name, identity, orders), nodes)
+    for name, image_id in version.images.items():
+        earlier = images.locate_image(engine, image_id, orders)
+        if earlier is None:
+            raise ApplyError(f"no node has the earlier image of {name}; pull or build it, and update to it")
+        of_each(partial(_name_image, earlier._replace(reference=name), orders), nodes)
 
 
-def _name_image(engine: str, name: str, identity: str, orders: Orders, node: str) -> None:
-    if images.read_image_id(engine, name, orders, node).removeprefix("sha256:") == identity.removeprefix("sha256:"):
-        return
-    # Each node may have built or pulled an image of its own under that name.
-    holders = (holder for holder in (node, *orders.read().alive()) if images.read_image_id(engine, identity, orders, holder))
-    if (source := next(holders, node)) != node:
-        images.send_image(engine, identity, source, node, orders)
-    if (done := orders.attempt([engine, "tag", identity, name], node)).code and node in orders.read().alive():
-        raise ApplyError(f"no node has the earlier image of {name} ({node}: {done.words}); pull or build it, and update to it")
+def _name_image(wanted: Wanted, orders: Orders, node: str) -> None:
+    try:
+        supply_image(wanted, images.open_images(wanted.source.engine, orders, node), orders.say)
+    except ApplyError:
+        # A node that was lost meanwhile must not keep the others from returning.
+        if node in orders.read().alive():
+            raise

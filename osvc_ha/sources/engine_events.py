@@ -15,7 +15,7 @@ from osvc_ha.planner.errors import ObserveError
 from osvc_ha.sources.containers import DOCKER_SOCKET, SECONDS, has_docker_socket, inspect
 
 # Without the runs of health checks, which are two events each.
-EVENTS = ("create", "start", "die", "destroy", "rename", "pause", "unpause", "health_status", "untag")
+EVENTS = ("create", "start", "die", "destroy", "rename", "pause", "unpause", "health_status", "untag", "delete")
 ROUTE = "/events?filters=" + quote(json.dumps({"type": ["container", "network", "image"], "event": EVENTS}))
 AGAIN_SECONDS = 1.0
 # (kind, name); the name is "" for the list of that kind.
@@ -109,4 +109,4 @@ class EngineEvents:
             self._answers.pop((kind, name), None)
             if not action.startswith("health_status"):
                 self._answers.pop((kind, ""), None)
-        self.losses += (kind, action) in (("network", "destroy"), ("image", "untag"))
+        self.losses += (kind, action) in (("network", "destroy"), ("image", "untag"), ("image", "delete"))

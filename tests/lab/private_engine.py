@@ -89,23 +89,22 @@ class Engine:
 
 
 @contextmanager
-def running_engine(inside=()):
+def running_engine(inside=(), dockerd="dockerd", settings="{}"):
     """Its mounts end with its namespace. Its files are in memory, where an overlay can be made of them.
 
-    inside: the words that enter the network of a node.
+    inside: the words that enter the network of a node. dockerd: the program. settings: its daemon.json.
     """
     with Run("osvc-ha-") as run:
         home = run.directory
         (home / "root").mkdir()
-        (home / "daemon.json").write_text("{}")
+        (home / "daemon.json").write_text(settings)
         (home / "docker").write_text(f'#!/bin/sh\nexec docker --host=unix://{home}/socket "$@"\n')
         (home / "docker").chmod(0o755)
         places = f"--host=unix://{home}/socket --data-root={home}/root --exec-root={home}/run --pidfile={home}/pid"
         places += f" --config-file={home}/daemon.json --log-level=error"
         alone = "--bridge=none --iptables=false --ip6tables=false --ip-forward=false --ip-masq=false"
-        script = (
-            f"mount -t tmpfs images {home}/root; PATH=$PATH:/usr/sbin exec dockerd {places} {alone} --exec-opt native.cgroupdriver=cgroupfs"
-        )
+        alone += " --exec-opt native.cgroupdriver=cgroupfs"
+        script = f"mount -t tmpfs images {home}/root; PATH=$PATH:/usr/sbin exec {dockerd} {places} {alone}"
         daemon, engine = run.start("dockerd", [*inside, "unshare", "--mount", "sh", "-ec", script]), Engine(home / "docker")
         wait_until("the engine", lambda: engine.attempt("version").returncode == 0, 120, 0.2)
         try:

@@ -202,11 +202,27 @@ def _close_ports(store: Store) -> Dict[str, str]:
     return {"osvc.l4.bind": "127.0.0.1", **label_private(ports)}
 
 
+def _choose_image(path: str, store: Store, deployment: Deployment) -> str:
+    """A store keeps its id for as long as the image is the same, so a build without a change restarts no member."""
+    orders = deployment.orders
+    server = deployment.server_of(store.container) if path in deployment.stores else {}
+    image = images.read_image_id(DOCKER, server.get("Image") or store.container.image, orders)
+    if not image:
+        name = store.container.name
+        raise ConfigError(f"services.{name}: a build has deleted the image that its container runs; run `docker compose up -d {name}`")
+    known = orders.read().objects.get(path)
+    recorded = known.env.get("image") if known else None
+    if recorded and recorded != image and images.is_same_image(DOCKER, recorded, image, orders):
+        images.open_images(DOCKER, orders).note_ids({recorded, image})
+        return recorded
+    return image
+
+
 def choose_values(path: str, store: Store, deployment: Deployment) -> Dict[str, str]:
     """Return the values of a store's template. Data is adopted with the image that has served it, whatever its tag means by now."""
-    server = deployment.server_of(store.container) if path in deployment.stores else {}
-    image = server.get("Image") or images.read_image_id(DOCKER, store.container.image, deployment.orders)
-    images.copy_image(DOCKER, image, set(deployment.orders.read().alive()) - {deployment.orders.local}, deployment.orders)
+    orders = deployment.orders
+    image = _choose_image(path, store, deployment)
+    images.copy_image(DOCKER, image, set(orders.read().alive()) - {orders.local}, orders, is_for_store=True)
     return {**load_adoption(KINDS[store.kind].system).choose_values(path), **_close_ports(store), **store.values, "image": image}
 
 

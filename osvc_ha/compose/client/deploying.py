@@ -21,6 +21,7 @@ from osvc_ha.operations.orders import AT_ONCE, Orders
 from osvc_ha.planner.errors import ConfigError, UnsafePlan
 from osvc_ha.projects.versions import Version, read_version
 from osvc_ha.sources.containers import inspect
+from osvc_ha.sources.images import find_image
 
 DOCKER = "docker"
 MOVED = "moved"
@@ -122,11 +123,11 @@ class Deployment:
                 self._supply(container, [] if group.pinned or container.image in supplied else others)
                 supplied.update(() if group.pinned else [container.image])
         for store in (store for store in self.result.stores.values() if store.adopted):
-            self._supply(store.container, others)
+            self._supply(store.container, others, is_for_store=True)
         if self.result.proxy:
             self._supply(self.result.proxy.container, others)
 
-    def _supply(self, container: Container, nodes: List[str]) -> None:
+    def _supply(self, container: Container, nodes: List[str], is_for_store: bool = False) -> None:
         image, orders = container.image, self.orders
         if "build" in container.fields and not images.read_image_id(DOCKER, image, orders):
             raise ConfigError(f"services.{container.name}: its image {image} is not built; run `docker compose build`")
@@ -135,7 +136,7 @@ class Deployment:
         shell = [DOCKER, "run", "--rm", "--net=none", *system, "--entrypoint=/bin/sh", image, "-c", ":"]
         if container.fields.get("healthcheck", {}).get("test", [""])[0] == "CMD" and orders.attempt(shell).code == 127:
             raise ConfigError(f"services.{container.name}.healthcheck: {image} has no /bin/sh to run it; move the check into the image")
-        images.copy_image(DOCKER, image, nodes, orders)
+        images.copy_image(DOCKER, image, nodes, orders, is_for_store)
 
     def read_versions(self) -> List[Version]:
         """Return what runs of each service that is about to change. Call this before ``store_objects``."""
@@ -167,9 +168,11 @@ class Deployment:
                 self.orders.run(["sh", "-c", 'test -e "$0" || mkdir -p "$0"', source], node)
 
     def _with_images(self, config: Sections, containers: Sequence[Container]) -> Sections:
-        """An image that was built or pulled anew is a change too."""
-        env, ids = config["env"], (images.read_image_id(DOCKER, container.image, self.orders) for container in containers)
-        return {**config, "env": {**env, DIGEST: digest(" ".join((env[DIGEST], *ids)), 16)}}
+        """An image with other files or settings is a change too."""
+        env = config["env"]
+        found = (find_image(DOCKER, container.image, self._host) for container in containers)
+        identities = (image.identity if image else "" for image in found)
+        return {**config, "env": {**env, DIGEST: digest(" ".join((env[DIGEST], *identities)), 16)}}
 
 
 def name_of(old: Any) -> str:

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Dict, List, Tuple
 
 from osvc_ha.cluster.conventions import locate_carried
+from osvc_ha.cluster.images import ID
 from osvc_ha.cluster.imported import DATA, OWNER, PARTS
 from osvc_ha.cluster.stores import KINDS
 from osvc_ha.compose.containers import TIME, Container, is_within
@@ -16,9 +17,11 @@ from osvc_ha.compose.groups import Group
 from osvc_ha.compose.project import File
 from osvc_ha.compose.proxy import FILES
 from osvc_ha.compose.stores import Store
+from osvc_ha.operations.images import find_pulled_digest, read_image_id
 from osvc_ha.planner.errors import ConfigError
 from osvc_ha.projects.records import BEFORE, DEPLOYED, OF_DEPLOYS, Image, Place, Record, find_record, store_values, write_record
 from osvc_ha.sources.containers import inspect
+from osvc_ha.sources.images import find_image
 
 from . import literals
 from .deploying import DOCKER, Deployment
@@ -54,18 +57,33 @@ def _describe_deploy(deployment: Deployment, folder: Path) -> Record:
         {path: (file.text, file.mode, file.owner) for path, file in files.items()},
         [container.name for container, _ in services],
         places,
-        list({container.image: _describe_image(container.image, path, deployment) for container, path in services}.values()),
+        _list_images(services, deployment),
         f"{packaged[0]} runs the nodes' packages, and its container of Compose could not read that data" if packaged else "",
     )
 
 
-def _describe_image(name: str, service: str, deployment: Deployment) -> Image:
-    described = inspect(DOCKER, "image", name, deployment.orders.host)
-    # With containerd's image store, an image that was only built has a digest too.
+def _list_images(services: List[Tuple[Container, str]], deployment: Deployment) -> List[Image]:
+    """A store's data needs the image that the store runs, whatever its tag means by now."""
+    objects = deployment.orders.read().objects
+    used: Dict[Tuple[str, str], str] = {}
+    for container, path in services:
+        store = deployment.result.stores.get(path)
+        reference = objects[path].env["image"] if store and store.adopted else container.image
+        used[container.image, reference] = path
+    return [_describe_image(name, reference, path, deployment) for (name, reference), path in used.items()]
+
+
+def _describe_image(name: str, reference: str, service: str, deployment: Deployment) -> Image:
+    """An image without a digest is saved in the backups."""
+    found = find_image(DOCKER, reference, deployment.orders.host)
+    if found is None:
+        return Image(name, "", "", service)
+    image_id = reference if ID.match(reference) else found.id
     is_built = any(
         fields.get("build") and fields.get("image", name) == name for fields in deployment.result.project.document["services"].values()
     )
-    return Image(name, described.get("Id", ""), "" if is_built else next(iter(described.get("RepoDigests") or ()), ""), service)
+    digest = None if is_built else find_pulled_digest(DOCKER, found, deployment.orders)
+    return Image(name, image_id, digest or "", service)
 
 
 def _read_named_files(first: List[str], directory: str) -> Mapping[str, File]:
@@ -122,7 +140,7 @@ def _list_folders(group: Group, deployment: Deployment) -> Iterator[Place]:
 
 def _describe_store(path: str, store: Store, deployment: Deployment) -> Place:
     env, container, signs = deployment.orders.read().object(path).env, store.container, KINDS[store.kind].signs
-    described = inspect(DOCKER, "image", env["image"], deployment.orders.host)
+    described = inspect(DOCKER, "image", read_image_id(DOCKER, env["image"], deployment.orders) or env["image"], deployment.orders.host)
     variables: Dict[str, str] = dict(pair.partition("=")[::2] for pair in described.get("Config", {}).get("Env") or ())
     # An earlier release has not noted the directory.
     data = env.get(DATA) or {**variables, **container.variables}.get(signs.data_variable) or signs.folders[0]

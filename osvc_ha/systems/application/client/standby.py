@@ -1,6 +1,6 @@
-"""Keeps this node ready for the applications that run elsewhere: with their networks, files and images.
+"""Keeps this node ready for the applications that run elsewhere: with their networks and files.
 
-A boot empties /run, a prune removes unused networks and images, and a binding changes the files. Each start still checks all of it.
+A boot empties /run, a prune removes unused networks, and a binding changes the files. Each start still checks all of it.
 """
 
 from __future__ import annotations
@@ -9,25 +9,21 @@ import logging
 import threading
 from typing import Dict, Tuple
 
-from osvc_ha.cluster.containers import RESOURCE_PREFIX, is_on, list_images, name_container
 from osvc_ha.cluster.our_resources import is_of, read_config
 from osvc_ha.cluster.types import Cluster, Object
 from osvc_ha.jobs.hosting import Hosting
-from osvc_ha.planner.errors import ApplyError, HaError
+from osvc_ha.planner.errors import HaError
 from osvc_ha.planner.reconcile import look, reconcile
 from osvc_ha.planner.types import System, Verb
-from osvc_ha.sources.containers import command_of, inspect
-from osvc_ha.systems.application.config import NONE, Config
+from osvc_ha.systems.application.config import Config
 from osvc_ha.systems.application.state import Actual, Desired
 
 from . import logins
-from .stops import remove_stopped_container
 
 LOG = logging.getLogger("osvc_ha.application.standby")
 # After a change, the agent's own starts get the CPU first.
 PAUSE_SECONDS = 5.0
 AGAIN_SECONDS, RESYNC_SECONDS = 60.0, 600.0
-PULL_SECONDS = 1800.0
 
 
 def is_standby(service: Object, cluster: Cluster) -> bool:
@@ -39,7 +35,7 @@ def is_standby(service: Object, cluster: Cluster) -> bool:
 
 
 class Standbys:
-    """Prepares each standby instance once, and again when its config has changed, or a network or an image has gone."""
+    """Prepares each standby instance once, and again when its config has changed, or a network has gone."""
 
     def __init__(self, system: System[Config, Actual, Desired], hosting: Hosting) -> None:
         self._system, self._hosting, self._host = system, hosting, hosting.host
@@ -96,17 +92,3 @@ class Standbys:
             if steps and not any(step.do in logins.DO for step in steps):
                 reconcile(self._system, config, cluster, Verb.PROVISION, self._host)
                 LOG.info("%s: this node is ready for a failover", path)
-        for image in list_images(service, cluster.local) if config.engine != NONE else ():
-            self._fetch_image(config.engine, image)
-
-    def _remove_leftovers(self, service: Object, config: Config) -> None:
-        """A boot leaves the service's containers here, and `docker start` would run them a second time."""
-        for rid, keys in service.config.items():
-            if rid.startswith(RESOURCE_PREFIX) and config.engine != NONE and is_on(service, keys, "rm"):
-                remove_stopped_container(config.engine, name_container(service, rid), self._host)
-
-    def _fetch_image(self, engine: str, image: str) -> None:
-        if not inspect(engine, "image", image, self._host):
-            done = self._host.run([*command_of(engine, self._host), "pull", image], PULL_SECONDS)
-            if done.code:
-                raise ApplyError(f"it lacks the image {image}: {done.words}")

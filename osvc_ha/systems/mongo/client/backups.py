@@ -15,6 +15,7 @@ from osvc_ha.cluster.own_images import CONFINED
 from osvc_ha.host import Host
 from osvc_ha.machine.secret_files import read_password
 from osvc_ha.planner.errors import ApplyError, ConfigError
+from osvc_ha.sources.images import translate_reference
 from osvc_ha.systems.mongo.config import Config
 from osvc_ha.systems.mongo.plan.problems import electing
 from osvc_ha.systems.mongo.plan.topology import lag, primary
@@ -110,7 +111,7 @@ def load(config: Config, peer: Peer, file: Path, host: Host) -> None:
         raise ApplyError(f"the validators are not in force again: {trouble}; drop the databases, and repeat the restore") from trouble
 
 
-def _find_tool(config: Config, name: str, peer: Peer, archive: Path) -> List[str]:
+def _find_tool(config: Config, name: str, peer: Peer, archive: Path, host: Host) -> List[str]:
     """Return the words that run the node's own tool, or else the image's. That is root without capabilities, as its files are root's."""
     if program := shutil.which(name) or shutil.which(name, path=Path(sys.executable).parent):
         return [program]
@@ -120,12 +121,13 @@ def _find_tool(config: Config, name: str, peer: Peer, archive: Path) -> List[str
         archive.touch(0o600)
     read = {*filter(None, peer.tls or ()), *([peer.host] if peer.host.startswith("/") else ())}
     mounts = f"--volume={archive}:{archive}", *(f"--volume={file}:{file}:ro" for file in sorted(read))
-    return [config.engine, "run", "--rm", "-i", "--network=host", "--user=0:0", *CONFINED, *mounts, "--entrypoint=", config.image, name]
+    image = translate_reference(config.engine, config.image, host)
+    return [config.engine, "run", "--rm", "-i", "--network=host", "--user=0:0", *CONFINED, *mounts, "--entrypoint=", image, name]
 
 
 def _run(config: Config, name: str, peer: Peer, archive: Path, host: Host, *more: str) -> None:
     at = f"--uri=mongodb://{quote(peer.host, safe='')}/" if peer.host.startswith("/") else f"--host={peer}"
-    argv = [*_find_tool(config, name, peer, archive.absolute()), at, f"--archive={archive.absolute()}", *more]
+    argv = [*_find_tool(config, name, peer, archive.absolute(), host), at, f"--archive={archive.absolute()}", *more]
     if peer.username:
         argv += [f"--username={peer.username}", f"--authenticationDatabase={peer.auth_source}", "--config=/dev/stdin"]
     if peer.tls:

@@ -14,6 +14,8 @@ from osvc_ha.machine import processes
 from osvc_ha.machine.accounts import PATH, give, own_folder
 from osvc_ha.machine.psql import VARIABLES
 from osvc_ha.plugins import containers
+from osvc_ha.plugins.image_stores import hold_member_image
+from osvc_ha.sources.images import translate_reference
 from osvc_ha.systems.patroni.config import DATA, HOME, LOG, SCRIPTS, YML, Config
 from osvc_ha.systems.patroni.state.image import Image
 from osvc_ha.systems.patroni.state.rendering import pgbackrest_variables
@@ -71,7 +73,8 @@ def _list_repositories(text: str) -> List[str]:
 def enter_image(config: Config, image: Image, host: Host, *options: str) -> Tuple[str, ...]:
     """Return what goes in front of a command that runs in a new container. It gets the caller's variables of libpq."""
     variables = (f"--env={name}" for name in (*VARIABLES, "LANGUAGE=C", "PGCONNECT_TIMEOUT=10"))
-    return config.engine, "run", "--rm", "-i", *_list_options(config, image, host), *variables, *options, "--entrypoint=", image.id
+    own = translate_reference(config.engine, image.id, host)
+    return config.engine, "run", "--rm", "-i", *_list_options(config, image, host), *variables, *options, "--entrypoint=", own
 
 
 def enter_programs(config: Config, host: Host) -> Tuple[str, ...]:
@@ -96,7 +99,7 @@ def run_patroni(config: Config, image: Image, patroni: str, variables: Mapping[s
     give(str(log), config.user)
     own = {"PGHOST": config.socket_dir, "PGPORT": config.port, **variables}
     options = [*_list_options(config, image, host), *loan, f"--volume={log}:{log}", *(f"--env={key}={value}" for key, value in own.items())]
-    words = [*options, *config.run_args, f"--entrypoint={config.file(SCRIPTS)}/start", image.id]
+    words = [*options, *config.run_args, f"--entrypoint={config.file(SCRIPTS)}/start", hold_member_image(config.engine, image.id, host)]
     pid = containers.run_container(config.engine, name_container(config), words, host)
     host.replace(config.file(SCRIPTS) / PID, str(pid), 0o644)
     return pid

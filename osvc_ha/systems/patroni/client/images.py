@@ -6,10 +6,11 @@ import re
 from contextlib import suppress
 from typing import Dict
 
+from osvc_ha.cluster.images import ID, strip_algorithm
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ConfigError, HaError
-from osvc_ha.plugins.containers import SECONDS, confine_account
-from osvc_ha.sources.containers import inspect
+from osvc_ha.plugins.containers import REMEDY, SECONDS, confine_account
+from osvc_ha.sources.images import find_image, translate_reference
 from osvc_ha.systems.patroni.config import DATA, IMAGE, Config
 from osvc_ha.systems.patroni.state.image import OLDEST, Choice, Image, find_mismatch, parse_image
 from osvc_ha.systems.patroni.state.keys import Stored
@@ -30,14 +31,16 @@ _PROBED: Dict[str, Image] = {}
 
 def examine_image(config: Config, reference: str, host: Host) -> Image:
     """Describe an image of this node. ConfigError if it is missing, or cannot be a member."""
-    found = str(inspect(config.engine, "image", reference, host).get("Id", ""))
-    if not found:
+    here = find_image(config.engine, reference, host)
+    if here is None:
         if (done := host.run([config.engine, "version"], SECONDS)).code:
             raise ConfigError(f"engine={config.engine} does not answer: {done.words.splitlines()[-1]}; start it")
-        copy = f"`{config.engine} save {reference} | ssh NODE {config.engine} load` on a node that has it"
-        pull = f"run `{config.engine} pull {reference}`, or " * (reference == config.image and not reference.startswith("sha256:"))
         meant = "" if reference == config.image else f", for the members image={config.image} means {reference}"
-        raise ConfigError(f"this node lacks the image of PostgreSQL{meant}; {pull}run {copy}")
+        remedy = REMEDY if ID.match(reference) else f"run `{config.engine} pull {reference}`"
+        raise ConfigError(f"this node lacks the image of PostgreSQL{meant}; {remedy}")
+    # The members compare the id that they have agreed on, whichever id the image has here.
+    is_other_id = ID.match(reference) and strip_algorithm(reference) != strip_algorithm(here.id)
+    found = reference if is_other_id else here.id
     if (own := read_own_image(config, host)).id == found:
         return own._replace(name=reference)
     if found not in _PROBED:
@@ -47,8 +50,10 @@ def examine_image(config: Config, reference: str, host: Host) -> Image:
 
 def _probe(config: Config, name: str, image: str, host: Host) -> Image:
     run = config.engine, "run", "--rm", "--network=none", *confine_account(config)
-    done = host.run([*run, "--entrypoint=/bin/sh", image, "-c", PROBE], SECONDS)
+    done = host.run([*run, "--entrypoint=/bin/sh", translate_reference(config.engine, image, host), "-c", PROBE], SECONDS)
     if "probed" not in done.out:
+        if "exec format error" in done.err:
+            raise ConfigError(f"image={name} is for another architecture than this node's; pull or build it for this one")
         if "/bin/sh" in done.err:
             raise ConfigError(f"image={name} has no /bin/sh, which pg_rewind and the archive of WAL need; use a variant with a shell")
         raise ConfigError(f"image={name} does not start: {done.words.splitlines()[0]}")
