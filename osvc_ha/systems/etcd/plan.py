@@ -287,7 +287,8 @@ def facts(actual: Actual, desired: Desired) -> Facts:
 def group(actual: Actual, desired: Desired) -> Group:
     """Return who leads, and who follows."""
     healthy = sum(bool(answer.leader) for answer in actual.answers.values())
-    return Group(actual.leader, bool(actual.leader), len(desired.scope), healthy, url=",".join(map(desired.url, desired.addresses)))
+    url = ",".join(map(desired.url, desired.addresses))
+    return Group(actual.leader, bool(actual.leader), len(desired.scope), healthy, url=url, takes_writes=not actual.alarms)
 
 
 def measures(actual: Actual, desired: Desired) -> Measures:

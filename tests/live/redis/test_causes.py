@@ -8,6 +8,7 @@ import pytest
 
 from osvc_ha.planner.errors import ApplyError, UnsafePlan
 from osvc_ha.planner.types import Status, Verb
+from osvc_ha.systems.redis import SYSTEM
 
 # A wait that missed the cause would outlast the test.
 FOR_EVER = "86400"
@@ -41,6 +42,20 @@ def test_a_damaged_append_only_file_ends_the_wait_and_is_repaired_by_the_advice(
     assert alone.host.run(["sh", "-c", str(error.value).split("`")[1]]).code == 0
     alone.start()
     assert (alone.status("n1").status, alone.look().here.keys) == (Status.UP, 20)
+
+
+def test_a_master_without_memory_is_not_said_to_take_writes(alone):
+    """It still answers PING, so no proxy and no Sentinel notices."""
+    alone.start()
+
+    def takes_writes():
+        return SYSTEM.reporting.group(alone.look(), SYSTEM.desired(alone.config("n1"), alone.cluster("n1"), Verb.FOLLOW)).takes_writes
+
+    assert takes_writes()
+    alone.server("n1", "CONFIG", "SET", "maxmemory", "1")
+    assert not takes_writes()
+    alone.server("n1", "CONFIG", "SET", "maxmemory-policy", "allkeys-lru")
+    assert takes_writes()
 
 
 def test_data_of_another_version_is_not_called_damaged(alone):

@@ -287,7 +287,8 @@ def group(actual: Actual, desired: Desired) -> Group:
     ]
     quorum = 2 * sum(sentinel.speaks and not sentinel.tilt for sentinel in actual.sentinels.values()) > len(desired.scope)
     lags = {node: max(0, actual.servers[master].offset - actual.servers[node].offset) for node in healthy}
-    takes_writes = bool(master) and actual.servers[master].good >= actual.servers[master].min_replicas
+    leader = actual.servers.get(master)
+    takes_writes = leader is not None and leader.good >= leader.min_replicas and not leader.refuses_writes
     return Group(master, quorum, len(desired.scope), len(healthy), lags, takes_writes=takes_writes)
 
 

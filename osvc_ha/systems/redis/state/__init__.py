@@ -151,6 +151,8 @@ class Server:
     quiet_for: int = 0
     clock: float = 0.0
     written: Optional[float] = None
+    refuses_writes: bool = False
+    """It cannot append to its file, or has reached maxmemory and may evict nothing."""
 
     @property
     def answers(self) -> bool:

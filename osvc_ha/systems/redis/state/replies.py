@@ -82,7 +82,13 @@ def parse_server(node: str, info: Mapping[str, str], settings: Mapping[str, str]
         copying=info.get("master_sync_in_progress") == "1",
         quiet_for=max(_lost_for(info), number(info.get("master_last_io_seconds_ago"))),
         clock=number(info.get("server_time_usec")) / 1e6,
+        refuses_writes=info.get("aof_last_write_status") == "err" or _is_out_of_memory(info),
     )
+
+
+def _is_out_of_memory(info: Mapping[str, str]) -> bool:
+    used = number(info.get("used_memory")) - number(info.get("mem_not_counted_for_evict"))
+    return info.get("maxmemory_policy") == "noeviction" and 0 < number(info.get("maxmemory")) < used
 
 
 def _lost_for(info: Mapping[str, str]) -> int:
