@@ -16,8 +16,10 @@ from typing import Any, NamedTuple, Tuple
 ID = re.compile(r"(?:sha256:)?[0-9a-f]{64}\Z")
 # What a container gets from its image. Each engine adds other keys of its own, and writes an unset one in its own way.
 SETTINGS = ("Cmd", "Entrypoint", "Env", "ExposedPorts", "Healthcheck", "Labels", "Shell", "StopSignal", "User", "Volumes", "WorkingDir")
-# The names that osvc_ha gives to images begin like this. No registry has them.
+# The names that osvc_ha gives to images begin like this.
 OWN_NAMES = "osvc-ha-"
+# Podman gives the second to what it builds.
+IN_NO_REGISTRY = (OWN_NAMES, "localhost/")
 
 
 class Image(NamedTuple):
@@ -48,7 +50,7 @@ def parse_image(described: Mapping[str, Any]) -> Image:
     architecture = described.get("Architecture", "")
     layers = (described.get("RootFS") or {}).get("Layers") or []
     identity = hashlib.sha256(json.dumps([architecture, layers, settings], sort_keys=True).encode()).hexdigest()
-    digests = tuple(digest for digest in described.get("RepoDigests") or () if not digest.startswith(OWN_NAMES))
+    digests = tuple(digest for digest in described.get("RepoDigests") or () if not digest.startswith(IN_NO_REGISTRY))
     return Image(described["Id"], identity, architecture, digests)
 
 
