@@ -32,6 +32,10 @@ BACKUP_TROUBLE = re.compile(r"the (?:backup|verification) (?:failed|has run for)
 EXPIRING = re.compile(r"the certificate (.+?) of .+ (expire[sd] on [^;]+);")
 
 
+# Service -> why its clients are not served, or None if they are. One that this node cannot judge is left out.
+Clients = Mapping[str, Optional[str]]
+
+
 class Finding(NamedTuple):
     """One thing that is wrong. hold: the seconds for which it has to last. node: the only one that can tell whether it still is."""
 
@@ -70,7 +74,7 @@ class Observer:
         self._moves: Dict[str, Tuple[float, Finding]] = {}
 
     def list_findings(
-        self, cluster: Cluster, reports: Reports, projects: Mapping[str, Sequence[str]], told: Collection[str], now: float
+        self, cluster: Cluster, reports: Reports, projects: Mapping[str, Sequence[str]], clients: Clients, told: Collection[str], now: float
     ) -> Dict[str, Finding]:
         """Take the next reading, and return what is wrong, by key. projects: the warnings about their backups. told: the ledger's keys."""
         self._note_announcements(cluster, reports)
@@ -83,7 +87,7 @@ class Observer:
         self._moves = {key: move for key, move in self._moves.items() if now - move[0] < MOVE_KEPT_SECONDS}
         found = {f"{LOST} {name}": self._describe_loss(name, cluster) for name, node in cluster.nodes.items() if not node.alive}
         for path, service in sorted(cluster.objects.items()):
-            if finding := self._find_outage(service, cluster, reports):
+            if finding := self._find_outage(service, cluster, reports) or _find_refusal(service, cluster, clients):
                 found[f"{SERVICE} {path}"] = finding
         found.update((key, finding) for key, (_, finding) in self._moves.items())
         found.update(_find_warnings(cluster, reports))
@@ -153,7 +157,17 @@ class Observer:
         return Finding(text, PATIENT_SECONDS if is_busy else DOWN_SECONDS)
 
 
-def find_ending(key: str, node: str, cluster: Cluster, reports: Reports) -> Optional[Ending]:
+def _find_refusal(service: Object, cluster: Cluster, clients: Clients) -> Optional[Finding]:
+    """The agents call an instance up whose store has no leader, or whose container answers only with errors."""
+    why = clients.get(service.path)
+    if not why or not set(service.placed()) & set(cluster.alive()):
+        return None
+    is_busy = service.is_ordered or any(instance.state != "idle" for instance in service.instances.values())
+    text = f"{service.path} does not serve ({why}); see `osvc-ha status {service.path}`"
+    return Finding(text, PATIENT_SECONDS if is_busy else DOWN_SECONDS)
+
+
+def find_ending(key: str, node: str, cluster: Cluster, reports: Reports, clients: Clients) -> Optional[Ending]:
     """Return how something has ended that was told, and is no finding now; None if nobody can tell. node: that of the finding."""
     kind, _, name = key.partition(" ")
     if kind == LOST and name in cluster.nodes:
@@ -163,7 +177,7 @@ def find_ending(key: str, node: str, cluster: Cluster, reports: Reports) -> Opti
     if kind == SERVICE and name in cluster.objects:
         service = cluster.objects[name]
         state, nodes = state_of(service, cluster, reports), [node for node in service.placed() if node in cluster.alive()]
-        if state == DOWN:
+        if state == DOWN or (nodes and name not in clients):
             return None
         return Ending(f"{name} serves again, on {', '.join(nodes)}", WARNING_SECONDS) if nodes else Ending()
     if kind == MOVED:

@@ -1,4 +1,4 @@
-"""The work of the node process for alerts: one task for the cluster's events, and one for what may take long."""
+"""The work of the node process for alerts: one task for the cluster's events, one that acts as a client, and one for what may take long."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from typing import Any, Dict, Optional, Tuple
 from osvc_ha.agents.monitors import reports_in
 from osvc_ha.alerts import stored
 from osvc_ha.alerts.disks import find_full_disks, measure_disks
-from osvc_ha.alerts.findings import Ending, Finding, Observer, find_ending
+from osvc_ha.alerts.findings import Clients, Ending, Finding, Observer, find_ending
 from osvc_ha.alerts.ledger import Ledger, Timers, Turn, add_changes, find_turn, format_ledger, list_changes, parse_ledger
 from osvc_ha.alerts.messages import compose_message, defuse_text
 from osvc_ha.alerts.sending import name_url, send_message, send_ping
@@ -29,6 +29,8 @@ from osvc_ha.planner.errors import HaError
 LOG = logging.getLogger("osvc_ha.alerts")
 # The seconds between two checks: at least, while something is pending, at rest, and for the chores.
 PAUSE, PENDING_SECONDS, RESTING_SECONDS, CHORE_SECONDS = 0.5, 1.0, 10.0, 60.0
+# The seconds between two rounds of a client's questions: at rest, and while a service does not serve.
+ASK_SECONDS, ASK_AGAIN_SECONDS = 30.0, 10.0
 # A node that has been away sends nothing for this long, while its agent fetches the ledger.
 SETTLE_SECONDS = 20.0
 # After so long without a reading, this node may have been away.
@@ -37,6 +39,7 @@ BLIND_SECONDS = 60.0
 MOST_PINGING = 3
 Reading = Tuple[Cluster, Mapping[str, Any]]
 ListWarnings = Callable[[Cluster, Host], Mapping[str, Sequence[str]]]
+AskClients = Callable[[Cluster, Host], Clients]
 
 
 class Teller:
@@ -106,7 +109,12 @@ class Alerts:
     """The alerts of one node. read: returns a settled reading with the agent's document. open_store: returns a sec object's Store."""
 
     def __init__(
-        self, read: Callable[[], Reading], list_warnings: ListWarnings, host: Host, open_store: Optional[Callable[[str], Store]] = None
+        self,
+        read: Callable[[], Reading],
+        list_warnings: ListWarnings,
+        ask_clients: AskClients,
+        host: Host,
+        open_store: Optional[Callable[[str], Store]] = None,
     ) -> None:
         open_store = open_store or partial(stored.SharedStore, host=host)
         self._read, self._list_warnings, self._host = read, list_warnings, host
@@ -114,6 +122,8 @@ class Alerts:
         self._events, self._disks = Teller(open_store(stored.LEDGER), host), Teller(stored.LocalStore(stored.DISK_LEDGER, host), host)
         self._observer = Observer()
         self._projects: Mapping[str, Sequence[str]] = {}
+        self._ask_clients = ask_clients
+        self._clients: Clients = {}
         self._read_at = self._settled_at = -math.inf
         self._errors: Dict[str, str] = {}
 
@@ -138,6 +148,21 @@ class Alerts:
             self.do_chores()
             hosting.ended.wait(CHORE_SECONDS)
 
+    def repeat_questions(self, hosting: Hosting) -> None:
+        """Ask the services as a client does, until the node process ends."""
+        while not hosting.ended.is_set():
+            hosting.ended.wait(self.ask_services())
+
+    def ask_services(self) -> float:
+        """Find out which services serve their clients, if anybody wants messages. Return the seconds until that is due again."""
+        clients: Clients = {}
+        # The task for the events logs these errors.
+        with suppress(HaError):
+            if self._read_settings().urls:
+                clients = self._ask_clients(self._read()[0], self._host)
+        self._clients = clients
+        return ASK_AGAIN_SECONDS if any(clients.values()) else ASK_SECONDS
+
     def check_events(self) -> None:
         """Read the cluster, and tell what is new, if it is this node's turn. HaError when the agent does not answer."""
         settings, (cluster, status), now = self._read_settings(), self._read(), self._host.monotonic()
@@ -150,8 +175,9 @@ class Alerts:
             self._observer, self._settled_at = Observer(), now + SETTLE_SECONDS
             self._events.forget_times()
         self._read_at = now
-        findings = self._observer.list_findings(cluster, reports, self._projects, self._events.read_ledger().told, now)
-        end = partial(find_ending, cluster=cluster, reports=reports)
+        clients = self._clients
+        findings = self._observer.list_findings(cluster, reports, self._projects, clients, self._events.read_ledger().told, now)
+        end = partial(find_ending, cluster=cluster, reports=reports, clients=clients)
         turn_in = partial(find_turn, cluster=cluster, is_behind=is_ledger_behind(cluster, status))
         self._events.tell_changes(findings, end, turn_in, cluster, settings, self._settled_at)
 

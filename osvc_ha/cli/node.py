@@ -12,9 +12,11 @@ import click
 
 from osvc_ha.agents import drained
 from osvc_ha.agents.feed import SettledFeed
+from osvc_ha.alerts.findings import Clients
 from osvc_ha.alerts.tasks import Alerts
 from osvc_ha.cli import watch
 from osvc_ha.cli.node_calls import plan_task
+from osvc_ha.cluster.types import Cluster
 from osvc_ha.follower.assembly import Follower, Sight
 from osvc_ha.follower.log_lines import Fields, make_handlers
 from osvc_ha.follower.loop import Watch
@@ -46,8 +48,20 @@ def command(snapshot: Optional[Path]) -> None:
 
 
 def _list_work(feed: NodeFeed) -> Mapping[str, Work]:
-    alerts = Alerts(feed.read_with_status, list_backup_warnings, Host())
-    return {"alerts": alerts.watch_events, "alerts chores": alerts.repeat_chores, "images": lambda hosting: ImageKeeper(hosting).run()}
+    alerts = Alerts(feed.read_with_status, list_backup_warnings, partial(_find_unserved, feed), Host())
+    return {
+        "alerts": alerts.watch_events,
+        "alerts chores": alerts.repeat_chores,
+        "alerts questions": alerts.repeat_questions,
+        "images": lambda hosting: ImageKeeper(hosting).run(),
+    }
+
+
+def _find_unserved(feed: NodeFeed, cluster: Cluster, host: Host) -> Clients:
+    # Not at the top: a node that sends no messages does not need the status in its memory.
+    from osvc_ha.cli.serving import find_unserved
+
+    return find_unserved(feed.evaluated, cluster, host)
 
 
 def _run_job(snapshot: Optional[Path], job: Job, hosting: Hosting) -> None:

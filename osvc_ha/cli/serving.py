@@ -8,6 +8,7 @@ from contextlib import suppress
 from typing import Any, Dict, List, Optional, Tuple
 
 from osvc_ha.agents.siblings import Evaluated, find_resources, list_resources
+from osvc_ha.alerts.findings import Clients
 from osvc_ha.backups import history
 from osvc_ha.backups.verdict import BACKUP
 from osvc_ha.cli.examining import Survey, needs_examination
@@ -20,7 +21,7 @@ from osvc_ha.cluster.types import Cluster, Object
 from osvc_ha.host import Host
 from osvc_ha.machine.extras import missing
 from osvc_ha.machine.parallel import of_each
-from osvc_ha.operations.asking import Answer
+from osvc_ha.operations.asking import Answer, ask_services
 from osvc_ha.planner.errors import HaError, NotConverged, ObserveError
 from osvc_ha.planner.measures import UNITS, Group, spoken
 from osvc_ha.planner.types import System, Verb
@@ -61,10 +62,10 @@ def judge(
             reasons.append(reason)
         if state == STOPPED:
             continue
-        for worse, reason in _of_next_fault(cluster.object(path), cluster, reports, stores, survey, broken_links):
+        for worse, risk in _of_next_fault(cluster.object(path), cluster, reports, stores, survey, broken_links):
             states[path] = min(states[path], worse, key=list(EXIT).index)
-            if reason and reason not in reasons:
-                reasons.append(reason)
+            if risk and risk not in reasons:
+                reasons.append(risk)
     return states, reasons
 
 
@@ -93,6 +94,21 @@ def list_other_warnings(path: str, cluster: Cluster, reports: Reports, survey: S
         if not any(warning.why in sentence for sentence in said):
             nodes.setdefault(warning.why, []).append(warning.node)
     return [f"{path} on {', '.join(where)}: {why}" for why, where in nodes.items()]
+
+
+def find_unserved(evaluated: Evaluated, cluster: Cluster, host: Host) -> Clients:
+    """Ask each running service as a client does, for the messages. Only what every node would find counts, so that they agree."""
+    paths = [path for path, service in cluster.objects.items() if service.placed()]
+    stores = store_rows(cluster, paths, (), {}, evaluated, host)
+    answers = ask_services(cluster, paths, host)
+    unknown = {row["service"] for row in stores if row["serving"] is None}
+    found = {}
+    for path in paths:
+        verdicts = (*_of_servers(path, cluster.local, stores, {}), *_of_clients(path, answers))
+        why = next((reason.why.replace(" there:", ":", 1) for state, reason in verdicts if state == DOWN), None)
+        if why or path not in unknown:
+            found[path] = why
+    return found
 
 
 def _of_clients(path: str, answers: Sequence[Answer]) -> Iterator[Tuple[str, Reason]]:

@@ -123,7 +123,9 @@ def test_the_task_tells_a_loss_and_a_return(run, agent, inbox, monkeypatch):
             monkeypatch.setattr(module, name, 0.02)
     host, feed = Host(), SimpleNamespace(waking=lambda wake: contextlib.nullcontext())
     hosting = Hosting(feed, host, Ended(), contextlib.nullcontext)
-    thread = threading.Thread(target=tasks.Alerts(lambda: (agent.read(), {}), lambda *_: {}, host).watch_events, args=(hosting,))
+    thread = threading.Thread(
+        target=tasks.Alerts(lambda: (agent.read(), {}), lambda *_: {}, lambda *_: {}, host).watch_events, args=(hosting,)
+    )
     thread.start()
     try:
         assert run("--to", "-", "--yes", text=inbox.url()).code == 0

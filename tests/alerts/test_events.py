@@ -6,6 +6,7 @@ import json
 import sys
 from dataclasses import replace
 from datetime import datetime, timezone
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -56,6 +57,7 @@ class World:
         self.down, self.cut, self.slow, self.refusing, self.offline = set(), set(), set(), set(), set()
         self.states, self.lines, self.projects = {}, {}, {}
         self.messages, self.pings, self.asked = [], [], 0
+        self.unserved, self.outside, self.ask_at = {}, set(), {}
         self.objects = {}
         for path in services:
             self.place(path, "n1")
@@ -70,7 +72,13 @@ class World:
     def start(self, node):
         """Boot a node, or restart its node process."""
         self.down.discard(node)
-        self.processes[node] = tasks.Alerts(lambda: self._read(node), lambda *_: self.projects, self.hosts[node], self.copies[node].get)
+        read, store = partial(self._read, node), self.copies[node].get
+        self.processes[node] = tasks.Alerts(read, lambda *_: self.projects, self._ask_clients, self.hosts[node], store)
+        self.ask_at[node] = self.clock
+
+    def _ask_clients(self, cluster, _):
+        paths = [path for path, service in cluster.objects.items() if service.placed() and cluster.local not in self.outside]
+        return {path: self.unserved.get(path) for path in paths}
 
     def place(self, path, node, avail="up", **more):
         """Give a service one instance that is not simply down."""
@@ -86,6 +94,8 @@ class World:
             for node in sorted(set(self.processes) - self.down):
                 self.hosts[node].clock = self.clock
                 if self.copies[node][stored.SETTINGS].text != format_settings(Settings()):
+                    if self.clock >= self.ask_at[node]:
+                        self.ask_at[node] = self.clock + self.processes[node].ask_services()
                     self.processes[node].check_events()
                 if self.clock % 60 < step:
                     self.processes[node].do_chores()
@@ -393,3 +403,21 @@ def test_without_urls_the_cluster_is_not_read():
     world = World(urls=())
     world.run(300)
     assert (world.asked, world.hosts["n1"].ran) == (0, [])
+
+
+@pytest.mark.parametrize("outside", [set(), {"n1"}])
+def test_a_service_that_is_up_and_serves_nobody_gives_one_message_and_its_return_another(outside):
+    """An election gives none. A node that cannot ask the store does not call it well, and neither does a new node process."""
+    world = World()
+    world.outside = outside
+    world.unserved[SHOP] = "no member leads"
+    assert world.run(35) == []
+    world.unserved.clear()
+    assert world.run(300) == []
+    world.unserved[SHOP] = "no member leads"
+    (message,) = world.run(150)
+    assert message["body"] == f"{SHOP} does not serve (no member leads); see `osvc-ha status {SHOP}`"
+    world.start(message["by"])
+    assert world.run(600) == []
+    world.unserved.clear()
+    assert [one["body"] for one in world.run(300)] == [f"{SHOP} serves again, on n1"]
