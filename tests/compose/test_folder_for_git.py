@@ -1,6 +1,7 @@
 """No value from outside of the Compose files reaches the folder for git."""
 
 import re
+import subprocess
 from pathlib import Path
 
 import pytest
@@ -68,3 +69,22 @@ def test_the_settings_and_labels_of_traefik_have_no_value_from_the_env_file(run)
     command = ["--providers.docker", "--log.level=INFO", "--tracing.otlp.http.endpoint=https://example.com/$ID"]
     assert "runs on every node" in run({"proxy": {"image": "traefik:v3.6", "command": command, "labels": {"ping": "a,$ID"}}}).out
     assert "hush" not in str(written()) and "log.level=INFO" in str(written())
+
+
+def test_git_takes_only_the_options_until_the_user_says_otherwise(run):
+    """No pattern finds every secret in Traefik's static file. A `.gitignore` that the user has edited stays."""
+
+    def list_added():
+        subprocess.run(["git", "init", "-q"], check=True)
+        subprocess.run(["git", "add", "opensvc"], check=True)
+        return subprocess.run(["git", "ls-files"], check=True, capture_output=True, text=True).stdout.split()
+
+    make_files({"traefik.yml": "providers: {docker: {}}\ntracing: {otlp: {http: {endpoint: 'https://example.com/hush'}}}\n"})
+    services = {"proxy": {"image": "traefik:v3.6", "volumes": ["./traefik.yml:/etc/traefik/traefik.yml"]}, "web": {"image": "shop"}}
+    assert run(services).code == 0
+    assert "hush" in str(written())
+    assert list_added() == ["opensvc/.gitignore", "opensvc/import.yaml"]
+
+    Path("opensvc/.gitignore").write_text("")
+    assert run(services).code == 0
+    assert "opensvc/svc/web.conf" in list_added()

@@ -16,6 +16,16 @@ from osvc_ha.planner.errors import ConfigError
 
 SETTINGS, WRITTEN = "import.yaml", ".written"
 HEAD = "# The options of `osvc-ha import compose`. The next import repeats those that it is not given.\n"
+GITIGNORE = ".gitignore"
+# By name, because the folder may be the project's own directory.
+IGNORED = f"""# The import makes these files anew from the Compose project. They may hold a secret that it has not recognised.
+# To keep some in git, read them, and delete their line. osvc_ha never changes this file again.
+/svc/
+/cfg/
+/sec/
+/{REPORT}
+/{WRITTEN}
+"""
 
 
 def read_choices(folder: Path, host: Host) -> Choices:
@@ -51,6 +61,8 @@ def write(result: Import, choices: Choices, folder: Path, dry_run: bool, host: H
             f"{folder / name}: was changed by hand, and nothing was written; make that change in Compose, and delete this file"
         )
     if not dry_run:
+        if not (folder / GITIGNORE).exists():
+            host.replace(folder / GITIGNORE, IGNORED, 0o644)
         options = {key: list(value) if isinstance(value, tuple) else value for key, value in choices._asdict().items() if value}
         host.replace(folder / SETTINGS, HEAD + yaml.safe_dump(options, sort_keys=False), 0o644)
         for name in changed:
