@@ -108,7 +108,10 @@ class Config:
     stop_command: Tuple[str, ...] = keyword.command("Stops it.")
     reload_command: Tuple[str, ...] = keyword.command("Reloads it, as `systemctl reload haproxy` or `podman kill -s USR2 haproxy`.")
     user: str = keyword.text(
-        "The account of HAProxy's workers, a name or a number; the master process stays root.", ACCOUNT, "an account's name or number"
+        "The account of HAProxy's workers, a name or a number; the master process stays root. "
+        "Empty: `haproxy`, or 65534 on a node without it; with `start_command`, that of the command.",
+        ACCOUNT,
+        "an account's name or number",
     )
     group: str = keyword.text("Their group, a name or a number.", ACCOUNT, "a group's name or number")
     chroot: str = keyword.text(

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from pathlib import Path
 
 SAMPLE = Path(__file__).parent / "samples" / "before-shared-ports.cfg"
@@ -23,3 +24,13 @@ def test_the_labels_of_earlier_versions_give_the_same_text(make_world) -> None:
     world = make_world(SERVICES)
     world.converge()
     assert (world.actual.text or "") == SAMPLE.read_text(encoding="utf-8")
+
+
+def test_a_listener_with_wrong_labels_still_finds_its_master_when_the_workers_give_up_root(make_world) -> None:
+    """Its last good text names the socket file that only root's workers had."""
+    world = make_world(SERVICES)
+    world.converge()
+    world.actual = replace(world.actual, uid=110, gid=113)
+    world.turn({**SERVICES, "prod/svc/cache": {"labels": {**CACHE, "port": "typo"}}}).converge()
+    assert "connect addr abns@" in world.actual.text
+    assert "unix@" not in world.actual.text

@@ -3,15 +3,17 @@
 from __future__ import annotations
 
 import contextlib
+import os
 from collections.abc import Callable, Mapping
 from pathlib import Path
-from typing import Dict, Tuple
+from typing import Dict, Optional, Tuple
 
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.machine import distance
+from osvc_ha.machine.accounts import account
 from osvc_ha.machine.secret_files import login_in, trouble
-from osvc_ha.planner.errors import ConfigError, HaError, ObserveError
+from osvc_ha.planner.errors import ApplyError, ConfigError, HaError, ObserveError
 from osvc_ha.planner.round_trips import noted_in
 from osvc_ha.planner.types import Step
 from osvc_ha.sentinel.protocol import encode
@@ -74,6 +76,8 @@ STOP_SECONDS = 10.0
 LOCK_SECONDS = 30.0
 # Empty or missing when the kernel has no IPv6, or it is switched off.
 IPV6_ADDRESSES = Path("/proc/net/if_inet6")
+ACCOUNT = "haproxy"
+NOBODY = 65534
 
 
 def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
@@ -95,6 +99,7 @@ def _look(config: Config, host: Host, found: Mapping[str, str], another: bool) -
     running = bool(digest)
     master = master_pid(config, host)
     moved, unresolved = changed_names(config, answer, text or "", host) if running else ({}, ())
+    uid, gid = _choose_account(config)
     return Actual(
         running=running,
         master=master,
@@ -117,7 +122,24 @@ def _look(config: Config, host: Host, found: Mapping[str, str], another: bool) -
         round_trip=distance.planned(noted_in(text)),
         owners=found,
         held=another and (bool(answer) or runs_there(config, host)),
+        uid=uid,
+        gid=gid,
     )
+
+
+def _choose_account(config: Config) -> Tuple[Optional[int], Optional[int]]:
+    """Return the workers' uid and gid, each None if a keyword names it or if it cannot be changed.
+
+    Only root can change them. A start_command may lead into a container, whose accounts are unknown here.
+    """
+    if config.start_command or os.geteuid() != 0:
+        return None, None
+    try:
+        found = account(config.user or ACCOUNT)
+    except ApplyError:
+        # An HAProxy that is not from a package brings no account.
+        found = account(str(NOBODY))
+    return None if config.user else found.pw_uid, None if config.group else found.pw_gid
 
 
 def apply(config: Config, step: Step, host: Host) -> None:

@@ -59,6 +59,7 @@ SPARE_CONNECTIONS = 100
 # Where nobody has set a limit, one below this is reported.
 FEW = 500
 MAXCONN = re.compile(r"^    maxconn (\d+)$", re.MULTILINE)
+AUTHORITY_FILE = re.compile(r"unix@(\S+/authority\.sock)(?: mode 600)?")
 
 Placements = Mapping[str, str]
 _binds_of_file = lru_cache(maxsize=2)(binds_in)
@@ -71,7 +72,18 @@ def candidate(actual: Actual, desired: Desired, usable: Iterable[Fragment]) -> s
     most, questions, total = limits(actual, desired, sharing(actual, desired))
     usual = min(desired.maxconn or MOST_CONNECTIONS, most)
     preamble = desired.preamble.replace("@MAXCONN@", str(usual)).replace("@QUESTIONS@", str(questions)).replace("@TOTAL@", str(total))
+    preamble = _adapt_authority(actual, preamble.replace("@ACCOUNT@", _render_account(actual)))
     return join_fragments(preamble, (text_of(actual, fragment, most) for fragment in usable))
+
+
+def _render_account(actual: Actual) -> str:
+    numbers = {"gid": actual.gid, "uid": actual.uid}
+    return "".join(f"    {word} {number}\n" for word, number in numbers.items() if number is not None)
+
+
+def _adapt_authority(actual: Actual, text: str) -> str:
+    """Replace the authority's socket file by a name, where the workers are not root. That includes fragments kept for wrong labels."""
+    return text if actual.uid is None else AUTHORITY_FILE.sub(r"abns@\1", text)
 
 
 def keeps_last(actual: Actual, desired: Desired) -> bool:
@@ -157,7 +169,7 @@ def text_of(actual: Actual, fragment: Fragment, most: int) -> str:
 
     HAProxy reads a certificate when it starts. The digest changes the text when the certificate is renewed, and so makes it reload.
     """
-    text = fragment.text
+    text = _adapt_authority(actual, fragment.text)
     if fragment.cert in actual.certificates:
         text += f"    # {fragment.cert}: {actual.certificates[fragment.cert]}\n"
     for name in (fragment.auth, f"{fragment.auth}.sentinel", STARTUP + fragment.auth) if fragment.auth else ():

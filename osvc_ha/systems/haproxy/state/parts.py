@@ -62,6 +62,7 @@ class Actual:
     master_socket_error: why workers from before a reload cannot be reached, "" when they can.
     moved: name of a node -> its addresses now, which the worker does not have. unresolved: other names for which it has no address.
     round_trip: the milliseconds that the config has to allow for one (``planner/round_trips.py``).
+    uid, gid: those of the workers, where no keyword names them.
     """
 
     running: bool = False
@@ -85,6 +86,8 @@ class Actual:
     moved: Mapping[str, str] = field(default_factory=dict)
     unresolved: Tuple[str, ...] = ()
     round_trip: int = 0
+    uid: Optional[int] = None
+    gid: Optional[int] = None
 
 
 @dataclass(frozen=True)

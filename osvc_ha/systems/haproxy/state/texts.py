@@ -221,7 +221,7 @@ SCRAPERS = 10
 
 
 def render_preamble(config: Config, cluster_name: str, node: str, pace: str) -> str:
-    """Return the text. ``plan.write`` fills in ``@MAXCONN@``, ``@TOTAL@`` and ``@QUESTIONS@``, which depend on the limit on open files."""
+    """Return the text. ``plan.write`` fills in what depends on the node: ``@MAXCONN@``, ``@TOTAL@``, ``@QUESTIONS@`` and ``@ACCOUNT@``."""
     # Sections take what the last `defaults` before them says: so only clients are logged, and not HAProxy's questions to itself.
     # HAProxy refuses one that some sections take by its name, and others by its place.
     name, own = (f" {ALL}", f"defaults own from {ALL}\n") if config.connection_log else ("", "")
@@ -237,7 +237,7 @@ def render_preamble(config: Config, cluster_name: str, node: str, pace: str) -> 
     stats timeout 1m
     server-state-file {config.state_file}
     log {config.log}
-{_account(config)}defaults{name}
+{_account(config)}@ACCOUNT@defaults{name}
     mode tcp
     maxconn @MAXCONN@
     log global
