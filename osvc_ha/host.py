@@ -214,12 +214,14 @@ class Host:
             raise ObserveError(f"{address}: closed without an answer")
         return b"".join(chunks).decode("utf-8", "replace")
 
-    def request(self, path: str, method: str, route: str, seconds: float = SOCKET_SECONDS) -> Tuple[int, str]:
+    def request(
+        self, path: str, method: str, route: str, seconds: float = SOCKET_SECONDS, headers: Optional[Mapping[str, str]] = None
+    ) -> Tuple[int, str]:
         """Ask by HTTP at a unix socket or host:port, within ``seconds``. Returns the status and the body. ObserveError as ``exchange``."""
         # Not at the top: http.client takes time to import, and agent 2.1 is never asked by HTTP.
         from osvc_ha.machine.http_client import ask
 
-        return ask(path, method, route, seconds)
+        return ask(path, method, route, seconds, headers=headers)
 
     def alive(self, pid: int) -> bool:
         """Is there such a process? A zombie counts until its last thread has ended, because that thread keeps ports and locks."""

@@ -126,7 +126,9 @@ class FakeHost(Host):
             raise ObserveError(f"{address}: closed without an answer")
         return answer
 
-    def request(self, path: str, method: str, route: str, seconds: float = SOCKET_SECONDS) -> Tuple[int, str]:
+    def request(
+        self, path: str, method: str, route: str, seconds: float = SOCKET_SECONDS, headers: Optional[Mapping[str, str]] = None
+    ) -> Tuple[int, str]:
         """Return what ``sockets`` says to ``GET /route``, always with HTTP 200; ObserveError when nobody listens, or answers nothing."""
         return 200, self.exchange(path, f"{method} {route}", seconds)
 

@@ -27,6 +27,9 @@ TRAEFIK_NODES = "nodes"
 # In Traefik's directory: the folder that it watches, and the file there that names its certificate.
 TRAEFIK_DYNAMIC = "dynamic"
 TRAEFIK_TLS = f"{TRAEFIK_DYNAMIC}/osvc_ha_tls.yml"
+# In the watched folder: the router of Traefik's API. The line that begins so has its ``user:password``.
+TRAEFIK_LOGIN_FILE = "osvc_ha_api.yml"
+TRAEFIK_LOGIN_LINE = "# login: "
 LOG_FORMATS = ("text", "json", "journald")
 
 

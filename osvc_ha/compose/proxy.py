@@ -37,7 +37,7 @@ ADDRESS = re.compile(r"(?i)entrypoints\.([^.]+)\.address\Z")
 # The beginning of a setting that is not carried over -> what holds instead.
 REPLACED = {
     "entrypoints.traefik.": f"Traefik's own entry point is at 127.0.0.1:{API_PORT}",
-    "api.insecure": f"the API and the dashboard answer without a login only at 127.0.0.1:{API_PORT}",
+    "api.insecure": f"the API and the dashboard answer only at 127.0.0.1:{API_PORT}, with a login",
     "providers.docker.endpoint": "each Traefik reads the engine of its own node",
     "providers.docker.exposedbydefault": "only containers with labels of Traefik are served",
     "providers.docker.network": "each container has one network",

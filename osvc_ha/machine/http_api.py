@@ -84,10 +84,10 @@ class Api(NamedTuple):
 GET_SECONDS = 1.0
 
 
-def get_json(address: str, route: str, host: Host) -> Any:
+def get_json(address: str, route: str, host: Host, headers: Optional[Mapping[str, str]] = None) -> Any:
     """Ask host:port by plain HTTP. None without an answer, or when its status is not 200."""
     seconds = distance.allow(GET_SECONDS, 3, address.rpartition(":")[0])
     with suppress(ObserveError, ValueError, RecursionError):
-        status, body = host.request(address, "GET", route, seconds)
+        status, body = host.request(address, "GET", route, seconds, headers)
         return json.loads(body) if status == 200 else None
     return None

@@ -18,9 +18,11 @@ LARGEST_CHUNK = 262144
 ERRORS = (OSError, HTTPException)
 
 
-def ask(path: str, method: str, route: str, seconds: float, document: Optional[bytes] = None) -> Tuple[int, str]:
+def ask(
+    path: str, method: str, route: str, seconds: float, document: Optional[bytes] = None, headers: Optional[Mapping[str, str]] = None
+) -> Tuple[int, str]:
     """Return the status and the body of an answer. ObserveError when the whole answer does not arrive within ``seconds``."""
-    with _connected(path, seconds) as peer, _sent(peer, method, route, "application/json", document) as response:
+    with _connected(path, seconds) as peer, _sent(peer, method, route, "application/json", document, headers) as response:
         return response.status, _body(response)
 
 
@@ -99,8 +101,10 @@ def send(peer: socket.socket, name: str, method: str, route: str, headers: Mappi
     return connection.getresponse()
 
 
-def _sent(peer: _Peer, method: str, route: str, accept: str, document: Optional[bytes] = None) -> HTTPResponse:
-    headers = {"Accept": accept, **({"Content-Type": "application/json"} if document else {})}
+def _sent(
+    peer: _Peer, method: str, route: str, accept: str, document: Optional[bytes] = None, more: Optional[Mapping[str, str]] = None
+) -> HTTPResponse:
+    headers = {"Accept": accept, **({"Content-Type": "application/json"} if document else {}), **(more or {})}
     return send(peer, "localhost" if peer.family == socket.AF_UNIX else peer.path, method, route, headers, document)
 
 

@@ -12,8 +12,8 @@ from typing import Any, Dict, List, Optional, Tuple
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.machine import distance
-from osvc_ha.machine.http_api import get_json
 from osvc_ha.machine.processes import read_boot_id
+from osvc_ha.machine.traefik_api import ask_api
 from osvc_ha.planner.errors import ApplyError, ConfigError
 from osvc_ha.planner.round_trips import noted_in
 from osvc_ha.planner.types import Step
@@ -42,7 +42,7 @@ def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
     seen = replace(seen, round_trip=distance.planned(noted_in(text)), left_over=_is_left_over(config, seen, host))
     if version is None:
         return seen
-    view = view_of(get_json(config.api, "/api/entrypoints", host), get_json(config.api, "/api/rawdata", host))
+    view = view_of(_ask(config, "/api/entrypoints", host), _ask(config, "/api/rawdata", host))
     if text is None:
         return replace(seen, view=view)
     disabled = (router for kind in ("http", "tcp") for router in _listed(config, host, f"{kind}/routers?search=osvc-&status=disabled"))
@@ -110,7 +110,7 @@ def _is_settled(path: Path, host: Host) -> bool:
 
 def _version(config: Config, host: Host) -> Optional[Version]:
     """Return None when Traefik's API does not answer, or answers something else."""
-    found = get_json(config.api, "/api/version", host) if config.api else None
+    found = _ask(config, "/api/version", host) if config.api else None
     with suppress(ConfigError):
         return version_of(str(found.get("Version"))) if isinstance(found, dict) else None
     return None
@@ -134,5 +134,9 @@ def _name(entry: Dict[str, Any]) -> str:
 
 
 def _listed(config: Config, host: Host, what: str) -> List[Dict[str, Any]]:
-    found = get_json(config.api, f"/api/{what}", host)
+    found = _ask(config, f"/api/{what}", host)
     return [item for item in found if isinstance(item, dict)] if isinstance(found, list) else []
+
+
+def _ask(config: Config, route: str, host: Host) -> Any:
+    return ask_api(config.api, route, Path(config.dynamic_dir), host)

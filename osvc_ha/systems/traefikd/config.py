@@ -46,7 +46,7 @@ class Config:
     port: int = keyword.number("The port for HTTPS.", HTTPS_PORT, 1, 65535)
     http_port: int = keyword.number("The port that redirects to HTTPS: the entry point `web`. 0: none.", HTTP_PORT, 0, 65535)
     api: str = keyword.value(
-        "Where Traefik's API answers, host:port. It asks for no login, so keep it on loopback.",
+        "Where Traefik's API answers, host:port. Its login is sent in plain text, so keep it on loopback.",
         lambda written: joined(*endpoint(written)),
         "127.0.0.1:8079",
     )

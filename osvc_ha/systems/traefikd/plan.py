@@ -23,7 +23,20 @@ from osvc_ha.planner.guard import refuse_unresolved
 from osvc_ha.planner.types import Facts, Plan, Step, Verb
 
 from .config import Config
-from .state import CERTIFICATE, ENVIRONMENT, MARK, SETTINGS, Actual, Desired, count_retries, is_ours, name_log, order_text, settings_text
+from .state import (
+    API,
+    CERTIFICATE,
+    ENVIRONMENT,
+    MARK,
+    SETTINGS,
+    Actual,
+    Desired,
+    count_retries,
+    is_ours,
+    name_log,
+    order_text,
+    settings_text,
+)
 
 RESTART = "restart this service on one node after the other"
 ORDER_PAUSE, ORDER_STAGGER = 240.0, 150.0
@@ -45,7 +58,7 @@ def plan(actual: Actual, desired: Desired) -> Plan:
     if desired.verb in (Verb.STOP, Verb.UNPROVISION):
         return tuple(_stop(actual, desired))
     if desired.verb is Verb.FOLLOW:
-        return tuple(_follow(actual, desired)) if actual.pid else ()
+        return (*_follow(actual, desired), *_restore_login(actual, desired)) if actual.pid else ()
     return tuple(_start(actual, desired))
 
 
@@ -94,6 +107,12 @@ def _follow(actual: Actual, desired: Desired) -> Iterator[Step]:
     elif actual.unissued is not None and actual.unissued > _choose_pause(count_retries(there), desired.rank):
         why = f"ACME has issued no certificate within {actual.unissued:.0f} s, so Traefik orders it again"
         yield Step("write", CERTIFICATE, why, payload=order_text(actual.now, count_retries(there) + 1))
+
+
+def _restore_login(actual: Actual, desired: Desired) -> Iterator[Step]:
+    """Write the API's router if somebody has removed it. Without it nothing can check this Traefik."""
+    if API in actual.given and API not in actual.files:
+        yield Step("write", API, f"{desired.config.file(API)} is missing", payload=actual.given[API].text)
 
 
 def _choose_pause(retries: int, rank: int) -> float:

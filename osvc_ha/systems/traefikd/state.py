@@ -5,13 +5,15 @@ The files are JSON below a comment, which is YAML, too.
 
 from __future__ import annotations
 
+import base64
+import hashlib
 import json
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Dict, List, NamedTuple, Optional, Tuple
 
-from osvc_ha.cluster.conventions import TRAEFIK_DYNAMIC, TRAEFIK_NODES, TRAEFIK_TLS
+from osvc_ha.cluster.conventions import TRAEFIK_DYNAMIC, TRAEFIK_LOGIN_FILE, TRAEFIK_LOGIN_LINE, TRAEFIK_NODES, TRAEFIK_TLS
 from osvc_ha.planner.types import Verb
 from osvc_ha.planner.values import joined
 
@@ -19,7 +21,8 @@ from .config import Config
 
 MARK = "# osvc_ha writes this whole file, so changes are lost.\n"
 SETTINGS, ENVIRONMENT, CERTIFICATE = "traefik.yml", "environment", TRAEFIK_TLS
-WRITTEN = (SETTINGS, ENVIRONMENT, CERTIFICATE)
+API = f"{TRAEFIK_DYNAMIC}/{TRAEFIK_LOGIN_FILE}"
+WRITTEN = (SETTINGS, ENVIRONMENT, CERTIFICATE, API)
 LOG, STORE = "traefik.log", "acme.json"
 RESOLVER, LETS_ENCRYPT = "acme", "https://acme-v02.api.letsencrypt.org/directory"
 RETRY = re.compile(r"osvc-ordered-\d+-(\d{1,6})")
@@ -98,7 +101,7 @@ def settings_text(config: Config, local: str, addresses: Sequence[str]) -> str:
     flat: Dict[str, Any] = {
         "global.checkNewVersion": False,
         "global.sendAnonymousUsage": False,
-        "api.insecure": True,
+        "api": {},
         "entryPoints.traefik.address": config.api,
         f"{secure}.address": joined(config.bind, config.port),
         f"{secure}.http.tls": {},
@@ -153,6 +156,19 @@ def certificate_text(certificate: str, key: str) -> str:
     """
     pair = {"certFile": certificate, "keyFile": key}
     return _text({"tls": {"certificates": [pair], "stores": {"default": {"defaultCertificate": pair}}}})
+
+
+def render_api_router(login: str) -> str:
+    """Return the dynamic configuration that serves the API and the dashboard to one ``user:password``.
+
+    The password is random, so a slow hash would only slow each status check.
+    """
+    user, _, password = login.partition(":")
+    digest = base64.b64encode(hashlib.sha1(password.encode(), usedforsecurity=False).digest()).decode()
+    router = {"entryPoints": ["traefik"], "rule": "PathPrefix(`/`)", "service": "api@internal", "middlewares": ["osvc-api"]}
+    middleware = {"basicAuth": {"users": [f"{user}:{{SHA}}{digest}"]}}
+    text = _text({"http": {"routers": {"osvc-api": router}, "middlewares": {"osvc-api": middleware}}})
+    return f"{text}{TRAEFIK_LOGIN_LINE}{login}\n"
 
 
 def order_text(now: float, retries: int = 1) -> str:

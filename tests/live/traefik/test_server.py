@@ -21,7 +21,8 @@ from osvc_ha.agents.health import report_health
 from osvc_ha.host import Host
 from osvc_ha.lab.http_programs import DOMAIN, find_traefik, make_certificate, why_no_traefik
 from osvc_ha.lab.processes import listening, wait_until
-from osvc_ha.machine.http_api import get_json
+from osvc_ha.lab.programs import find_program
+from osvc_ha.machine.traefik_api import ask_api
 from osvc_ha.planner.errors import ApplyError, UnsafePlan
 from osvc_ha.planner.reconcile import Health, Outcome, reconcile
 from osvc_ha.planner.types import Status, Verb
@@ -51,6 +52,10 @@ class Server:
         """What OpenSVC would be told."""
         config, cluster = SYSTEM.parse(self.keywords), self.lab.cluster("n1")
         return report_health(SYSTEM, config, cluster, SYSTEM.observe(config, cluster, Host()), Host())
+
+    def ask_api(self, route: str):
+        """Ask with the login."""
+        return ask_api(self.keywords["api"], route, self.directory / "dynamic", Host())
 
     def is_trusted(self, ca: str, name: str = f"shop.{DOMAIN}") -> bool:
         """Does a client who has this CA take its certificate?"""
@@ -122,7 +127,7 @@ def test_traefik_takes_the_settings_of_an_imported_container(server: Server) -> 
     options = "entrypoints.https.http.tls.domains[0].main=example.com entrypoints.https.forwardedheaders.trustedips=198.51.100.0/24,nodes"
     server.keywords.update(entry_point="https", options=options)
     server.do(Verb.START)
-    told = get_json(server.keywords["api"], "/api/entrypoints/https", Host())
+    told = server.ask_api("/api/entrypoints/https")
     assert told["http"]["tls"]["domains"] == [{"main": "example.com"}]
     assert set(told["forwardedHeaders"]["trustedIPs"]) == {"198.51.100.0/24", *server.lab.addresses.values()}
 
@@ -130,7 +135,7 @@ def test_traefik_takes_the_settings_of_an_imported_container(server: Server) -> 
 def test_a_request_may_take_as_long_as_read_timeout_says(server: Server) -> None:
     """An hour by default, where Traefik's own minute cuts uploads off. With a second, a request that stalls is ended."""
     server.do(Verb.START)
-    told = get_json(server.keywords["api"], "/api/entrypoints/websecure", Host())
+    told = server.ask_api("/api/entrypoints/websecure")
     assert told["transport"]["respondingTimeouts"]["readTimeout"] == "1h0m0s"
     assert set(told["proxyProtocol"]["trustedIPs"]) == set(server.lab.addresses.values())
     server.do(Verb.STOP)
@@ -139,6 +144,37 @@ def test_a_request_may_take_as_long_as_read_timeout_says(server: Server) -> None
     with socket.create_connection((server.address, server.lab.ports[0]), PATIENCE) as stalled:
         stalled.sendall(b"PUT / HTTP/1.1\r\nHost: shop\r\nContent-Length: 9\r\n\r\n")
         assert stalled.makefile("rb").read().startswith(b"HTTP/1.1 404")
+
+
+@pytest.mark.parametrize("program", ["traefik", "traefik-2.11.2"])
+def test_only_root_reads_the_api(server: Server, program: str) -> None:
+    """It shows the passwords in the routes' headers. Our routes still read it, and a removed login comes back as another one."""
+    if program != "traefik":
+        server.keywords["traefik"] = find_program(program) or pytest.skip(f"no {program}")
+    server.do(Verb.START)
+    for page in ("/api/rawdata", "/dashboard/"):
+        assert Host().request(server.keywords["api"], "GET", page)[0] == 401
+    login = server.directory / "dynamic/osvc_ha_api.yml"
+    assert login.stat().st_mode & 0o077 == 0
+
+    routes = ROUTES.parse({"domain": DOMAIN, "dynamic_dir": str(login.parent), "api": server.keywords["api"]})
+    done = reconcile(ROUTES, routes, server.lab.cluster("n1"), Verb.START, Host())
+    assert done.actual.loaded
+    assert not [note for note in done.notes if "API" in note or "osvc-api" in note]
+
+    first = login.read_text()
+    login.unlink()
+    server.do(Verb.FOLLOW)
+    wait_until("the new login", lambda: server.ask_api("/api/version"), PATIENCE)
+    assert login.read_text() != first
+
+
+def test_a_start_names_the_file_that_keeps_traefik_from_loading_its_folder(server: Server) -> None:
+    """Traefik then has neither the certificate, nor the routes, nor the API."""
+    Host().replace(server.directory / "dynamic/mine.yml", "http: [\n")
+    server.keywords["ready_timeout"] = "5"
+    with pytest.raises(ApplyError, match="mine.yml"):
+        server.do(Verb.START)
 
 
 def test_a_start_names_who_has_its_port(server: Server) -> None:

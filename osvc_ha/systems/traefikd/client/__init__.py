@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import re
+import secrets
 import signal
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
@@ -16,16 +17,17 @@ from osvc_ha.host import Host
 from osvc_ha.machine import processes
 from osvc_ha.machine.certificates import refuse_unfit
 from osvc_ha.machine.daemon import Start, after, end_process
-from osvc_ha.machine.http_api import get_json
 from osvc_ha.machine.logs import Logs
 from osvc_ha.machine.port_holders import has_port
 from osvc_ha.machine.secret_files import read_secret
+from osvc_ha.machine.traefik_api import ask_api, read_login
 from osvc_ha.planner.errors import ApplyError, HaError, Unfit
 from osvc_ha.planner.types import Step, Verb
 from osvc_ha.planner.values import endpoint
 from osvc_ha.systems.traefikd.config import Config
 from osvc_ha.systems.traefikd.plan import desired
 from osvc_ha.systems.traefikd.state import (
+    API,
     CERTIFICATE,
     ENVIRONMENT,
     LOG,
@@ -37,6 +39,7 @@ from osvc_ha.systems.traefikd.state import (
     Given,
     Store,
     certificate_text,
+    render_api_router,
 )
 
 from . import acme
@@ -106,7 +109,8 @@ def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
     """Return the process, our files, and those of the operator."""
     pid = _find(config, host)
     files = {name: text for name in WRITTEN if (text := host.read(config.file(name), lossy=True)) is not None}
-    given = {ENVIRONMENT: environment(config, host), CERTIFICATE: certificate(config, host)}
+    login = read_login(config.file(TRAEFIK_DYNAMIC), host) or f"osvc_ha:{secrets.token_hex(20)}"
+    given = {ENVIRONMENT: environment(config, host), CERTIFICATE: certificate(config, host), API: Given(render_api_router(login))}
     engine = not config.engine or os.path.exists(config.engine)
     settings = files.get(SETTINGS, "") if pid else desired(config, cluster, Verb.START).settings
     stores = tuple(acme.read_store(resolver, config, host) for resolver in acme.find_resolvers(settings, config, cluster))
@@ -121,7 +125,9 @@ def _find(config: Config, host: Host) -> int:
 
 def _answers(config: Config, pid: int, host: Host) -> bool:
     """Another Traefik may have the port."""
-    return bool(pid) and get_json(config.api, "/api/version", host) is not None and has_port(pid, endpoint(config.api)[1])
+    if not pid or not has_port(pid, endpoint(config.api)[1]):
+        return False
+    return ask_api(config.api, "/api/version", config.file(TRAEFIK_DYNAMIC), host) is not None
 
 
 def _write(config: Config, step: Step, host: Host) -> None:
