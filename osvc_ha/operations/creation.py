@@ -16,6 +16,7 @@ from osvc_ha.cluster.stores import KINDS as STORES
 from osvc_ha.cluster.stores import store_listeners
 from osvc_ha.cluster.types import Cluster, Object, Sections, filled, short_name
 from osvc_ha.planner.errors import ConfigError
+from osvc_ha.planner.values import TRUE
 
 PATH = re.compile(r"(?=.{,60}\Z)[a-z]([a-z0-9-]*[a-z0-9])?/svc/[a-z]([a-z0-9-]*[a-z0-9])?\Z")
 # The values that a template takes without listing them: labels, and the servers' settings.
@@ -108,7 +109,9 @@ def creations(name: str, path: str, values: Mapping[str, str], cluster: Cluster,
     etcd = _choose_etcd(path, values, cluster) if "etcd" in kind.needs else ""
     if etcd == SHARED_ETCD and path not in cluster.objects:
         values = {**OF_SHARED_ETCD, **values}
-    wanted = [*needed, *([(etcd, KINDS["etcd"], {"logins": "true"} if etcd == SHARED_ETCD else {})] if etcd else ()), (path, kind, values)]
+    elif "etcd" in kind.needs and path not in cluster.objects:
+        values = {**_fit_to_etcd(path, values, cluster), **values}
+    wanted = [*needed, *([(etcd, KINDS["etcd"], {})] if etcd else ()), (path, kind, values)]
     for where, made, _ in wanted:
         if (where in cluster.objects and not _has(cluster.objects[where], made.system)) or (where == path and made is not kind):
             raise ConfigError(f"{where} is needed as a service of {made.system}, and that name is taken; choose another name or namespace")
@@ -121,6 +124,20 @@ def _choose_etcd(path: str, values: Mapping[str, str], cluster: Cluster) -> str:
     if named := given.get("etcd") or given.get("etcd_hosts"):
         return SHARED_ETCD if named == SHARED_ETCD else ""
     return SHARED_ETCD if given.get("image") and not cluster.objects.keys() & {path, own} else own
+
+
+def _fit_to_etcd(path: str, values: Mapping[str, str], cluster: Cluster) -> Dict[str, str]:
+    """Return the values that a new store needs for its etcd. The template's own are for that of its namespace, with logins."""
+    if values.get("etcd_hosts"):
+        return {"etcd_root": ""}
+    etcd = cluster.objects.get(beside(path, values.get("etcd") or "etcd"))
+    if etcd is None:
+        return {}
+    directory = next(values_of(etcd, "etcd", "directory"), "") or f"/var/lib/osvc_ha/etcd/{short_name(etcd.path)}"
+    files = {key: f"{directory}/{name}" for key, name in _FILES.items()}
+    if next(values_of(etcd, "etcd", "logins"), "").lower() not in TRUE:
+        return {**files, "etcd_cert": f"{directory}/member.pem", "etcd_root": ""}
+    return files if values.get("etcd") else {}
 
 
 def _refuse_wrong_application(creation: Creation, cluster: Cluster, template: Sections) -> None:

@@ -47,11 +47,22 @@ def test_what_is_needed_is_made_once_and_ports_never_clash(create):
 def test_ten_projects_with_an_image_share_one_etcd(create):
     """It has logins. A namespace that has an etcd keeps it, and a repeated command makes nothing."""
     made = {path: values for number in range(10) for path, values in create("postgres", f"p{number}/svc/db", image="postgres:17").items()}
-    assert {path: values for path, values in made.items() if path.endswith("/etcd")} == {"osvc-ha/svc/etcd": {"logins": "true"}}
+    assert {path: values for path, values in made.items() if path.endswith("/etcd")} == {"osvc-ha/svc/etcd": {}}
     assert {made[f"p{number}/svc/db"]["etcd_root"] for number in range(10)} == {"/var/lib/osvc_ha/etcd/osvc-ha.etcd/root.password"}
     assert create("postgres", "p3/svc/db") == {}
     create("postgres", "old/svc/pg")
     assert "etcd" not in create("postgres", "old/svc/db", image="postgres:17")["old/svc/db"]
+
+
+def test_a_store_logs_in_to_its_etcd_unless_that_has_no_logins(create):
+    """An etcd from before has none, and that cannot be changed."""
+    create("etcd", "old/svc/etcd", logins="false")
+    old = create("postgres", "old/svc/pg")["old/svc/pg"]
+    assert (old["etcd_cert"], old["etcd_root"]) == ("/var/lib/osvc_ha/etcd/old.etcd/member.pem", "")
+    create("etcd", "new/svc/etcd")
+    assert "etcd_root" not in create("postgres", "new/svc/pg")["new/svc/pg"]
+    assert create("postgres", "far/svc/pg", etcd="new/svc/etcd")["far/svc/pg"]["etcd_root"].endswith("/new.etcd/root.password")
+    assert create("postgres", "own/svc/pg", etcd_hosts="10.0.0.9:2379")["own/svc/pg"]["etcd_root"] == ""
 
 
 def test_traefik_gets_the_ports_that_browsers_expect_or_none(create):

@@ -5,6 +5,7 @@ import json
 import os
 import re
 import signal
+from pathlib import Path
 
 import yaml
 from operated import PATIENCE, Operated
@@ -18,6 +19,11 @@ from osvc_ha.machine.accounts import give, own_folder, run_as
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.systems.patroni.client.process import find
 from osvc_ha.systems.patroni.config import Config
+
+
+def read_default(template, key):
+    text = (Path(__file__).parents[2] / f"service_templates/3/{template}.conf").read_text()
+    return re.search(rf"^{key} = (.*)$", text, re.MULTILINE)[1]
 
 
 class Nodes(Operated, PatroniLab):
@@ -45,10 +51,11 @@ class Nodes(Operated, PatroniLab):
         return self.as_postgres("etcdctl", url, *tls, "--dial-timeout=30s", "--command-timeout=30s", *words)
 
     def require_logins(self):
-        """As in the etcd that stores with an image share."""
+        """With the values of the templates."""
         folder = self.directory("n1") / "etcd"
-        self.give("etcd", logins="true")
-        self.give("patroni", etcd_cert=folder / "client.pem", etcd_root=folder / "root.password")
+        self.give("etcd", logins=read_default("etcd", "logins"))
+        for key in ("etcd_cert", "etcd_root"):
+            self.give("patroni", **{key: folder / Path(read_default("postgres-patroni", key)).name})
 
     def patronictl(self, node, *words):
         return self.as_postgres(find_program("patronictl"), "-c", self.directory(node) / "pg/patroni.yml", *words)

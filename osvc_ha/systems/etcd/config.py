@@ -81,5 +81,5 @@ def parse(keywords: Mapping[str, str]) -> Config:
     if config.port == config.peer_port:
         raise ConfigError(f"service {config.path}: peer_port={config.port} is the port for clients; choose another")
     if config.logins and not config.issues:
-        raise ConfigError(f"service {config.path}: logins=true needs the certificates of password_file; set it, and remove tls_cert")
+        raise ConfigError(f"service {config.path}: logins=true needs password_file; without it, or with tls_cert, set logins=false")
     return replace(config, directory=config.directory or f"/var/lib/osvc_ha/etcd/{short_name(config.path)}")

@@ -1,4 +1,4 @@
-"""An etcd with logins, as the stores with an image share it."""
+"""An etcd with logins, as the templates make it and the stores with an image share it."""
 
 import base64
 import json

@@ -108,6 +108,8 @@ def _text(keyword: str, file: str, host: Host) -> str:
     text = host.read(Path(file))
     if text is None:
         way = "start etcd on this node first, or copy it from one of etcd's nodes" if "etcd" in keyword else "put it on every node"
+        if keyword == "etcd_root":
+            way += "; for an etcd with logins=false, empty etcd_root, and name its member.pem in etcd_cert"
         raise ConfigError(f"{keyword}={file}: no such file; {way}")
     return text
 
