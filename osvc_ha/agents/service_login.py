@@ -14,11 +14,11 @@ import json
 from collections.abc import Mapping
 from contextlib import suppress
 from pathlib import Path
-from typing import Any, Dict, Tuple
+from typing import Any, Dict, List, Tuple
 from urllib.parse import quote, urlencode
 
 from osvc_ha.agents import raw, rest
-from osvc_ha.agents.config_files import superseding
+from osvc_ha.agents.config_files import config_file, superseding
 from osvc_ha.agents.sockets import find_agent
 from osvc_ha.cluster.alphabets import shown
 from osvc_ha.cluster.reading import parse_json
@@ -125,6 +125,12 @@ class Sec:
         done = self._host.run(["om", raw.short(self.path), *words], OM_SECONDS, text)
         if done.code:
             raise ApplyError(f"om {self.path} {' '.join(words)}: {done.words}")
+
+
+def list_secs(namespace: str, host: Host) -> List[str]:
+    """Return the paths of the sec objects that this node has in a namespace. The agent's files are much cheaper than its status."""
+    names = host.names(config_file(f"{namespace}/sec/any").parent)
+    return [f"{namespace}/sec/{name.removesuffix('.conf')}" for name in names if name.endswith(".conf")]
 
 
 SECRETS = "/etc/osvc_ha/secrets"

@@ -63,7 +63,7 @@ def urls_of(path: str, cluster: Cluster, revealed: bool, host: Host) -> Iterator
         else:
             yield listener.name, f"{'http' + 's' * listener.check_tls if listener.check.takes_path else 'tcp'}://{joined(*at)}"
     for binding in bindings_of(service)[0]:
-        if login := logins.read_login(binding, host):
+        if binding.login and (login := logins.read_login(binding, host)):
             _, store, database, *_ = access_of(binding, cluster, stores)
             password = login.password if revealed else "PASSWORD"
             yield binding.name, store.uri(store.at, binding.user(login.generation), password, database or store.database)

@@ -167,6 +167,12 @@ def _binding(path: str, name: str, options: Mapping[str, str]) -> Binding:
     return Binding(path, name, beside(path, values.pop("")), share=share, **values)
 
 
+def may_be_sec_of(sec: str, path: str) -> bool:
+    """Could a binding of this application have this sec object? Only the login in it can tell for certain."""
+    namespace, _, name = path.split("/")
+    return sec.startswith(f"{namespace}/sec/" + f"{name}-bind-"[: LONGEST - 9])
+
+
 def beside(path: str, other: str) -> str:
     """Return the full path of a service that another one names. A short name is in the same namespace."""
     return "/".join((*path.split("/")[: max(0, 2 - other.count("/"))], other))
@@ -257,6 +263,7 @@ class Login:
     """Holds a binding's login. It is one key of the sec object, so it changes as a whole, and the other keys follow from it.
 
     key: the binding's. granted: the digest of the Access that the store has got. rotating: the login before this one still works.
+    stores: the path of each one that may have the login. A scheme, such as redis, stands for all stores of that kind.
     """
 
     key: str
@@ -264,3 +271,4 @@ class Login:
     generation: int = 0
     granted: str = ""
     rotating: bool = False
+    stores: Tuple[str, ...] = ()

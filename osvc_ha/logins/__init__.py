@@ -57,10 +57,16 @@ def read_admin_password(store: Store, host: Host) -> str:
 
 def read_login(binding: Binding, host: Host) -> Optional[Login]:
     """Return the login in a binding's sec object; None without a readable one."""
+    return read_record(binding.sec, host)
+
+
+def read_record(sec: str, host: Host) -> Optional[Login]:
+    """Return the login in a sec object, whichever binding it is of; None without a readable one."""
     try:
-        known = json.loads(service_login.Sec(binding.sec, host).read_plain(RECORD))
+        known = json.loads(service_login.Sec(sec, host).read_plain(RECORD))
+        known["stores"] = tuple(known.get("stores", ()))
         login = Login(**{name: known[name] for name in Login.__dataclass_fields__})
-    except (ValueError, TypeError, KeyError):
+    except (ValueError, TypeError, KeyError, AttributeError):
         return None
     note(login.password)
     return login

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import contextmanager
-from typing import Any, Dict, Optional
+from typing import Any, Dict, List, Optional
 
 from pymongo import MongoClient
 from pymongo.errors import OperationFailure, PyMongoError
@@ -83,6 +83,15 @@ def grant_login(access: Access, user: str, password: str, admin: str, host: Host
                 client[part.database].command("createRole", MARK, privileges=[named], roles=[], writeConcern=MAJORITY)
         fields = {"pwd": password, "roles": roles, "customData": {"osvc_ha": access.binding.key}}
         database.command("updateUser" if maker else "createUser", user, **fields, writeConcern=MAJORITY)
+        # A user belongs to a database, so a binding that had another one before has left its users there.
+        for earlier in _list_users(client, access):
+            if earlier["db"] != access.database:
+                client[earlier["db"]].command("dropUser", earlier["user"], writeConcern=MAJORITY)
+
+
+def _list_users(client: Any, access: Access) -> List[Dict[str, Any]]:
+    """Return the users that a binding has made, in all databases."""
+    return list(client.admin.command("usersInfo", {"forAllDBs": True}, filter={"customData.osvc_ha": access.binding.key})["users"])
 
 
 def _list_roles(access: Access) -> Iterator[Dict[str, str]]:
@@ -95,9 +104,10 @@ def _list_roles(access: Access) -> Iterator[Dict[str, str]]:
 
 def revoke_login(access: Access, user: str, admin: str, host: Host) -> None:
     """Remove the user. Its sessions lose their rights."""
-    with _open_database(access, admin) as database:
-        if _read_maker(database, user) == access.binding.key:
-            database.command("dropUser", user, writeConcern=MAJORITY)
+    with open_client(access.store, access.store.admin, admin, access.store.database, SECONDS) as client:
+        for found in _list_users(client, access):
+            if found["user"] == user:
+                client[found["db"]].command("dropUser", user, writeConcern=MAJORITY)
 
 
 def drop_database(access: Access, admin: str, host: Host) -> None:

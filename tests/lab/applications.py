@@ -44,7 +44,10 @@ class Application:
         self.bind(**options)
 
     def bind(self, **options):
-        config = {"env": labels_of("db", self.lab.path, **options), "app#1": {"type": "haapplication", "directory": str(self.folder)}}
+        return self.label(labels_of("db", self.lab.path, **options))
+
+    def label(self, labels):
+        config = {"env": labels, "app#1": {"type": "haapplication", "directory": str(self.folder)}}
         self.lab.others[self.path] = {"scope": ["n1"], "instances": {"n1": {"avail": "up"}}, "config": config}
         self.lab.publish()
         return self
@@ -60,6 +63,11 @@ class Application:
         done = self.do("start")
         assert done.code == 0 and self.sec.read_plain("password") not in done.out + done.err, done
         return self.uri
+
+    def restart(self):
+        for verb in ("stop", "start"):
+            done = self.do(verb)
+            assert done.code == 0, done
 
     @property
     def uri(self):
@@ -81,4 +89,5 @@ class Application:
 if __name__ == "__main__":
     secs = sys.argv.pop(1)
     service_login.Sec = lambda path, host: FolderSec(secs, path)
+    service_login.list_secs = lambda namespace, host: [f"{namespace}/sec/{name}" for name in host.names(Path(secs, namespace, "sec"))]
     main()

@@ -60,7 +60,7 @@ def _generations(known: Iterable[Optional[Login]]) -> str:
 def use(target: Target, generations: str) -> None:
     """Write this node's files, as soon as its agent has the new logins."""
     cluster, host = target.read(), target.host
-    bindings = desired(target.config, cluster, Verb.START).bindings
+    bindings = [binding for binding in desired(target.config, cluster, Verb.START).bindings if binding.login]
     if not host.wait(lambda: _generations(read_login(binding, host) for binding in bindings) == generations, 30.0, 0.2):
         raise ApplyError(f"the agent on {cluster.local} has not got the new logins; repeat this command")
     reconcile(SYSTEM, target.config, cluster, Verb.PROVISION, host)

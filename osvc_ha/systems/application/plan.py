@@ -27,7 +27,7 @@ from osvc_ha.planner.guard import refuse_unresolved
 from osvc_ha.planner.types import Facts, Plan, Step, Verb
 
 from .config import BINDINGS, CLOSED, ENV, FENCED, HEALTH, HOSTS, LOADED, NONE, PROXY, WATCHED, Config
-from .state import HEALTHY, STARTING, Actual, Desired, rendering
+from .state import HEALTHY, STARTING, Actual, Desired, Leftover, rendering
 
 CLOSE_SECONDS = 10.0
 
@@ -175,9 +175,20 @@ def _start(actual: Actual, desired: Desired) -> Iterator[Step]:
         )
     if not actual.started:
         yield Step("mark", "started", "OpenSVC starts the application on this node")
+        # Once for each start, and after the containers: until then they may use the login.
+        for left in actual.leftovers:
+            if left.stores:
+                yield Step("retire", left.binding.name, f"{left.binding.label} no longer names {_name_stores(left)}", context=left)
+
+
+def _name_stores(left: Leftover) -> str:
+    return " or ".join(store.path for store in left.stores)
 
 
 def _remove(actual: Actual, desired: Desired) -> Iterator[Step]:
+    # First, because a binding's sec object also has the record of its earlier stores.
+    for left in actual.leftovers if desired.last else ():
+        yield Step("forget", left.binding.name, "the service is unprovisioned; the data of its earlier binding stays", context=left)
     for binding in desired.bindings if desired.last else ():
         if (login := actual.bound[binding.name].login) and login.key == binding.key:
             data = f"is dropped, by {binding.label}.drop_on_purge" if binding.name in desired.dropped else "stays"
@@ -208,6 +219,10 @@ def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
     found += [_lacking(file) for name, file in desired.given.items() if file.source and not actual.sources[name]]
     if any(bound.login and bound.login.rotating for bound in actual.bound.values()):
         found.append(f"the old logins still work; `osvc-ha rotate-password {desired.config.path} --finish --yes` ends them")
+    for left in actual.leftovers:
+        if left.stores:
+            remedy = "restart or move the application while that store runs"
+            found.append(f"{left.binding.label} no longer names {_name_stores(left)}, where its login may still work; {remedy}")
     health = actual.files.get(HEALTH, HEALTHY)
     return (*found, *(() if health in (HEALTHY, STARTING) else (health,)))
 

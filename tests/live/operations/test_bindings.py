@@ -1,14 +1,16 @@
 """Applications get their own logins in Redis and MongoDB."""
 
+import json
 import os
 import sys
+from contextlib import suppress
 from pathlib import Path
 
 import pytest
-from applications import Application
+from applications import Application, labels_of
 from pymongo import MongoClient
 from pymongo.errors import OperationFailure
-from redis import AuthenticationError, Redis
+from redis import AuthenticationError, Redis, RedisError
 from redis.exceptions import NoPermissionError
 
 pytestmark = pytest.mark.timeout(500)
@@ -85,6 +87,83 @@ def test_applications_share_a_redis_without_reaching_each_other(redis):
     assert (master.info("keyspace"), master.acl_users()) == ({}, ["default"])
 
 
+def test_a_redis_is_one_application_s_own_until_it_names_another(redis):
+    """No number is chosen for it: a client that takes only host and port uses database 0, which no ACL can close."""
+    redis.nodes = ("n1",)
+    redis.start_front_doors()
+    redis.start("n1")
+    shop, worker = Application(redis, "shop"), Application(redis, "worker")
+    assert Redis.from_url(shop.start()).set("order", 7)
+    for options in ({}, {"database": 1}):
+        assert "is used by demo/svc/shop" in worker.bind(**options).do("start").err
+        assert not [user for user in redis.at("n1").acl_users() if "worker" in user]
+    shop.bind(share="worker")
+    assert Redis.from_url(worker.bind().start()).get("order") == b"7"
+
+
+def test_a_removed_binding_loses_its_login_at_the_next_start(redis):
+    """Not while the application runs, not for a wrong label, and not at the cost of a start. Its data stays."""
+    redis.nodes = ("n1",)
+    redis.start_front_doors()
+    redis.start("n1")
+    shop = Application(redis, "shop")
+    first = shop.start()
+    assert Redis.from_url(first).set("order", 7)
+    for wrong in (labels_of("db", "rdeis"), {"osvc.bind.db.share": "worker"}):
+        shop.label(wrong).restart()
+        assert Redis.from_url(first).ping()
+
+    assert shop.label({}).do("start").code == 0
+    assert Redis.from_url(first).ping()
+    redis.stop("n1")
+    shop.restart()
+    assert "osvc.bind.db no longer names demo/svc/redis" in shop.do("status").err
+    redis.start("n1")
+    assert redis.host.wait(lambda: is_answering(first), 60)
+    shop.restart()
+    with pytest.raises(AuthenticationError):
+        Redis.from_url(first).ping()
+    assert "no longer" not in shop.do("status").err
+
+    second = shop.bind().start()
+    assert second != first
+    assert Redis.from_url(second).get("order") == b"7"
+    # As an earlier version has written it.
+    record = json.loads(shop.sec.read_plain("osvc_ha"))
+    del record["stores"]
+    shop.sec.put("osvc_ha", json.dumps(record))
+    shop.label({}).purge()
+    with pytest.raises(AuthenticationError):
+        Redis.from_url(second).ping()
+
+
+def test_a_binding_that_gets_another_store_loses_its_login_in_the_first(redis):
+    """The second store is a plain server at the port of its listener."""
+    redis.nodes = ("n1",)
+    redis.start_front_doors()
+    redis.start("n1")
+    shop = Application(redis, "shop")
+    first = shop.start()
+    address, port = redis.addresses["n1"], redis.spare_ports[0]
+    settings = redis.write("other.conf", f"bind {address}\nport {port}\nprotected-mode no\nsave ''\ndir {redis.run.directory}\n")
+    redis.run.start("other", ["redis-server", str(settings)])
+    labels = {**redis.labels(), "osvc.l4.port": str(port), "osvc.l4.target_port": str(port)}
+    labels = {key: value for key, value in labels.items() if key.count(".") == 2}
+    redis.others["demo/svc/other"] = {"scope": ["n1"], "instances": {"n1": {"avail": "up"}}, "config": {"env": labels}}
+    shop.label(labels_of("db", "other")).restart()
+    assert shop.uri != first
+    assert Redis.from_url(shop.uri).ping()
+    with pytest.raises(AuthenticationError):
+        Redis.from_url(first).ping()
+    assert "no longer" not in shop.do("status").err
+
+
+def is_answering(uri):
+    with suppress(RedisError):
+        return Redis.from_url(uri).ping()
+    return False
+
+
 @pytest.mark.skipif(not (QUEUES / "installed").exists(), reason="`make queues` installs RQ, Celery and BullMQ")
 def test_job_queues_work_with_the_default_rights(redis):
     """Each runs a job and finds its worker. Redis denies nothing, not even a command whose error a library hides."""
@@ -151,6 +230,10 @@ def test_each_application_has_its_own_database_in_mongodb(mongo):
     assert ask(first, "shop", "count", "orders") == 1
     shop.rotate("--finish")
     assert [ask(uri, "shop", "count", "orders") for uri in (first, second)] == ["AuthenticationFailed", 1]
+    renamed = shop.bind(database="stats").start()
+    assert ask(second, "shop", "count", "orders") == "AuthenticationFailed"
+    shop.label({}).restart()
+    assert ask(renamed, "stats", "count", "hours") == "AuthenticationFailed"
     shop.purge()
     assert ask(shop.bind(databases="stats", drop_on_purge=True).start(), "shop", "count", "orders") == 1
     shop.purge()

@@ -65,8 +65,13 @@ def test_each_application_has_its_own_database_from_its_start_to_its_purge(lab):
     lab.sql("n1", f"""ALTER ROLE "{shop.sec.read_plain("user")}" PASSWORD 'lost'""")
     assert sql(shop.start(), "SELECT 1")
 
-    shop.purge()
+    shop.label({}).restart()
     assert "authentication failed" in refusal(second)
+    third = shop.bind().start()
+    assert sql(third, "SELECT n FROM orders") == [(7,)]
+
+    shop.purge()
+    assert "authentication failed" in refusal(third)
     assert sql(shop.bind(databases="stats", drop_on_purge=True).start(), "SELECT n FROM orders") == [(7,)]
     shop.purge()
     assert lab.sql("n1", "SELECT datname FROM pg_database WHERE oid > 16000 ORDER BY 1").split() == ["mine", "tenant", "wiki"]

@@ -42,7 +42,7 @@ from osvc_ha.systems.application.plan import desired
 from osvc_ha.systems.application.state import Actual
 from osvc_ha.systems.application.state.rendering import KEYS
 
-from . import given, logins, mounted, network
+from . import given, leftovers, logins, mounted, network
 
 WATCHER = f"{__name__}.watcher"
 PID = "proxy.pid"
@@ -62,6 +62,7 @@ def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
     group = not files or os.stat(config.directory).st_gid == _group(config)
     sources = given.sources(wanted.given, host)
     found = Actual(bound, files, group=group, sources=sources, installed=given.installed(config, sources, host))
+    found = replace(found, leftovers=leftovers.find_leftovers(wanted, bound, cluster, host))
     if config.engine == NONE:
         return found
     proxy = processes.confirm(processes.pid_in(config.file(PID), host), lambda process: _is_proxy(process, config), host)
@@ -217,6 +218,7 @@ def _remove(config: Config, step: Step, host: Host) -> None:
 
 DO: Mapping[str, Do] = {
     **logins.DO,
+    **leftovers.DO,
     "connect": _connect,
     "write": _write,
     "install": given.install,

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import Callable, Mapping
 from dataclasses import asdict, replace
-from typing import Dict
+from typing import Dict, Tuple
 
 from osvc_ha.agents import service_login
 from osvc_ha.cluster.bindings import Access, Binding, Login
@@ -48,7 +48,16 @@ def establish(access: Access, login: Login, config: Config, host: Host) -> None:
             raise ApplyError(refusal)
 
     repeat_action(store.path, grant, config.ready_timeout, host)
-    publish(access, replace(login, granted=access.digest), config, host)
+    earlier = login.stores if login.granted == access.digest else read_stores(access.binding, login, host)
+    stores = tuple(dict.fromkeys((*earlier, store.path)))
+    publish(access, replace(login, granted=access.digest, stores=stores), config, host)
+
+
+def read_stores(binding: Binding, login: Login, host: Host) -> Tuple[str, ...]:
+    """Return the stores that may have a login. Of one that an earlier version has made, only the scheme in its URI is known."""
+    if login.stores or not login.granted:
+        return login.stores
+    return (service_login.Sec(binding.sec, host).read_plain("uri").partition(":")[0],)
 
 
 def retire(access: Access, generation: int, config: Config, host: Host) -> None:

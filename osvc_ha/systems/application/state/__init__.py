@@ -9,6 +9,7 @@ from typing import Dict, NamedTuple, Optional, Tuple
 from osvc_ha.cluster.bindings import Access, Binding, Login
 from osvc_ha.cluster.given_files import GivenFile
 from osvc_ha.cluster.node_ports import Restriction
+from osvc_ha.cluster.stores import Store
 from osvc_ha.planner.types import Verb
 from osvc_ha.systems.application.config import STARTED, Config
 
@@ -25,6 +26,17 @@ class Bound(NamedTuple):
     published: Mapping[str, str] = {}
     refused: str = ""
     silent: str = ""
+
+
+class Leftover(NamedTuple):
+    """Describes a login that its binding has left behind. binding: without a store. stores: those that may still have the login.
+
+    removed: no label asks for this login any more. Otherwise the binding has another store now.
+    """
+
+    binding: Binding
+    stores: Tuple[Store, ...]
+    removed: bool
 
 
 class Network(NamedTuple):
@@ -55,6 +67,7 @@ class Actual:
     """The node process has the order to watch the containers. ``watcher`` is its pid then."""
     admitted: str = ""
     """The bridge that the firewall lets through to private stores."""
+    leftovers: Tuple[Leftover, ...] = field(default=(), repr=False)
 
     @property
     def old_watcher(self) -> int:
