@@ -193,12 +193,15 @@ class _Draft:
         self._carry_dynamic()
         self._carry_variables()
         arguments = self._carry_arguments()
+        working_dir = self._keys.take("working_dir")
         self._account_for_rest(path)
 
         def write_config(hides: bool) -> Sections:
             settings = (self._spell(name, value, hides) for name, value in options.items())
             words = (f"{option}={self._spell(name, value, hides)}" for option, name, value in arguments)
             names = [f"--dns={self._resolver}", "--dns-option=ndots:0"] * bool(self._resolver)
+            if working_dir:
+                names.append(f"--workdir={working_dir}")
             server = {**template[CONTAINER], "run_args": f"{template[CONTAINER]['run_args']} {joined((*words, *names))}".strip()}
             return {**template, CONTAINER: server, "env": {**env, "options": " ".join(settings)}}
 
@@ -284,9 +287,7 @@ class _Draft:
             self._texts[name := _name_copy(target)] = container.files[target]
             yield f"{{env.directory}}/{name}:{target}:ro"
         for name, store in self._static.items():
-            if re.fullmatch(r"(?i)certificatesresolvers\.[^.]+\.acme\.storage", name) and not find_mount(
-                container, f"/{store.lstrip('/')}"
-            ):
+            if re.fullmatch(r"(?i)certificatesresolvers\.[^.]+\.acme\.storage", name) and not find_mount(container, store):
                 raise Kept(f"ACME's {store} is in no volume, so each start would order all certificates again")
 
     def _carry_dynamic(self) -> None:

@@ -150,3 +150,4 @@ def test_relative_paths_begin_where_traefik_starts(run, folder, fields):
     volumes = [SOCKET, f"./conf:{folder}/conf:ro", f"acme:{folder}/certs"]
     assert run("--proxy=proxy", command=["--configFile=conf/main.yml"], volumes=volumes, **fields).code == 0
     assert f"acme.storage={folder}/certs/acme.json" in read_values()["options"]
+    assert ("--workdir=/srv" in Path("opensvc/svc/proxy.conf").read_text()) == bool(folder)
