@@ -30,6 +30,8 @@ TRAEFIK_TLS = f"{TRAEFIK_DYNAMIC}/osvc_ha_tls.yml"
 # In the watched folder: the router of Traefik's API. The line that begins so has its ``user:password``.
 TRAEFIK_LOGIN_FILE = "osvc_ha_api.yml"
 TRAEFIK_LOGIN_LINE = "# login: "
+# In the directory of a Redis or MongoDB: the data that each purge has left.
+PURGED = "purged"
 LOG_FORMATS = ("text", "json", "journald")
 
 

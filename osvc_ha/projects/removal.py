@@ -10,7 +10,7 @@ from typing import Dict, List, NamedTuple, Tuple
 
 from osvc_ha.agents.service_login import Sec, kept_at
 from osvc_ha.cluster.bindings import bindings_of
-from osvc_ha.cluster.conventions import SNAPSHOT_DISK, locate_carried, locate_folder
+from osvc_ha.cluster.conventions import PURGED, SNAPSHOT_DISK, locate_carried, locate_folder
 from osvc_ha.cluster.imported import PROJECT
 from osvc_ha.cluster.labels import ENABLE, discover
 from osvc_ha.cluster.networks import find_network, has_table
@@ -71,7 +71,12 @@ def list_data(service: Object) -> Iterator[str]:
     """Yield the files and folders of a service that a purge leaves on each node."""
     name = short_name(service.path)
     folders = (filled(service.env.get(key, ""), service) for key in ("folder", "directory"))
-    yield from (folder for folder in folders if folder.startswith(OURS) and name in folder)
+    for folder in filter(None, folders):
+        if folder.startswith(OURS) and name in folder:
+            yield folder
+        elif find_store_system(service):
+            # The user has chosen this directory, so only a part of it is ours.
+            yield f"{folder}/{PURGED}"
     yield from (locate_folder(service.path),) if way_of(service.config) and "folder" not in service.env else ()
     yield locate_carried(service.path)
     if (settings := service.env.get("settings", "")).startswith(f"/etc/osvc_ha/{name}."):

@@ -37,6 +37,7 @@ MONGO = Subject(
     wrong=("port", "http"),
     owned=("mongo/mongod.conf", "mongo/mongod.pid"),
     body=Processes(),
+    stays=("mongo/purged/*",),
     restless=("*.log", "mongo/data/*"),
     lacking=_lacking,
     unready=unready("mongod", ready_timeout="2"),

@@ -25,6 +25,7 @@ REDIS = Subject(
     wrong=("port", "http"),
     owned=("redis/server/redis.conf", "redis/server/redis.pid", "redis/sentinel/sentinel.conf", "redis/sentinel/sentinel.pid"),
     body=Processes(),
+    stays=("redis/purged/*",),
     restless=("*.log", "*.conf", "*.rdb", "*.aof", "*.manifest"),
     unready=unready("redis_server", "redis-server"),
     seconds=90.0,

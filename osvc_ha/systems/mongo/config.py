@@ -71,7 +71,7 @@ class Config:
         required_with="tls",
     )
     directory: str = keyword.folder(
-        "Where mongod's configuration, data, log, socket and pid file go. Unprovisioning removes them.",
+        "Where mongod's configuration, data, log, socket and pid file go. A purge moves the data to `purged`, and removes the rest.",
         "/var/lib/osvc_ha/mongo/<replica_set>",
         derived=True,
     )

@@ -46,7 +46,7 @@ class Config:
     tls_key: str = keyword.file("Its key. Required with tls.", required_with="tls")
     directory: str = keyword.file(
         "Where first configurations, data, logs and pid files go: one folder for server, one for Sentinel; both writable. "
-        "Unprovisioning removes them.",
+        "A purge moves the data to `purged`, and removes the rest.",
         "/var/lib/osvc_ha/redis/<group>",
         derived=True,
     )

@@ -135,5 +135,5 @@ def test_a_replica_set_in_containers_is_handed_over_comes_back_and_goes(containe
     lab.wait("no mongod", lambda: not any(podman(lab, name, "ps", "--all", "--quiet") for name in lab.names))
     lab.wait("no service", lambda: not any(known(lab, name, MONGO) for name in lab.names))
     for name in lab.names:
-        left = lab.machines.run(name, ["find", "/var/lib/osvc_ha/mongo", "-type", "f"]).out
+        left = lab.machines.run(name, ["find", "/var/lib/osvc_ha/mongo", "-type", "f", "-not", "-path", "*/purged/*"]).out
         assert left == "", f"{name}: {left}"

@@ -83,11 +83,13 @@ def test_a_killed_follower_is_started_again_within_a_minute_or_so(serving: HaLab
     agree(serving)
 
 
-def test_purged_services_leave_nothing_on_disk(serving: HaLab) -> None:
-    """Unprovisioning takes processes, configurations and data away, on every node."""
+def test_purged_services_leave_only_their_data_on_disk(serving: HaLab) -> None:
+    """Unprovisioning takes processes and configurations away, and sets the data aside, on every node."""
     purge(serving, *SERVICES)
     for name in serving.names:
-        left = serving.machines.run(name, ["find", "/var/lib/osvc_ha/redis", "/etc/osvc_ha", "-type", "f"]).out
+        left = serving.machines.run(
+            name, ["find", "/var/lib/osvc_ha/redis", "/etc/osvc_ha", "-type", "f", "-not", "-path", "*/purged/*"]
+        ).out
         assert left == "", f"{name}: {left}"
         running = serving.machines.run(name, ["sh", "-c", "pgrep -fa '^redis-|^haproxy'; ls /run/osvc_ha/node/jobs"]).out
         assert running == "", f"{name}: {running}"
@@ -160,4 +162,4 @@ def test_redis_in_containers_is_handed_over_and_comes_back(contained: HaLab) -> 
     purge(lab, REDIS)
     for name in lab.names:
         assert said(lab, name, "podman ps --all --quiet") == ""
-        assert lab.machines.run(name, ["find", "/var/lib/osvc_ha/redis", "-type", "f"]).out == "", name
+        assert lab.machines.run(name, ["find", "/var/lib/osvc_ha/redis", "-type", "f", "-not", "-path", "*/purged/*"]).out == "", name

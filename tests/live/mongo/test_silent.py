@@ -6,11 +6,14 @@ import signal
 import threading
 import time
 from dataclasses import replace
+from urllib.parse import quote
 
 import pytest
+from pymongo import MongoClient
 
 from osvc_ha.host import Host
-from osvc_ha.lab.processes import listening
+from osvc_ha.lab.mongo_program import find_mongod
+from osvc_ha.lab.processes import Run, listening
 from osvc_ha.planner.errors import HaError, NotConverged, ObserveError
 from osvc_ha.planner.types import Status, Verb
 from osvc_ha.systems.mongo.client import process, reading
@@ -75,7 +78,8 @@ def test_stop_ends_one_that_does_not_listen_yet(shared, go):
 
 
 def test_unprovision_takes_no_data_away_under_a_process(shared, go):
-    """The directory goes when the process has ended, and not before."""
+    """The data is set aside when the process has ended, and not before. A plain mongod opens it."""
+    shared.ask(shared.primary(), "insert", "kept", documents=[{"_id": 7}], writeConcern={"w": 3})
     shared.leaving = {"n3"}
     seen = []
 
@@ -84,7 +88,14 @@ def test_unprovision_takes_no_data_away_under_a_process(shared, go):
 
     shared.reconcile("n3", Verb.UNPROVISION, report)
     assert seen == [("remove", True), ("stop", True), ("remove-directory", False)]
-    assert not (shared.directory / "n3").exists()
+    assert [path.name for path in (shared.directory / "n3").iterdir()] == ["purged"]
+    (aside,) = (shared.directory / "n3/purged").iterdir()
+    with Run() as run:
+        socket = run.directory / "plain.sock"
+        alone = "--nounixsocket", f"--bind_ip={socket}", "--setParameter=recoverFromOplogAsStandalone=true"
+        run.start("plain", [find_mongod(), f"--dbpath={aside}", *alone])
+        with MongoClient(f"mongodb://{quote(str(socket), safe='')}", serverSelectionTimeoutMS=90_000) as client:
+            assert client.admin.kept.find_one() == {"_id": 7}
 
 
 def test_a_second_start_waits_for_the_first_ones_mongod(shared, go):

@@ -31,7 +31,7 @@ def owners(folder):
 
 
 def test_mongod_runs_as_the_account_that_is_named(of_nobody):
-    """One that root began goes on under it, with its data; it reads a copy of root's keyfile, and unprovisioning leaves nothing."""
+    """One that root began goes on under it, with its data; it reads a copy of root's keyfile, and unprovisioning leaves only the data."""
     uid, home = pwd.getpwnam(USER).pw_uid, of_nobody.directory
     of_nobody.own["n1"] = {"user": ""}
     of_nobody.placed = {"n1", "n2"}
@@ -51,7 +51,7 @@ def test_mongod_runs_as_the_account_that_is_named(of_nobody):
     assert Path(of_nobody.keywords["keyfile"]).stat().st_uid == 0
     of_nobody.leaving = {"n1", "n2"}
     of_nobody.reconcile("n1", Verb.UNPROVISION)
-    assert [path.name for path in (home / "n1").rglob("*")] == []
+    assert [path.name for path in (home / "n1").iterdir()] == ["purged"]
 
 
 def test_an_account_that_does_not_exist_is_named(make_group):

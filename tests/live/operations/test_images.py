@@ -39,7 +39,7 @@ def assert_nothing_is_left(lab, engine):
     for node in lab.nodes:
         lab.must(node, f"apply {lab.system} unprovision")
     left = [file.name for node in lab.nodes for file in Path(read_config(lab, node).directory).glob("*")]
-    assert engine.must("ps", "-aq") == "" and all(name.startswith("before-restore") for name in left), left
+    assert engine.must("ps", "-aq") == "" and all(name.startswith(("before-restore", "purged")) for name in left), left
 
 
 def assert_redis_is_as_it_was(lab, node):

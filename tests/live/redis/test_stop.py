@@ -1,5 +1,10 @@
 """STOP on real servers: the planned handover."""
 
+from pathlib import Path
+
+from redis import Redis
+
+from osvc_ha.lab.processes import Run
 from osvc_ha.planner.types import Status, Verb
 from osvc_ha.systems.redis.state import Health
 
@@ -43,9 +48,20 @@ def test_the_sentinels_that_stay_name_the_new_master_and_the_node_comes_back_as_
         running.eventually(lambda: {running.status(node).status for node in running.nodes} == {Status.UP})
 
 
-def test_a_purge_leaves_no_folder_behind(running):
-    """UNPROVISION of the last node takes its data away, and the folder that it was in."""
+def test_a_purge_sets_the_data_aside(running):
+    """Nothing else stays. A service of the same name begins empty, and a plain server opens what was set aside."""
+    running.server("n1", "SET", "order", "7")
     for node in ("n3", "n2", "n1"):
         running.reconcile(node, Verb.STOP, allow_stop_without_handover="true")
         running.reconcile(node, Verb.UNPROVISION)
-        assert not (running.directory / node).exists()
+        assert [path.name for path in (running.directory / node).iterdir()] == ["purged"]
+    (aside,) = (running.directory / "n1/purged").iterdir()
+    assert not (aside / "redis.conf").exists()
+
+    running.restore()
+    assert running.server(running.master(), "GET", "order") is None
+    with Run() as run:
+        socket = str(run.directory / "plain.sock")
+        plain = run.start("plain", ["redis-server", "--port", "0", "--unixsocket", socket, "--dir", str(aside), "--appendonly", "yes"])
+        plain.await_ready(lambda: Path(socket).exists(), 30)
+        assert Redis(unix_socket_path=socket).get("order") == b"7"

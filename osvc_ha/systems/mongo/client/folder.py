@@ -11,6 +11,7 @@ from osvc_ha.cluster.seedlist import parse_seedlist, seedlist_file
 from osvc_ha.host import Host
 from osvc_ha.machine import tuner
 from osvc_ha.machine.accounts import account, give, own_folder
+from osvc_ha.machine.purged_data import set_data_aside
 from osvc_ha.machine.secret_files import trouble
 from osvc_ha.machine.tls import utf16_trouble
 from osvc_ha.planner.errors import ApplyError, ConfigError, ObserveError
@@ -72,9 +73,11 @@ def write_config(config: Config, step: Step, host: Host) -> None:
 
 
 def remove_directory(config: Config, step: Step, host: Host) -> None:
-    """Remove the data, configuration, log, socket, pid file, and the member list for DNS. Whatever else is in ``directory`` is not ours."""
+    """Set the data aside, and remove our other files with the member list for DNS. Whatever else is in ``directory`` is not ours."""
     host.remove(seedlist_file(Path(config.seedlists), config.path))
     containers.forget_container(config, SERVER, host)
+    if host.names(Path(config.data)):
+        set_data_aside(Path(config.data), host)
     for folder in {config.data, config.home} - {config.directory}:
         host.remove_tree(Path(folder))
     for name in (*OWN_FILES, Path(config.socket).name):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from pathlib import Path
 from typing import BinaryIO
@@ -12,6 +12,7 @@ from typing import BinaryIO
 from osvc_ha.host import Host
 from osvc_ha.machine import untrusted
 from osvc_ha.machine.accounts import account, give
+from osvc_ha.machine.purged_data import set_data_aside
 from osvc_ha.machine.secret_files import read_password, trouble
 from osvc_ha.machine.tls import utf16_trouble
 from osvc_ha.planner.errors import ApplyError, HaError
@@ -212,13 +213,17 @@ def disk(config: Config, host: Host) -> Disk:
         dump=dump,
         torn=torn_file(server),
         history=read_history(server, host),
-        has_data=any(name.endswith((".rdb", ".aof")) or name.startswith("appendonly") for name in entries),
+        has_data=_has_data(entries),
         logs_in=logs_in(config, sentinel, host),
         logs_in_to_sentinels=logs_in_to_sentinels(config, sentinel, host),
         obstacle=hindrance,
         exposed_secret="" if hindrance else exposed_secret(config, host),
         image=containers.read_started_image(config, server.name, host),
     )
+
+
+def _has_data(names: Iterable[str]) -> bool:
+    return any(name.endswith((".rdb", ".aof")) or name.startswith("appendonly") for name in names)
 
 
 def _replaced(dump: str) -> str:
@@ -260,10 +265,16 @@ def give_folder(folder: Path, user: str) -> None:
 
 
 def remove_directory(config: Config, step: Step, host: Host) -> None:
-    """Remove the configurations, data and logs of this node's servers; whatever else is in ``directory`` is not ours."""
-    for folder in (server_directory(config), sentinel_directory(config)):
+    """Set the data aside, and remove the rest of this node's servers; whatever else is in ``directory`` is not ours."""
+    server = server_directory(config)
+    for folder in (server, sentinel_directory(config)):
         containers.forget_container(config, folder.name, host)
-        host.remove_tree(folder)
+    host.remove_tree(sentinel_directory(config))
+    if _has_data(host.names(server)):
+        # It has the password.
+        host.remove(server / "redis.conf")
+        set_data_aside(server, host)
+    host.remove_tree(server)
     host.remove_directory(Path(config.directory))
 
 
