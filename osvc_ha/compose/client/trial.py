@@ -17,6 +17,7 @@ from osvc_ha.planner.errors import HaError
 from . import carrying, networking
 from .deploying import Deployment, name_of
 from .moving import plan_adoption, plan_cluster, plan_move
+from .proxy_trial import find_refusing_engines
 
 LISTENER_PORT = re.compile(r"osvc\.l4\.port\d+\.(?:target_)?port\Z")
 
@@ -26,6 +27,8 @@ def rehearse(deployment: Deployment) -> Tuple[List[str], List[str]]:
     deployment.orders.say("checking the ports, programs, room and ssh of each node")
     lines, obstacles = list[str](), [*_find_anonymous_data(deployment), *_find_taken_ports(deployment)]
     obstacles += carrying.find_lacking_room(deployment.result, deployment.orders)
+    if deployment.result.proxy:
+        obstacles += find_refusing_engines(deployment.result.proxy.container.image, deployment.orders)
     if network := deployment.result.network:
         obstacles += networking.find_obstacles(network, deployment)
         lines += networking.list_outsiders(deployment)
