@@ -12,6 +12,7 @@ import click
 from osvc_ha.backups.verdict import BACKUP, VERIFICATION
 from osvc_ha.cli import page
 from osvc_ha.cli.projects import go_on_at, spell_size
+from osvc_ha.compose.client.node_folders import add_node_folders
 from osvc_ha.host import Host
 from osvc_ha.machine import scratch as scratches
 from osvc_ha.machine.parallel import of_each
@@ -144,7 +145,7 @@ def _take(project: str, settings: Settings, is_first: bool, orders: Orders) -> D
     if (chosen := choose_nodes(settings, record.home, orders.read())) != settings or is_first:
         store_settings(project, settings := chosen, orders)
     with recording_task(project, BACKUP, name, orders.read(), orders.host):
-        taken = repositories.take_point(project, name, record, settings, orders)
+        taken = repositories.take_point(project, name, add_node_folders(project, record, orders), settings, orders)
         if taken.failures:
             raise ApplyError(f"{name} is saved in {' and '.join(taken.repositories)}, but {'; '.join(taken.failures)}")
     lines = [

@@ -7,6 +7,7 @@ import os
 import queue
 import sys
 import threading
+from pathlib import Path
 from typing import Any, Tuple
 
 import click
@@ -31,7 +32,7 @@ LOAD_SECONDS = 60.0
 
 @click.group(hidden=True)
 def command() -> None:
-    """Do this node's part of logs, update or backup."""
+    """Do this node's part of logs, update, backup or restore."""
 
 
 def _send(message: object) -> None:
@@ -122,6 +123,19 @@ def save(project: str) -> None:
 def copy(ids: Tuple[str, ...]) -> None:
     """Copy snapshots from this node's repository to the one on the standard input."""
     receive_copy(load_fields(Repository, json.load(sys.stdin)), ids, Orders(LONGEST, lambda line: None, Host()))
+
+
+@command.command()
+@click.argument("staged", type=click.Path(path_type=Path))
+@click.argument("source")
+def place(staged: Path, source: str) -> None:
+    """Move a restored folder to a path or into a volume, and print the new names of what was there."""
+    # Not at the top: `logs` needs no importer.
+    from osvc_ha.compose.client.returning import Placing
+
+    work = Placing(Orders(LONGEST, lambda line: None, Host()))
+    work.place_folder(staged, source)
+    _send(work.kept)
 
 
 @command.command()

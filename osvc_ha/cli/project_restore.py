@@ -20,6 +20,7 @@ from osvc_ha.cluster.projects import list_members, list_projects
 from osvc_ha.compose import renaming
 from osvc_ha.compose.client import adopting, output, returning
 from osvc_ha.compose.client.deploying import Deployment
+from osvc_ha.compose.client.node_folders import restore_node_folders
 from osvc_ha.compose.project import allowed
 from osvc_ha.host import Host
 from osvc_ha.operations.asking import ask_services
@@ -134,9 +135,12 @@ def _replace_project(name: str, record: Record, staged: staging.Staged, replaced
             )
             orders.host.sleep(PURGE_MEMORY * (orders.agent == "2.1"))
         staging.name_images(record, orders)
+        of_nodes = {place: path for place, path in staged.paths.items() if place.node}
+        others = {place: path for place, path in staged.paths.items() if not place.node}
         work.write_files(replace=True)
-        work.place_data(staged.paths, for_import=True)
-        _import_project(record, bool(staged.paths), orders)
+        work.place_data(others, for_import=True)
+        _import_project(record, bool(others), orders)
+        lines += restore_node_folders(name, of_nodes, orders)
     except (HaError, OSError) as error:
         kept = "".join(f"; {line}" for line in lines)
         raise ApplyError(f"{error}. {name} is not restored yet; repeat this command{kept}") from error

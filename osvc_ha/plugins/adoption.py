@@ -59,6 +59,7 @@ class Adoption(NamedTuple):
     finish: makes the whole copy this node's data, with which the service begins. judge_image: why a restart cannot bring the
     data to another image, or "". list_folders: where a node has data, if that is all that the store keeps. Otherwise has_data says
     whether there is anything, and discard deletes it while nothing runs. begins_alone: one member takes writes; else a majority does.
+    resume: follows the start of the first member, before any client comes.
     """
 
     choose_values: Callable[[str], Mapping[str, str]]
@@ -71,6 +72,7 @@ class Adoption(NamedTuple):
     has_data: Callable[[Any, Cluster, Host], bool] = lambda config, cluster, host: False
     discard: Callable[[Any, Cluster, Host], None] = lambda config, cluster, host: None
     begins_alone: bool = True
+    resume: Callable[[Any, Cluster, Host], None] = lambda config, cluster, host: None
 
 
 def find_program(config: Any, names: Sequence[str], old: OldServer, host: Host) -> tuple[str, tuple[int, ...]]:

@@ -33,10 +33,12 @@ class Gathered(NamedTuple):
 def find_holder(place: Place, record: Record, orders: Orders) -> str:
     """Return the node with the current data of a folder or a store. HaError says why there is none."""
     cluster = orders.read()
-    if not place.service:
-        if record.home not in cluster.alive():
-            raise ApplyError(f"{place.title} is only on {record.home}, which is down")
-        return record.home
+    if place.node or not place.service:
+        only = place.node or record.home
+        # A node that has just come back was not asked for its path.
+        if only not in cluster.alive() or not place.current:
+            raise ApplyError(f"{place.title} is only on {only}, which is down")
+        return only
     service = cluster.object(place.service)
     if place.system:
         return load_saving(place.system).source(read_config(load_system(place.system), service), cluster, orders.host)

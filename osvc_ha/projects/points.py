@@ -43,7 +43,8 @@ def name_point(now: float) -> str:
 
 def name_place(place: Place) -> str:
     """Return the name of a folder or a store in a repository. It stays the same from point to point."""
-    return f"{place.container}.{hashlib.sha256(place.target.encode()).hexdigest()[:8]}"
+    where = place.node + place.target
+    return f"{place.container}.{hashlib.sha256(where.encode()).hexdigest()[:8]}"
 
 
 def name_image(identity: str) -> str:

@@ -22,6 +22,7 @@ class Place(NamedTuple):
     """Describes data that a container of Compose mounts. source: a path or a volume. target: its path in the container.
 
     service: the one whose node has the current data; "" for the project's home. current: the path there. "" for a store.
+    node: whose own folder it is, for a container that runs on every node. Only a backup lists those.
     """
 
     source: str
@@ -34,11 +35,13 @@ class Place(NamedTuple):
     image: str = ""
     owner: str = ""
     parts: Sequence[str] = ()
+    node: str = ""
 
     @property
     def title(self) -> str:
         """Its name in a message."""
-        return f"{self.target} of {self.container}"
+        title = f"{self.target} of {self.container}"
+        return f"{title} on {self.node}" if self.node else title
 
 
 class Image(NamedTuple):

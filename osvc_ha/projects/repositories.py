@@ -152,7 +152,7 @@ def _find_holders(record: Record, orders: Orders) -> Tuple[Dict[Place, str], Lis
         try:
             holders[place] = find_holder(place, record, orders)
         except ApplyError as error:
-            if place.service:
+            if place.service and not place.node:
                 raise
             lacking.append(str(error))
     return holders, lacking

@@ -20,6 +20,7 @@ CREATE ROLE reader LOGIN PASSWORD 'reads'; GRANT SELECT ON orders TO reader;
 CREATE ROLE replicator LOGIN PASSWORD 'theirs'; CREATE ROLE barred LOGIN PASSWORD 'barred';
 SET password_encryption = md5; CREATE ROLE old LOGIN PASSWORD 'old'; CREATE SCHEMA AUTHORIZATION old CREATE TABLE own (n int);
 CREATE DATABASE second OWNER old LOCALE 'C.UTF-8' ENCODING UTF8 TEMPLATE template0;
+CREATE UNLOGGED TABLE sessions (n serial PRIMARY KEY, word text);
 """
 SETTINGS = ["max_connections", "work_mem", "temp_buffers", "shop.edition", "timezone", "shared_preload_libraries"]
 # (user, password, database, statement) -> the answer, or a part of the refusal.
@@ -105,13 +106,19 @@ def adopt(lab, engine):
     adopt_container(lab, engine, data, old)
 
 
-def adopt_container(lab, engine, data, old):
+def start_adopted(lab):
+    """Start the first member as the import does."""
+    lab.start("n1")
+    ADOPTION.resume(read_config(lab, "n1"), Source(lab.snapshot, "n1", lab.host).read(), lab.host)
+
+
+def adopt_container(lab, engine, data, old, end="kill"):
     config, cluster = read_config(lab, "n1"), Source(lab.snapshot, "n1", lab.host).read()
     survey = ADOPTION.survey(config, old, lab.host)
     assert survey.data == "/var/lib/postgresql/data" and not ADOPTION.has_data(config, cluster, lab.host)
     for file, text in survey.files.items():
         Path(file).write_text(text)
-    engine.must("kill", old.inside[-1])
+    engine.must(end, old.inside[-1])
     original = {file: file.stat().st_ctime_ns for file in data.rglob("*")}
     place, owner = ADOPTION.make_place(config, lab.host)
     assert lab.host.run(["rsync", "-a", f"--chown={owner}", f"{data}/", str(place)], PATIENCE).code == 0

@@ -19,6 +19,7 @@ from osvc_ha.cluster.bindings import PREFIX
 from osvc_ha.cluster.imported import DIGEST, FOLDERS, PROJECT
 from osvc_ha.cluster.reasons import has_containers
 from osvc_ha.cluster.spreading import ALL_NODES
+from osvc_ha.cluster.stores import KINDS
 from osvc_ha.cluster.types import Cluster, Sections
 from osvc_ha.compose.proxy import CONTAINER
 from osvc_ha.compose.resource import mounts_any
@@ -29,6 +30,7 @@ from osvc_ha.operations.folders import way_of
 from osvc_ha.operations.orders import AT_ONCE, WAITING_AT_ONCE, Orders
 from osvc_ha.operations.undoing import Undoing
 from osvc_ha.planner.errors import NotConverged
+from osvc_ha.plugins.adoption import load_adoption
 from osvc_ha.projects.updating import can_swap, put_back, replace_version, sort_by_dependencies
 from osvc_ha.projects.versions import Version, keep_versions, restore_inputs
 
@@ -224,6 +226,8 @@ class Cutover:
 
         def start(orders: Orders, path: str) -> None:
             self._starts.append(adopting.start_members(path, stores[path], orders, members))
+            config = adopting.read_store_config(path, stores[path], orders)
+            load_adoption(KINDS[stores[path].kind].system).resume(config, orders.read(), orders.host)
 
         self._orders.for_each(start, self._adopted, "starting the stores")
 

@@ -22,13 +22,56 @@ from .deploying import DOCKER
 ANONYMOUS = re.compile(r"[0-9a-f]{64}\Z")
 
 
-class Returning:
-    """Does that once. record: with the paths that are wanted here. kept: the new names of what was there."""
+class Placing:
+    """Moves data into folders and volumes of this node. kept: the new names of what was there."""
 
-    def __init__(self, record: Record, orders: Orders) -> None:
-        self._record, self._orders, self._host = record, orders, orders.host
+    def __init__(self, orders: Orders) -> None:
+        self._orders = orders
+        self._host = orders.host
         self._suffix = f".before-{name_point(orders.host.now())}"
         self.kept: List[str] = []
+
+    def place_folder(self, staged: Path, source: str) -> None:
+        """Move a folder or a file to a path, or into a volume."""
+        self._move_in(staged, source if source.startswith("/") else self._make_volume(source))
+        self._orders.run(["sync"], seconds=LONGEST)
+
+    def _make_volume(self, name: str) -> str:
+        self._orders.run([DOCKER, "volume", "create", name])
+        return self._orders.run([DOCKER, "volume", "inspect", "--format={{.Mountpoint}}", name]).strip()
+
+    def _set_aside(self, path: str) -> None:
+        if os.path.isdir(path) and not os.path.islink(path) and not os.listdir(path):
+            os.rmdir(path)
+        elif os.path.lexists(path):
+            os.rename(path, path + self._suffix)
+            self.kept.append(path + self._suffix)
+
+    def _move_in(self, staged: Path, target: str) -> None:
+        target = os.path.normpath(target)
+        if os.path.ismount(target):
+            return self._fill_mount(staged, Path(target))
+        self._set_aside(target)
+        os.makedirs(os.path.dirname(target), exist_ok=True)
+        self._orders.run(["mv", "--no-target-directory", str(staged), target], seconds=LONGEST)
+        return None
+
+    def _fill_mount(self, staged: Path, mount: Path) -> None:
+        """The top of a file system cannot be renamed."""
+        names, aside = [name for name in os.listdir(mount) if name != "lost+found"], mount / self._suffix
+        aside.mkdir(0o700)
+        self.kept.append(str(aside))
+        for name in names:
+            (mount / name).rename(aside / name)
+        self._orders.run(["cp", "--archive", f"{staged}/.", str(mount)], seconds=LONGEST)
+
+
+class Returning(Placing):
+    """Does that once for a whole project. record: with the paths that are wanted here."""
+
+    def __init__(self, record: Record, orders: Orders) -> None:
+        super().__init__(orders)
+        self._record = record
 
     def run_compose(self, *words: str) -> str:
         """Run a command of Compose for the project."""
@@ -67,10 +110,6 @@ class Returning:
             raise ApplyError(f"Compose has made no container for {name}; check the Compose files in {self._record.directory}")
         return json.loads(self._orders.run([DOCKER, "container", "inspect", ids[0]]))[0]
 
-    def _make_volume(self, name: str) -> str:
-        self._orders.run([DOCKER, "volume", "create", name])
-        return self._orders.run([DOCKER, "volume", "inspect", "--format={{.Mountpoint}}", name]).strip()
-
     def _place_store(self, place: Place, folder: Path, container: Any) -> None:
         mounts = (mount for mount in container["Mounts"] if is_within(place.target, mount["Destination"].rstrip("/")) and mount["Source"])
         mount = max(mounts, key=lambda mount: len(mount["Destination"]), default=None)
@@ -85,31 +124,6 @@ class Returning:
                 self._move_in(folder / name, str(target / name))
         else:
             self._move_in(folder, str(target))
-
-    def _set_aside(self, path: str) -> None:
-        if os.path.isdir(path) and not os.path.islink(path) and not os.listdir(path):
-            os.rmdir(path)
-        elif os.path.lexists(path):
-            os.rename(path, path + self._suffix)
-            self.kept.append(path + self._suffix)
-
-    def _move_in(self, staged: Path, target: str) -> None:
-        target = os.path.normpath(target)
-        if os.path.ismount(target):
-            return self._fill_mount(staged, Path(target))
-        self._set_aside(target)
-        os.makedirs(os.path.dirname(target), exist_ok=True)
-        self._orders.run(["mv", "--no-target-directory", str(staged), target], seconds=LONGEST)
-        return None
-
-    def _fill_mount(self, staged: Path, mount: Path) -> None:
-        """The top of a file system cannot be renamed."""
-        names, aside = [name for name in os.listdir(mount) if name != "lost+found"], mount / self._suffix
-        aside.mkdir(0o700)
-        self.kept.append(str(aside))
-        for name in names:
-            (mount / name).rename(aside / name)
-        self._orders.run(["cp", "--archive", f"{staged}/.", str(mount)], seconds=LONGEST)
 
 
 def _read_bytes(path: str) -> bytes:

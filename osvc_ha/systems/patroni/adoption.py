@@ -6,19 +6,21 @@ import json
 import re
 from dataclasses import replace
 from pathlib import Path
-from typing import Dict, Tuple
+from typing import Dict, List, Tuple
 
 import yaml
 
 from osvc_ha.cluster.types import Cluster, short_name
 from osvc_ha.host import Host
 from osvc_ha.machine.accounts import own_folder
+from osvc_ha.machine.output import note
 from osvc_ha.machine.secret_files import read_password
 from osvc_ha.planner.errors import ApplyError, ConfigError, UnsafePlan
 from osvc_ha.plugins.adoption import COPY, LOGIN, Adoption, OldServer, Survey, keep_copy, place_copy
 
-from .client import container, importing
+from .client import container, importing, unlogged
 from .client.images import examine_image
+from .client.members import prepare_client
 from .client.rotation import QUIET
 from .client.store import keys_of
 from .config import DATA, HOME, IMAGE, Config
@@ -28,6 +30,8 @@ from .state.image import Image, find_mismatch
 from .state.keys import FIRST, HAS, Position
 
 SECONDS = 300.0
+# In the member's home: the rows of unlogged tables, until its first start.
+ADOPTED_ROWS = "unlogged.adopting"
 HEAD = "# The command's settings and the login rules of the container that this store has replaced. Keep the file equal on all nodes.\n"
 # So the password is in no argument.
 LOG_IN = 'IFS= read -r PGPASSWORD; export PGPASSWORD PGCLIENTENCODING=UTF8 PGUSER="$0"; exec psql -XqAtw -vON_ERROR_STOP=1 -d postgres'
@@ -64,11 +68,33 @@ def survey(config: Config, old: OldServer, host: Host) -> Survey:
 
 
 def _ask(old: OldServer, statements: str, host: Host) -> str:
-    done = host.run([*old.inside, "sh", "-c", LOG_IN, old.user], SECONDS, f"{old.password}\n{statements}")
+    user, password, origin = _find_superuser(old, host)
+    done = host.run([*old.inside, "sh", "-c", LOG_IN, user], SECONDS, f"{password}\n{statements}")
     if done.code:
-        need = f"the import logs in to the database postgres as the superuser {old.user}, by POSTGRES_USER and POSTGRES_PASSWORD"
+        need = f"the import logs in to the database postgres as the superuser {user}, by {origin}"
         raise ApplyError(f"{' '.join(done.words.split())}; {need}")
     return done.out
+
+
+def _find_superuser(old: OldServer, host: Host) -> Tuple[str, str, str]:
+    """Return the superuser, its password, and the variables that say so. The image may set some that Compose does not show."""
+    variables = dict(word.partition("=")[::2] for word in old.words)
+
+    def read_first(*names: str) -> str:
+        for name in names:
+            if file := variables.get(f"{name}_FILE"):
+                return host.run([*old.inside, "cat", "--", file], SECONDS).out.rstrip("\n")
+            if variables.get(name):
+                return variables[name]
+        return ""
+
+    if "BITNAMI_APP_NAME" not in variables:
+        return read_first("POSTGRES_USER") or old.user, old.password, "POSTGRES_USER and POSTGRES_PASSWORD"
+    has_other_role = read_first(*old_server.BITNAMI_USERS) not in ("", "postgres")
+    names = old_server.BITNAMI_SUPERUSER_PASSWORDS if has_other_role else old_server.BITNAMI_PASSWORDS
+    password = read_first(*names)
+    note(password)
+    return "postgres", password, names[0]
 
 
 def has_data(config: Config, cluster: Cluster, host: Host) -> bool:
@@ -83,6 +109,7 @@ def discard(config: Config, cluster: Cluster, host: Host) -> None:
     if running := sorted({*actual.answers, *([wanted.local] if actual.pid else ())}):
         raise UnsafePlan(f"it runs on {' '.join(running)}; stop it")
     host.remove_tree(config.file(DATA))
+    host.remove_tree(config.file(HOME) / ADOPTED_ROWS)
     host.remove(config.file(IMAGE))
     keys_of(wanted, actual.given).clear()
 
@@ -104,7 +131,7 @@ def finish(config: Config, cluster: Cluster, found: Survey, host: Host) -> None:
     for name in ("postmaster.pid", "postgresql.base.conf", "patroni.dynamic.json"):
         host.remove(copy / name)
     importing.write_settings(config, copy, found.settings, "the old container", host)
-    _add_roles(config, image, found, host)
+    _prepare_copy(config, image, found, host)
     keep_copy(config, config.file(DATA), host)
     actual, wanted = with_etcd(config, cluster, host)
     keys = keys_of(wanted, actual.given)
@@ -112,18 +139,45 @@ def finish(config: Config, cluster: Cluster, found: Survey, host: Host) -> None:
     keys.put(FIRST, wanted.local)
 
 
-def _add_roles(config: Config, image: Image, found: Survey, host: Host) -> None:
-    """The command's settings count too: the replay of an extension's WAL needs its library."""
-    copy, commanded = config.file(COPY), yaml.safe_load(found.files[config.settings])["postgresql"]["parameters"]
+def _prepare_copy(config: Config, image: Image, found: Survey, host: Host) -> None:
+    """Add our roles, and keep the unlogged rows for ``resume``."""
     container.supply_scripts(config, "", host)
+    password = importing.quote_text(read_password(config.password_file, host))
+    roles = (ROLES + importing.AS_TEXT).format(role=config.role, replicator=config.replicator, password=password)
+    databases = unlogged.decode_answers(_run_in_copy(config, image, found, "postgres", f"{roles}{unlogged.DATABASES}\n", host))
+    rows = config.file(HOME) / ADOPTED_ROWS
+    host.remove_tree(rows)
+    if databases:
+        unlogged.make_folder(rows, config.user, host)
+    for database in databases:
+        _run_in_copy(config, image, found, database, f"{unlogged.spell_writing(rows)}\n", host)
+
+
+def _run_in_copy(config: Config, image: Image, found: Survey, database: str, statements: str, host: Host) -> List[str]:
+    """Return the values of the column `found`. The command's settings count too: the replay of an extension's WAL needs its library."""
+    copy = config.file(COPY)
+    commanded = yaml.safe_load(found.files[config.settings])["postgresql"]["parameters"]
     options = (f"--{setting}" for setting in (*(f"{name}={value}" for name, value in commanded.items()), *ALONE))
     inside = container.enter_image(config, image, host, f"--volume={copy}:{copy}")
-    password = importing.quote_text(read_password(config.password_file, host))
-    statements = (ROLES + importing.AS_TEXT).format(role=config.role, replicator=config.replicator, password=password)
-    done = host.run([*inside, "postgres", "--single", "-D", str(copy), *options, "postgres"], importing.COPY_SECONDS, statements)
+    done = host.run([*inside, "postgres", "--single", "-D", str(copy), *options, "--", database], importing.COPY_SECONDS, statements)
     if done.code:
         causes = re.findall(r"(?:FATAL|PANIC|ERROR|DETAIL): +(.+)", done.words)
         raise ApplyError(f"the image does not open the copy: {' / '.join(causes) or done.words}")
+    return re.findall(r'found = "(\w+)"', done.out)
+
+
+def resume(config: Config, cluster: Cluster, host: Host) -> None:
+    """Put the unlogged rows back. Patroni starts each server as a standby, which empties their tables."""
+    rows = config.file(HOME) / ADOPTED_ROWS
+    if not rows.exists():
+        return
+    _, wanted = with_etcd(config, cluster, host)
+    with prepare_client(wanted, "psql", config.role, host) as client:
+        failures = unlogged.load_rows(rows, *client, host)
+    if failures:
+        remedy = "empty that table in the old container, or run ALTER TABLE … SET LOGGED there"
+        raise ApplyError(f"the rows of the unlogged {', '.join(failures)!r} cannot be loaded; {remedy}")
+    host.remove_tree(rows)
 
 
 def judge_image(config: Config, image: str, cluster: Cluster, host: Host) -> str:
@@ -134,4 +188,4 @@ def judge_image(config: Config, image: str, cluster: Cluster, host: Host) -> str
     return find_mismatch(new, actual.stored.image, 0, changed) if actual.stored.is_begun else ""
 
 
-ADOPTION = Adoption(choose_values, survey, make_place, flush, finish, judge_image, has_data=has_data, discard=discard)
+ADOPTION = Adoption(choose_values, survey, make_place, flush, finish, judge_image, has_data=has_data, discard=discard, resume=resume)

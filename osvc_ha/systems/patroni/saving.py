@@ -7,6 +7,7 @@ import re
 import shutil
 import stat
 from collections.abc import Mapping, Sequence
+from contextlib import ExitStack
 from pathlib import Path
 from typing import Any, Dict, List
 
@@ -20,11 +21,12 @@ from osvc_ha.planner.errors import ApplyError, ConfigError, UnsafePlan
 from osvc_ha.plugins.saving import Facts, Saver, Saving
 
 from .backup import source
+from .client import unlogged
 from .client.disk import KEPT, RULES
 from .client.images import examine_image
 from .client.importing import quote_text, run_program
 from .client.members import prepare_client
-from .client.single_user import Copy, open_copy
+from .client.single_user import PRELOADS_ALONE, Copy, open_copy
 from .client.store import keys_of
 from .config import DATA, HOME, Config
 from .operations import with_etcd
@@ -35,6 +37,8 @@ from .state.parameters import place
 from .state.rendering import by_hand
 
 LABEL, CONF, ALTERED = "backup_label", "postgresql.conf", "postgresql.auto.conf"
+# In the member's home: the rows of unlogged tables, during a save.
+SAVED_ROWS = "unlogged.saving"
 # The application is paused meanwhile.
 STOP_SECONDS, CHECKPOINT_SECONDS = 10.0, 3600.0
 # What pg_basebackup leaves out too.
@@ -58,16 +62,19 @@ SELECT jsonb_build_object(
 # One statement a line. The first superuser, with the oid 10, cannot be dropped: it is ours only where Patroni has made the database.
 OURS = "SELECT oid::regrole FROM pg_roles WHERE rolname IN (E{role}, E{replicator}) AND oid <> 10"
 DATABASES = """\
-SELECT encode(convert_to(datname, getdatabaseencoding()), 'hex') AS found FROM pg_database \
+SELECT datallowconn || ' ' || encode(convert_to(datname, getdatabaseencoding()), 'hex') AS found FROM pg_database \
 WHERE datconnlimit <> -2 AND (datallowconn OR oid IN (SELECT dbid FROM pg_shdepend))
 """
-# The commits keep the locks of many tables from adding up.
-IN_EACH = """\
-DO $$DECLARE who regrole; BEGIN FOR who IN {ours} LOOP \
-EXECUTE format('REASSIGN OWNED BY %s TO CURRENT_USER', who); EXECUTE format('DROP OWNED BY %s', who); END LOOP; END$$
+# These open each index, and so need the libraries of extensions. The commits keep the locks of many tables from adding up.
+OPEN_TABLES = """\
+DO $$DECLARE who regrole; BEGIN FOR who IN {ours} LOOP EXECUTE format('REASSIGN OWNED BY %s TO %s', who, 10::regrole); END LOOP; END$$;
 DO $$DECLARE one regclass; BEGIN \
 FOR one IN SELECT oid FROM pg_class WHERE relkind IN ('r', 'm') AND relispopulated AND relpersistence <> 't' LOOP \
-EXECUTE format('COPY (SELECT * FROM ONLY %s) TO ''/dev/null''', one); COMMIT; END LOOP; END$$
+EXECUTE format('COPY (SELECT * FROM ONLY %s) TO ''/dev/null''', one); COMMIT; END LOOP; END$$;
+"""
+# In a real server this would fire event triggers.
+REVOKE = """\
+DO $$DECLARE who regrole; BEGIN FOR who IN {ours} LOOP EXECUTE format('DROP OWNED BY %s', who); END LOOP; END$$
 """
 AT_LAST = """\
 DO $$DECLARE who regrole; BEGIN FOR who IN {ours} LOOP EXECUTE format('DROP ROLE %s', who); END LOOP; END$$
@@ -83,7 +90,8 @@ def save(config: Config, cluster: Cluster, saver: Saver, host: Host) -> Facts:
     if untrusted.read_type(Path(config.directory), f"{DATA}/pg_wal") != stat.S_IFDIR:
         raise UnsafePlan(f"{config.file(DATA)}/pg_wal: is missing or behind a symbolic link; put the folder itself in its place")
     layer = saver.scratch / "wal"
-    with prepare_client(wanted, "psql", config.role, host) as client, hold_wal(*client) as session:
+    rows = config.file(HOME) / SAVED_ROWS
+    with prepare_client(wanted, "psql", config.role, host) as client, hold_wal(*client) as session, ExitStack() as stack:
         found = session.fetch_json(QUESTION)
         _refuse_other_leader(config, "" if found["standby"] else actual.stored.leader, wanted.local)
         if found["tablespaces"]:
@@ -94,9 +102,12 @@ def save(config: Config, cluster: Cluster, saver: Saver, host: Host) -> Facts:
         stop = "pg_stop_backup(false, false)" if is_old else "pg_backup_stop(false)"
         session.fetch_json(f"SELECT to_json({start})", CHECKPOINT_SECONDS)
         saver.add(config.file(DATA), EXCLUDED)
+        readers = stack.enter_context(unlogged.open_sessions(session, *client))
+        unlogged.refuse_without_room(readers, config.file(HOME))
         # No application is paused for a session that has ended.
         _refuse_lost_wal(config, session)
         with saver.moment():
+            unlogged.take_snapshots(readers, STOP_SECONDS)
             end, label = session.fetch_json(f"SELECT jsonb_build_array(lsn, labelfile) FROM {stop}", STOP_SECONDS)
         # A leader that is cut off serves on for some seconds, while another one takes the writes.
         _refuse_other_leader(config, Stored(keys_of(wanted, actual.given).read()).leader, wanted.local)
@@ -105,6 +116,11 @@ def save(config: Config, cluster: Cluster, saver: Saver, host: Host) -> Facts:
         finally:
             # A file that PostgreSQL has used again would look whole.
             _refuse_lost_wal(config, session)
+        if readers:
+            stack.callback(Host().remove_tree, rows)
+            unlogged.make_folder(rows, config.user, host)
+            unlogged.write_rows(readers, rows)
+            saver.add(rows)
     host.replace(layer / LABEL, label, 0o600)
     saver.add(layer)
     return _collect_facts(config, actual, found)
@@ -172,8 +188,9 @@ def release(image: str, folder: Path, facts: Facts, parts: Sequence[str], host: 
     folder.chmod(0o700)
     run_program(host, "chown", "-hR", f"{config.user}:{config.user}", f"{folder}/")
     with open_copy(config, examined, folder.absolute(), host) as copy:
-        holds = _remove_roles(copy, facts)
-    host.remove(folder / f"{LABEL}.old")
+        holds = _open_databases(copy, examined.major, facts)
+    for file in (folder / f"{LABEL}.old", *folder.glob(f"{unlogged.PREFIX}*")):
+        host.remove(file)
     return holds
 
 
@@ -192,12 +209,25 @@ def _write_settings(folder: Path, facts: Facts, host: Host) -> None:
         host.replace(folder / name, text, 0o600)
 
 
-def _remove_roles(copy: Copy, facts: Facts) -> str:
-    """What they own goes to the first superuser. Return what the data holds."""
+def _open_databases(copy: Copy, major: int, facts: Facts) -> str:
+    """Load the unlogged rows, read every table, and give what our roles own to the first superuser. Return what the data holds."""
     ours = OURS.format(role=quote_text(facts["role"]), replicator=quote_text(facts["replicator"]))
-    for name in copy.run_statements(DATABASES):
-        copy.run_statements(IN_EACH.format(ours=ours), os.fsdecode(bytes.fromhex(name)))
-    return "".join(copy.run_statements(AT_LAST.format(ours=ours, sizes=SIZES)))
+    opening = unlogged.spell_loading(copy.data) + OPEN_TABLES.format(ours=ours)
+    revoking = REVOKE.format(ours=ours)
+    failures = []
+    for row in copy.run_statements(DATABASES):
+        takes_connections, name = row.split()
+        database = os.fsdecode(bytes.fromhex(name))
+        if major < PRELOADS_ALONE and takes_connections == "true":
+            failures += copy.run_in_server(opening, database, facts["role"])
+            copy.run_statements(revoking, database)
+        else:
+            failures += copy.run_statements(opening + revoking, database)
+    holds = "".join(copy.run_statements(AT_LAST.format(ours=ours, sizes=SIZES)))
+    # A crash would empty these tables too, so they must not keep the others from coming back.
+    if lost := unlogged.decode_answers(failures):
+        return f"{holds}, but not the rows of the unlogged {', '.join(lost)!r}"
+    return holds
 
 
 SAVING = Saving(source, save, release)

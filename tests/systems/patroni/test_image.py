@@ -121,6 +121,7 @@ def test_a_rule_that_would_let_in_more_is_refused(rule, said):
         ({"roles": ["osvc_ha"]}, "rename the role"),
         ({"running": {**RUNNING, "archive_mode": "on"}}, "archives WAL"),
         ({"running": {**RUNNING, "cron.use_background_workers": "off"}}, "pg_cron"),
+        ({"running": {**RUNNING, "pgsodium.getkey_script": "/getkey.sh"}}, "would lack that key"),
         ({"running": {**RUNNING, "ssl": "on"}}, "ssl_key_file is outside"),
     ],
 )

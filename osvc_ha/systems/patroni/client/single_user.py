@@ -4,14 +4,15 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Iterator
+import shlex
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 from typing import NamedTuple, Tuple
 
 from osvc_ha.host import Host
 from osvc_ha.machine import scratch
-from osvc_ha.machine.accounts import english_environment, run_as
+from osvc_ha.machine.accounts import english_environment, own_folder, run_as
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.plugins.containers import confine_account, remove_container
 from osvc_ha.systems.patroni.config import Config
@@ -25,6 +26,24 @@ OPTIONS = (
     *("shared_buffers=128MB", "huge_pages=off", "default_transaction_read_only=off", "search_path=pg_catalog", "log_destination=stderr"),
     *QUIET,
 )
+# Single-user mode loads shared_preload_libraries only from this version on.
+PRELOADS_ALONE = 15
+# In the container of a copy: the folder of a server's socket and login rules.
+RUN = "/run/osvc_ha.copy"
+# A server that only we reach, and that starts no job or subscription.
+CLOSED = (
+    *("listen_addresses=", "port=5432", f"unix_socket_directories={RUN}", f"hba_file={RUN}/rules", "ssl=off"),
+    *("max_worker_processes=0", "autovacuum=off", "logging_collector=off"),
+)
+# The arguments are the programs' folder, the data, the server's options, those of the session, the role and the database.
+SERVE = f"""
+"$0/pg_ctl" start -sw -t 86400 -D "$1" -o "$2" </dev/null >&2 || exit
+PGOPTIONS=$3 PGUSER=$4 PGDATABASE=$5 "$0/psql" -XqAtw -vON_ERROR_STOP=1 -h {RUN} -p 5432
+code=$?
+"$0/pg_ctl" stop -sw -t 86400 -D "$1" >&2 && exit $code
+"""
+# These overrule the settings of a database or a role.
+SESSION = "-clock_timeout=10s -cstatement_timeout=0 -cdefault_transaction_read_only=off -csearch_path=pg_catalog"
 
 
 class Copy(NamedTuple):
@@ -37,7 +56,10 @@ class Copy(NamedTuple):
 
     def run_program(self, program: str, *words: str, text: str = "") -> str:
         """Return what it prints. ApplyError with its reasons."""
-        done = self.host.run([*self.inside, f"{self.programs}/{program}", *words], scratch.SECONDS, text, english_environment(""))
+        return self._run(program, [f"{self.programs}/{program}", *words], text)
+
+    def _run(self, program: str, argv: Sequence[str], text: str) -> str:
+        done = self.host.run([*self.inside, *argv], scratch.SECONDS, text, english_environment(""))
         if done.code:
             causes = re.findall(r"(?:FATAL|PANIC|ERROR|DETAIL): +(.+)", done.words)
             raise ApplyError(f"{program} refuses the data in {self.data}: {' / '.join(causes) or done.words}")
@@ -48,6 +70,12 @@ class Copy(NamedTuple):
         options = (f"--{setting}" for setting in OPTIONS)
         printed = self.run_program("postgres", "--single", "-D", str(self.data), *options, "--", database, text=statements)
         return re.findall(r'found = "(.*)"\t', printed)
+
+    def run_in_server(self, statements: str, database: str, role: str) -> list[str]:
+        """Run statements in a real server of the copy's image, which loads the extensions' libraries. Return the lines of the answer."""
+        options = shlex.join(f"--{setting}" for setting in (*OPTIONS, *CLOSED))
+        argv = ["/bin/sh", "-c", SERVE, self.programs, str(self.data), options, SESSION, role, database]
+        return self._run("postgres", argv, statements).splitlines()
 
 
 @contextmanager
@@ -60,7 +88,9 @@ def open_copy(config: Config, image: Image, data: Path, host: Host) -> Iterator[
     with scratch.folder(host) as home:
         # PostgreSQL refuses a uid without a name.
         host.replace(home / "passwd", f"postgres:x:{config.user}:{config.user}::/:/bin/sh\n", 0o644)
-        mounts = f"--volume={home}/passwd:/etc/passwd:ro", f"--volume={data}:{data}", "--workdir=/"
+        host.replace(home / "run" / "rules", "local all all trust\n", 0o644)
+        own_folder(home / "run", config.user)
+        mounts = f"--volume={home}/passwd:/etc/passwd:ro", f"--volume={home}/run:{RUN}", f"--volume={data}:{data}", "--workdir=/"
         options = "--rm", "-i", f"--name={name}", "--network=none", "--env=LANGUAGE=C", *confine_account(config), *mounts
         try:
             yield Copy(data, (config.engine, "run", *options, "--entrypoint=", image.id), image.programs, host)

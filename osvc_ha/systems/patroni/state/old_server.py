@@ -43,6 +43,12 @@ PLAIN = re.compile(r"[\w+.=-]+\Z", re.ASCII)
 # The methods that depend on nothing of the old container. The firewall keeps others from a member that trusts its clients.
 METHODS = ("trust", "scram-sha-256", "md5", "password", "reject")
 REMOTE_METHODS = ("ldap", "radius")
+# Supabase's image makes a new key where it finds none, and that one opens no secret.
+KEY_SCRIPTS = ("pgsodium.getkey_script", "vault.getkey_script")
+# Bitnami's variables, the strongest first. Its superuser is always postgres, and the role that they name is an ordinary one.
+BITNAMI_USERS = ("POSTGRESQL_USERNAME", "POSTGRES_USERNAME", "POSTGRES_USER", "POSTGRESQL_USER")
+BITNAMI_PASSWORDS = ("POSTGRESQL_PASSWORD", "POSTGRES_PASSWORD")
+BITNAMI_SUPERUSER_PASSWORDS = ("POSTGRESQL_POSTGRES_PASSWORD", "POSTGRES_POSTGRES_PASSWORD")
 
 
 def list_obstacles(found: Mapping[str, Any], roles: Sequence[str]) -> Iterator[str]:
@@ -63,6 +69,8 @@ def list_obstacles(found: Mapping[str, Any], roles: Sequence[str]) -> Iterator[s
     for name in ("ssl_cert_file", "ssl_key_file", "ssl_ca_file") if running["ssl"] == "on" else ():
         if running[name].startswith(("/", "..")):
             yield f"{name} is outside of its data; put the file into the data directory, and name it without a path"
+    for name in (name for name in KEY_SCRIPTS if name in running):
+        yield f"it reads an encryption key by {name}, and the members would lack that key; remove that extension"
     yield from (f"it has a role {role}, and osvc_ha needs that name; rename the role" for role in roles if role in found["roles"])
 
 

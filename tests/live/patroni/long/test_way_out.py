@@ -6,7 +6,17 @@ from threading import Event
 
 import pytest
 from operated import PATIENCE
-from patroni_images import ADOPTION, adopt, adopt_container, assert_logins, await_container, await_leader, connect, read_config
+from patroni_images import (
+    ADOPTION,
+    adopt,
+    adopt_container,
+    assert_logins,
+    await_container,
+    await_leader,
+    connect,
+    read_config,
+    start_adopted,
+)
 from private_engine import why_no_engine
 
 from osvc_ha.planner.errors import HaError
@@ -17,6 +27,13 @@ from osvc_ha.sources.cluster import Source
 pytestmark = [pytest.mark.timeout(600), pytest.mark.skipif(bool(why_no_engine()), reason=why_no_engine())]
 SAVING = load_saving("patroni")
 SECOND_ADDRESS = "address add 172.18.0.2/32 dev lo"
+# The rows of `broken` cannot be loaded again.
+UNLOGGED = """
+CREATE UNLOGGED TABLE visits (session int REFERENCES sessions, share float8, twice float8 GENERATED ALWAYS AS (2 * share) STORED);
+CREATE UNLOGGED TABLE broken AS SELECT 0 AS n; ALTER TABLE broken ADD CHECK (n > 0) NOT VALID;
+ALTER SEQUENCE sessions_n_seq RESTART;
+"""
+SESSIONS = "SELECT string_agg(n || coalesce(encode(convert_to(word, 'SQL_ASCII'), 'hex'), '-'), ' ' ORDER BY n) FROM sessions"
 
 
 class Copier:
@@ -59,6 +76,7 @@ def save_under_load(lab, node):
 
     with connect(lab, node, "shop", "weak", "shop") as session, ThreadPoolExecutor() as pool:
         session.execute("CREATE TABLE load (n serial PRIMARY KEY); CREATE TABLE marks (word text)")
+        session.execute(UNLOGGED)
         counted = []
 
         def write_before():
@@ -67,12 +85,14 @@ def save_under_load(lab, node):
                 session.execute("INSERT INTO load DEFAULT VALUES; SELECT pg_switch_wal()")
                 session.execute("CHECKPOINT")
             session.execute("INSERT INTO marks VALUES ('before')")
+            session.execute("INSERT INTO sessions (word) VALUES (E'caf\\351\\n'), (NULL); INSERT INTO visits VALUES (1, 0.1)")
             counted.extend(session.execute("SELECT count(*) FROM load").fetchone())
 
-        saver, writer = (
-            Copier(lab, "saved", write_before, lambda: session.execute("INSERT INTO marks VALUES ('after')")),
-            pool.submit(write),
-        )
+        def write_after():
+            session.execute("INSERT INTO marks VALUES ('after'); DELETE FROM visits; DELETE FROM sessions")
+
+        saver = Copier(lab, "saved", write_before, write_after)
+        writer = pool.submit(write)
         try:
             assert began.wait(PATIENCE)
             facts = save(lab, node, saver)
@@ -99,7 +119,9 @@ def test_a_saved_store_goes_on_in_a_plain_container_and_is_adopted_again(lab, en
 
     image, folder = engine.must("image", "inspect", "--format={{.Id}}", "postgres:old"), saver.folder
     assert lab.host.run(["chown", "-R", "4711:4711", str(folder)]).code == 0
-    assert SAVING.release(image, folder, facts, (), lab.host).startswith("3 databases, ")
+    holds = SAVING.release(image, folder, facts, (), lab.host)
+    assert holds.startswith("3 databases, ") and "but not the rows of the unlogged 'broken in shop" in holds
+    assert not [*folder.glob("*unlogged*"), *lab.directory("n2").rglob("*unlogged*")]
     assert not [file for file in folder.iterdir() if "patroni" in file.name or "backup" in file.name or "base.conf" in file.name]
     assert lab.host.run(["chown", "-R", "70:70", str(folder)]).code == 0
     engine.must("run", "--detach", "--name=plain", "--network=none", f"--volume={folder}:/var/lib/postgresql/data", image, "postgres")
@@ -111,6 +133,8 @@ def test_a_saved_store_goes_on_in_a_plain_container_and_is_adopted_again(lab, en
 
     for statement, answer in {
         "TABLE marks": "before",
+        SESSIONS: "1636166e90a 2-",
+        "TABLE visits": "1|0.1|0.2",
         f"SELECT count(*) >= {rows} FROM load": "t",
         "SELECT tableowner FROM pg_tables WHERE tablename = 'ours'": "shop",
         "SELECT rolname FROM pg_roles WHERE rolname LIKE 'osvc%' UNION SELECT slot_name FROM pg_replication_slots": "",
@@ -132,6 +156,9 @@ def test_a_saved_store_goes_on_in_a_plain_container_and_is_adopted_again(lab, en
     ADOPTION.discard(read_config(lab, "n1"), Source(lab.snapshot, "n1", lab.host).read(), lab.host)
     lab.nodes = lab.scope = ("n1",)
     lab.publish()
-    adopt_container(lab, engine, folder, OldServer((engine.program, "exec", "-i", "plain"), "shop", "weak", ["172.18.0.0/16"]))
-    lab.start("n1")
+    adopt_container(lab, engine, folder, OldServer((engine.program, "exec", "-i", "plain"), "shop", "weak", ["172.18.0.0/16"]), "stop")
+    start_adopted(lab)
     assert_logins(lab, "n1")
+    with connect(lab, "n1", "shop", "weak", "shop") as session:
+        session.execute("INSERT INTO sessions DEFAULT VALUES")
+        assert session.execute(SESSIONS).fetchone() == ("1636166e90a 2- 3-",)
