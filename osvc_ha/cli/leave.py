@@ -14,6 +14,7 @@ from osvc_ha.cli import importing
 from osvc_ha.cli.projects import HERE, PATIENCE, go_on_at
 from osvc_ha.cli.remove import describe_data
 from osvc_ha.cluster.projects import is_project, list_imported, list_members, read_namespace, select_services
+from osvc_ha.compose.client.host_names import add_host_names_file, install_host_names_file
 from osvc_ha.compose.client.returning import Returning
 from osvc_ha.host import Host
 from osvc_ha.machine.parallel import of_each
@@ -62,12 +63,15 @@ def command(project: str, here: bool, seconds: int, yes: bool, form: str) -> Non
             f"{', '.join(members)} would be removed, and the project would run under Compose in {record.directory} on {orders.local}"
         )
         return shape.show(form, {"messages": lines, "done": False}, [*lines, shape.UNCONFIRMED])
+    record = add_host_names_file(project, record, cluster)
     work = Returning(record, orders)
     work.write_files(replace=False)
     work.run_compose("config", "--quiet")
     staged = _stop_and_copy(project, record, holders, root, orders)
     try:
         aside = removal.remove_services(project, members, orders)
+        if remark := install_host_names_file(record, orders.host):
+            lines.append(remark)
         work.place_data(staged.paths, for_import=False)
     except (HaError, OSError) as error:
         left = "; ".join(f"{place.title} in {path}" for place, path in staged.paths.items() if os.path.lexists(path))

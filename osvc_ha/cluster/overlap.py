@@ -7,6 +7,7 @@ from collections.abc import Iterator, Mapping
 from typing import Dict, List, Tuple
 
 from osvc_ha.cluster.containers import RESOURCE_PREFIX, arguments, is_on, mounts_in, options_in
+from osvc_ha.cluster.host_names import is_from_docker
 from osvc_ha.cluster.imported import STOP_FIRST, UPDATE
 from osvc_ha.cluster.types import Object, filled
 from osvc_ha.planner.errors import Unfit
@@ -80,6 +81,9 @@ def spell_twin(keys: Mapping[str, str], replaced: Mapping[str, str]) -> Tuple[Li
         else:
             options.append(word)
     options += (f"--volume={volume}" for volume in keys.get("volume_mounts", "").split())
+    if is_from_docker(keys.get("hostname", "")):
+        # Programs take the host name for their identity, for example in a lock, and both containers run at once.
+        keys = {**keys, "hostname": ""}
     options += (f"--{option}={keys[key]}" for key, option in WITH_VALUE.items() if keys.get(key))
     options += (f"--{key}" for key in SWITCHES if _is_true(keys.get(key, "")))
     return options, [keys["image"], *shlex.split(keys.get("command", ""))]

@@ -11,6 +11,7 @@ from dataclasses import replace
 from typing import List, Tuple
 
 from osvc_ha.cluster.containers import RESOURCE_PREFIX, name_container
+from osvc_ha.cluster.host_names import add_host_names, read_host_names
 from osvc_ha.cluster.networks import NUMBERS, ONE, Member, Table, find_network, list_joined, read_table, write_table
 from osvc_ha.cluster.overlap import find_hindrance
 from osvc_ha.cluster.types import Object, Sections
@@ -60,6 +61,8 @@ def replace_version(path: str, config: Sections, orders: Orders, unless: Mapping
     After a failure the instance stays frozen until ``put_back``, or the agent would restart the failed container, or move it.
     """
     service = orders.read().object(path)
+    # A rollback may return to a version from before the host names were kept.
+    config = add_host_names(config, read_host_names(service.config))
     if not can_swap(service, config):
         orders.install(path, config)
         return orders.start(path)

@@ -16,11 +16,13 @@ from typing import Any, Dict, List, Set
 
 from osvc_ha.cluster.addresses import address_of
 from osvc_ha.cluster.bindings import PREFIX
+from osvc_ha.cluster.host_names import add_host_names
 from osvc_ha.cluster.imported import DIGEST, FOLDERS, PROJECT
 from osvc_ha.cluster.reasons import has_containers
 from osvc_ha.cluster.spreading import ALL_NODES
 from osvc_ha.cluster.stores import KINDS
 from osvc_ha.cluster.types import Cluster, Sections
+from osvc_ha.compose.host_names import choose_host_names
 from osvc_ha.compose.proxy import CONTAINER
 from osvc_ha.compose.resource import mounts_any
 from osvc_ha.machine.parallel import of_each, run_together
@@ -49,7 +51,8 @@ class Cutover:
         self._deployment, self._orders, self._undoing = deployment, deployment.orders, undoing
         self._proxy, self._services = deployment.result.proxy, {service.group.path: service for service in deployment.result.services}
         self._network = deployment.result.network
-        self._changed = deployment.find_changed_configs()
+        self._host_names = choose_host_names(deployment.result, deployment.earlier.values(), deployment.old)
+        self._changed = {path: add_host_names(config, self._host_names) for path, config in deployment.find_changed_configs().items()}
         self._versions = versions
         # The services of which only the containers are replaced, in the order of their dependencies.
         self._swapped = {version.path: self._changed.pop(version.path) for version in self._choose_swapped()}
@@ -107,7 +110,7 @@ class Cutover:
     def _prepare(self) -> None:
         deployment, orders = self._deployment, self._orders
         for filling in deployment.fillings:
-            self._changed.setdefault(filling.path, deployment.result.configs[filling.path])
+            self._changed.setdefault(filling.path, add_host_names(deployment.result.configs[filling.path], self._host_names))
         new = [path for path in self._changed if path in self._services and not self._has_containers(path)]
         if not (deployment.waits or self._proxy):
             self._whole = {path for path in new if path not in deployment.earlier and not self._services[path].folder}

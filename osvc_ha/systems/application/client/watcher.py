@@ -12,6 +12,7 @@ from __future__ import annotations
 import logging
 import threading
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any, Dict, List, Optional
 
@@ -33,6 +34,7 @@ from osvc_ha.sources.containers import command_of
 from osvc_ha.systems.application.config import FENCED, HEALTH, NONE, Config
 from osvc_ha.systems.application.state import HEALTHY, STARTING
 
+from .host_names import keep_host_names
 from .stops import Stops
 
 LOG = logging.getLogger("osvc_ha.application")
@@ -166,6 +168,7 @@ class Watcher:
         self._failures: List[float] = []
         self._stops = Stops(config, [*names, *(container.rid for container in retried)], hosting)
         self._said = ""
+        self._has_host_names = False
 
     def run(self, warned: Callable[[], None]) -> None:
         """Check after each interval and at each death, until the job is ended. warned: is called when a warning comes or goes."""
@@ -184,11 +187,17 @@ class Watcher:
                 self._say(max(verdicts, key=lambda verdict: (verdict != HEALTHY, verdict != STARTING)))
                 if before != self._said and {before, self._said} - {"", HEALTHY, STARTING}:
                     warned()
+                self._keep_host_names()
                 deaths.watch(
                     "", [container.pid for container in self._containers if container.pid and self._host.alive(container.pid)], began
                 )
                 self._await_next_check(woken, began + self._config.health_interval)
                 woken.clear()
+
+    def _keep_host_names(self) -> None:
+        if not self._has_host_names:
+            with suppress(HaError):
+                self._has_host_names = keep_host_names(self._config.path, self._described, self._feed.read_settled(), self._host)
 
     def _await_next_check(self, woken: threading.Event, due: float) -> None:
         """A container that a person starts again needs its network at once."""
