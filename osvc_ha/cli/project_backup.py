@@ -12,6 +12,7 @@ import click
 from osvc_ha.backups.verdict import BACKUP, VERIFICATION
 from osvc_ha.cli import page
 from osvc_ha.cli.projects import go_on_at, spell_size
+from osvc_ha.compose.client.host_names import add_host_names_file
 from osvc_ha.compose.client.node_folders import add_node_folders
 from osvc_ha.host import Host
 from osvc_ha.machine import scratch as scratches
@@ -144,6 +145,7 @@ def _take(project: str, settings: Settings, is_first: bool, orders: Orders) -> D
         raise UnsafePlan(f"{record.refusal}; back up each store by `osvc-ha backup SERVICE`")
     if (chosen := choose_nodes(settings, record.home, orders.read())) != settings or is_first:
         store_settings(project, settings := chosen, orders)
+    record = add_host_names_file(project, record, orders.read())
     with recording_task(project, BACKUP, name, orders.read(), orders.host):
         taken = repositories.take_point(project, name, add_node_folders(project, record, orders), settings, orders)
         if taken.failures:
