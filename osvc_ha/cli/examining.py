@@ -7,7 +7,7 @@ import shlex
 from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
 from pathlib import Path
-from typing import Any, Dict, List, NamedTuple, Optional, Tuple
+from typing import Any, Dict, FrozenSet, List, NamedTuple, Optional, Tuple
 
 from osvc_ha.agents.siblings import list_resources
 from osvc_ha.alerts.disks import measure_disks
@@ -39,10 +39,14 @@ Risk = Tuple[str, str]
 
 
 class Survey(NamedTuple):
-    """Holds the answers. found: service -> node -> its examination. errors: node -> why it has not answered."""
+    """Holds the answers. found: service -> node -> its examination. errors: node -> why it has not answered.
+
+    heard: node -> the nodes whose heartbeat it hears. No agent tells that reliably of another one.
+    """
 
     found: Mapping[str, Mapping[str, Examination]] = {}
     errors: Mapping[str, str] = {}
+    heard: Mapping[str, FrozenSet[str]] = {}
 
 
 def examine_nodes(cluster: Cluster, paths: Collection[str], reader: options.Source, via: str, host: Host) -> Survey:
@@ -50,6 +54,7 @@ def examine_nodes(cluster: Cluster, paths: Collection[str], reader: options.Sour
     command_on = targets.make_route(via)
     nodes = [node for node in cluster.alive() if any(node in cluster.object(path).scope for path in paths)]
     errors = {}
+    heard = {}
 
     def examine(node: str) -> Mapping[str, Examination]:
         if node == cluster.local:
@@ -59,10 +64,11 @@ def examine_nodes(cluster: Cluster, paths: Collection[str], reader: options.Sour
         except HaError as error:
             errors[node] = str(error).removeprefix(f"{node}: ")
             return {}
+        heard[node] = frozenset(answer["alive"])
         return {path: _parse_examination(fields) for path, fields in answer["services"].items()}
 
     answers = of_each(examine, nodes)
-    return Survey({path: {node: answers[node][path] for node in nodes if path in answers[node]} for path in paths}, errors)
+    return Survey({path: {node: answers[node][path] for node in nodes if path in answers[node]} for path in paths}, errors, heard)
 
 
 def _parse_examination(fields: Mapping[str, Any]) -> Examination:

@@ -17,6 +17,7 @@ from osvc_ha.agents.monitors import reports_in
 from osvc_ha.agents.siblings import Evaluated
 from osvc_ha.cli import page, serving
 from osvc_ha.cli.examining import Survey, examine_here, examine_nodes
+from osvc_ha.cluster.freezes import Report
 from osvc_ha.cluster.labels import discover
 from osvc_ha.cluster.links import broken
 from osvc_ha.cluster.needed_ports import clashes
@@ -118,7 +119,7 @@ def _describe_node(paths: Sequence[str], reader: options.Source, host: Host) -> 
     """Answer the status of another node."""
     cluster = reader.read()
     services = {path: found._asdict() for path, found in examine_here(cluster, paths, reader, host).items()}
-    shape.show("json", {"node": cluster.local, "services": services}, ())
+    shape.show("json", {"node": cluster.local, "alive": cluster.alive(), "services": services}, ())
 
 
 def _credentials(cluster: Cluster, systems: Systems, haproxy: options.Wanted, reader: options.Source) -> Path:
@@ -180,7 +181,7 @@ def _page(
     # A listener for replicas closes when none is left, and the service still serves.
     for_replicas = {listener.key for listener in found.listeners if listener.check.replicas}
     links = links_of(cluster) if live else ()
-    broken_links = broken(cluster, links, reports)
+    broken_links = broken(cluster, links, {**reports, **{node: Report(sees=heard) for node, heard in survey.heard.items()}})
     refusing = {key: closed[key] for key in closed.keys() - for_replicas}
     states, reasons = serving.judge(cluster, paths, reports, data, refusing, answers, survey, broken_links)
     reported = (page.ages_in(cluster.agent, reader.status, host.now()), page.warnings(cluster, evaluated, host)) if live else ()
