@@ -87,6 +87,7 @@ def clone(lab, node):
 
 def test_status_logs_and_exec_work_from_another_node(lab):
     """A command gets a terminal if its user has one, and its exit code comes back."""
+    lab.await_serving()
     status, logs, version, count = (run(lab, line) for line in lines("second-day", "Logs and commands"))
     assert re.search(rf"gitea.server +n1 +{IMAGE} +healthy", status) and "is not used" not in status
     assert "gitea.server n1 | " in logs and "gitea version 1.25.4" in version and re.search(r"^ +1$", count, re.M)
