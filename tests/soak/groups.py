@@ -58,6 +58,13 @@ class Group:
         with self._opened("n1") as store:
             return [self.acknowledged.pop(number) for number in due - set(store.newest(2**30))]
 
+    def leads(self, node):
+        """Does its server say so, whatever the state of the others?"""
+        try:
+            return self._replicas(self.addresses[node]) is not None
+        except ERRORS:
+            return False
+
     def leader(self):
         """The one node that takes writes, with the two others in step. AssertionError for anything else."""
         seen = {node: self._replicas(address) for node, address in self.addresses.items()}

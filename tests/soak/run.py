@@ -63,7 +63,9 @@ def failing(agent, faults, seconds=float("inf"), round_trip=0):
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("faults", nargs="*", type=fault, metavar="KIND:VICTIM:SECONDS", help="make these, and no random ones")
+    parser.add_argument(
+        "faults", nargs="*", type=fault, metavar="KIND:VICTIM:SECONDS", help="make these, and no random ones; A+2+B makes B 2 s after A"
+    )
     parser.add_argument("--seconds", type=float, default=600, help="for each agent")
     parser.add_argument("--count", type=int, help="make so many faults on each agent, however long that takes")
     parser.add_argument("--round-trip", type=float, default=0, metavar="MS", help="between any two nodes")

@@ -8,6 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 from agreement import agree
 from groups import ERRORS, Mongo, Patroni, Redis
 from ha_lab import INGRESS, REDIS
+from schedule import Made, may_redis_lose
 
 from osvc_ha.drill.faults import slow
 from osvc_ha.host import Host
@@ -18,8 +19,6 @@ SERVERS = "redis-server|mongod|postgres"
 NODE_PROCESS = r"(?m)^\S+ -I -m osvc_ha\.cli node$"
 # On each node. HAProxy has a master and a worker.
 PROCESSES = {r"redis-server \S*:6379": 1, "redis-sentinel ": 1, "mongod --": 1, "postgres -D": 1, r"patroni\.yml": 1, "haproxy -": 2}
-# Redis acknowledges before it replicates, so only these faults may lose none of its writes. No fault may lose older ones.
-KEEPS_REDIS, REPLICATED = ("move", "haproxy", "follower", "daemon"), 1.0
 HEAL_SECONDS = 180.0
 
 
@@ -51,19 +50,37 @@ class Soaked:
         self.lab.close()
 
     def suffer(self, fault):
-        """Returns the node, and the seconds from the fault's end until all was whole. AssertionError names what does not hold."""
-        node, began = self._leaders.get(fault.victim, fault.victim), time.monotonic()
-        with contextlib.ExitStack() as undo:
-            self._make(fault.kind, node, undo)
-            time.sleep(fault.seconds)
+        """Returns the nodes, and the seconds from the fault's end until all was whole. AssertionError names what does not hold."""
+        made = [self._hold(fault, self._leaders.get(fault.victim, fault.victim))]
+        while fault.then:
+            time.sleep(fault.gap)
+            fault = fault.then
+            made.append(self._hold(fault, self._find_victim(fault.victim, made[-1].node)))
         ended = time.monotonic()
         self._leaders = patiently(self._whole, ended)
         healed = time.monotonic() - ended
+        nodes = " and ".join(one.node for one in made)
         for name, group in self.groups.items():
-            excused = name == "redis" and fault.kind not in KEEPS_REDIS
-            lost = sorted(round(at - began, 1) for at in patiently(group.lost) if not (excused and at > began - REPLICATED))
-            assert not lost, f"{name} has lost writes that it acknowledged so many seconds after the fault on {node}: {lost}"
-        return node, healed
+            lost = [at for at in patiently(group.lost) if not (name == "redis" and may_redis_lose(at, made))]
+            seconds = sorted(round(at - made[0].began, 1) for at in lost)
+            assert not lost, f"{name} has lost writes that it acknowledged so many seconds after the fault on {nodes}: {seconds}"
+        return nodes, healed
+
+    def _hold(self, fault, node):
+        """Make one fault, and end it after its seconds."""
+        began = time.monotonic()
+        with contextlib.ExitStack() as undo:
+            self._make(fault.kind, node, undo)
+            made = Made(fault.kind, node, began, time.monotonic())
+            time.sleep(fault.seconds)
+        return made
+
+    def _find_victim(self, victim, recovering):
+        """The node of a fault during another node's recovery. While neither of the others leads, the first of them."""
+        if victim not in self.groups:
+            return victim
+        others = self.lab.others(recovering)
+        return next((node for node in others if self.groups[victim].leads(node)), others[0])
 
     def _make(self, kind, node, undo):
         lab = self.lab
