@@ -176,7 +176,7 @@ def data(folder: Path, keep_timers: bool, seconds: int, yes: bool, form: str) ->
 @command.command("folder")
 @click.argument("source", type=click.Path(exists=True, file_okay=False, resolve_path=True))
 @shape.service
-@click.option("--replicate", "way", default=COPIES, show_default=True, metavar="WAY", help="auto, copies, snapshots, or drbd:SIZE.")
+@click.option("--replicate", "way", default=folders.AUTO, show_default=True, metavar="WAY", help="auto, copies, snapshots, or drbd:SIZE.")
 @PATIENCE
 @shape.confirmed
 @shape.output
@@ -185,7 +185,7 @@ def one_folder(source: str, service: str, way: str, seconds: int, yes: bool, for
 
     \b
     osvc-ha import folder /srv/uploads prod/svc/shop
-    osvc-ha import folder /srv/mysql prod/svc/shop --replicate snapshots --yes
+    osvc-ha import folder /srv/uploads prod/svc/shop --replicate copies --yes
 
     A missing SERVICE is created. Any other one is stopped meanwhile, and its config then names the copy. Repeat this after a failure.
     """
@@ -194,13 +194,10 @@ def one_folder(source: str, service: str, way: str, seconds: int, yes: bool, for
         raise ConfigError(f"{path}, --replicate {way}: write NAMESPACE/svc/NAME, and auto, copies, snapshots or a size such as drbd:10G")
     if not Mount("bind", source, "", True).is_data:
         raise ConfigError(f"{source}: belongs to the system; name the folder of an application")
-    warnings = _warn_of_database(source) if way == COPIES else []
     orders, saved = make_orders(seconds, host), filling.Mark(path, "config.json", host)
     cluster, target = orders.read(), f"{folders.data_of(path)}/{name}"
     found = cluster.objects.get(path)
-    if way == folders.AUTO:
-        # Nothing tells which program writes to the folder.
-        way = (found and folders.way_of(found.config)) or SNAPSHOTS
+    way, warnings = choose_way(way, found.config if found else {}, source)
     before = json.loads(saved.read() or "null") or {section: dict(keys) for section, keys in (found.config if found else {}).items()}
     if found and (PROJECT in found.env or found.topology == "flex" or folders.way_of(found.config) not in ("", way)):
         raise ConfigError(f"{path}: is a flex service, is from Compose, or replicates another way; name a failover service of your own")
@@ -218,13 +215,19 @@ def one_folder(source: str, service: str, way: str, seconds: int, yes: bool, for
     shape.show(form, {"messages": lines, "done": yes}, [*lines, f"{path} is up" if yes else shape.UNCONFIRMED])
 
 
-def _warn_of_database(source: str) -> List[str]:
-    """Return a warning if copies may damage a folder. ConfigError for a server's files, unless the user has asked for copies."""
-    if not (database := find_database(source)):
-        return []
-    if database.is_server and click.get_current_context().get_parameter_source("way") is click.core.ParameterSource.DEFAULT:
-        raise ConfigError(f"{database.warning}; add --replicate snapshots, or --replicate copies if no server runs on them")
-    return [f"! {database.warning}; snapshots and DRBD do not"]
+def choose_way(asked: str, config: Sections, source: str) -> Tuple[str, List[str]]:
+    """Return how a service replicates a folder, with warnings. ConfigError if copies may damage it, and the user has not named them."""
+    way = asked
+    if asked == folders.AUTO:
+        # Nothing tells which program writes to the folder.
+        way = folders.way_of(config) or SNAPSHOTS
+    database = find_database(source) if way == COPIES else None
+    if database is None:
+        return way, []
+    if asked == folders.AUTO:
+        remedy = "name a new service for this folder, or accept that with --replicate copies"
+        raise ConfigError(f"{database.warning}, and the service replicates by copies; {remedy}")
+    return way, [f"! {database.warning}; snapshots and DRBD do not"]
 
 
 def _replicate(copy: Filling, before: Sections, after: Sections, orders: Orders, undoing: Undoing) -> None:

@@ -11,6 +11,7 @@ from command_line import bare_node, osvc_ha  # noqa: F401
 from compose_project import bind, cluster_with, convert_resolved, importer, make_files, project  # noqa: F401
 from compose_stack import COMPOSE
 
+from osvc_ha.cli.importing import choose_way, one_folder
 from osvc_ha.compose import groups
 from osvc_ha.compose.client import edits, output, reading
 from osvc_ha.compose.services import refuse_deploy
@@ -69,12 +70,17 @@ def test_a_new_warning_is_no_change_of_the_project():
     assert output.has_changed(convert_mount("data", image="shop:2"), Path("opensvc"), Host())
 
 
-def test_import_folder_does_not_choose_copies_for_a_server(osvc_ha):  # noqa: F811
-    """With the option it goes on, and asks for the agent."""
-    make_files({"data/PG_VERSION": ""})
-    done = osvc_ha("import", "folder", "data", "prod/svc/db")
-    assert done.code == 2 and "add --replicate snapshots" in done.err
-    assert "--replicate snapshots" not in osvc_ha("import", "folder", "data", "prod/svc/db", "--replicate=copies").err
+@pytest.mark.parametrize("names", [["PG_VERSION"], ["CURRENT", "MANIFEST-000002"]], ids=["a server", "LevelDB"])
+def test_import_folder_copies_no_database_unless_it_is_told_to(names):
+    """Also not into a service that has copies already."""
+    make_files({f"data/{name}": "" for name in names})
+    source = os.path.realpath("data")
+    default = next(option.default for option in one_folder.params if option.name == "way")
+    assert choose_way(default, {}, source) == ("snapshots", [])
+    with pytest.raises(ConfigError, match="accept that with --replicate copies"):
+        choose_way(default, {"fs#0folder": {}}, source)
+    way, (warning,) = choose_way("copies", {}, source)
+    assert way == "copies" and "may leave damaged" in warning
 
 
 @pytest.mark.parametrize("way", ["no", "copies", "drbd:1G"])

@@ -223,6 +223,6 @@ def test_one_command_replicates_the_folder_of_a_service(empty):
         f"{values} --env 'container_mounts=/usr:/usr:ro /var/uploads:/www'",
         1,
     )
-    typed(empty, lines("folders")[0])
+    typed(empty, lines("folders")[2])
     empty.order("n1", "switch", 90, path="prod/svc/shop", to="n3")
     assert empty.shell("n1", "curl -s --retry 9 --retry-all-errors http://n3:18090/file; cat /var/uploads/file") == "kept\nkept\n"
