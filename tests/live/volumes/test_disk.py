@@ -102,9 +102,9 @@ def test_the_wrong_filesystem_is_said(xfs: Any) -> None:
 
 
 def test_after_an_error_it_is_checked_and_mounted_anew(ext4: Any) -> None:
-    """errors=remount-ro has struck: status warns, and a start unmounts, checks and mounts."""
+    """It takes no more writes, with no option set. Status warns, and a start unmounts, checks and mounts."""
     # The kernel thread that fills new inode tables may meet the aborted journal, and count a second error.
-    options = "errors=remount-ro,noinit_itable"
+    options = "noinit_itable"
     ext4.do("start", options=options)
     Path(f"/sys/fs/ext4/{Path(ext4.device).name}/trigger_fs_error").write_text("drill")
     struck = ext4.do("status", options=options)

@@ -53,7 +53,7 @@ def config(**given: str) -> Any:
 @pytest.mark.parametrize(
     ("given", "argv"),
     (
-        ({"kind": "ext4", "device": "UUID=ab"}, "mount -t ext4 UUID=ab /srv/shop"),
+        ({"kind": "ext4", "device": "UUID=ab"}, "mount -t ext4 -o errors=remount-ro UUID=ab /srv/shop"),
         ({"kind": "xfs", "device": "/dev/drbd0", "options": "noatime,ro"}, "mount -t xfs -o noatime,ro /dev/drbd0 /srv/shop"),
         (
             {"kind": "glusterfs", "device": "n1:/v0", "backup_servers": "n2 n3", "options": "acl"},

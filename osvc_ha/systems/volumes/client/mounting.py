@@ -137,7 +137,9 @@ def _damaged(config: Config, host: Host) -> str:
 
 
 def _plain(config: Config, place: str, host: Host) -> List[str]:
-    return ["mount", "-t", config.kind.value, *_options(*config.options), config.device, place]
+    # By itself ext4 writes on after an error, and spreads the damage. Of two such options the later one counts.
+    safe = ("errors=remount-ro",) if config.kind is Kind.EXT4 else ()
+    return ["mount", "-t", config.kind.value, *_options(*safe, *config.options), config.device, place]
 
 
 def _gluster(config: Config, place: str, host: Host) -> List[str]:
