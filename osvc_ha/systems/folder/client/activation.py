@@ -18,6 +18,7 @@ from osvc_ha.systems.folder.state import Copy, Desired, Record, Term
 from .answers import make_receiver
 from .link import LONGEST, Link
 from .methods import load_method
+from .slices import keep_slices
 
 
 def activate(desired: Desired, host: Host) -> None:
@@ -44,6 +45,7 @@ def activate(desired: Desired, host: Host) -> None:
         poll.own.disk.open_data(own)
         if desired.service:
             refuse_leaving_mounts(desired.service, str(config.data))
+            keep_slices(desired.service, host)
         poll.own.disk.admit_users(True)
         poll.own.disk.write(Record(own.copy.continued(term) if own.copy else Copy(term), term))
         host.replace(config.runtime(ORDERS), desired.orders, 0o600)
