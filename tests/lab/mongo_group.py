@@ -46,6 +46,8 @@ class MongoGroup(PlacedGroup):
             "allow_addresses": "true",
             "election_timeout": "2000",
             "ready_timeout": "40",
+            # So that a test knows which member is the primary.
+            "prefer_first": "true",
             "seedlists": str(self.directory / node / "seedlists"),
         }
         return SYSTEM.parse({**own, **self.keywords, **self.own.get(node, {}), **keywords})

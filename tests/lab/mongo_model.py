@@ -51,7 +51,7 @@ class World:
         # The members wait for their election time-out.
         self.waits = False
         self.majority = True
-        self.config = Config(path="prod/svc/db", replica_set="db", directory="/d", **config)
+        self.config = Config(path="prod/svc/db", replica_set="db", directory="/d", **{"prefer_first": True, **config})
         self.time = START_OF_TIME
         self.mongods = {node: Mongod(running=node in self.placed) for node in self.scope}
         self.outside: Dict[str, str] = {}

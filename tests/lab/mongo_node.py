@@ -31,7 +31,7 @@ def main() -> int:
         print(json.dumps(_ask(*sys.argv[2:4]), default=str))
         return 0
     verb, local, placed, keywords = sys.argv[1:5]
-    config, seen = SYSTEM.parse({"path": PATH, **json.loads(keywords)}), cluster(local, placed.split(","))
+    config, seen = SYSTEM.parse({"path": PATH, "prefer_first": "true", **json.loads(keywords)}), cluster(local, placed.split(","))
     if verb == "status":
         found = status(SYSTEM, config, seen, Host())
         print(json.dumps([found.status.value, *found.lines]))

@@ -112,8 +112,8 @@ class Config:
     )
     prefer_first: bool = keyword.flag(
         "true: priorities follow the order of the scope, so the first node takes the primary's role back when it returns. "
-        "false: all are equal, and a primary stays where it is.",
-        True,
+        "That can undo writes with w:1. false: all are equal, and a primary stays where it is.",
+        False,
     )
     node_silence: float = keyword.seconds(
         "Seconds for which the primary's node may be silent. After that, and if a majority has not heard from it either, the others are "

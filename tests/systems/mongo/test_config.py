@@ -110,9 +110,16 @@ def test_an_instance_that_failed_or_is_leaving_is_no_member():
     assert (wanted.members, wanted.staying) == (("n1", "n4"), ("n4",))
 
 
+def test_no_member_is_preferred_by_default():
+    """One that returns would depose a primary that has more writes."""
+    wanted = desired(parse(GOOD), cluster({"n1": "n1.lan", "n2": "n2.lan"}), Verb.START)
+    assert wanted.priority("n1") == wanted.priority("n2")
+
+
 def test_priorities_follow_the_scope_and_a_new_node_changes_nobodys():
     """The first is preferred; 0 would mean "never primary"."""
-    short, long = (desired(parse(GOOD), cluster({f"n{one}": f"n{one}.lan" for one in range(1, many)}), Verb.START) for many in (3, 130))
+    config = parse({**GOOD, "prefer_first": "true"})
+    short, long = (desired(config, cluster({f"n{one}": f"n{one}.lan" for one in range(1, many)}), Verb.START) for many in (3, 130))
     assert [short.priority(node) for node in ("n1", "n2")] == [long.priority(node) for node in ("n1", "n2")] == [100, 99]
     assert min(long.priority(node) for node in long.scope) == 1
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
-from typing import Any, Dict
+from typing import Any, Dict, Optional, Tuple
 
 from osvc_ha.host import Host
 from osvc_ha.machine import distance
@@ -143,7 +143,7 @@ def elect(config: Config, step: Step, host: Host) -> None:
             head = place if not answers[place] else _leader(peers)
             if head:
                 if step.context.lost:
-                    _free(head, peers, host)
+                    _free(head, peers, step.context, host)
                 return
         if host.monotonic() >= give_up:
             raise ApplyError(f"no member was elected within {config.election_timeout / 1000:g} s: {'; '.join(answers.values())}")
@@ -171,17 +171,17 @@ def _leader(peers: Mapping[str, Peer]) -> str:
     return next(found, "")
 
 
-def _free(head: str, peers: Mapping[str, Peer], host: Host) -> None:
+def _free(head: str, peers: Mapping[str, Peer], wanted: Desired, host: Host) -> None:
     """Nobody waits for the silent node: the new primary, for newer operations, nor the others, which copied from it.
 
     After a death they find the new primary by themselves (``mongod_conf.RECONNECTS``). Asked to take it again, 8.0 sleeps for a second.
     """
 
     def takes_writes() -> bool:
-        replies = ask(peers)
-        if not is_writable(replies[head]):
-            _wait_no_longer(head, peers[head], replies)
-        return is_writable(replies[head])
+        if is_writable(ask({head: peers[head]})[head]):
+            return True
+        _wait_no_longer(peers[head], wanted, host)
+        return False
 
     seconds = distance.allow(FREE_SECONDS, 8, *(peer.host for peer in peers.values()))
     give_up = host.monotonic() + seconds
@@ -189,12 +189,28 @@ def _free(head: str, peers: Mapping[str, Peer], host: Host) -> None:
         line_up([peer for place, peer in peers.items() if place != head], str(peers[head]), give_up, host)
 
 
-def _wait_no_longer(head: str, peer: Peer, replies: Mapping[str, Mapping[str, Any]]) -> None:
-    """Not where another one who answers has a newer operation."""
-    written = {place: reply["lastWrite"]["opTime"]["ts"] for place, reply in replies.items() if "lastWrite" in reply}
-    if head in written and written[head] == max(written.values()):
-        with contextlib.suppress(Trouble), session(peer, ELECTION_SECONDS) as talk:
+def _wait_no_longer(primary: Peer, wanted: Desired, host: Host) -> None:
+    """End the new primary's catch-up, if each member on a node that is not lost says that it has no newer operation.
+
+    One that could not be elected counts too: what only it has would be rolled back.
+    """
+    lost = {spelled(wanted.member_at(node)) for node in wanted.lost}
+    with contextlib.suppress(Trouble), session(primary, ELECTION_SECONDS) as talk:
+        entries = talk.ask("replSetGetConfig")["config"]["members"]
+        with_data = {spelled(entry["host"]) for entry in entries if not entry.get("arbiterOnly")}
+        replies = ask({name: peer_at(wanted.config, name, host) for name in with_data - lost})
+        own = _read_last_write(talk.hello())
+        written = [_read_last_write(reply) for reply in replies.values()]
+        if own is not None and all(theirs is not None and theirs <= own for theirs in written):
             talk.ask("replSetAbortPrimaryCatchUp")
+
+
+def _read_last_write(hello: Mapping[str, Any]) -> Optional[Tuple[int, Any]]:
+    """Return the term and the time of a member's newest operation; None if it has not said."""
+    if "lastWrite" not in hello:
+        return None
+    optime = hello["lastWrite"]["opTime"]
+    return optime["t"], optime["ts"]
 
 
 DO: Mapping[str, Callable[[Config, Step, Host], None]] = {
