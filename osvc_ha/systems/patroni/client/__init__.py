@@ -19,10 +19,10 @@ from osvc_ha.systems.patroni.state import Actual, Server
 from osvc_ha.systems.patroni.state.image import Choice
 from osvc_ha.systems.patroni.state.keys import Stored
 
-from . import disk, handover, images, members, process, repository, store
+from . import confirming, disk, handover, images, members, process, repository, store
 from .given import read_given
 
-DO = {**disk.DO, **handover.DO, **members.DO, **process.DO, **repository.DO, **store.DO}
+DO = {**confirming.DO, **disk.DO, **handover.DO, **members.DO, **process.DO, **repository.DO, **store.DO}
 
 
 def parse_here(keywords: Mapping[str, str]) -> Config:

@@ -156,8 +156,13 @@ def _logged_in(desired: Desired, node: str, host: Host) -> Tuple[Api, Dict[str, 
 
 def _wake(desired: Desired, step: Step, host: Host) -> None:
     """Patroni looks at once after a change of its configuration, even after one that removes what is not there."""
+    patch_config(desired, {"osvc_ha_wake": None}, host)
+
+
+def patch_config(desired: Desired, values: Dict[str, object], host: Host) -> None:
+    """Change the configuration in etcd through this node's Patroni. None removes a key."""
     api, headers = _logged_in(desired, desired.local, host)
-    status, _ = api.call("PATCH", "/config", {"osvc_ha_wake": None}, headers)
+    status, _ = api.call("PATCH", "/config", values, headers)
     if status != 200:
         raise ApplyError(f"{api.url}/config: answers {status}")
 

@@ -9,7 +9,7 @@ from urllib.parse import urlsplit
 from osvc_ha.planner.types import Follows, Plan, Step
 from osvc_ha.systems.patroni.config import DATA
 from osvc_ha.systems.patroni.state import Actual, Desired
-from osvc_ha.systems.patroni.state.keys import BEGIN, CONFIG, FIRST, INITIALIZE, LEADER
+from osvc_ha.systems.patroni.state.keys import BEGIN, CONFIG, CONFIRMING_NOW, COUNT_BEFORE, FIRST, INITIALIZE, LEADER
 from osvc_ha.systems.patroni.state.rendering import MARK, dynamic, files
 
 # For a step that somebody else's change in the same moment may undo.
@@ -60,8 +60,10 @@ def upkeep(actual: Actual, desired: Desired) -> Plan:
     if not stored.is_begun or actual.paused or actual.given.trouble or actual.server.trouble or desired.local not in actual.answers:
         return ()
     found = write(actual, desired) if desired.config.launch else ()
-    if stored.leader != desired.local:
+    if stored.leader != desired.local or CONFIRMING_NOW in stored.raw:
         return found
+    if COUNT_BEFORE in stored.raw:
+        return found + step("wait-as-before", "replicas", "an interrupted switchover has left commits waiting for all of them", desired)
     wanted = dynamic(actual, desired)
     if wanted != stored.document(CONFIG):
         found += change(CONFIG, json.dumps(wanted), "the configuration in etcd differs from the keywords", actual, desired)

@@ -66,7 +66,13 @@ def switchover(actual: Actual, desired: Desired, to: str) -> Plan:
         then = f"choose {' or '.join(able)}" if able else f"see `osvc-ha status {config.path}`"
         raise UnsafePlan(f"{f'{to} is no' if to else 'there is no'} replica in sync that Patroni would promote; {then}")
     to = to or min(able, key=far_ones(able, actual.round_trips).__contains__)
-    return _as_move(step("switchover", to, f"Patroni makes {to} the leader, and {desired.local} a replica", desired), desired)
+    move = _as_move(step("switchover", to, f"Patroni makes {to} the leader, and {desired.local} a replica", desired), desired)
+    if not actual.stored.is_synchronous or len(desired.scope) < 3:
+        return move
+    # Patroni promotes a named replica without comparing its WAL, also when the leader dies before it has sent the rest.
+    before = step("wait-for-all", to, f"commits wait for all replicas, so that {to} has each of them", desired)
+    after = step("wait-as-before", "replicas", "commits wait for as few replicas as before", desired, always=True)
+    return before + move + after
 
 
 def _as_move(found: Plan, desired: Desired) -> Plan:

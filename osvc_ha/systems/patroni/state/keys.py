@@ -19,6 +19,10 @@ ARCHIVE = "osvc_ha/archive"
 PINNED = "osvc_ha/image"
 # The poolers are paused. The second key expires, so the first one alone means that nobody will resume them.
 PAUSED, MOVING = "osvc_ha/poolers/paused", "osvc_ha/poolers/moving"
+# A switchover makes commits wait for all replicas. CONFIRMING_NOW expires, so COUNT_BEFORE alone means that it was interrupted.
+CONFIRMING = "osvc_ha/confirming/"
+CONFIRMING_NOW = f"{CONFIRMING}now"
+COUNT_BEFORE = f"{CONFIRMING}before"
 
 
 class Position(NamedTuple):

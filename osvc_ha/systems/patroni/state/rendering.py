@@ -217,6 +217,8 @@ def dynamic(actual: Actual, desired: Desired) -> Document:
         "retry_timeout": config.retry_timeout,
         "synchronous_mode": "quorum" if config.synchronous and quorum else config.synchronous,
         "failsafe_mode": True,
+        # Otherwise only WAL positions count. A former leader with a long tail that nobody confirmed would beat the later timeline.
+        "check_timeline": True,
         "member_slots_ttl": config.grace,
         "postgresql": {"use_pg_rewind": True, "parameters": parameters},
     }
