@@ -42,7 +42,8 @@ PURE = sorted(
 FIVE_PARTS = {"__init__", "config", "state", "plan", "client"}
 # What a command or the node process finds in a system's folder.
 OPTIONAL_PARTS = (
-    "adoption backup certificates commands copies doctor drill groups node operations questions recover saving store strangers timeline"
+    "adoption backup certificates commands copies doctor drill groups node operations ports questions recover saving store strangers "
+    "timeline"
 )
 # From the bottom up. A module imports only from its own layer and from those before it. No node needs the last three.
 LAYERS = (

@@ -133,8 +133,8 @@ class Resource:
         if verb in (Verb.STOP, Verb.UNPROVISION):
             servers.forget(self.path, self.rid, self.host)
         cluster = self._cluster(verb)
-        if verb is Verb.START and self.system.reporting.group:
-            self._close_private_ports(cluster)
+        if verb in (Verb.START, Verb.PROVISION):
+            self._close_ports(cluster)
         try:
             outcome = reconcile(self.system, config, cluster, verb, self.host, report)
         except HaError as error:
@@ -153,15 +153,12 @@ class Resource:
         if verb is Verb.START and not mistake:
             self._memory.keep(self._said())
 
-    def _close_private_ports(self, cluster: Cluster) -> None:
-        """Such a store may ask for no password, so it does not start before its firewall rules. The ingress keeps them right later."""
+    def _close_ports(self, cluster: Cluster) -> None:
+        """No server starts before its firewall rules. The node process keeps them right later, and removes them with the service."""
         # Not at the top, because a status check closes nothing.
-        from osvc_ha.cluster.node_ports import is_private, read_restriction
-        from osvc_ha.machine.firewall import close_ports
+        from osvc_ha.agents.closing import close_before_start
 
-        service = cluster.objects.get(self.path)
-        if service and is_private(service) and (restriction := read_restriction(service, cluster, ())):
-            close_ports([restriction], self.host)
+        close_before_start(self.path, self.system.name, self._memory.in_force(self._said())[0], cluster, self.host)
 
     def _await_purge(self, before: Cluster) -> Optional[Cluster]:
         """Return the cluster if the other instances have turned out to go too; None otherwise.

@@ -1,4 +1,4 @@
-"""osvc-ha close-ports: the trigger before a container whose service has no resource of the system application."""
+"""osvc-ha close-ports: for the boot, and the trigger before a container whose service has no resource of the system application."""
 
 from __future__ import annotations
 
@@ -7,24 +7,32 @@ from typing import Optional
 
 import click
 
-from osvc_ha.cluster.labels import discover
-from osvc_ha.cluster.node_ports import NODES_ONLY, read_restriction
+from osvc_ha.agents.closing import restrict_service
+from osvc_ha.cluster.node_ports import NODES_ONLY
 from osvc_ha.host import Host
 from osvc_ha.machine import firewall
 from osvc_ha.terminal import options
 
 
 @click.command(hidden=True)
-@click.argument("service")
+@click.argument("service", required=False)
 @options.source
-def command(service: str, snapshot: Optional[Path], node: str) -> None:
-    """Make this node's firewall rules for the label osvc.nodes_only of SERVICE."""
+def command(service: Optional[str], snapshot: Optional[Path], node: str) -> None:
+    """Make this node's firewall rules for SERVICE. Without SERVICE, make all that the node has had last; that needs no agent."""
     host = Host()
+    if service is None:
+        firewall.restore_rules(host)
+        return
     cluster = options.Source(snapshot, node, host).read()
     found = cluster.object(service)
-    if restriction := read_restriction(found, cluster, discover(cluster).listeners):
-        firewall.close_ports([restriction], host)
-        click.echo(f"{found.path}: port {' '.join(map(str, restriction.ports))} accepts only {' '.join(restriction.sources)}")
+    restrictions = restrict_service(found, cluster, host)
+    if restrictions:
+        firewall.close_ports(restrictions, host)
     else:
-        firewall.open_ports(found.path, host)
         click.echo(f"{found.path}: {NODES_ONLY} names no port, so none is closed")
+    for restriction in restrictions:
+        click.echo(f"{found.path}: port {' '.join(map(str, restriction.ports))} accepts only {' '.join(restriction.sources)}")
+    closed = {restriction.path for restriction in restrictions}
+    for record in firewall.list_records(host):
+        if record.service == found.path and record.path not in closed:
+            firewall.open_ports(record.path, host)

@@ -12,7 +12,7 @@ import click
 from osvc_ha import __version__, install
 from osvc_ha.agents.feed import local_name
 from osvc_ha.host import Host
-from osvc_ha.install import node_process
+from osvc_ha.install import firewall, node_process
 from osvc_ha.install.plan import summary
 from osvc_ha.machine import extras
 from osvc_ha.planner.errors import ConfigError, NotConverged
@@ -52,7 +52,11 @@ def command(ctx: click.Context, check: bool, gone: bool, form: str) -> None:
     of_process = tuple(node_process.plan_steps(gone, node.host)) if node.agent else ()
     for step in () if check else of_process:
         node_process.take_step(step, node.host)
-    answer = replace(answer, steps=(*answer.steps, *of_process))
+    # After the restart, because a node process of an earlier version would make its own rules again.
+    of_firewall = tuple(firewall.plan_steps(gone, node.host)) if node.agent else ()
+    for step in () if check else of_firewall:
+        firewall.take_step(step, node.host)
+    answer = replace(answer, steps=(*answer.steps, *of_process, *of_firewall))
     code = NotConverged.exit_code if answer.silent or answer.broken or (answer.foreign and not gone) or (check and answer.steps) else 0
     steps = [step.line for step in answer.steps] if check else summary(answer.steps, node.places)
     lines = (*steps, *_lines(node, answer, check, gone))

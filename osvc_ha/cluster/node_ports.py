@@ -1,13 +1,18 @@
-"""The ports of a service that only the nodes may reach, by ``osvc.nodes_only`` in its [env]. Pure; machine/firewall.py closes them."""
+"""The ports of a service that only the nodes may reach: its members' own, and those of ``osvc.nodes_only`` in its [env].
+
+Pure; machine/firewall.py closes them.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
-from typing import Dict, List, NamedTuple, Optional, Tuple
+from typing import Dict, List, NamedTuple, Optional
 
+from osvc_ha.cluster import member_ports
 from osvc_ha.cluster.alphabets import shown
 from osvc_ha.cluster.bindings import PREFIX, Access, bindings_of, forbidden
+from osvc_ha.cluster.labels import list_listeners
 from osvc_ha.cluster.listeners import Listener
 from osvc_ha.cluster.our_resources import values_of
 from osvc_ha.cluster.types import Cluster, Object, filled
@@ -20,6 +25,8 @@ ALLOW = f"{NODES_ONLY}.allow"
 CONTAINERS, ALL, BOUND = f"{NODES_ONLY}.containers", "all", "bound"
 # The value by which a person says that the ports are open on purpose.
 OPEN = "none"
+# It stands between the service and the system in the path of a restriction of members.
+OF_SYSTEM = "#"
 
 
 class Restriction(NamedTuple):
@@ -27,6 +34,7 @@ class Restriction(NamedTuple):
 
     With BOUND only: nodes: their addresses, at which no container reaches these ports, or the ingress's relays that lead to them.
     guests: the applications whose containers may reach the ports all the same.
+    only_at: the addresses at which the ports are closed, where a listener has one of them at another address. Empty: at all.
     """
 
     cluster: str
@@ -36,6 +44,12 @@ class Restriction(NamedTuple):
     nodes: Sequence[str] = ()
     relays: Sequence[int] = ()
     guests: Sequence[str] = ()
+    only_at: Sequence[str] = ()
+
+    @property
+    def service(self) -> str:
+        """The path of its service."""
+        return self.path.partition(OF_SYSTEM)[0]
 
 
 def read_words(service: Object, label: str) -> List[str]:
@@ -56,16 +70,42 @@ def read_restriction(service: Object, cluster: Cluster, listeners: Iterable[List
         if listener.port in ports:
             why = f"which is the clients' port of {listener.key}; choose another port, or write {OPEN}"
             raise ConfigError(f"{service.path}: {NODES_ONLY} has {listener.port}, {why}")
-    nodes = sorted(filter(None, (node.address or cluster.resolved.get(name) for name, node in cluster.nodes.items())))
+    nodes = list_node_addresses(cluster)
     found = Restriction(cluster.id, service.path, ports, sorted({*nodes, *_read_allowed(service)}))
     if not is_private(service):
-        return found
+        return found._replace(guests=sorted(_list_guests(service, cluster))) if member_ports.list_systems(service) else found
     if (written := read_words(service, CONTAINERS)) != [BOUND]:
         raise ConfigError(f"{service.path}: {CONTAINERS} has {shown(' '.join(written))}; write {ALL} or {BOUND}")
     relays = {
         int(port) for other in cluster.objects.values() for port in values_of(other, "haproxy", "relay_port") if values.is_whole(port)
     }
     return found._replace(nodes=nodes, relays=sorted(relays - {0}), guests=sorted(_list_guests(service, cluster)))
+
+
+def restrict_members(
+    service: Object, system: str, ports: Collection[int], cluster: Cluster, peers: Iterable[str] = ()
+) -> Optional[Restriction]:
+    """Return the restriction of the members' ports that the label does not name; None without any. ConfigError for a wrong label."""
+    if read_words(service, NODES_ONLY) == [OPEN]:
+        return None
+    labelled = read_restriction(service, cluster, ())
+    left = sorted(port for port in ports if not (labelled and port in labelled.ports))
+    if not left:
+        return None
+    nodes = list_node_addresses(cluster)
+    return Restriction(
+        cluster.id,
+        f"{service.path}{OF_SYSTEM}{system}",
+        left,
+        sorted({*nodes, *peers, *_read_allowed(service)}),
+        guests=sorted(_list_guests(service, cluster)),
+        only_at=nodes if any(listener.port in left for listener in list_listeners(cluster)) else (),
+    )
+
+
+def list_node_addresses(cluster: Cluster) -> List[str]:
+    """Return the known address of each node, sorted."""
+    return sorted(filter(None, (node.address or cluster.resolved.get(name) for name, node in cluster.nodes.items())))
 
 
 def is_private(service: Object) -> bool:
@@ -79,18 +119,27 @@ def label_private(ports: Iterable[str]) -> dict[str, str]:
 
 
 def list_member_ports(accesses: Mapping[str, Access], cluster: Cluster, of_all: bool = False) -> Dict[str, Restriction]:
-    """Return the restriction of each private store whose members a client's own driver connects to, by binding.
+    """Return the restriction of each closed store whose members a client's own driver connects to, by binding.
 
-    of_all: also of those that are reached only through the listener.
+    of_all: also of the private stores that are reached only through the listener.
     """
     found = {}
     for name, access in accesses.items():
         store = cluster.object(access.store.path)
-        if (of_all or access.store.kind.clients.finds_members) and not access.binding.login and is_private(store):
-            # The store's own start names a wrong label.
-            with suppress(ConfigError):
-                found[name] = read_restriction(store, cluster, ())
+        is_direct = access.store.kind.clients.finds_members
+        # The store's own start names a wrong label.
+        with suppress(ConfigError):
+            if not access.binding.login and (is_direct or (of_all and is_private(store))):
+                found[name] = _restrict_store(store, access.store.kind.system, cluster)
     return {name: restriction for name, restriction in found.items() if restriction}
+
+
+def _restrict_store(store: Object, system: str, cluster: Cluster) -> Optional[Restriction]:
+    if is_private(store):
+        return read_restriction(store, cluster, ())
+    resources = member_ports.list_resources(store, system, cluster.local)
+    ports = {port for keywords in resources for port in member_ports.read_ports(store.path, system, keywords)}
+    return restrict_members(store, system, ports, cluster) or read_restriction(store, cluster, ())
 
 
 def _list_guests(store: Object, cluster: Cluster) -> Iterable[str]:
@@ -98,18 +147,6 @@ def _list_guests(store: Object, cluster: Cluster) -> Iterable[str]:
         bindings = bindings_of(service)[0] if PREFIX in service.label_text else ()
         if any(binding.store == store.path and not binding.login and not any(forbidden(binding, cluster)) for binding in bindings):
             yield path
-
-
-def read_restrictions(cluster: Cluster, listeners: Sequence[Listener]) -> Tuple[List[Restriction], dict[str, str]]:
-    """Return the restrictions of the services that may run on this node, and the mistakes by service."""
-    found, mistakes = [], {}
-    for path, service in sorted(cluster.objects.items()):
-        try:
-            if cluster.local in service.scope and (restriction := read_restriction(service, cluster, listeners)):
-                found.append(restriction)
-        except ConfigError as error:
-            mistakes[path] = str(error)
-    return found, mistakes
 
 
 def _read_allowed(service: Object) -> Iterable[str]:

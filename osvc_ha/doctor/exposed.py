@@ -48,22 +48,37 @@ def open_to_strangers(cluster: Cluster, found: Mapping[str, Mapping[str, Tuple[K
     address = _own_address(cluster, host)
     if not address or is_loopback(address):
         return ()
-    asked = {
-        server_port: _answers(server_port, address, host)
-        for system, services in found.items()
-        if system in SYSTEMS
-        for service, resources in services.items()
-        # This node is let in there. The check of the node ports looks at those firewall rules.
-        if not (service in cluster.objects and is_private(cluster.objects[service]))
-        for keywords in resources
-        for server_port in server_ports(system, service, keywords)
-    }
     return tuple(
-        f"{server_port.server} of {server_port.service} accepts everybody at {joined(address, server_port.port)} without a login; "
-        f"set its {server_port.keyword}, or restrict the port with a firewall"
-        for server_port, answers in asked.items()
-        if answers
+        f"{server_port.server} of {server_port.service} accepts clients at {joined(address, server_port.port)} without a login; "
+        f"set its {server_port.keyword}"
+        for system, path, keywords in _list_resources(found)
+        if _is_asked(system, path, cluster)
+        for server_port in server_ports(system, path, keywords)
+        if _answers(server_port, address, host)
     )
+
+
+def list_unasked(cluster: Cluster, found: Mapping[str, Mapping[str, Tuple[Keywords, ...]]], host: Host) -> Tuple[str, ...]:
+    """Return the services with a server that ``open_to_strangers`` does not ask."""
+    address = _own_address(cluster, host)
+    can_ask = bool(address) and not is_loopback(address)
+    unasked = {
+        path
+        for system, path, _ in _list_resources(found)
+        if load_system(system).requires.ports and not (can_ask and _is_asked(system, path, cluster))
+    }
+    return tuple(sorted(unasked))
+
+
+def _list_resources(found: Mapping[str, Mapping[str, Tuple[Keywords, ...]]]) -> Iterator[Tuple[str, str, Keywords]]:
+    for system, services in found.items():
+        for path, resources in services.items():
+            yield from ((system, path, keywords) for keywords in resources)
+
+
+def _is_asked(system: str, path: str, cluster: Cluster) -> bool:
+    """A private store needs no login. The check of the node ports looks at its firewall rules."""
+    return system in SYSTEMS and not (path in cluster.objects and is_private(cluster.objects[path]))
 
 
 def _own_address(cluster: Cluster, host: Host) -> str:

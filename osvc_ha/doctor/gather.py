@@ -19,7 +19,6 @@ from osvc_ha.agents.sockets import find_agent
 from osvc_ha.cluster.fencing import lacks_fencing
 from osvc_ha.cluster.labels import discover
 from osvc_ha.cluster.needed_ports import clashes
-from osvc_ha.cluster.node_ports import NODES_ONLY
 from osvc_ha.cluster.timers import parse_seconds
 from osvc_ha.doctor import PART, network, node, parsing
 from osvc_ha.doctor.backups import verdicts
@@ -27,7 +26,7 @@ from osvc_ha.doctor.certificates import gather_certificates
 from osvc_ha.doctor.checks.cluster import GREAT
 from osvc_ha.doctor.checks.machine import HUGE_PAGES, OVERCOMMIT, SOMAXCONN
 from osvc_ha.doctor.encryption import find_slow_encryption
-from osvc_ha.doctor.exposed import open_to_strangers
+from osvc_ha.doctor.exposed import list_unasked, open_to_strangers
 from osvc_ha.doctor.facts import AgentFacts, Bounds, Facts, Kept, NodeFacts, Program, Socket, Watcher
 from osvc_ha.doctor.network import read_links
 from osvc_ha.doctor.node import read_boot
@@ -135,7 +134,7 @@ def _agent(facts: Facts, om: Om, settings: Settings, host: Host) -> Tuple[Facts,
         agent = replace(agent, parallel=int(parallel) if parallel.isdecimal() else 0)
     used = used_here(cluster, feed.evaluated, settings)
     # The firewall's rules also have the last known addresses of silent nodes.
-    addressed = Source(None, "", host, feed).read() if any(NODES_ONLY in found.env for found in cluster.objects.values()) else cluster
+    addressed = Source(None, "", host, feed).read()
     problems = (*(problem for problem in listeners.problems if problem.closes), *clashes(cluster, listeners.listeners))
     return replace(
         facts,
@@ -143,6 +142,7 @@ def _agent(facts: Facts, om: Om, settings: Settings, host: Host) -> Tuple[Facts,
         links=read_links(cluster, host),
         boot=read_boot(agent, host),
         open_ports=open_to_strangers(cluster, used.services, host),
+        unasked=list_unasked(cluster, used.services, host),
         node_ports=read_node_ports(addressed, host),
         unfenced=tuple(path for path, service in sorted(cluster.objects.items()) if lacks_fencing(service)),
         backups=tuple(verdicts(cluster, used.services, host)),

@@ -6,12 +6,13 @@ from collections.abc import Iterator, Sequence
 from typing import List
 
 from osvc_ha import PROGRAM
+from osvc_ha.agents.closing import read_restrictions
 from osvc_ha.cluster.addresses import is_loopback
 from osvc_ha.cluster.containers import RESOURCE_PREFIX
 from osvc_ha.cluster.labels import discover
 from osvc_ha.cluster.listeners import Listener
 from osvc_ha.cluster.needed_ports import published_by
-from osvc_ha.cluster.node_ports import NODES_ONLY, OPEN, read_restrictions, read_words
+from osvc_ha.cluster.node_ports import NODES_ONLY, OPEN, read_words
 from osvc_ha.cluster.our_resources import values_of
 from osvc_ha.cluster.types import Cluster, Object
 from osvc_ha.doctor.facts import NodePorts, OpenService
@@ -23,7 +24,7 @@ from osvc_ha.planner.errors import HaError
 def read_node_ports(cluster: Cluster, host: Host) -> NodePorts:
     """Compare the published ports with the labels, and the labels with this node's kernel. cluster: with the nodes' addresses."""
     listeners = discover(cluster).listeners
-    restrictions, mistakes = read_restrictions(cluster, listeners)
+    restrictions, mistakes = read_restrictions(cluster, host)
     unlabelled = tuple(
         OpenService(path, tuple(ports), tuple(_list_keywords(service, ports)))
         for path, service in sorted(cluster.objects.items())

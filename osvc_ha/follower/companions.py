@@ -6,6 +6,7 @@ from collections.abc import Callable, Sequence
 from typing import Optional, Set, Tuple
 
 from osvc_ha.cluster.types import Cluster
+from osvc_ha.follower.firewall import Firewall
 from osvc_ha.follower.probes import Surveyor
 from osvc_ha.follower.unfollowed import Unfollowed
 from osvc_ha.host import Host
@@ -16,12 +17,12 @@ from osvc_ha.planner.types import Companion, Followed
 class Companions:
     """All companions of one follower, as one. wake: makes the follower check.
 
-    alone: the follower is a process of its own. Otherwise the node process probes the nodes and watches other servers, once for all.
+    alone: the follower is a process of its own. Otherwise the node process has the companions that belong to no system, once for all.
     """
 
     def __init__(self, host: Host, wake: Callable[[], None] = lambda: None, alone: bool = True) -> None:
         self._host = host
-        self._all: Tuple[Companion, ...] = (Surveyor(wake), Unfollowed(host)) if alone else ()
+        self._all: Tuple[Companion, ...] = (Surveyor(wake), Unfollowed(host), Firewall(host)) if alone else ()
         # The systems whose own companions are among them.
         self._systems: Set[str] = set()
 

@@ -165,6 +165,9 @@ TOLD: Dict[str, str] = {
     "recheck": "had the agent check {on} again, now with our drivers",
     "restart": "restarted {on}",
     "end": "ended {on}",
+    "enable": "enabled {on}, which closes the servers' ports at a boot",
+    "disable": "removed {on}",
+    "close": "closed {on} to all but the nodes",
     "adopt": "moved the followers and watchers of an earlier version into the node process",
 }
 

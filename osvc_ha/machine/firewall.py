@@ -1,13 +1,10 @@
-"""Closes ports of this node to all but some sources, in iptables chains of our own.
+"""Closes TCP ports of this node to all but some sources, and remembers what it has closed. chains.py says where the rules are.
 
-Publishing on the node's address would not do, because that address may be public. The chains are in the table mangle, which sees a
-packet before an engine's NAT does, and which neither the engines nor ufw rewrite. They only drop, so they open nothing that another
-firewall closes. iptables comes with Docker; nft does not.
+Listening only on the node's address would not do, because that address may be public.
 """
 
 from __future__ import annotations
 
-import hashlib
 import json
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
@@ -15,24 +12,26 @@ from ipaddress import ip_network
 from pathlib import Path
 from typing import Dict, List, NamedTuple, Optional
 
-from osvc_ha.cluster.node_ports import NODES_ONLY, OPEN, Restriction
+from osvc_ha.cluster.node_ports import NODES_ONLY, OF_SYSTEM, OPEN, Restriction
 from osvc_ha.cluster.types import short_name
 from osvc_ha.host import Host
+from osvc_ha.machine import chains
 from osvc_ha.planner import values
 from osvc_ha.planner.errors import ApplyError, ConfigError
 
 # A boot ends the rules, and these records with them.
-RECORDS, LOCK = Path("/run/osvc_ha/firewall"), Path("/run/osvc_ha/firewall.lock")
-HAS_IPV6 = Path("/proc/net/if_inet6")
-PROGRAMS = {4: "iptables", 6: "ip6tables"}
-HOOKS = ("PREROUTING", "FORWARD")
-SECONDS, RESOLVE_SECONDS = 20.0, 2.0
+RECORDS = Path("/run/osvc_ha/firewall")
+# The copies from which a boot makes the rules again.
+COPIES = Path("/var/lib/osvc_ha/firewall")
+LOCK = Path("/run/osvc_ha/firewall.lock")
+SECONDS = 20.0
+RESOLVE_SECONDS = 2.0
 
 
 class Record(NamedTuple):
-    """Describes the rules of one service. networks: those of each source. bridge: of the service's containers, or "".
+    """Describes the rules of one restriction. networks: those of each source. bridge: of the service's containers, or "".
 
-    nodes, relays: as in Restriction. guests: the bridges of its guests on this node.
+    path, nodes, relays, only_at: as in Restriction. guests: the bridges of its guests on this node.
     """
 
     cluster: str
@@ -43,6 +42,12 @@ class Record(NamedTuple):
     nodes: Sequence[str] = ()
     relays: Sequence[int] = ()
     guests: Sequence[str] = ()
+    only_at: Sequence[str] = ()
+
+    @property
+    def service(self) -> str:
+        """The path of its service."""
+        return self.path.partition(OF_SYSTEM)[0]
 
 
 def close_ports(restrictions: Sequence[Restriction], host: Host, bridge: str = "") -> None:
@@ -50,10 +55,15 @@ def close_ports(restrictions: Sequence[Restriction], host: Host, bridge: str = "
     resolved = _resolve_sources(restrictions, host)
     with host.lock(LOCK, SECONDS):
         records = [_make_record(restriction, resolved, bridge, host) for restriction in restrictions]
-        _write_rules(records, host)
-        for record in records:
-            if record != _read_record(_file_of(record.path), host):
-                host.replace(_file_of(record.path), json.dumps(record._asdict()))
+        _enforce_records(records, host)
+
+
+def restore_rules(host: Host) -> None:
+    """Make the rules of all records; after a boot, those of the records before it. ApplyError when iptables is missing or refuses."""
+    with host.lock(LOCK, SECONDS):
+        records = {record.path: record for folder in (COPIES, RECORDS) for record in _read_records(folder, host)}
+        if records:
+            _enforce_records(list(records.values()), host)
 
 
 def admit_bridge(path: str, bridge: str, stores: Sequence[Restriction], host: Host) -> None:
@@ -77,10 +87,11 @@ def forget_bridge(path: str, host: Host) -> None:
 
 
 def open_ports(path: str, host: Host) -> None:
-    """Remove the rules of a service, if it has any."""
-    if record := _read_record(_file_of(path), host):
+    """Remove the rules of a restriction, if it has any."""
+    if has_record(path, host):
         with host.lock(LOCK, SECONDS):
-            _write_rules([Record(record.cluster, path)], host)
+            chains.write_chains({path: {}}, host)
+            host.remove(COPIES / _file_of(path).name)
             host.remove(_file_of(path))
 
 
@@ -91,15 +102,15 @@ def has_record(path: str, host: Host) -> bool:
 
 def list_records(host: Host) -> List[Record]:
     """Return what has been closed since the boot."""
-    return [record for name in host.names(RECORDS) if name.endswith(".json") and (record := _read_record(RECORDS / name, host))]
+    return _read_records(RECORDS, host)
 
 
 def find_unenforced(restrictions: Sequence[Restriction], host: Host) -> List[str]:
     """Return the services whose rules in the kernel differ from their restriction. ApplyError when iptables is missing or refuses."""
     resolved = _resolve_sources(restrictions, host)
-    tables = {version: _list_rules(version, host) for version in _list_versions()}
     records = (_make_record(restriction, resolved, "", host) for restriction in restrictions)
-    return [record.path for record in records if any(any(_plan_changes(record, *table)) for table in tables.items())]
+    outdated = chains.find_outdated({record.path: _render_all_rules(record) for record in records}, host)
+    return sorted({restriction.service for restriction in restrictions if restriction.path in outdated})
 
 
 def _file_of(path: str) -> Path:
@@ -110,19 +121,54 @@ def _bridge_file_of(path: str) -> Path:
     return RECORDS / f"{short_name(path)}.bridge"
 
 
+def _read_records(folder: Path, host: Host) -> List[Record]:
+    return [record for name in host.names(folder) if name.endswith(".json") and (record := _read_record(folder / name, host))]
+
+
 def _read_record(file: Path, host: Host) -> Optional[Record]:
     with suppress(ValueError, TypeError):
         return Record(**json.loads(host.read(file) or ""))
     return None
 
 
+def _enforce_records(records: Sequence[Record], host: Host) -> None:
+    try:
+        chains.write_chains({record.path: _render_all_rules(record) for record in records}, host)
+    except ApplyError as error:
+        remedy = f"or close the ports with another firewall, and set env.{NODES_ONLY}={OPEN} in {records[0].service}"
+        raise ApplyError(f"{error}; {remedy}") from error
+    for record in records:
+        file = _file_of(record.path)
+        _save_record(record, file, host)
+        # A full disk must not prevent a start, and the next check writes the copy.
+        with suppress(ApplyError):
+            _save_record(record, COPIES / file.name, host)
+
+
+def _save_record(record: Record, file: Path, host: Host) -> None:
+    text = json.dumps(record._asdict())
+    if host.read(file, lossy=True) != text:
+        host.replace(file, text)
+
+
 def _make_record(restriction: Restriction, resolved: Mapping[str, Sequence[str]], bridge: str, host: Host) -> Record:
     """Join a restriction with the last record. A name that does not resolve just now keeps its addresses."""
-    cluster, path, ports, sources, nodes, relays, guests = restriction
-    last = _read_record(_file_of(path), host) or Record(cluster, path)
-    networks = {source: resolved[source] or last.networks.get(source, []) for source in sources}
-    bridges = [found for guest in guests if (found := read_bridge(guest, host))]
-    return Record(cluster, path, ports, networks, bridge or last.bridge, list(nodes), list(relays), bridges)
+    last = _read_record(_file_of(restriction.path), host) or Record(restriction.cluster, restriction.path)
+    ports = set(restriction.ports)
+    if OF_SYSTEM in restriction.path and not ports.issuperset(last.ports):
+        # A member keeps its former port until it restarts.
+        ports.update(port for _, port in host.listening() if port in last.ports)
+    return Record(
+        restriction.cluster,
+        restriction.path,
+        sorted(ports),
+        {source: resolved[source] or last.networks.get(source, []) for source in restriction.sources},
+        bridge or last.bridge,
+        restriction.nodes,
+        restriction.relays,
+        [found for guest in restriction.guests if (found := read_bridge(guest, host))],
+        restriction.only_at,
+    )
 
 
 def _resolve_sources(restrictions: Sequence[Restriction], host: Host) -> Dict[str, List[str]]:
@@ -137,6 +183,10 @@ def _resolve_source(source: str, host: Host) -> List[str]:
         lines = host.run(["getent", "ahosts", "--", source], RESOLVE_SECONDS).out.splitlines()
         return sorted({line.split()[0].partition("%")[0] for line in lines})
     return []
+
+
+def _render_all_rules(record: Record) -> chains.Rules:
+    return {(version, hook): list(_render_rules(record, version, hook)) for version in chains.PROGRAMS for hook in chains.HOOKS}
 
 
 def _render_rules(record: Record, version: int, hook: str) -> Iterator[str]:
@@ -157,52 +207,10 @@ def _render_rules(record: Record, version: int, hook: str) -> Iterator[str]:
     yield from drop_forwarded(record.relays) if hook == "FORWARD" else ()
     yield from (f"-i {device} -j RETURN" for device in record.guests)
     if hook == "PREROUTING":
-        yield from (f"-p tcp -m tcp --dport {port} -m addrtype --dst-type LOCAL -j DROP" for port in record.ports)
+        places = [f"-d {address} " for address in list_networks(record.only_at)] if record.only_at else [""]
+        yield from (f"{at}-p tcp -m tcp --dport {port} -m addrtype --dst-type LOCAL -j DROP" for at in places for port in record.ports)
         return
     yield from drop_forwarded(record.ports)
     if record.bridge:
         # Before Docker 28, a neighbour on the provider's network reaches a published port by a route to the container's own address.
         yield f"-o {record.bridge} -m conntrack ! --ctstate DNAT -j DROP"
-
-
-def _plan_changes(record: Record, version: int, table: Sequence[str]) -> Iterator[str]:
-    """Yield the lines for iptables-restore. There, a chain's declaration also empties it."""
-    for hook in HOOKS:
-        chain = f"OSVC-HA-{hook[:3]}-{hashlib.sha256(record.path.encode()).hexdigest()[:12]}"
-        jump = f"{hook} -m conntrack ! --ctstate RELATED,ESTABLISHED -j {chain}"
-        rules = [f"-A {chain} {rule}" for rule in _render_rules(record, version, hook)]
-        if rules != [line for line in table if line.startswith(f"-A {chain} ")]:
-            yield from (f":{chain} - [0:0]", *rules)
-        if rules and f"-A {jump}" not in table:
-            yield f"-I {jump}"
-        if not rules and f"-N {chain}" in table:
-            yield from [f"-D {jump}"] * table.count(f"-A {jump}")
-            yield f"-X {chain}"
-
-
-def _write_rules(records: Sequence[Record], host: Host) -> None:
-    """Change each table in one transaction, so that no port is open in between."""
-    for version in _list_versions():
-        table = _list_rules(version, host)
-        if changes := [line for record in records for line in _plan_changes(record, version, table)]:
-            _run([f"{PROGRAMS[version]}-restore", "--wait", "--noflush"], host, "\n".join(("*mangle", *changes, "COMMIT", "")))
-
-
-def _list_versions() -> Sequence[int]:
-    return (4, 6) if HAS_IPV6.exists() else (4,)
-
-
-def _list_rules(version: int, host: Host) -> List[str]:
-    # Not at the top, because a status check needs no shutil.
-    import shutil
-
-    if not shutil.which(PROGRAMS[version]):
-        raise ApplyError(f"{NODES_ONLY} needs iptables, which this node lacks; run `apt-get install iptables`")
-    return _run([PROGRAMS[version], "--wait", "-t", "mangle", "-S"], host).splitlines()
-
-
-def _run(argv: Sequence[str], host: Host, text: str = "") -> str:
-    done = host.run(argv, SECONDS, text)
-    if done.code:
-        raise ApplyError(f"{argv[0]}: {done.words}; repair that, or close the ports with another firewall and set {NODES_ONLY}={OPEN}")
-    return done.out

@@ -17,6 +17,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Optional
 
+from osvc_ha.follower.firewall import CHECK_SECONDS, Firewall, select_inputs
 from osvc_ha.follower.probes import Surveyor
 from osvc_ha.follower.unfollowed import Unfollowed
 from osvc_ha.host import Host
@@ -27,12 +28,13 @@ from osvc_ha.machine.accounts import own_folder
 from osvc_ha.node.feed import NodeFeed
 from osvc_ha.node.server import Call, Server, Task, listen
 from osvc_ha.node.workers import END_SECONDS, Locks, Work, Workers
-from osvc_ha.planner.errors import HaError
+from osvc_ha.planner.errors import ApplyError, HaError
 from osvc_ha.registry import find_systems, load_part
 
 LOG = logging.getLogger("osvc_ha.node")
 WATCHDOG_EVERY = 5.0
 LAST_SECONDS = 5.0
+FIREWALL_RETRY = 3.0
 NEIGHBOURS_PAUSE, NEIGHBOURS_RESYNC = 0.5, 60.0
 # A thread that acts on a death waits this long for each other thread that computes. Python's default is five times as long.
 SWITCH_SECONDS = 0.001
@@ -86,6 +88,7 @@ class NodeProcess:
     def _begin_work(self) -> None:
         self._workers.sync_jobs()
         self._workers.add_work("neighbours", self._watch_neighbours)
+        self._workers.add_work("firewall", _keep_firewall)
         for name in find_systems(PART):
             for task, work in getattr(load_part(name, PART), "TASKS", {}).items():
                 self._workers.add_work(f"{name} {task}", work)
@@ -138,6 +141,26 @@ class NodeProcess:
         if self._systemd:
             with suppress(OSError), socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM | socket.SOCK_NONBLOCK) as sender:
                 sender.sendto(b"WATCHDOG=1", self._systemd.replace("@", "\0", 1))
+
+
+def _keep_firewall(hosting: Hosting) -> None:
+    """Keep the closed ports right. Each new failure is logged once."""
+    changed = threading.Event()
+    firewall = Firewall(hosting.host)
+    failure = None
+    hosting.ended.then(changed.set)
+    with hosting.feed.waking(changed.set, select_inputs):
+        while not hosting.ended.is_set():
+            changed.clear()
+            try:
+                firewall.follow(hosting.feed.read_settled())
+                failure = None
+            except HaError as error:
+                # Other tasks report an agent that does not answer.
+                if isinstance(error, ApplyError) and str(error) != failure:
+                    LOG.warning("the firewall rules stay as they are: %s", error)
+                failure = str(error)
+            changed.wait(FIREWALL_RETRY if failure else CHECK_SECONDS)
 
 
 def _tune_allocator() -> None:

@@ -10,8 +10,12 @@ import pytest
 from osvc_ha.backups.verdict import Task
 from osvc_ha.backups.verdict import Verdict as Backups
 from osvc_ha.cluster.links import Link
+from osvc_ha.cluster.node_ports import label_private
+from osvc_ha.cluster.types import Cluster, Node, Object
 from osvc_ha.doctor import examine, exit_code, find_checks
+from osvc_ha.doctor.exposed import list_unasked
 from osvc_ha.doctor.facts import Boot, Facts, Heartbeat, Kept, Links, NodeFacts, NodePorts, Program, Run, Socket, Taken, Watcher
+from osvc_ha.host import Host
 from osvc_ha.planner.expiry import Certificate
 from osvc_ha.plugins.findings import Finding, Verdict
 
@@ -322,3 +326,14 @@ def test_agent_2_gets_no_time_out_below_its_default(beat, spoilt, finding) -> No
     assert told.verdict is WARN and "hb#1.timeout=15s" in str(told.changes[0])
     fixed = {**agent, "local": "n2", "heartbeats": {"hb#1": Heartbeat(15.0, 1.0)}}
     assert finding("takeover", spoilt(agent=fixed, node={"ready": 3.0})).verdict is Verdict.OK
+
+
+def test_the_servers_that_were_not_asked_for_a_login_are_named(
+    spoilt: Callable[..., Facts], finding: Callable[[str, Facts], Finding]
+) -> None:
+    """A private Redis may have no password, and PostgreSQL is never asked."""
+    private = Object("shop/svc/cache", ("n1",), {}, config={"env": label_private(["port"])})
+    cluster = Cluster("id", "lab", "n1", {"n1": Node("n1", True, labels={"osvc_ha_address": "10.0.0.1"})}, {private.path: private})
+    used = {"redis": {private.path: ({},), "prod/svc/redis": ({},)}, "patroni": {"shop/svc/db": ({},)}, "folder": {"shop/svc/web": ({},)}}
+    found = finding("strangers", spoilt(unasked=list_unasked(cluster, used, Host()))).found
+    assert found.endswith("not asked: shop/svc/cache, shop/svc/db") and "every" not in found

@@ -17,7 +17,7 @@ from pathlib import Path
 from typing import Any, Tuple
 
 from far_machines import FarMachines
-from namespaces import ROOT_KEY, Contents, Machines, address_of
+from namespaces import OUTSIDER, ROOT_KEY, Contents, Machines, address_of
 from node_reader import NodeReader
 
 from osvc_ha.agents.om import is_queued, reason_of
@@ -58,6 +58,9 @@ interval = 1s
 # takes a file of ours for the same; both agents wait two seconds, too.
 CRASH_FILE = "/etc/crash-node"
 CRASH = "sleep 2\necho c > /run/sysrq-trigger\n"
+# The tests ask the members of these templates from outside of the nodes.
+OBSERVED = ("redis", "redis-sentinel", "mongodb", "mongodb-replicaset", "postgres-patroni")
+ADMIT_OUTSIDER = f"--env osvc.nodes_only.allow={OUTSIDER}"
 # On a busy machine agent 3 looks for a simple app before it runs, and calls the start failed. The trigger waits for it.
 FLEX_CONF = f"""[DEFAULT]
 id = 11111111-0000-0000-0000-000000000001
@@ -224,6 +227,8 @@ class Lab:
         """Have a node's agent do something; its output."""
         if what == "create":
             time.sleep(max(0.0, self._free_at.get(values["path"], 0.0) - time.monotonic()))
+            if Path(values["file"]).stem in OBSERVED:
+                values["values"] += f" {ADMIT_OUTSIDER}"
         argv, tries = shlex.split(self.agent.words[what].format(**values)), []
 
         def answered() -> bool:

@@ -15,4 +15,6 @@ def check_expiry(facts: Facts) -> Finding:
     if warnings := "; ".join(warn_of_expiry(found, facts.now)):
         verdict = fail if facts.now > found[0].ends else warn
         return verdict(warnings, "osvc-ha doctor  # after the renewal: docs/monitoring.md#certificates")
-    return ok(f"all certificates are valid until {found[0].date}" if found else "no certificate with an end date was found")
+    return ok(
+        f"the certificates found on this node are valid until {found[0].date}" if found else "no certificate with an end date was found"
+    )

@@ -48,11 +48,12 @@ def strangers(facts: Facts) -> Finding:
         return unknown(facts.silence)
     if facts.open_ports:
         return warn("; ".join(facts.open_ports), "osvc-ha doctor  # again after the change")
-    return ok("every server requires a login")
+    said = "no server that was asked on this node answers without a login"
+    return ok(f"{said}; not asked: {', '.join(facts.unasked)}" if facts.unasked else said)
 
 
 def node_ports(facts: Facts) -> Finding:
-    """Check that only the nodes reach the ports that containers publish for the ingress."""
+    """Check that only the nodes reach the stores' members, and the ports that containers publish for the ingress."""
     if facts.agent is None:
         return unknown(facts.silence)
     found, kind = facts.node_ports, facts.agent.kind
@@ -67,7 +68,7 @@ def node_ports(facts: Facts) -> Finding:
     for path in found.unenforced:
         said.append(f"this node's firewall rules for {path} are missing or outdated")
         changes.append(Change(f"{PROGRAM} close-ports {path}"))
-    return advise("; ".join(said), *changes) if said else ok("each is closed to all but the nodes, or open on purpose")
+    return advise("; ".join(said), *changes) if said else ok("on this node, members and node ports are closed, or open on purpose")
 
 
 def check_fencing(facts: Facts) -> Finding:
@@ -104,7 +105,7 @@ def env(facts: Facts) -> Finding:
         service = facts.unused[0].partition(":")[0]
         show = f"om {service} print config" if facts.agent.kind == "2.1" else f"om {service} config show"
         return warn("; ".join(facts.unused), show)
-    return ok("all values are used")
+    return ok("no service with a resource of osvc_ha has an unused value")
 
 
 def backups(facts: Facts) -> Finding:

@@ -13,10 +13,9 @@ from .plan import desired, guard, measures, notes, plan
 def _make_companions(host: Host) -> Sequence[Companion]:
     """They are imported here, because only a follower needs them."""
     from .client.fast_path import Grants
-    from .client.node_ports import Firewall
     from .client.old_workers import OldWorkers
 
-    return Grants(host), OldWorkers(host), Firewall(host)
+    return Grants(host), OldWorkers(host)
 
 
 SYSTEM = System(

@@ -23,7 +23,7 @@ from osvc_ha.planner.types import Facts, Plan, Step, Verb
 
 from .config import ADDRESSES, LOADED, Config
 from .state import Actual, Desired, Forward, Tunnel
-from .state.rules import find_relay_port, list_accepted, render_rules
+from .state.rules import find_relay_port, list_accepted, render_closing, render_rules
 from .state.servers import render_servers
 
 # The project's applications may be purged at the same time, and their containers have to leave first.
@@ -77,6 +77,9 @@ def _connect(actual: Actual, desired: Desired, table: Table) -> Iterator[Step]:
     elif desired.local not in actual.addresses:
         yield Step("resolve", "address", f"{desired.local} has no known address; set its node label osvc_ha_address")
     else:
+        closing = render_closing(table, actual.addresses, desired, actual.versions)
+        if actual.closing != closing:
+            yield Step("close", "tunnels", "the rules that keep other machines out are missing or outdated", context=closing)
         checksum, text = render_rules(table, actual.addresses, desired)
         if actual.rules != checksum:
             yield Step("filter", config.bridge, "the rules of who reaches whom are missing or outdated", payload=text)
@@ -88,7 +91,7 @@ def _serve(actual: Actual, desired: Desired, table: Table) -> Iterator[Step]:
     config, cable = desired.config, name_device(desired.config.path, CABLE)
     if actual.files.get(ADDRESSES) != (text := json.dumps(actual.addresses, sort_keys=True)):
         yield Step("note", ADDRESSES, "the nodes' addresses have changed", payload=text)
-    if missing := [rule for rule in list_accepted(config.bridge) if rule not in actual.accepted]:
+    if missing := [rule for rule in list_accepted(desired) if rule not in actual.accepted]:
         yield Step("accept", "iptables", "the node's firewall may drop the project's packets", payload=json.dumps(missing))
     tunnels = _list_tunnels(actual, desired, table)
     for device in sorted(actual.devices.keys() - {*tunnels, cable}):
@@ -135,7 +138,7 @@ def _remove(actual: Actual, desired: Desired) -> Iterator[Step]:
         return
     yield from (Step("end", name, why) for name in sorted(actual.servers))
     yield from (Step("unplug", device, why) for device in sorted(actual.devices))
-    if actual.rules or actual.accepted:
+    if actual.rules or actual.accepted or actual.closing:
         yield Step("unfilter", config.bridge, why, payload=json.dumps(actual.accepted))
     if actual.files:
         yield Step("remove", config.directory, why)
@@ -148,7 +151,16 @@ def guard(actual: Actual, desired: Desired, plan: Plan) -> None:
 
 def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
     """Return the warnings."""
-    return (*desired.mistakes, *risks(actual, desired))
+    return (*desired.mistakes, *risks(actual, desired), *_list_dropped_ports(actual, desired))
+
+
+def _list_dropped_ports(actual: Actual, desired: Desired) -> Iterator[str]:
+    """The network is older than Docker's change of its firewall backend. Docker cannot change a network's options."""
+    members = desired.table.members.values() if desired.table and actual.drops_unpublished else ()
+    ports = " ".join(str(outer) for member in members for outer, _ in member.udp)
+    if ports:
+        remedy = f"move the project's containers off this node, and run `docker network rm {desired.config.network}`"
+        yield f"Docker's firewall backend nftables drops what is sent to UDP port {ports}; {remedy}"
 
 
 def risks(actual: Actual, desired: Desired) -> Tuple[str, ...]:

@@ -24,7 +24,7 @@ def test_status_tells_its_age_and_what_is_open(serving: HaLab) -> None:
     """How long ago the agents looked, and that this Redis has no password though others reach it; the doctor says the same."""
     done = serving.osvc_ha("n1", "status", seconds=60)
     assert "instances evaluated" in done.out.splitlines()[0]
-    open_door = f"redis-server of {REDIS} accepts everybody at {serving.machines.addresses['n1']}:"
+    open_door = f"redis-server of {REDIS} accepts clients at {serving.machines.addresses['n1']}:"
     assert open_door in done.out
     told = serving.osvc_ha("n1", "doctor", "--format", "json", seconds=90)
     rows = {row["name"]: row for row in json.loads(told.out)["checks"]}

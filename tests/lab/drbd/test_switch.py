@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from osvc_ha.lab.uml.drbd import DRIVER, DrbdLab
+from osvc_ha.lab.uml.guest import NETWORK, PORT
 
 pytestmark = pytest.mark.timeout(300)
 
@@ -48,3 +49,22 @@ def test_split_brain_without_a_fence_handler_stops_both(split: DrbdLab) -> None:
     for name in ("n1", "n2"):
         split.until(f"a mark on {name}", lambda name=name: split.nodes[name].run(marked).code, lambda code: code == 0, 20)
         assert split.nodes[name].must("cat /srv/data/who") == name
+
+
+def test_only_the_nodes_reach_the_port(lab: DrbdLab) -> None:
+    """DRBD listens while its peer is away. n3 tries from its own address, and from one that is no node's."""
+    third = lab.nodes["n3"]
+    assert lab.promote("n1").code == 0
+    lab.nodes["n2"].must("drbdadm disconnect r0")
+    lab.await_state("n1", "cstate", "WFConnection")
+    connect = f"timeout 3 bash -c '</dev/tcp/{NETWORK}.1/{PORT}'"
+    route = f"{NETWORK}.1/32 dev vec0 src {NETWORK}.99"
+    third.must(f"ip address add {NETWORK}.99/32 dev vec0; ip route add {route}")
+    try:
+        assert third.run(f"{connect}; echo $?").out.strip() == "124"
+        assert third.run("busybox ping -c1 n1").code == 0
+    finally:
+        third.must(f"ip route del {route}; ip address del {NETWORK}.99/32 dev vec0")
+    assert third.run(f"{connect}; echo $?").out.strip() != "124"
+    lab.nodes["n2"].must("drbdadm connect r0")
+    lab.await_good(60)

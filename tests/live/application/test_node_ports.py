@@ -101,7 +101,7 @@ def machines():
 def test_only_the_nodes_reach_a_new_service(machines, engine, agent):
     """No ingress runs. With Docker also by IPv6, and after a power cut that the application's directory outlives.
 
-    The doctor's fix restores flushed rules, and a purge leaves none.
+    A flush of nftables opens nothing. The doctor's fix restores rules that were removed, and a purge leaves none.
     """
     lab = Lab(machines, engine, agent)
     lab.env["directory"] = "/var/lib/shop"
@@ -116,13 +116,15 @@ def test_only_the_nodes_reach_a_new_service(machines, engine, agent):
         lab.boot()
         lab.start()
         assert lab.serves(PEER6) and not lab.serves(OUTSIDER6) and not lab.serves(OUTSIDER)
-    lab.sh("iptables -t mangle -F")
+    lab.sh("iptables-save >/root/engine; nft flush ruleset; iptables-restore </root/engine")
+    assert lab.serves(PEER) and not lab.serves(OUTSIDER)
+    lab.sh("iptables-legacy -t mangle -F")
     assert lab.serves(OUTSIDER)
     lab.sh(f"{lab.ask_doctor().replace(PROGRAM, OSVC_HA)} {SNAPSHOT}")
     assert not lab.serves(OUTSIDER)
     lab.sh(f"{engine} kill {lab.container}; {engine} rm -f {lab.container}")
     lab.sh(f"{lab.fill('blocking_pre_provision').replace(' provision', ' unprovision')} {SNAPSHOT}")
-    assert "OSVC" not in lab.sh("iptables-save; ip6tables-save")
+    assert "OSVC" not in lab.sh("iptables-legacy-save; ip6tables-legacy-save")
 
 
 def test_the_doctors_fix_closes_the_port_of_a_running_service(machines):

@@ -5,7 +5,10 @@ import sys
 import pytest
 
 pytestmark = pytest.mark.timeout(400)
-LEFT = "ls /sys/class/net; ip netns; nft list tables | grep osvc; iptables -S | grep osvc; pgrep -r S dnsmasq; true"
+LEFT = (
+    "ls /sys/class/net; ip netns; nft list tables | grep osvc; iptables -S | grep osvc; "
+    "iptables-legacy-save | grep OSVC; pgrep -r S dnsmasq; true"
+)
 
 
 def test_the_peers_are_those_of_compose_and_a_purge_leaves_nothing(lab):

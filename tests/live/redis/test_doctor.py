@@ -47,7 +47,7 @@ def test_a_server_without_a_login_is_named(servers: dict[str, tuple[str, int]], 
     monkeypatch.setattr(exposed, "is_loopback", lambda text: False)
     said = exposed.open_to_strangers(cluster, found, host)
     assert [line.partition(";")[0] for line in said] == [
-        f"redis-server of prod/svc/cache accepts everybody at {address}:{port} without a login",
-        f"Sentinel of prod/svc/cache accepts everybody at {address}:{servers['sentinel'][1]} without a login",
+        f"redis-server of prod/svc/cache accepts clients at {address}:{port} without a login",
+        f"Sentinel of prod/svc/cache accepts clients at {address}:{servers['sentinel'][1]} without a login",
     ]
     assert "set its password_file" in said[0]

@@ -11,6 +11,7 @@ from osvc_ha.operations.dependencies import Dependency, await_container
 from osvc_ha.planner.errors import ConfigError, UnsafePlan
 from osvc_ha.planner.types import Verb
 from osvc_ha.systems.network import SYSTEM
+from osvc_ha.systems.network.client import devices
 from osvc_ha.systems.network.doctor import examine
 from osvc_ha.systems.network.node import choose_detours
 from osvc_ha.systems.network.state import Actual
@@ -105,3 +106,19 @@ def test_a_container_on_another_node_is_waited_for_but_not_for_good():
     assert wait_for("healthy", lambda clock: warming(0)) == ("shop.api of shop/svc/api is not ready yet", 600)
     assert wait_for("started", lambda clock: {}) == wait_for("started", warming, "down") == ("shop.api of shop/svc/api does not run", 60)
     assert wait_for("started", warming, alive=False) == ("shop.api of shop/svc/api cannot run now", 0)
+
+
+@pytest.mark.parametrize(("info", "is_unprotected"), [({}, False), ({"FirewallBackend": {"Driver": "nftables+firewalld"}}, True)])
+def test_dockers_backend_nftables_leaves_the_ports_of_a_new_network_to_us(info, is_unprotected):
+    """An older Docker refuses that option. A network that lacks it is named if it has a UDP port."""
+    cluster = Cluster("id", "lab", "n1", {"n1": Node("n1", True)}, {PATH: service_with({"osvc.net.member.game": "number=2 udp=7007,7"})})
+    desired = SYSTEM.desired(SYSTEM.parse({"path": PATH}), cluster, Verb.START)
+    lines = []
+
+    def answer(line):
+        lines.append(line)
+        return Completed(0, json.dumps(info if line.startswith("docker info") else []), "")
+
+    devices.create_network(desired.config, desired, Answering(answer))
+    assert lines[-1].startswith("docker network create") and ("gateway_mode_ipv4=nat-unprotected" in lines[-1]) == is_unprotected
+    assert ("UDP port 7007" in "".join(SYSTEM.reporting.notes(Actual(drops_unpublished=is_unprotected), desired))) == is_unprotected

@@ -12,7 +12,7 @@ from osvc_ha.cluster.addresses import address_of, is_address
 from osvc_ha.cluster.networks import has_table
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
-from osvc_ha.machine import firewall
+from osvc_ha.machine import chains, firewall
 from osvc_ha.planner.errors import ConfigError
 from osvc_ha.planner.types import Step
 from osvc_ha.systems.network.config import ADDRESSES, DETOURS, STARTED, UNREACHED, Config
@@ -30,17 +30,21 @@ def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
     service = cluster.objects.get(config.path)
     if service and not has_table(service) and ADDRESSES not in files:
         return Actual(files)
+    listed = rules.list_chains(config, host)
     return Actual(
         files,
         _find_addresses(cluster, _parse_json(files, ADDRESSES)),
         servers.find_servers(config, files, host),
         devices.read_gateway(config, host),
         devices.list_devices(config),
-        rules.read_checksum(config, host),
+        rules.find_checksum(config, listed),
         rules.read_accepted(config, host),
         firewall.read_bridge(config.path, host) == config.bridge,
         _parse_json(files, DETOURS),
         tuple(node for node in _parse_json(files, UNREACHED) if node in cluster.alive()),
+        closing=rules.read_closing(config, host),
+        versions=chains.list_versions(),
+        drops_unpublished=rules.drops_unpublished(config, listed, host),
     )
 
 
@@ -72,6 +76,7 @@ def _plug(config: Config, step: Step, host: Host) -> None:
 
 
 DO: Mapping[str, Do] = {
+    "close": lambda config, step, host: chains.write_chains({config.bridge: step.context}, host),
     "filter": lambda config, step, host: rules.load_rules(config, step.payload, host),
     "accept": lambda config, step, host: rules.insert_accepted(config, json.loads(step.payload), host),
     "unfilter": lambda config, step, host: rules.remove_rules(config, host),

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+import json
 import socket
 from collections.abc import Callable
-from typing import Dict, Optional
+from typing import Dict, List, Optional
 
 from osvc_ha.cluster.networks import NUMBERS, PORT, STORE, name_device
 from osvc_ha.host import Host
@@ -17,6 +18,7 @@ from osvc_ha.systems.network.plan import CABLE
 from osvc_ha.systems.network.state import Desired, Tunnel
 
 LABEL = "osvc_ha.network"
+UNPROTECTED = "--opt=com.docker.network.bridge.gateway_mode_ipv4=nat-unprotected"
 # As under Compose. The kernel tells a sender when a tunnel has less.
 MTU = 1500
 NOBODY = "00:00:00:00:00:00"
@@ -50,9 +52,18 @@ def create_network(config: Config, desired: Desired, host: Host) -> None:
             raise ApplyError(f"{desired.local} reaches {route} by {device}, and the project has the subnet {subnet}; {remedy}")
     ranges = f"--subnet={subnet}", f"--gateway={prefix}.1", f"--ip-range={prefix}.192/27"
     options = f"--opt=com.docker.network.bridge.name={config.bridge}", f"--label={LABEL}={config.path}"
-    done = host.run(["docker", "network", "create", *ranges, *options, config.network], SECONDS)
+    done = host.run(["docker", "network", "create", *ranges, *options, *_list_firewall_options(host), config.network], SECONDS)
     if done.code:
         raise ApplyError(f"Docker has not made the network: {done.words}")
+
+
+def _list_firewall_options(host: Host) -> List[str]:
+    """With the backend nftables, nothing overrules Docker's drop of the ports that we publish. Our own rules close all the others."""
+    done = host.run(["docker", "info", "--format", "{{json .}}"], SECONDS)
+    if done.code:
+        raise ApplyError(f"docker info: {done.words}")
+    backend = json.loads(done.out).get("FirewallBackend") or {}
+    return [UNPROTECTED] if backend.get("Driver", "").startswith("nftables") else []
 
 
 def remove_network(config: Config, host: Host) -> None:

@@ -7,19 +7,42 @@ from collections.abc import Sequence
 from typing import Tuple
 
 from osvc_ha.host import Host
+from osvc_ha.machine import chains
 from osvc_ha.planner.errors import ApplyError, ObserveError
 from osvc_ha.systems.network.config import Config
+from osvc_ha.systems.network.state import Closing
 from osvc_ha.systems.network.state.rules import FAMILIES, VERSION, render_removal
 
 SECONDS = 20.0
 IPTABLES = ("iptables", "--wait")
 
 
-def read_checksum(config: Config, host: Host) -> str:
-    """Return the checksum of the rules in the kernel; "" if a table is missing."""
-    tables = re.split(r"(?m)^table ", _ask([config.nft, "list", "chains"], "nftables", host))
+def list_chains(config: Config, host: Host) -> str:
+    """Return the tables and chains of nftables, without their rules."""
+    return _ask([config.nft, "list", "chains"], "nftables", host)
+
+
+def find_checksum(config: Config, listed: str) -> str:
+    """Return the checksum of the rules in the kernel; "" if a table is missing. listed: by ``list_chains``."""
+    tables = re.split(r"(?m)^table ", listed)
     found = [name for table in tables if table.split()[1:2] == [config.bridge] for name in re.findall(rf"chain {VERSION}(\w+)", table)]
     return found[0] if found == found[:1] * len(FAMILIES) != [] else ""
+
+
+def read_closing(config: Config, host: Host) -> Closing:
+    """Return the rules that keep other machines out."""
+    try:
+        return chains.read_rules(config.bridge, host)
+    except ApplyError as error:
+        raise ObserveError(str(error)) from error
+
+
+def drops_unpublished(config: Config, listed: str, host: Host) -> bool:
+    """Does Docker's firewall backend nftables keep our published UDP ports from the containers? It consults no DOCKER-USER."""
+    chain = f"filter-forward-in__{config.bridge}"
+    if f"chain {chain} " not in listed:
+        return False
+    return "UNPUBLISHED PORT DROP" in host.run([config.nft, "list", "chain", "ip", "docker-bridges", chain], SECONDS).out
 
 
 def read_accepted(config: Config, host: Host) -> Tuple[str, ...]:
@@ -43,10 +66,11 @@ def insert_accepted(config: Config, rules: Sequence[str], host: Host) -> None:
 
 
 def remove_rules(config: Config, host: Host) -> None:
-    """Remove the rules of both programs."""
+    """Remove all rules of the network."""
     for rule in read_accepted(config, host):
         _run([*IPTABLES, "-D", *rule.split()], host)
     load_rules(config, render_removal(config.bridge), host)
+    chains.write_chains({config.bridge: {}}, host)
 
 
 def _ask(argv: Sequence[str], package: str, host: Host) -> str:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple, Optional, Tuple
 
@@ -10,6 +10,9 @@ from osvc_ha.cluster.networks import Table
 from osvc_ha.cluster.node_ports import Restriction
 from osvc_ha.planner.types import Verb
 from osvc_ha.systems.network.config import STARTED, Config
+
+# Mapping of (IP version, hook) to the rules of iptables there.
+Closing = Mapping[Tuple[int, str], Sequence[str]]
 
 
 class Tunnel(NamedTuple):
@@ -51,6 +54,12 @@ class Actual:
     """The firewall lets the bridge through to private stores."""
     detours: Mapping[str, str] = field(default_factory=dict)
     unreached: Tuple[str, ...] = ()
+    closing: Closing = field(default_factory=dict, repr=False)
+    """The rules in the kernel that keep other machines out."""
+    versions: Sequence[int] = (4,)
+    """The versions of IP that the kernel has."""
+    drops_unpublished: bool = False
+    """Docker's own table in nftables drops what is sent to a port that Docker has not published."""
 
     @property
     def started(self) -> bool:
@@ -63,7 +72,7 @@ class Desired:
     """Says what OpenSVC wants. table: None without a subnet, and with a wrong label. nodes: those of the cluster, sorted.
 
     stores, closed: by member. closed: the ports of the nodes that only a store's peers may reach.
-    hosts: the restrictions of the private stores that have the bridge as a guest.
+    hosts: the restrictions of the closed stores that have the bridge as a guest.
     """
 
     verb: Verb

@@ -8,11 +8,12 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Iterable, Iterator, Mapping
+from ipaddress import ip_network
 from typing import Dict, List, Tuple
 
 from osvc_ha.cluster.networks import MOST_NODES, NODE, ONE, PORT, Member, Table
 
-from . import Desired
+from . import Closing, Desired
 from .servers import assign_resolvers, is_shut_in
 
 FAMILIES = ("bridge", "inet")
@@ -25,14 +26,43 @@ def find_relay_port(node: str, desired: Desired) -> int:
     return PORT + 1 + desired.nodes.index(node)
 
 
-def list_accepted(bridge: str) -> Tuple[str, ...]:
+def list_accepted(desired: Desired) -> Tuple[str, ...]:
     """Return what has to pass the table `filter` of Docker and ufw, as iptables lists it. No other table can overrule that one."""
-    mark, translated = f"-m comment --comment {bridge} -j ACCEPT", "-m conntrack --ctstate DNAT"
+    bridge = desired.config.bridge
+    mark = f"-m comment --comment {bridge} -j ACCEPT"
+    translated = "-m conntrack --ctstate DNAT"
+    members = sorted({port for store in desired.hosts for port in store.ports})
     return (
         f"INPUT -i {bridge} {translated} --ctorigdstport 53 {mark}",
+        # A driver reaches the members on other nodes through FORWARD, and the one on its own node here.
+        *(f"INPUT -i {bridge} -p tcp -m tcp --dport {port} {mark}" for port in members),
         f"DOCKER-USER -o {bridge} -p udp {translated} {mark}",
         f"DOCKER-USER -p udp -m udp --dport {PORT} {translated} {mark}",
     )
+
+
+def render_closing(table: Table, addresses: Mapping[str, str], desired: Desired, versions: Iterable[int]) -> Closing:
+    """Return the rules that keep other machines from the tunnels and the subnet. They outlast a flush of nftables: machine/chains.py."""
+    bridge = desired.config.bridge
+    tunnels = f"-p udp -m udp --dport {PORT}:{PORT + MOST_NODES}"
+    to_node = f"{tunnels} -m addrtype --dst-type LOCAL"
+    networks = [ip_network(address) for _, address in sorted(addresses.items())]
+    found = {}
+    for version in versions:
+        nodes = [network for network in networks if network.version == version]
+        found[version, "PREROUTING"] = [
+            "-i lo -j RETURN",
+            *([f"-d {table.resolver}/32 ! -i {bridge} -j DROP"] if version == 4 else []),
+            # A sender outside of the VPN may write a node's address into its packets.
+            f"{to_node} -m rpfilter --invert -j DROP",
+            *(f"-s {node} -j RETURN" for node in nodes),
+            f"{to_node} -j DROP",
+            # A container's packet would arrive with the address of its node.
+            *(f"-d {node} {tunnels} -j DROP" for node in nodes),
+        ]
+        # A neighbour on the provider's network may have a route to a container, or to the address of a store.
+        found[version, "FORWARD"] = [f"! -i {bridge} -o {bridge} -m conntrack ! --ctstate DNAT -j DROP"]
+    return found
 
 
 def render_removal(bridge: str) -> str:
@@ -66,7 +96,7 @@ def _hook(kind: str, hook: str, priority: int) -> str:
 class _Rules:
     def __init__(self, table: Table, addresses: Mapping[str, str], desired: Desired) -> None:
         self._table, self._desired, self._bridge = table, desired, desired.config.bridge
-        self._ip, self._family = ("ip6", "ipv6") if ":" in addresses[desired.local] else ("ip", "ipv4")
+        self._ip = "ip6" if ":" in addresses[desired.local] else "ip"
         self._addresses = {node: address for node, address in addresses.items() if (":" in address) == (self._ip == "ip6")}
         self._nodes = _spell_set(self._addresses.values())
         self._members = list(table.members.values())
@@ -109,19 +139,11 @@ class _Rules:
     def list_routed(self) -> Dict[str, List[str]]:
         """Return the chains for what enters, leaves or passes the node."""
         ip, nodes, bridge, table = self._ip, self._nodes, self._bridge, self._table
-        tunnels = f"udp dport {PORT}-{PORT + MOST_NODES}"
         names, published = list(self._list_questions()), list(self._list_published())
         return {
             "reach": self._list_reach(),
             "enter": [
                 _hook("filter", "prerouting", -150),
-                f"{tunnels} fib daddr type local meta nfproto != {self._family} drop",
-                f"{tunnels} fib daddr type local {ip} saddr != {nodes} drop",
-                # A sender outside of the VPN may write a node's address into its packets.
-                f"{tunnels} fib daddr type local fib saddr . iif oif missing drop",
-                # A container's packet would arrive with the address of its node.
-                f"{tunnels} {ip} daddr {nodes} {ip} saddr != {nodes} drop",
-                f'ip daddr {table.resolver} iifname != {{ "lo", "{bridge}" }} drop',
                 f"ip daddr {table.resolver} ct state new iifname {bridge} meta l4proto {{ tcp, udp }} th dport != 53 drop",
                 *self._list_closed(),
             ],
@@ -133,7 +155,6 @@ class _Rules:
                 _hook("filter", "forward", -10),
                 f"iifname {bridge} oifname {bridge} ip saddr {table.subnet} ip daddr {table.subnet} goto reach",
                 "ct state established,related accept",
-                f"oifname {bridge} iifname != {bridge} ct status ! dnat drop",
                 *self._list_shut_in(),
             ],
             "leave": [

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import mongo_outsider
 import pytest
+from agent_lab import ADMIT_OUTSIDER
 from agreement import agree
 from ha_lab import INGRESS, REDIS, SERVICES
 from released import unpack
@@ -27,7 +28,7 @@ def test_its_services_are_started_followed_and_stopped(installed, tmp_path):
     small = f"--env allow_addresses=true --env mongod={find_mongod()} --env cache_mb=256 --env oplog_mb=990"
     for path, (template, values) in {**SERVICES, MONGO: ("mongodb-replicaset", small)}.items():
         lab.file("n1", "/root/old.conf").write_text((tmp_path / "service_templates" / lab.agent.version / f"{template}.conf").read_text())
-        lab.make(path, "/root/old.conf", values)
+        lab.make(path, "/root/old.conf", f"{values} {ADMIT_OUTSIDER}")
         lab.wait(f"{path} up", lambda path=path: len(lab.placed(path)) == 3)
 
     def primary_behind_n3():

@@ -9,6 +9,7 @@ from namespaces import OUTSIDER
 from spanned_nodes import ASK, ECHO, OSVC_HA, SNAPSHOT, describe, each
 
 from osvc_ha.cluster.networks import name_device
+from osvc_ha.host import Host
 from osvc_ha.lab.processes import wait_until
 
 pytestmark = pytest.mark.timeout(600)
@@ -106,7 +107,10 @@ def count_tunnelled(lab, node):
 
 
 def test_only_the_nodes_reach_a_tunnel(shop):
-    """A frame with the tunnel's number passes from a node. It does not from another address, or from a container of a node."""
+    """A frame with the tunnel's number passes from a node. It does not from another address, or from a container of a node.
+
+    A flush of nftables changes none of that, and opens no route to a container.
+    """
     number = shop.sh("n3", f"cat {TUNNEL}/ifalias").split("/")[0]
     frame = f"bytes([8, 0, 0, 0]) + ({number} << 8).to_bytes(4, 'big') + bytes([2] * 6 + [6] * 6 + [0x88, 0xb5] + [0] * 50)"
     target = (shop.machines.addresses["n3"], 1240)
@@ -120,9 +124,19 @@ def test_only_the_nodes_reach_a_tunnel(shop):
         return count_tunnelled(shop, "n3") - before
 
     of_node = f'{sys.executable} -Sc "{script}"'
-    assert count_passed(f"{of_node} {shop.machines.addresses['n1']}") >= 100
-    assert count_passed(f"{of_node} {stranger}") < 50
-    assert count_passed(shop.beside("shop.web", sys.executable, "-Sc", script, "")) < 50
+    shop.sh("n3", "iptables-save >/root/engine; nft list tables | grep osvc | while read t; do nft list $t; done >/root/ours")
+    node_process = shop.sh("n3", "cat /run/osvc_ha/node/node.pid")
+    shop.sh("n3", f"kill -STOP {node_process}; nft flush ruleset")
+    try:
+        assert count_passed(f"{of_node} {shop.machines.addresses['n1']}") >= 100
+        assert count_passed(f"{of_node} {stranger}") < 50
+        assert count_passed(shop.beside("shop.web", sys.executable, "-Sc", script, "")) < 50
+        agent = shop.find_address("shop", "agent", "n3")
+        outside = f"ip route replace {agent} via {target[0]}; curl -s --noproxy '*' --connect-timeout 1 {agent}"
+        assert Host().run(shop.machines.outside(["sh", "-c", outside])).out == ""
+        assert shop.sh("n3", f"curl -s --noproxy '*' {agent}") == "agent"
+    finally:
+        shop.sh("n3", f"iptables-restore </root/engine && nft -f /root/ours; kill -CONT {node_process}")
 
 
 def test_one_broken_link_is_passed_through_the_third_node(shop):

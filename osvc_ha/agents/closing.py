@@ -1,0 +1,103 @@
+"""Finds what this node closes for a service, and closes it before a server starts.
+
+A system whose ports are not all in its keywords has a file ``ports.py``:
+
+    KEYWORDS                                            the other keywords that it needs
+    read_ports(path, keywords, host) -> ports, peers    for one resource; peers are addresses beside the nodes' own
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Dict, List, Optional, Set, Tuple
+
+from osvc_ha.agents.sockets import local_name
+from osvc_ha.cluster import member_ports
+from osvc_ha.cluster.addresses import is_loopback
+from osvc_ha.cluster.labels import list_listeners
+from osvc_ha.cluster.node_ports import OF_SYSTEM, Restriction, list_node_addresses, read_restriction, restrict_members
+from osvc_ha.cluster.types import Cluster, Object
+from osvc_ha.host import Host
+from osvc_ha.machine import firewall
+from osvc_ha.planner.errors import ConfigError, ObserveError
+from osvc_ha.registry import find_systems, load_part
+
+PART = "ports"
+WITH_PART = find_systems(PART)
+Keywords = Mapping[str, str]
+
+
+def read_restrictions(cluster: Cluster, host: Host) -> Tuple[List[Restriction], Dict[str, str]]:
+    """Return the restrictions of the services that may run on this node, and the mistakes by service."""
+    found = []
+    mistakes = {}
+    for path, service in sorted(cluster.objects.items()):
+        try:
+            if cluster.local in service.scope:
+                found += restrict_service(service, cluster, host)
+        except ConfigError as error:
+            mistakes[path] = str(error)
+    return found, mistakes
+
+
+def restrict_service(service: Object, cluster: Cluster, host: Host) -> List[Restriction]:
+    """Return the restrictions of a service's label and of its members. ConfigError for a wrong label."""
+    found = [read_restriction(service, cluster, list_listeners(cluster))]
+    for system in member_ports.list_systems(service) if _is_real(cluster) else ():
+        found.append(_restrict_system(service, system, _list_resources(service, system, cluster), cluster, host))
+    return [restriction for restriction in found if restriction]
+
+
+def close_before_start(path: str, system: str, keywords: Keywords, cluster: Cluster, host: Host) -> None:
+    """Close the ports of a resource's servers, which may ask for no password. keywords: as the agent has evaluated them.
+
+    ApplyError when that fails, and ConfigError for a wrong label while the service has no earlier rules.
+    """
+    if system not in member_ports.KEYWORDS:
+        return
+    # A busy daemon may not know a new service yet.
+    service = cluster.objects.get(path) or Object(path, (), {})
+    try:
+        found = [read_restriction(service, cluster, ())]
+        if _is_real(cluster):
+            siblings = [one for one in _list_resources(service, system, cluster) if "{" not in "".join(one.values())]
+            found.append(_restrict_system(service, system, [keywords, *siblings], cluster, host))
+    except ConfigError:
+        if any(record.service == path for record in firewall.list_records(host)):
+            return
+        raise
+    if restrictions := [restriction for restriction in found if restriction]:
+        firewall.close_ports(restrictions, host)
+
+
+def _is_real(cluster: Cluster) -> bool:
+    """The nodes of the demo and of a made-up cluster are not this machine, so they leave its firewall alone."""
+    return cluster.local == local_name() and not all(map(is_loopback, list_node_addresses(cluster)))
+
+
+def _list_resources(service: Object, system: str, cluster: Cluster) -> Sequence[Keywords]:
+    more = load_part(system, PART).KEYWORDS if system in WITH_PART else ()
+    return member_ports.list_resources(service, system, cluster.local, more)
+
+
+def _restrict_system(service: Object, system: str, resources: Sequence[Keywords], cluster: Cluster, host: Host) -> Optional[Restriction]:
+    ports: Set[int] = set()
+    peers: Set[str] = set()
+    for keywords in resources:
+        if system in WITH_PART:
+            own_ports, own_peers = _ask_system(service.path, system, keywords, host)
+            ports |= own_ports
+            peers |= own_peers
+        else:
+            ports |= member_ports.read_ports(service.path, system, keywords)
+    return restrict_members(service, system, ports, cluster, peers)
+
+
+def _ask_system(path: str, system: str, keywords: Keywords, host: Host) -> Tuple[Set[int], Set[str]]:
+    """While a server's configuration cannot be read, no server starts, and the one that runs keeps its rules."""
+    try:
+        found: Tuple[Set[int], Set[str]] = load_part(system, PART).read_ports(path, keywords, host)
+    except ObserveError:
+        last = [record for record in firewall.list_records(host) if record.path == f"{path}{OF_SYSTEM}{system}"]
+        return {port for record in last for port in record.ports}, {source for record in last for source in record.networks}
+    return found

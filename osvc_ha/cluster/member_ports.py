@@ -1,0 +1,49 @@
+"""The ports at which the members of a system talk to each other. They are closed without any label. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from types import MappingProxyType
+from typing import Dict, List, Set
+
+from osvc_ha.cluster.alphabets import shown
+from osvc_ha.cluster.our_resources import REDIS_PORT, is_of, values_of
+from osvc_ha.cluster.types import Object
+from osvc_ha.planner import values
+from osvc_ha.planner.errors import ConfigError
+
+# System -> keyword -> its default; 0 is no port. The core imports no system, so a test compares these with the systems' own.
+KEYWORDS: Mapping[str, Mapping[str, int]] = MappingProxyType(
+    {
+        "drbd": {"port": 7789},
+        "etcd": {"port": 2379, "peer_port": 2380},
+        "haproxy": {"relay_port": 0},
+        "mongo": {"port": 27017},
+        "patroni": {"port": 5432, "rest_port": 8008},
+        "postgres": {"port": 5432},
+        "redis": {"port": REDIS_PORT, "sentinel_port": 26379},
+    }
+)
+
+
+def list_systems(service: Object) -> List[str]:
+    """Return the systems of a service's resources that have such ports."""
+    return [system for system in KEYWORDS if any(is_of(system, keys) for keys in service.config.values())]
+
+
+def list_resources(service: Object, system: str, node: str, more: Iterable[str] = ()) -> List[Dict[str, str]]:
+    """Return the keywords with ports of each resource of that system, and ``more``. One that is not set is empty."""
+    names = [*KEYWORDS[system], *more]
+    columns = [values_of(service, system, name, node) for name in names]
+    return [dict(zip(names, row)) for row in zip(*columns)]
+
+
+def read_ports(path: str, system: str, keywords: Mapping[str, str]) -> Set[int]:
+    """Return the ports of one resource. ConfigError for a value that is no plain number."""
+    ports = set()
+    for keyword, default in KEYWORDS[system].items():
+        value = keywords.get(keyword) or str(default)
+        if not values.is_whole(value) or int(value) > 65535:
+            raise ConfigError(f"{path}: the firewall cannot follow {keyword}={shown(value)}; write a port as a number, or as {{env.NAME}}")
+        ports.add(int(value))
+    return ports - {0}

@@ -1,0 +1,93 @@
+"""Keeps this node's closed ports right while services, labels and nodes change."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Collection, Sequence
+from typing import Dict, List, Set
+
+from osvc_ha.agents.closing import read_restrictions
+from osvc_ha.cluster.node_ports import NODES_ONLY, OPEN, Restriction, read_words
+from osvc_ha.cluster.types import Cluster, Object
+from osvc_ha.host import Host
+from osvc_ha.machine import firewall
+from osvc_ha.planner.types import Followed
+
+LOG = logging.getLogger("osvc_ha.follower.firewall")
+# While nothing changes, the kernel is asked at most this often.
+CHECK_SECONDS = 30.0
+# A start closes the ports of a new service before this process knows of it, and before its server listens.
+UNKNOWN_SECONDS = 120.0
+
+
+def select_inputs(cluster: Cluster) -> object:
+    """Return what the rules depend on. That is not where the services run, which is what nearly all changes are about."""
+    labels = {name: node.labels for name, node in cluster.nodes.items()}
+    services = {path: (service.scope, service.config) for path, service in cluster.objects.items()}
+    return labels, cluster.resolved, services
+
+
+def _is_opened_by_label(record: firewall.Record, service: Object) -> bool:
+    """Members need no label to be closed. Their own rules end when it opens their ports, or names them itself."""
+    words = read_words(service, NODES_ONLY)
+    return record.path == service.path or words == [OPEN] or all(str(port) in words for port in record.ports)
+
+
+class Firewall:
+    """A companion without a thread. Standby nodes get their rules too, so a failover finds them made."""
+
+    def __init__(self, host: Host) -> None:
+        self._host = host
+        self._enforced: List[Restriction] = []
+        self._mistakes: Dict[str, str] = {}
+        self._inputs: object = None
+        self._check_at = 0.0
+        self._seen: Set[str] = set()
+        self._unknown_since: Dict[str, float] = {}
+
+    def follow(self, cluster: Cluster, followed: Sequence[Followed] = ()) -> None:
+        """Close and open ports. A service with a wrong label keeps its rules. ApplyError when iptables fails."""
+        inputs = select_inputs(cluster)
+        if inputs != self._inputs or self._host.monotonic() >= self._check_at:
+            self._inputs = None
+            self._enforce(cluster)
+            self._inputs = inputs
+
+    def _enforce(self, cluster: Cluster) -> None:
+        wanted, mistakes = read_restrictions(cluster, self._host)
+        for _, mistake in mistakes.items() - self._mistakes.items():
+            LOG.warning("%s", mistake)
+        self._mistakes = mistakes
+        if wanted != self._enforced or self._host.monotonic() >= self._check_at:
+            if wanted:
+                firewall.close_ports(wanted, self._host)
+            self._check_at = self._host.monotonic() + CHECK_SECONDS
+        self._enforced = wanted
+        # Only now, because a port may pass from one restriction to another.
+        self._open_others(cluster, {restriction.path for restriction in wanted})
+
+    def _open_others(self, cluster: Cluster, closed: Collection[str]) -> None:
+        self._seen.update(closed)
+        for record in firewall.list_records(self._host):
+            is_wanted = record.path in closed or record.service in self._mistakes
+            if record.cluster == cluster.id and not is_wanted and self._is_obsolete(record, cluster):
+                firewall.open_ports(record.path, self._host)
+                self._seen.discard(record.path)
+                self._unknown_since.pop(record.path, None)
+                LOG.info("%s closes port %s here no more", record.service, " ".join(map(str, record.ports)))
+
+    def _is_obsolete(self, record: firewall.Record, cluster: Cluster) -> bool:
+        service = cluster.objects.get(record.service)
+        if service and service.config and cluster.local in service.scope and _is_opened_by_label(record, service):
+            return True
+        # A server outlives its place in the config, and an agent that has just started may not know its service.
+        if any(port in record.ports for _, port in self._host.listening()):
+            return False
+        since = self._unknown_since.setdefault(record.path, self._host.monotonic())
+        return record.path in self._seen or self._host.monotonic() - since >= UNKNOWN_SECONDS
+
+    def look(self) -> None:
+        """Do nothing: the next check comes soon enough."""
+
+    def stop(self) -> None:
+        """Do nothing: the ports stay closed without any process."""
