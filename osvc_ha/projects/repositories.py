@@ -118,6 +118,7 @@ def take_point(project: str, name: str, record: Record, settings: Settings, orde
     saved = {one.host for one in first.snapshots}
     own = [image for image in record.images if not image.digest]
     images = dict(_find_images([image.id for image in own if points.name_image(image.id) not in saved], record, orders))
+    lost = [image.name for image in own if image.id and image.id not in images and points.name_image(image.id) not in saved]
     orders.say(f"{project}: saving {len(holders)} folders and stores, and {len(images)} images, in {first.restic.name}")
     sink = {"repository": first.repository._asdict(), "point": name}
     gathered = _despite_dead_locks(partial(gather_parts, project, holders, images, sink, orders), (first,), orders)
@@ -133,6 +134,7 @@ def take_point(project: str, name: str, record: Record, settings: Settings, orde
     if gathered.paused > SHORT_PAUSE:
         notes.append(f"the writers of its folders were paused for {gathered.paused:.1f} s; a folder by snapshots needs a shorter pause")
     names, failures = _spread_point(first, others, settings.keep, orders)
+    failures += (f"no node has the image {image}, so the backup lacks it; build it, and run `osvc-ha update {project}`" for image in lost)
     return Taken(size, gathered.paused, names, notes, [*(f"{why}, so the backup lacks it" for why in lacking), *failures])
 
 

@@ -15,6 +15,7 @@ from osvc_ha.machine import scratch
 from osvc_ha.machine.accounts import english_environment, own_folder, run_as
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.plugins.containers import confine_account, remove_container
+from osvc_ha.sources.images import translate_reference
 from osvc_ha.systems.patroni.config import Config
 from osvc_ha.systems.patroni.state.image import Image
 
@@ -93,7 +94,12 @@ def open_copy(config: Config, image: Image, data: Path, host: Host) -> Iterator[
         mounts = f"--volume={home}/passwd:/etc/passwd:ro", f"--volume={home}/run:{RUN}", f"--volume={data}:{data}", "--workdir=/"
         options = "--rm", "-i", f"--name={name}", "--network=none", "--env=LANGUAGE=C", *confine_account(config), *mounts
         try:
-            yield Copy(data, (config.engine, "run", *options, "--entrypoint=", image.id), image.programs, host)
+            yield Copy(
+                data,
+                (config.engine, "run", *options, "--entrypoint=", translate_reference(config.engine, image.id, host)),
+                image.programs,
+                host,
+            )
         finally:
             # A container outlives a client that was killed.
             remove_container(config.engine, name, host)
