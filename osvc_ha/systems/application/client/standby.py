@@ -9,16 +9,18 @@ import logging
 import threading
 from typing import Dict, Tuple
 
+from osvc_ha.cluster.containers import RESOURCE_PREFIX, is_on, name_container
 from osvc_ha.cluster.our_resources import is_of, read_config
 from osvc_ha.cluster.types import Cluster, Object
 from osvc_ha.jobs.hosting import Hosting
 from osvc_ha.planner.errors import HaError
 from osvc_ha.planner.reconcile import look, reconcile
 from osvc_ha.planner.types import System, Verb
-from osvc_ha.systems.application.config import Config
+from osvc_ha.systems.application.config import NONE, Config
 from osvc_ha.systems.application.state import Actual, Desired
 
 from . import logins
+from .stops import remove_stopped_container
 
 LOG = logging.getLogger("osvc_ha.application.standby")
 # After a change, the agent's own starts get the CPU first.
@@ -92,3 +94,9 @@ class Standbys:
             if steps and not any(step.do in logins.DO for step in steps):
                 reconcile(self._system, config, cluster, Verb.PROVISION, self._host)
                 LOG.info("%s: this node is ready for a failover", path)
+
+    def _remove_leftovers(self, service: Object, config: Config) -> None:
+        """A boot leaves the service's containers here, and `docker start` would run them a second time."""
+        for rid, keys in service.config.items():
+            if rid.startswith(RESOURCE_PREFIX) and config.engine != NONE and is_on(service, keys, "rm"):
+                remove_stopped_container(config.engine, name_container(service, rid), self._host)
