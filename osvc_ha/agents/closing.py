@@ -4,6 +4,7 @@ A system whose ports are not all in its keywords has a file ``ports.py``:
 
     KEYWORDS                                            the other keywords that it needs
     read_ports(path, keywords, host) -> ports, peers    for one resource; peers are addresses beside the nodes' own
+    may_listen(keywords, host) -> bool                  after an unprovision: can its server still begin to listen?
 """
 
 from __future__ import annotations
@@ -68,6 +69,15 @@ def close_before_start(path: str, system: str, keywords: Keywords, cluster: Clus
         raise
     if restrictions := [restriction for restriction in found if restriction]:
         firewall.close_ports(restrictions, host)
+
+
+def open_after_unprovision(path: str, system: str, keywords: Keywords, host: Host) -> None:
+    """Remove the rules of a resource's servers, unless one is left. A node may have no node process that would do that."""
+    for record in firewall.list_records(host):
+        if record.path != f"{path}{OF_SYSTEM}{system}" or any(port in record.ports for _, port in host.listening()):
+            continue
+        if not (system in WITH_PART and load_part(system, PART).may_listen(keywords, host)):
+            firewall.open_ports(record.path, host)
 
 
 def _is_real(cluster: Cluster) -> bool:

@@ -148,17 +148,23 @@ class Resource:
         if verb is Verb.START:
             servers.keep(self.system, self.path, self.rid, outcome.actual, self.host)
         if verb is Verb.UNPROVISION:
+            self._open_ports()
             self._memory.forget()
             history.forget(self.system, config, self.host)
         if verb is Verb.START and not mistake:
             self._memory.keep(self._said())
 
     def _close_ports(self, cluster: Cluster) -> None:
-        """No server starts before its firewall rules. The node process keeps them right later, and removes them with the service."""
+        """No server starts before its firewall rules. The node process keeps them right later."""
         # Not at the top, because a status check closes nothing.
         from osvc_ha.agents.closing import close_before_start
 
         close_before_start(self.path, self.system.name, self._memory.in_force(self._said())[0], cluster, self.host)
+
+    def _open_ports(self) -> None:
+        from osvc_ha.agents.closing import open_after_unprovision
+
+        open_after_unprovision(self.path, self.system.name, self._said(), self.host)
 
     def _await_purge(self, before: Cluster) -> Optional[Cluster]:
         """Return the cluster if the other instances have turned out to go too; None otherwise.

@@ -145,6 +145,12 @@ def test_no_member_starts_without_its_rules(lab):
     assert lab.list_open(PEER) == []
 
 
+def test_a_purge_leaves_no_rule(lab):
+    """Another program may get these ports."""
+    lab.sh(f"{lab.spell('start')} && {lab.spell('unprovision')}")
+    assert lab.sh("iptables-legacy-save | grep OSVC; ls /var/lib/osvc_ha/firewall") == ""
+
+
 def test_the_install_moves_the_rules_of_an_earlier_version_out_of_nftables(lab):
     """There they would keep a new node out. Somebody else's rules stay."""
     lab.sh(lab.spell("start"))
