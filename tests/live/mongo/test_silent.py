@@ -77,9 +77,15 @@ def test_stop_ends_one_that_does_not_listen_yet(shared, go):
     assert (shared.directory / "n3" / "data").exists()
 
 
-def test_unprovision_takes_no_data_away_under_a_process(shared, go):
+@pytest.fixture
+def written(shared):
+    """n3 has a document."""
+    shared.ask(shared.await_primary(), "insert", "kept", documents=[{"_id": 7}], writeConcern={"w": 1})
+    shared.eventually(lambda: shared.ask("n3", "count", "kept")["n"] == 1, 60)
+
+
+def test_unprovision_takes_no_data_away_under_a_process(shared, written, go):
     """The data is set aside when the process has ended, and not before. A plain mongod opens it."""
-    shared.ask(shared.primary(), "insert", "kept", documents=[{"_id": 7}], writeConcern={"w": 3})
     shared.leaving = {"n3"}
     seen = []
 
