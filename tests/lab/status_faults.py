@@ -90,8 +90,8 @@ def fill_disk(lab, project):
 
 @contextmanager
 def close_store(lab, project):
-    """Its servers run, and nobody reaches them."""
-    port = lab.status("n1", project.store)[1]["listeners"][0]["target_port"]
+    """Its servers run, and no client reaches its listener."""
+    port = lab.status("n1", project.store)[1]["listeners"][0]["port"]
     rule = f"INPUT -p tcp --dport {port} -j REJECT --reject-with tcp-reset"
     for node in NODES:
         lab.shell(node, f"iptables -I {rule}")
