@@ -177,6 +177,7 @@ WRONG: list[tuple[str, dict[str, Any], Verdict, str, str]] = [
     ("haproxy", programs("haproxy", ("haproxy", "HAProxy version 2.4.22")), FAIL, "at least 2.6", "apt-get install haproxy"),
     ("etcd", programs("etcd", ("etcd", "etcd Version: 3.3.25")), FAIL, "at least 3.4", "apt-get install etcd-server"),
     ("mongo", {"own": {"mongo": Finding(WARN, "ends no connection", "iproute2")}}, WARN, "ends no connection", "iproute2"),
+    ("traefikd", {"own": {"traefikd": Finding(FAIL, "Docker refuses", "use Traefik")}}, FAIL, "Docker refuses", "use Traefik"),
     ("patroni", {"own": {"patroni": Finding(WARN, "no quorum commit", "pip install")}}, WARN, "no quorum commit", "pip install"),
     ("haproxy", programs("haproxy", ("haproxy", "")), FAIL, "not installed", "apt-get install haproxy"),
     ("haproxy", programs("haproxy", ("haproxy", "HA-Proxy")), UNKNOWN, "HA-Proxy", ""),

@@ -18,6 +18,7 @@ from collections.abc import Iterator
 from typing import Dict, Tuple
 
 from osvc_ha.cluster.addresses import is_address
+from osvc_ha.cluster.traefik_versions import describe_refusal, name_remedy
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.planner.guard import refuse_unresolved
 from osvc_ha.planner.types import Facts, Plan, Step, Verb
@@ -142,6 +143,8 @@ def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
         found.append(f"keywords or nodes have changed since Traefik started; {RESTART}")
     if not actual.engine:
         found.append(f"engine={config.engine}: no such socket, so Traefik finds no containers; start Docker, or set engine=none")
+    if actual.refused:
+        found.append(f"{describe_refusal(actual.refused)}; {name_remedy(actual.refused)}")
     if actual.unissued is not None:
         remedy = f"errors are in {name_log(config)}, and a restart orders again at once"
         found.append(f"ACME has not issued a certificate for *.{config.domain} yet; {remedy}")

@@ -66,7 +66,7 @@ class Actual:
     pid: 0 when it does not run. answers: does that process answer at its API? files: name -> text, of those in WRITTEN that are there.
     given: name -> what it should be by the operator's files. engine: is the container engine's socket there?
     unissued: seconds since a certificate was last ordered; None when ACME has issued one, or is not used. now: seconds since the epoch.
-    stores: those of the running Traefik, or of its next start.
+    stores: those of the running Traefik, or of its next start. refused: its version, if the engine refuses its API.
     """
 
     pid: int = 0
@@ -77,6 +77,7 @@ class Actual:
     unissued: Optional[float] = None
     now: float = 0.0
     stores: Tuple[Store, ...] = ()
+    refused: Optional[str] = None
 
 
 @dataclass(frozen=True)

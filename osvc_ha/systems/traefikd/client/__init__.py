@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Dict, Optional
 
 from osvc_ha.cluster.conventions import TRAEFIK_DYNAMIC
+from osvc_ha.cluster.traefik_versions import OLD_API, speaks_old_api
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.machine import processes
@@ -21,7 +22,7 @@ from osvc_ha.machine.logs import Logs
 from osvc_ha.machine.port_holders import has_port
 from osvc_ha.machine.secret_files import read_secret
 from osvc_ha.machine.traefik_api import ask_api, read_login
-from osvc_ha.planner.errors import ApplyError, HaError, Unfit
+from osvc_ha.planner.errors import ApplyError, HaError, ObserveError, Unfit
 from osvc_ha.planner.types import Step, Verb
 from osvc_ha.planner.values import endpoint
 from osvc_ha.systems.traefikd.config import Config
@@ -103,6 +104,8 @@ def unissued(stores: Sequence[Store], config: Config, host: Host) -> Optional[fl
 
 # Traefik gives open requests 10 s.
 END_SECONDS = 12.0
+PING_SECONDS = 2.0
+BAD_REQUEST = 400
 
 
 def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
@@ -114,7 +117,9 @@ def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
     engine = not config.engine or os.path.exists(config.engine)
     settings = files.get(SETTINGS, "") if pid else desired(config, cluster, Verb.START).settings
     stores = tuple(acme.read_store(resolver, config, host) for resolver in acme.find_resolvers(settings, config, cluster))
-    return Actual(pid, _answers(config, pid, host), files, given, engine, unissued(stores, config, host), host.now(), stores)
+    version = _ask_own_version(config, pid, host)
+    refused = version if version and is_refused(version, config, host) else None
+    return Actual(pid, version is not None, files, given, engine, unissued(stores, config, host), host.now(), stores, refused)
 
 
 def _find(config: Config, host: Host) -> int:
@@ -123,11 +128,31 @@ def _find(config: Config, host: Host) -> int:
     return found[0].pid if found else 0
 
 
-def _answers(config: Config, pid: int, host: Host) -> bool:
+def _ask_own_version(config: Config, pid: int, host: Host) -> Optional[str]:
     """Another Traefik may have the port."""
     if not pid or not has_port(pid, endpoint(config.api)[1]):
+        return None
+    return ask_version(config, host)
+
+
+def _answers(config: Config, pid: int, host: Host) -> bool:
+    return _ask_own_version(config, pid, host) is not None
+
+
+def ask_version(config: Config, host: Host) -> Optional[str]:
+    """Return the version of the Traefik at the API's address; None if none answers."""
+    answer = ask_api(config.api, "/api/version", config.file(TRAEFIK_DYNAMIC), host)
+    return str(answer.get("Version", "")) if isinstance(answer, dict) else None
+
+
+def is_refused(version: str, config: Config, host: Host) -> bool:
+    """Does the engine refuse the API that this version of Traefik speaks? Only for an old version is the engine asked."""
+    if not config.engine or not speaks_old_api(version):
         return False
-    return ask_api(config.api, "/api/version", config.file(TRAEFIK_DYNAMIC), host) is not None
+    with suppress(ObserveError):
+        status, _ = host.request(config.engine, "GET", f"/v{OLD_API}/_ping", PING_SECONDS)
+        return status == BAD_REQUEST
+    return False
 
 
 def _write(config: Config, step: Step, host: Host) -> None:
