@@ -215,7 +215,7 @@ def _find_stores(containers: Mapping[str, Container], project: Project, choices:
     for name, container in containers.items():
         if container.is_client:
             continue
-        kind, named = own_image.recognise_server(container, project, choices.own_image), stores.KINDS.get(container.product)
+        kind, named = own_image.recognise_server(container, project, choices), stores.KINDS.get(container.product)
         if kind and not own_image.is_translated(container, choices):
             kinds[name] = kind.name
             adoptable.append(name)

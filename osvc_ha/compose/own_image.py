@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from fnmatch import fnmatchcase
 from pathlib import PurePath
-from typing import Optional
+from typing import Optional, Tuple
 
 from osvc_ha.cluster.stores import KINDS
 from osvc_ha.planner.store_kind import Signs, StoreKind
 
-from .containers import Container, Mount
+from .containers import Container, Mount, is_within
 from .project import CHANGED, KEPT, REFUSED, Choices, Entry, Project
 from .stores import Kept, Store, read_variable, refuse_joined
 
@@ -29,9 +29,31 @@ def is_client(container: Container, signs: Signs) -> bool:
     return container.is_client or any(not host.startswith("/") for host in hosts) or signs.runs_only_client(" ".join(container.words))
 
 
-def recognise_server(container: Container, project: Project, kinds: Sequence[str]) -> Optional[StoreKind]:
-    """Return which of these kinds of store a container runs."""
-    return next((KINDS[name] for name in kinds if name in KINDS and _is_server(container, KINDS[name].signs, project)), None)
+def recognise_server(container: Container, project: Project, choices: Choices) -> Optional[StoreKind]:
+    """Return which of the chosen kinds of store a container runs."""
+    for kind in (KINDS[name] for name in choices.own_image if name in KINDS):
+        signs = kind.signs
+        if container.name in choices.adopt:
+            signs = signs._replace(products=(*signs.products, *signs.vendor_products), folders=(*signs.folders, *signs.vendor_folders))
+        if _is_server(container, signs, project):
+            return kind
+    return None
+
+
+def choose_adopted(containers: Iterable[Container], choices: Choices, deployed: Collection[str]) -> Tuple[str, ...]:
+    """Return the value of ``adopt``. deployed: the names of the containers that run as such.
+
+    A later import repeats the first one. Otherwise an update or a restore would move a database that has run as a container.
+    """
+    if choices.services:
+        return choices.adopt
+    return tuple(one.name for one in containers if one.name not in deployed and _has_vendors_sign(one))
+
+
+def _has_vendors_sign(container: Container) -> bool:
+    products = [product for kind in KINDS.values() for product in kind.signs.vendor_products]
+    folders = [folder for kind in KINDS.values() for folder in kind.signs.vendor_folders]
+    return container.product in products or any(is_within(mount.target, folder) for mount in container.mounts for folder in folders)
 
 
 def is_translated(container: Container, choices: Choices) -> bool:

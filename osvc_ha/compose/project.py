@@ -62,6 +62,7 @@ class Choices(NamedTuple):
 
     proxy: the Traefik that runs on every node. own_image: the kinds of store that keep their image.
     networks: "" in the folder of a release that knew only LOCAL. everywhere, movable, apart: names of containers.
+    adopt: the containers that become a store if they have another vendor's image of its server.
     """
 
     files: Tuple[str, ...] = ()
@@ -81,6 +82,7 @@ class Choices(NamedTuple):
     everywhere: Tuple[str, ...] = ()
     movable: Tuple[str, ...] = ()
     apart: Tuple[str, ...] = ()
+    adopt: Tuple[str, ...] = ()
 
     @property
     def spans(self) -> bool:

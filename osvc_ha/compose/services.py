@@ -27,7 +27,7 @@ from .containers import SYSTEM, Container, is_within
 from .groups import NETWORK, Group, choose_containers, find_connected, groups_of
 from .network import NODE_PREFIX, Network, choose_subnet, list_tables, plan_network
 from .network import TEMPLATE as NETWORK_TEMPLATE
-from .own_image import DEFAULT, NONE
+from .own_image import DEFAULT, NONE, choose_adopted
 from .placement import find_databases, note_unseen_folders, place
 from .project import CHANGED, KEPT, LOCAL, REFUSED, SPAN, Choices, Entry, Keys, Project, allowed, digest
 from .proxy import TEMPLATE, Proxy, take_over
@@ -110,6 +110,8 @@ def imported(project: Project, choices: Choices, cluster: Cluster, templates: Ma
     report: List[Entry] = []
     containers = choose_containers(project, choices, report)
     existing = deployed(project, choices, cluster)
+    running = [name for service in existing.values() for name in _list_containers(service)]
+    choices = choices._replace(adopt=choose_adopted(containers.values(), choices, running))
     if choices.spans:
         sort_out(containers, project, choices)
     proxy = _take_proxy(containers, project, choices, cluster, templates, report)

@@ -71,6 +71,7 @@ class Signs(NamedTuple):
     folder. files: its name in cluster/databases.py. users, passwords: the variables with the first login. user: without one. hosts: name
     the server to a client. unfit: finds a port or a replication of its own, in the command and in `NAME=VALUE` of each variable.
     variables: those that the server itself reads. overhead: the bytes of memory that a member needs beside the server.
+    vendor_products, vendor_folders: those of other vendors' images. They count only for the containers that a first import has found.
     """
 
     products: Words
@@ -88,6 +89,8 @@ class Signs(NamedTuple):
     data_variable: str = ""
     variables: Words = ("TZ", "LANG", "LC_*")
     overhead: int = 0
+    vendor_products: Words = ()
+    vendor_folders: Words = ()
 
     def runs_only_client(self, command: str) -> bool:
         """Is this the command of a backup or a job, which has the server's image and no data?"""

@@ -9,6 +9,7 @@ from command_line import bare_node, osvc_ha  # noqa: F401
 from compose_project import bind, cluster_with, convert_resolved, importer, make_files, project, written  # noqa: F401
 
 from osvc_ha.cluster.types import Object
+from osvc_ha.compose.client.returning import mark_initialised
 from osvc_ha.compose.own_image import DEFAULT, merge_run_args
 from osvc_ha.compose.services import choose_own_images, refuse_deploy
 from osvc_ha.planner.errors import UnsafePlan
@@ -50,6 +51,11 @@ def test_the_callers_keep_every_byte():
         ({"command": ["sh", "-c", "pg_dump -U postgres shop >/backups/dump"], "volumes": [("data", "/backups")]}, False),
         ({"image": "example/backup", "environment": {"POSTGRES_HOST": "other"}, "volumes": [("data", "/var/lib/postgresql/data")]}, False),
         ({"image": "example/db", "volumes": [("data", "/srv")]}, False),
+        ({"image": "bitnami/postgresql:17", "environment": {"POSTGRESQL_PASSWORD": "x"}}, True),
+        ({"image": "example/db", "volumes": [("data", "/bitnami/postgresql")]}, True),
+        ({"image": "bitnami/postgresql:17", "environment": {"POSTGRESQL_REPLICATION_MODE": "slave"}}, False),
+        ({"image": "bitnami/postgresql:17", "command": ["pg_dump", "-hdb"]}, False),
+        ({"image": "timescale/timescaledb-ha:pg17", "volumes": [("data", "/home/postgres/pgdata/data")]}, True),
     ],
 )
 def test_a_server_is_known_by_more_than_its_name(fields, is_store):
@@ -58,6 +64,29 @@ def test_a_server_is_known_by_more_than_its_name(fields, is_store):
     volumes = [bind(source, target) for source, target in fields.get("volumes", ())]
     result = convert({"db": {**DB, **fields, "volumes": volumes}, "web": CALLER})
     assert [store.adopted for store in result.stores.values()] == [True] * is_store
+
+
+def test_a_vendors_image_keeps_the_way_of_its_first_import():
+    """An update or a restore moves no database that has run as a container, also if the folder of the import is lost."""
+    services = {"db": {"image": "bitnami/postgresql:17", "volumes": [bind("data", "/bitnami/postgresql")]}, "web": CALLER}
+    options = {"own_image": DEFAULT, "networks": "span", "replicate": ("auto",)}
+    first = convert_resolved(services, **options)
+    assert convert_resolved(services, **options, services=first.choices.services, adopt=first.choices.adopt).stores
+    earlier = convert_resolved(services, **options, services=("db", "web"))
+    assert not earlier.stores
+    assert not convert_resolved(services, cluster_with(earlier), **options).stores
+
+
+def test_bitnamis_init_scripts_do_not_run_again_on_restored_data(tmp_path):
+    """Its entrypoint looks only for this file. A link that the container has left under that name is not followed."""
+    container = {"Mounts": [{"Source": str(tmp_path), "Destination": "/bitnami/postgresql"}]}
+    mark = tmp_path / ".user_scripts_initialized"
+    mark_initialised(container)
+    assert mark.is_file()
+    mark.unlink()
+    mark.symlink_to(tmp_path / "elsewhere")
+    mark_initialised(container)
+    assert not (tmp_path / "elsewhere").exists()
 
 
 def test_a_backup_container_fails_over_by_itself():

@@ -6,6 +6,7 @@ import json
 import os
 import re
 from collections.abc import Iterator, Mapping
+from contextlib import suppress
 from pathlib import Path, PurePath
 from typing import Any, List
 
@@ -20,6 +21,7 @@ from . import reading
 from .deploying import DOCKER
 
 ANONYMOUS = re.compile(r"[0-9a-f]{64}\Z")
+BITNAMI_VOLUME = re.compile(r"/bitnami/(?:postgresql|mongodb)/?\Z")
 
 
 class Placing:
@@ -100,6 +102,7 @@ class Returning(Placing):
             container = self._inspect(place.container)
             if place.system:
                 self._place_store(place, path, container)
+                mark_initialised(container)
             else:
                 mount = next(mount for mount in container["Mounts"] if PurePath(mount["Destination"]) == PurePath(place.target))
                 self._move_in(path, self._make_volume(place.source) if for_import and ANONYMOUS.match(mount["Name"]) else mount["Source"])
@@ -124,6 +127,14 @@ class Returning(Placing):
                 self._move_in(folder / name, str(target / name))
         else:
             self._move_in(folder, str(target))
+
+
+def mark_initialised(container: Any) -> None:
+    """Keep Bitnami's image from running its init scripts on data that has come back. It notes their run beside the data."""
+    for mount in container["Mounts"]:
+        if mount["Source"] and BITNAMI_VOLUME.match(mount["Destination"]):
+            with suppress(FileExistsError):
+                Path(mount["Source"], ".user_scripts_initialized").touch(exist_ok=False)
 
 
 def _read_bytes(path: str) -> bytes:

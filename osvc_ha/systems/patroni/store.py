@@ -37,9 +37,11 @@ STORE = StoreKind(
         passwords=("POSTGRES_PASSWORD",),
         user="postgres",
         hosts=("POSTGRES_HOST", "PGHOST"),
-        unfit=re.compile(r"(?m)^PGPORT=(?!5432$)"),
+        unfit=re.compile(r"(?m)^(?:(?:PGPORT|POSTGRES(?:QL)?_PORT_NUMBER)=(?!5432$)|POSTGRES(?:QL)?_REPLICATION_MODE=.|REPMGR_NODE_NAME=)"),
         variables=("TZ", "LANG", "LC_*", "POSTGIS_*"),
         # Patroni's.
         overhead=64 << 20,
+        vendor_products=("postgresql", "timescaledb-ha"),
+        vendor_folders=("/bitnami/postgresql", "/home/postgres/pgdata"),
     ),
 )
