@@ -16,11 +16,12 @@ import pytest
 from boot_image import TREE
 from private_engine import running_engine, why_no_engine
 
+from osvc_ha.compose.client import adopting, recording
 from osvc_ha.host import Host
 from osvc_ha.operations import image_keeper, images
 from osvc_ha.operations.image_keeper import Need, SecondNames, restore_image
 from osvc_ha.operations.orders import Orders
-from osvc_ha.planner.errors import ApplyError, UnsafePlan
+from osvc_ha.planner.errors import ApplyError, ConfigError, UnsafePlan
 from osvc_ha.plugins.containers import find_image_trouble
 from osvc_ha.plugins.image_stores import hold_member_image
 from osvc_ha.projects import points, staging, versions
@@ -51,7 +52,9 @@ class OrdersWithoutAgent(Orders):
         self.seconds = 60
         self.said = []
         self.say = self.said.append
-        self.read = lambda: SimpleNamespace(alive=lambda: alive, object=lambda path: SimpleNamespace(scope=("n1", "n2")))
+        self.objects = {}
+        service = SimpleNamespace(scope=("n1", "n2"))
+        self.read = lambda: SimpleNamespace(alive=lambda: alive, objects=self.objects, object=lambda path: service)
 
 
 class Nodes:
@@ -297,3 +300,36 @@ def test_an_image_outlasts_a_build_for_as_long_as_it_runs(nodes, monkeypatch):
     nodes.engines["n2"].remove_containers()
     names.renew_names(needs)
     assert nodes.docker("n2", "images", "--quiet", "--no-trunc") == later
+
+
+def describe_deploy(orders, server=None):
+    """Return a store with a built image, and the deploy of its project. server: the container of Compose that is to be adopted."""
+    store = SimpleNamespace(adopted=True, container=SimpleNamespace(name="db", image=NAME))
+    project = SimpleNamespace(document={"services": {"db": {"image": NAME}}})
+    result = SimpleNamespace(stores={"shop/svc/db": store}, project=project)
+    return store, SimpleNamespace(orders=orders, result=result, stores=result.stores if server else {}, server_of=lambda _: server)
+
+
+def test_a_store_keeps_its_id_until_a_build_changes_its_image(nodes):
+    """Another id restarts its members. The backups get the image that they run."""
+    orders = nodes.enter("n2")
+    store, deployment = describe_deploy(orders)
+    nodes.build("n2", 1)
+    first = adopting._choose_image("shop/svc/db", store, deployment)
+    images.copy_image("docker", first, ["n1"], orders, is_for_store=True)
+    orders.objects["shop/svc/db"] = SimpleNamespace(env={"image": first})
+    nodes.build("n2", 1)
+    assert adopting._choose_image("shop/svc/db", store, deployment) == first
+    changed = nodes.build("n2", 2)
+    assert adopting._choose_image("shop/svc/db", store, deployment) == changed
+    assert recording._list_images([(store.container, "shop/svc/db")], deployment) == [Image(NAME, first, "", "shop/svc/db")]
+
+
+def test_a_server_whose_image_a_build_has_deleted_is_not_adopted_with_another(nodes):
+    """The new image may not be able to read its data."""
+    served = nodes.build("n2", 1)
+    nodes.start("n2")
+    nodes.build("n2", 2)
+    store, deployment = describe_deploy(nodes.enter("n2"), {"Image": served})
+    with pytest.raises(ConfigError, match="run `docker compose up -d db`"):
+        adopting._choose_image("shop/svc/db", store, deployment)

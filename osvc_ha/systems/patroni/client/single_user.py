@@ -93,13 +93,9 @@ def open_copy(config: Config, image: Image, data: Path, host: Host) -> Iterator[
         own_folder(home / "run", config.user)
         mounts = f"--volume={home}/passwd:/etc/passwd:ro", f"--volume={home}/run:{RUN}", f"--volume={data}:{data}", "--workdir=/"
         options = "--rm", "-i", f"--name={name}", "--network=none", "--env=LANGUAGE=C", *confine_account(config), *mounts
+        own = translate_reference(config.engine, image.id, host)
         try:
-            yield Copy(
-                data,
-                (config.engine, "run", *options, "--entrypoint=", translate_reference(config.engine, image.id, host)),
-                image.programs,
-                host,
-            )
+            yield Copy(data, (config.engine, "run", *options, "--entrypoint=", own), image.programs, host)
         finally:
             # A container outlives a client that was killed.
             remove_container(config.engine, name, host)
