@@ -59,6 +59,16 @@ def assert_redis_is_as_it_was(lab, node):
             refused()
 
 
+def await_heir(lab):
+    """Return the replica and the new master after n1's death. Either one may have the newest data."""
+
+    def is_master(node):
+        return redis_py.Redis(lab.addresses[node], lab.redis_port, password="two words", socket_timeout=30).info()["role"] == "master"
+
+    wait_until("a new master", lambda: is_master("n2") or is_master("n3"), PATIENCE, 0.2)
+    return sorted(("n2", "n3"), key=is_master)
+
+
 def test_a_redis_goes_on_with_its_users_flags_and_modules(redis, engine, redis_image, module):
     """The old server kept nothing on its disk. The members are killed, given a wrong image and a new password, restored, and purged."""
     flags = "--save", "", "--requirepass", "two words", "--loadmodule", module, "argument", *FLAGS, *READER
@@ -72,7 +82,8 @@ def test_a_redis_goes_on_with_its_users_flags_and_modules(redis, engine, redis_i
     assert not [said for node in redis.nodes if "! " in (said := redis.must(node, "plan redis start"))]
 
     kill_server(redis, "n1")
-    assert_redis_is_as_it_was(redis, "n2")
+    replica, heir = await_heir(redis)
+    assert_redis_is_as_it_was(redis, heir)
     redis.give("redis", "n1", image="redis:lab")
     assert f"is a tag, which may mean another image on each node; write its id, which here is {redis_image}" in (
         redis.cli("n1", "apply redis start").err
@@ -83,11 +94,11 @@ def test_a_redis_goes_on_with_its_users_flags_and_modules(redis, engine, redis_i
     redis.start("n1")
 
     assert redis.rotate("n3w", "--finish").code == 0
-    assert_redis_is_as_it_was(redis, "n2")
+    assert_redis_is_as_it_was(redis, heir)
     backups = redis.run.directory / "backups"
     redis.must("n3", f"backup {redis.path} --to {backups}", redis.via())
     assert "3 keys" in redis.must("n3", f"backup {redis.path} --to {backups} --verify", redis.via())
-    redis.stop("n3", "n1", "n2")
+    redis.stop(replica, "n1", heir)
     redis.must("n1", f"restore {redis.path} {next(backups.glob('*.rdb'))} --yes", redis.via())
     redis.start(*redis.nodes)
     assert_redis_is_as_it_was(redis, "n1")
