@@ -6,7 +6,7 @@ These names come from the running project. So they are in no file for git, and a
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
-from typing import Any, Dict
+from typing import Any, Dict, Optional, Set
 
 from osvc_ha.cluster.host_names import ID_LENGTH, KEYWORD, read_host_names
 from osvc_ha.cluster.types import Object
@@ -17,7 +17,7 @@ from .services import Import
 
 def choose_host_names(result: Import, earlier: Iterable[Object], old: Mapping[str, Sequence[Any]]) -> Dict[str, Dict[str, str]]:
     """Return the host names for ``add_host_names``. earlier: the deployed services. old: the containers of Compose, by service."""
-    deployed = set()
+    deployed: Set[Optional[str]] = set()
     found = {}
     for service in earlier:
         deployed.update(keys.get("name") for keys in service.config.values())
