@@ -78,7 +78,6 @@ MODULES = {
     "sentinel.protocol": "redis_resp",
     "sentinel.subscriber": "sentinel.attendant follower.subscriber",
     "systems.haproxy.client.fast_path": "fast_path sentinel.fast_path follower.fast_path",
-    "follower.firewall": "systems.haproxy.client.node_ports",
     "systems.haproxy.client.old_workers": "follower.old_workers",
     "systems.redis.client.cut_off": "follower.cut_off",
     "systems.redis.client.old_master": "sentinel.old_master follower.old_master",

@@ -90,9 +90,14 @@ def _of_next_fault(
 def list_other_warnings(path: str, cluster: Cluster, reports: Reports, survey: Survey, said: Sequence[str]) -> List[str]:
     """Return the warnings of a service's resources that are in none of these sentences, each once with its nodes."""
     nodes: Dict[str, List[str]] = {}
-    for warning in list_warnings(cluster.object(path), cluster, reports, survey.found.get(path, {})):
-        if not any(warning.why in sentence for sentence in said):
-            nodes.setdefault(warning.why, []).append(warning.node)
+    service = cluster.object(path)
+    systems = set(list_resources(service.config).values())
+    for warning in list_warnings(service, cluster, reports, survey.found.get(path, {})):
+        # A follower repeats each warning of a resource after the name of its system.
+        system, _, rest = warning.why.partition(": ")
+        why = rest if system in systems else warning.why
+        if not any(why in sentence for sentence in said) and warning.node not in nodes.get(why, ()):
+            nodes.setdefault(why, []).append(warning.node)
     return [f"{path} on {', '.join(where)}: {why}" for why, where in nodes.items()]
 
 

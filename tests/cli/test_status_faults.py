@@ -14,7 +14,7 @@ from osvc_ha.cluster.risks import Examination
 from osvc_ha.cluster.types import Cluster, Instance, Node, Object
 
 APP, STORE = "shop/svc/app", "shop/svc/db"
-CONTAINER = {"container#1": {"type": "docker", "name": "shop.app"}}
+CONTAINER = {"container#1": {"type": "docker", "name": "shop.app"}, "app#1": {"type": "haapplication"}}
 
 
 class World:
@@ -142,6 +142,8 @@ def test_a_warning_is_shown_although_its_service_serves():
     """Until the node itself finds that it is over: the agent would show it for ten more minutes."""
     world = World(("n1", "n2", "n3"), "n3", "n1", "n1")
     world.logs["n1"] = [{"level": "warn", "message": "the old logins still work"}, {"level": "info", "message": "health: healthy"}]
+    assert world.read_status(APP) == (0, f"{APP} on n1: the old logins still work")
+    world.logs["n1"].append({"level": "warn", "message": "application: the old logins still work"})
     assert world.read_status(APP) == (0, f"{APP} on n1: the old logins still work")
     world.examined["n1"] = world.examined["n1"]._replace(warnings={"app#1": []})
     assert world.read_status(APP) == (0, "")
