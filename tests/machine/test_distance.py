@@ -48,6 +48,7 @@ NEAR = {
     "compose/client/adopting.py": "a container of this node",
     "projects/readiness.py": "a container of this node",
     "systems/redis/client/process.py": "this node's servers",
+    "systems/traefikd/client/__init__.py": "this node's engine",
 }
 
 
