@@ -25,9 +25,11 @@ from osvc_ha.registry import find_systems, load_system
 from osvc_ha.sources.containers import inspect
 from osvc_ha.sources.engine_rules import has_lost_rules
 from osvc_ha.terminal import options, targets
-from osvc_ha.terminal.service import is_disabled, read_service_keywords
+from osvc_ha.terminal.service import Evaluated, evaluate_quickly, is_disabled, read_service_keywords
 
-SECONDS = 20.0
+# A node that has just died must not hold up the status for long.
+SECONDS = 10.0
+SECONDS_PER_SERVICE = 0.3
 AT_ONCE = 8
 ENGINES = ("docker", "podman")
 FULL_PERCENT = 98
@@ -53,6 +55,7 @@ def examine_nodes(cluster: Cluster, paths: Collection[str], reader: options.Sour
     """Ask the living nodes of these services, side by side."""
     command_on = targets.make_route(via)
     nodes = [node for node in cluster.alive() if any(node in cluster.object(path).scope for path in paths)]
+    seconds = SECONDS + SECONDS_PER_SERVICE * len(paths)
     errors = {}
     heard = {}
 
@@ -60,7 +63,7 @@ def examine_nodes(cluster: Cluster, paths: Collection[str], reader: options.Sour
         if node == cluster.local:
             return examine_here(cluster, paths, reader, host)
         try:
-            answer = targets.examine_node(node, command_on(node, ("status", "--here", *paths)), SECONDS, host)
+            answer = targets.examine_node(node, command_on(node, ("status", "--here", *paths)), seconds, host)
         except HaError as error:
             errors[node] = str(error).removeprefix(f"{node}: ")
             return {}
@@ -87,6 +90,7 @@ def examine_here(cluster: Cluster, paths: Collection[str], reader: options.Sourc
     services = {path: service for path, service in cluster.objects.items() if path in paths and cluster.local in service.scope}
     full_disks = list(_find_full_disks(cluster.local, host))
     engine_faults = list(_find_engine_faults(cluster.local, reader, host)) if any(map(_list_containers, services.values())) else []
+    evaluated = evaluate_quickly(cluster, reader.evaluated)
     profiles = from_configs(cluster).profiles
 
     def examine(path: str) -> Examination:
@@ -94,16 +98,18 @@ def examine_here(cluster: Cluster, paths: Collection[str], reader: options.Sourc
         instance = service.instances.get(cluster.local)
         containers = _list_containers(service)
         risks = [*full_disks, *(engine_faults if containers else ())]
-        # During a start or a stop, a part is missing by design.
-        if instance is None or instance.state != "idle" or (containers and reader.problems):
+        if containers and reader.problems:
             return Examination(risks)
         running = [name for name, engine in containers.items() if inspect(engine, "container", name, host).get("State", {}).get("Running")]
+        # During a start or a stop, a part is missing by design.
+        if instance is None or instance.state != "idle":
+            return Examination(risks, containers=running)
         if instance.up:
             risks += [(f"the container {name} does not run", f"osvc-ha logs {path}") for name in containers if name not in running]
         elif service.topology != "flex" and service.orchestrate == "ha":
             lacking = (need for need in lacking_here(profiles[path].needs, host) if not need.startswith("origin "))
             risks += [(f"this standby lacks the {need}, so it may not start", "osvc-ha audit  # has the remedy") for need in lacking]
-        found = _examine_resources(service, instance.up, cluster, reader, host)
+        found = _examine_resources(service, instance.up, cluster, evaluated, host)
         return found._replace(risks=[*risks, *found.risks], containers=running)
 
     return of_each(examine, services, AT_ONCE)
@@ -132,7 +138,7 @@ def _find_engine_faults(local: str, reader: options.Source, host: Host) -> Itera
         yield f"Docker's firewall rules cannot be read: {error}", ""
 
 
-def _examine_resources(service: Object, is_up: bool, cluster: Cluster, reader: options.Source, host: Host) -> Examination:
+def _examine_resources(service: Object, is_up: bool, cluster: Cluster, evaluated: Evaluated, host: Host) -> Examination:
     """Check the resources that no follower checks. The agent shows a follower's findings at once."""
     risks: List[str] = []
     warnings = {}
@@ -143,9 +149,9 @@ def _examine_resources(service: Object, is_up: bool, cluster: Cluster, reader: o
         if not system.reporting.risks and not is_store:
             continue
         try:
-            if is_disabled(reader.evaluated(service.path, rid)):
+            if is_disabled(evaluated(service.path, rid)):
                 continue
-            config = system.parse(read_service_keywords(system, service.path, rid, reader.evaluated, host))
+            config = system.parse(read_service_keywords(system, service.path, rid, evaluated, host))
             if is_store:
                 full_directory = _find_full_directory(Path(config.directory))
             else:

@@ -28,7 +28,7 @@ from osvc_ha.planner.types import System, Verb
 from osvc_ha.planner.values import is_address, joined
 from osvc_ha.registry import find_systems, load_system
 from osvc_ha.terminal import listing
-from osvc_ha.terminal.service import is_disabled, read_service_keywords
+from osvc_ha.terminal.service import evaluate_quickly, is_disabled, read_service_keywords
 
 # For `status`: is each service serving? By its instances, its servers and this node's HAProxy.
 
@@ -104,7 +104,7 @@ def list_other_warnings(path: str, cluster: Cluster, reports: Reports, survey: S
 def find_unserved(evaluated: Evaluated, cluster: Cluster, host: Host) -> Clients:
     """Ask each running service as a client does, for the messages. Only what every node would find counts, so that they agree."""
     paths = [path for path, service in cluster.objects.items() if service.placed()]
-    stores = store_rows(cluster, paths, (), {}, evaluated, host)
+    stores = store_rows(cluster, paths, (), {}, evaluate_quickly(cluster, evaluated), host)
     answers = ask_services(cluster, paths, host)
     unknown = {row["service"] for row in stores if row["serving"] is None}
     found = {}

@@ -33,7 +33,7 @@ from osvc_ha.planner.measures import spoken
 from osvc_ha.planner.reconcile import Health
 from osvc_ha.planner.types import Status, System
 from osvc_ha.terminal import listing, options, shape
-from osvc_ha.terminal.service import evaluate_snapshot
+from osvc_ha.terminal.service import evaluate_quickly, evaluate_snapshot
 
 EXIT = {Status.UP: 0, Status.NA: 0, Status.DOWN: 1, Status.WARN: NotConverged.exit_code, Status.UNDEF: ObserveError.exit_code}
 Page = Tuple[dict[str, Any], int]
@@ -95,7 +95,7 @@ def command(
         paths = [path for name in services for path in _select(name, cluster)] or list(cluster.objects)
         systems = wanted.of(cluster, reader)
         # A snapshot may come from another time and other machines, so this node's agent is not asked.
-        evaluated = evaluate_snapshot(cluster) if snapshot else reader.evaluated
+        evaluated = evaluate_snapshot(cluster) if snapshot else evaluate_quickly(cluster, reader.evaluated)
         document = _page(reader, cluster, paths, _credentials(cluster, systems, logins, reader), evaluated, not snapshot, via, host)
         document = page.only(document, paths) if services else document
         if not snapshot:

@@ -77,6 +77,10 @@ def _find_doubles(service: Object, cluster: Cluster, examined: Examinations) -> 
             places.setdefault(f"the container {name}", []).append(node)
     doubles = {what: nodes for what, nodes in places.items() if len(nodes) > 1}
     started = [node for node in service.placed() if node in cluster.alive() and service.instances[node].avail == "up"]
+    if not doubles and len(started) == 1 and service.instances[started[0]].state == "idle":
+        for node, instance in service.instances.items():
+            if node not in started and node in cluster.alive() and instance.state == "starting":
+                yield Reason(service.path, node, f"its agent is starting it, although it runs on {started[0]}")
     if not doubles and len(started) > 1:
         doubles = {"it": started}
     for what, nodes in doubles.items():

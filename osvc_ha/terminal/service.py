@@ -73,6 +73,24 @@ def evaluate_snapshot(cluster: Cluster) -> Evaluated:
     return evaluated
 
 
+def evaluate_quickly(cluster: Cluster, ask_agent: Evaluated) -> Evaluated:
+    """Evaluate configs without the agent, except for what only it can. Agent 3 takes a tenth of a second or more for each resource."""
+    evaluate_here = evaluate_snapshot(cluster)
+
+    def evaluated(path: str, rid: str) -> Keywords:
+        service = cluster.objects.get(path)
+        if service is None or not has_keywords(cluster, path, rid):
+            return ask_agent(path, rid)
+        if any("@" in key for section in (rid, "env", "DEFAULT") for key in service.config.get(section, ())):
+            return ask_agent(path, rid)
+        found = evaluate_here(path, rid)
+        if any("{" in value or "$(" in value for value in found.values()):
+            return ask_agent(path, rid)
+        return found
+
+    return evaluated
+
+
 def has_keywords(cluster: Cluster, path: str, rid: str) -> bool:
     """Does the snapshot contain more of this resource than its type?"""
     return bool(set(cluster.object(path).config.get(rid, {})) - {"type", "name"})

@@ -72,6 +72,10 @@ class World:
         self.instances[self.standby] = replace(self.instances[self.standby], avail="up")
         return "runs twice"
 
+    def begin_second_start(self):
+        self.instances[self.standby] = replace(self.instances[self.standby], state="starting")
+        return "its agent is starting it, although it runs on"
+
     def start_by_hand(self):
         self.examined[self.standby] = self.examined[self.standby]._replace(containers=["shop.app"])
         return "shop.app runs twice"
@@ -106,7 +110,7 @@ class World:
 
 
 OF_THE_APP = [World.lose_node, World.freeze_node, World.freeze_standby, World.unprovision_standby, World.fail_start, World.start_twice]
-OF_THE_APP += [World.start_by_hand, World.break_link, World.find_risk, World.block_ssh]
+OF_THE_APP += [World.begin_second_start, World.start_by_hand, World.break_link, World.find_risk, World.block_ssh]
 FAULTS = [*OF_THE_APP, World.refuse_writes, World.fill_leader, World.lose_replica, World.pause_elections]
 quickly = settings(max_examples=200, deadline=None)
 
