@@ -9,6 +9,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any, Dict, FrozenSet, List, NamedTuple, Optional, Tuple
 
+from osvc_ha.agents.resource import LastStart
 from osvc_ha.agents.siblings import list_resources
 from osvc_ha.alerts.disks import measure_disks
 from osvc_ha.audit.gather import lacking_here
@@ -101,6 +102,8 @@ def examine_here(cluster: Cluster, paths: Collection[str], reader: options.Sourc
         if containers and reader.problems:
             return Examination(risks)
         running = [name for name, engine in containers.items() if inspect(engine, "container", name, host).get("State", {}).get("Running")]
+        if instance is not None and instance.state == "start failed":
+            risks += [(error, "") for error in list_trigger_errors(service, host)]
         # During a start or a stop, a part is missing by design.
         if instance is None or instance.state != "idle":
             return Examination(risks, containers=running)
@@ -113,6 +116,12 @@ def examine_here(cluster: Cluster, paths: Collection[str], reader: options.Sourc
         return found._replace(risks=[*risks, *found.risks], containers=running)
 
     return of_each(examine, services, AT_ONCE)
+
+
+def list_trigger_errors(service: Object, host: Host) -> List[str]:
+    """Return why our triggers have refused the last start, as a folder's does. The agent's status has only the errors of resources."""
+    others = sorted(service.config.keys() - list_resources(service.config).keys())
+    return [error for rid in others if (error := LastStart(service.path, rid, host).error())]
 
 
 def _list_containers(service: Object) -> Dict[str, str]:

@@ -7,11 +7,14 @@ from dataclasses import replace
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from osvc_ha.agents import steps
 from osvc_ha.agents.monitors import reports_in
+from osvc_ha.agents.resource import LastStart
 from osvc_ha.cli import serving
-from osvc_ha.cli.examining import Survey
+from osvc_ha.cli.examining import Survey, list_trigger_errors
 from osvc_ha.cluster.risks import Examination
 from osvc_ha.cluster.types import Cluster, Instance, Node, Object
+from osvc_ha.host import Host
 
 APP, STORE = "shop/svc/app", "shop/svc/db"
 CONTAINER = {"container#1": {"type": "docker", "name": "shop.app"}, "app#1": {"type": "haapplication"}}
@@ -151,3 +154,13 @@ def test_a_warning_is_shown_although_its_service_serves():
     assert world.read_status(APP) == (0, f"{APP} on n1: the old logins still work")
     world.examined["n1"] = world.examined["n1"]._replace(warnings={"app#1": []})
     assert world.read_status(APP) == (0, "")
+
+
+def test_a_node_tells_why_its_folder_has_refused_the_start(tmp_path, monkeypatch):
+    """On agent 3 that is a trigger, whose error no status of the agent has."""
+    monkeypatch.setattr(steps, "DIRECTORY", tmp_path)
+    service = Object(APP, ("n1",), {}, config={"fs#0folder": {"type": "directory"}, **CONTAINER})
+    LastStart(APP, "fs#0folder", Host()).note("the newest copy was 54 s behind")
+    assert list_trigger_errors(service, Host()) == ["the newest copy was 54 s behind"]
+    LastStart(APP, "fs#0folder", Host()).note("")
+    assert list_trigger_errors(service, Host()) == []
