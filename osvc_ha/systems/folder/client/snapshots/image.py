@@ -22,6 +22,7 @@ LOG = LazyLog("osvc_ha.folder")
 SECONDS = 600.0
 # Without -K, mkfs would give the reserved room back. A second copy of the metadata would be on the same disk; the standbys have others.
 MKFS = ("mkfs.btrfs", "--quiet", "-K", "--metadata=single", "--data=single")
+# Smaller tree nodes, nodatacow and a file of zeros each save less than a fifth of a synced write, so they are not used.
 OPTIONS = "loop,noatime,nodev,nodiscard,flushoncommit"
 UNREADABLE = re.compile("wrong fs type|read superblock|needs cleaning|Input/output error")
 OTHER_WAYS = "or replicate the folder by copies or on DRBD: docs/folders.md"
