@@ -114,6 +114,8 @@ def needed_here(cluster: Cluster, config: Config, listeners: Sequence[Listener])
 __all__ = ["candidate", "desired", "guard", "measures", "notes", "plan"]
 
 RUNNING = {Verb.START: True, Verb.TAKEOVER: True, Verb.STOP: False, Verb.UNPROVISION: False}
+# On a busy machine the old worker may answer once more after a reload, until it has got its signal.
+OLD_WORKER_SECONDS = 2.0
 
 
 def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
@@ -230,7 +232,8 @@ def plan(actual: Actual, desired: Desired) -> Plan:
             why = "OpenSVC starts HAProxy on this node"
             steps.append(Step("start", "haproxy", why, payload=_placements(usable), context=desired.groups))
     elif actual.digest != loaded_digest(text):
-        steps.append(Step("reload", "haproxy", "the running HAProxy has not loaded the config on disk", payload=_placements(usable)))
+        why = "the running HAProxy has not loaded the config on disk"
+        steps.append(Step("reload", "haproxy", why, payload=_placements(usable), patience=OLD_WORKER_SECONDS))
     elif actual.moved:
         why = "HAProxy does not have the address of " + ", ".join(f"{name} ({now})" for name, now in actual.moved.items())
         steps.append(Step("reload", "haproxy", why, payload=_placements(usable), context=actual.moved))
