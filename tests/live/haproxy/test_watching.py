@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import os
 import socket
 import threading
 import urllib.request
@@ -20,6 +21,9 @@ def log(run):
     path, lines = str(run.directory / "log.sock"), []
     with contextlib.closing(socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)) as ear:
         ear.bind(path)
+        # As /dev/log is: the workers are not root.
+        run.directory.chmod(0o711)
+        os.chmod(path, 0o666)
 
         def listen() -> None:
             while line := ear.recv(10000).decode():
