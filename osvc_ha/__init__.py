@@ -1,7 +1,5 @@
 """osvc_ha: what must follow an OpenSVC placement change, follows it."""
 
-import sys
-
 # A build adds the value in the last line of this file (setup.py). Without it, the value comes from __getattr__.
 __version__: str
 # `git archive` puts the commit's time and id here (.gitattributes).
@@ -20,16 +18,3 @@ if not TYPE_CHECKING:
         from osvc_ha.version import of_source
 
         return of_source()
-
-    class _FormerNames:
-        """Python asks this finder last, so only the import of a former name loads their table."""
-
-        @staticmethod
-        def find_spec(name: str, *_: object) -> object:
-            if not name.startswith("osvc_ha.") or name == "osvc_ha.former_names":
-                return None
-            from osvc_ha.former_names import find_spec
-
-            return find_spec(name)
-
-    sys.meta_path.append(_FormerNames)

@@ -40,7 +40,7 @@ class Completed(NamedTuple):
 
 
 class Host:
-    """Run, read, replace, exchange, request, now, monotonic, sleep. ``FakeHost`` in osvc_ha.testing stands in for it."""
+    """Run, read, replace, exchange, request, now, monotonic, sleep. ``FakeHost`` in osvc_ha.lab.testing stands in for it."""
 
     environ: Mapping[str, str] = os.environ
     """The variables of the command that this host works for. The node process works for many."""

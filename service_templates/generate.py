@@ -21,10 +21,10 @@ from templates import HEAD, TREES, rows, template
 
 from osvc_ha.cli.tree import group
 from osvc_ha.cluster.checks import CHECKS
-from osvc_ha.conformance import CASES, find_subjects, name_of, text_of
-from osvc_ha.conformance.subject import Subject
+from osvc_ha.lab.conformance import CASES, find_subjects, name_of, text_of
+from osvc_ha.lab.conformance.subject import Subject
+from osvc_ha.planner.registry import SYSTEMS, load_system
 from osvc_ha.planner.types import Keyword
-from osvc_ha.registry import SYSTEMS, load_system
 
 ROOT = Path(__file__).resolve().parents[1]
 SYSTEM_TEXTS = "| system | what it does |\n|---|---|\n"

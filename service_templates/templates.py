@@ -29,8 +29,8 @@ from typing import Dict, Optional, Tuple
 from osvc_ha import PROGRAM
 from osvc_ha.agents import v3
 from osvc_ha.cluster.schedules import ALL_WEEKS
+from osvc_ha.planner.registry import load_system
 from osvc_ha.planner.types import Keyword
-from osvc_ha.registry import load_system
 
 ROOT = Path(__file__).resolve().parents[1]
 TREES = ("2.1", "3")

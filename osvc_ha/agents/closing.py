@@ -21,7 +21,7 @@ from osvc_ha.cluster.types import Cluster, Object
 from osvc_ha.host import Host
 from osvc_ha.machine import firewall
 from osvc_ha.planner.errors import ConfigError, ObserveError
-from osvc_ha.registry import find_systems, load_part
+from osvc_ha.planner.registry import find_systems, load_part
 
 PART = "ports"
 WITH_PART = find_systems(PART)

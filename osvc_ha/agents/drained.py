@@ -11,13 +11,13 @@ import uuid
 from contextlib import suppress
 
 from osvc_ha.agents.feed import Feed
+from osvc_ha.agents.jobs.files import Job, begin_job
+from osvc_ha.agents.jobs.hosting import Hosting
+from osvc_ha.agents.jobs.process import LOG_FILE
 from osvc_ha.agents.monitors import at
 from osvc_ha.agents.raw import short
 from osvc_ha.agents.sockets import find_agent
 from osvc_ha.host import Host
-from osvc_ha.jobs.files import Job, begin_job
-from osvc_ha.jobs.hosting import Hosting
-from osvc_ha.jobs.process import LOG_FILE
 from osvc_ha.machine.http_client import ask
 from osvc_ha.planner.errors import HaError
 

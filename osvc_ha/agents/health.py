@@ -7,14 +7,14 @@ from dataclasses import replace
 from functools import cache
 from typing import Any, List, Tuple
 
-from osvc_ha.backups.history import AnySystem, with_backups
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
+from osvc_ha.machine.backup_history import AnySystem, with_backups
 from osvc_ha.planner.errors import HaError
 from osvc_ha.planner.expiry import Certificate, sort_by_end, warn_of_expiry
 from osvc_ha.planner.reconcile import Health, judge
+from osvc_ha.planner.registry import find_systems, load_part
 from osvc_ha.planner.types import Status
-from osvc_ha.registry import find_systems, load_part
 
 PART = "certificates"
 

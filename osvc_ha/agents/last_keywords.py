@@ -14,8 +14,8 @@ from urllib.parse import quote, unquote
 from osvc_ha.host import Host
 from osvc_ha.machine.lazy_log import LazyLog
 from osvc_ha.planner.errors import ApplyError, ConfigError, ObserveError
+from osvc_ha.planner.registry import load_system
 from osvc_ha.planner.types import System
-from osvc_ha.registry import load_system
 
 LOG = LazyLog("osvc_ha.last_keywords")
 DIRECTORY = Path("/var/lib/osvc_ha/keywords")

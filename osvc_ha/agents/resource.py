@@ -16,10 +16,10 @@ from osvc_ha.agents import servers, steps
 from osvc_ha.agents.health import add_certificates, report_health
 from osvc_ha.agents.last_keywords import Memory, without_mistakes
 from osvc_ha.agents.sockets import local_name
-from osvc_ha.backups import history
 from osvc_ha.cluster.agent_words import FAILED_START, without_secrets
 from osvc_ha.cluster.types import Cluster, Node
 from osvc_ha.host import Host
+from osvc_ha.machine import backup_history as history
 from osvc_ha.machine.output import clean
 from osvc_ha.machine.processes import identity
 from osvc_ha.planner.errors import ConfigError, HaError, NotConverged, ObserveError

@@ -12,8 +12,8 @@ from osvc_ha.agents.v3 import keywords_from
 from osvc_ha.cluster.types import Cluster, Sections
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ConfigError
+from osvc_ha.planner.registry import SYSTEMS, load_system
 from osvc_ha.planner.types import Followed, System
-from osvc_ha.registry import SYSTEMS, load_system
 
 LOG = logging.getLogger("osvc_ha.agents.siblings")
 # (service, resource) -> the keywords of the section, evaluated for this node.

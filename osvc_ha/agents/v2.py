@@ -25,7 +25,7 @@ from core.objects.svcdict import KEYS
 from core.resource import Resource as AgentResource
 
 from osvc_ha import PROGRAM
-from osvc_ha.jobs.calls import call_node
+from osvc_ha.agents.jobs.calls import call_node
 
 GROUP = "app"
 # System -> why it cannot be imported.
@@ -39,7 +39,7 @@ END_SECONDS = 10.0
 def register(basename: str, system: str, module: str, group: str = GROUP) -> list[dict[str, Any]]:
     """Tell the agent the system's keywords, which it then validates and documents. Returns the agent's table of them."""
     try:
-        from osvc_ha.registry import load_keywords
+        from osvc_ha.planner.registry import load_keywords
 
         keywords = [
             {

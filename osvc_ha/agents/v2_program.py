@@ -18,8 +18,8 @@ from osvc_ha.host import Host
 from osvc_ha.machine.extras import missing
 from osvc_ha.machine.output import clean
 from osvc_ha.planner.errors import HaError
+from osvc_ha.planner.registry import load_system
 from osvc_ha.planner.types import Status, Verb
-from osvc_ha.registry import load_system
 
 Emit = Callable[[Mapping[str, Any]], None]
 

@@ -13,7 +13,7 @@ def main() -> None:
     # Agent 3 names the resource to a check, and the service to a trigger. The drivers of agent 2.1 have asked the node process already.
     is_for_agent = "OPENSVC_RID" in os.environ or "OPENSVC_SVCPATH" in os.environ
     if words[:1] in (["resource"], ["prepare"]) and is_for_agent and "--driver" not in words:
-        from osvc_ha.jobs.calls import call_node, print_line
+        from osvc_ha.agents.jobs.calls import call_node, print_line
 
         code = call_node(words, "", print_line)
         if code is not None:

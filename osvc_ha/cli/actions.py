@@ -15,8 +15,8 @@ from osvc_ha.machine.deadline import TimedHost
 from osvc_ha.planner.errors import ConfigError
 from osvc_ha.plugins.operations import PART, Action, Result, offering
 from osvc_ha.plugins.target import Target
-from osvc_ha.terminal import shape, targets
-from osvc_ha.terminal.targets import of_service
+from osvc_ha.plugins.terminal import shape, targets
+from osvc_ha.plugins.terminal.targets import of_service
 
 DAY = 86400
 RESTART_SECONDS = 180

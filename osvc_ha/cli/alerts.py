@@ -11,17 +11,17 @@ from urllib.parse import urlsplit
 import click
 
 from osvc_ha.agents.service_login import Sec
-from osvc_ha.alerts.ledger import Ledger, format_ledger, parse_ledger
-from osvc_ha.alerts.messages import Message, defuse_text
-from osvc_ha.alerts.sending import check_url, name_url, send_message, send_ping
-from osvc_ha.alerts.stored import KEY, LEDGER, SETTINGS, Settings, format_settings, parse_settings
+from osvc_ha.agents.sources.cluster import Source
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.machine.output import note
 from osvc_ha.machine.parallel import of_each
+from osvc_ha.node.alerts.ledger import Ledger, format_ledger, parse_ledger
+from osvc_ha.node.alerts.messages import Message, defuse_text
+from osvc_ha.node.alerts.sending import check_url, name_url, send_message, send_ping
+from osvc_ha.node.alerts.stored import KEY, LEDGER, SETTINGS, Settings, format_settings, parse_settings
 from osvc_ha.planner.errors import ApplyError, ConfigError, UnsafePlan
-from osvc_ha.sources.cluster import Source
-from osvc_ha.terminal import shape
+from osvc_ha.plugins.terminal import shape
 
 MOST_URLS = 10
 STORE_SECONDS = 15.0

@@ -9,16 +9,16 @@ from typing import Any, Dict, Optional
 
 import click
 
-from osvc_ha.audit.findings import UNCHECKED, Report, condense, report_of
-from osvc_ha.audit.forecast import Forecast
-from osvc_ha.audit.gather import find_refusing, gather, lacking_here, measure_memory, needs_of
-from osvc_ha.audit.knowledge import Knowledge
-from osvc_ha.audit.page import page_of
+from osvc_ha.admin.audit.findings import UNCHECKED, Report, condense, report_of
+from osvc_ha.admin.audit.forecast import Forecast
+from osvc_ha.admin.audit.gather import find_refusing, gather, lacking_here, measure_memory, needs_of
+from osvc_ha.admin.audit.knowledge import Knowledge
+from osvc_ha.admin.audit.page import page_of
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.planner.errors import ConfigError, HaError, ObserveError, UnsafePlan
-from osvc_ha.terminal import options, shape, targets
+from osvc_ha.plugins.terminal import options, shape, targets
 
 SECONDS = 60
 

@@ -12,21 +12,21 @@ from typing import Any, Dict, List, NamedTuple, Optional
 
 import click
 
-from osvc_ha.backups import history
-from osvc_ha.backups.files import take_cold
-from osvc_ha.backups.kinds import PART, Storage, backup_of
-from osvc_ha.backups.verdict import BACKUP, VERIFICATION
 from osvc_ha.cli import page, project_backup
 from osvc_ha.cli.projects import or_of_project
+from osvc_ha.cluster.backup_verdict import BACKUP, VERIFICATION
 from osvc_ha.cluster.types import short_name
+from osvc_ha.machine import backup_history as history
 from osvc_ha.machine import scratch
 from osvc_ha.planner.errors import ApplyError, ConfigError, HaError, ObserveError
+from osvc_ha.planner.registry import find_systems
 from osvc_ha.planner.types import Verb
+from osvc_ha.plugins.backups.files import take_cold
+from osvc_ha.plugins.backups.kinds import PART, Storage, backup_of
 from osvc_ha.plugins.target import STEP_SECONDS, Target
-from osvc_ha.registry import find_systems
-from osvc_ha.terminal import backups, options, shape
-from osvc_ha.terminal.service import evaluate_snapshot
-from osvc_ha.terminal.targets import Unreached, of_service, read_answer
+from osvc_ha.plugins.terminal import backups, options, shape
+from osvc_ha.plugins.terminal.service import evaluate_snapshot
+from osvc_ha.plugins.terminal.targets import Unreached, of_service, read_answer
 
 Document = Dict[str, Any]
 FOLDER = click.Path(path_type=Path, resolve_path=True)

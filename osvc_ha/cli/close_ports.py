@@ -11,7 +11,7 @@ from osvc_ha.agents.closing import restrict_service
 from osvc_ha.cluster.node_ports import NODES_ONLY
 from osvc_ha.host import Host
 from osvc_ha.machine import firewall
-from osvc_ha.terminal import options
+from osvc_ha.plugins.terminal import options
 
 
 @click.command(hidden=True)

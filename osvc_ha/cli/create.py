@@ -9,7 +9,13 @@ from typing import Any, Dict, List, Set, Tuple
 
 import click
 
-from osvc_ha import logins
+from osvc_ha.admin.doctor import examine
+from osvc_ha.admin.doctor.gather import gather
+from osvc_ha.admin.doctor.used import used_here
+from osvc_ha.admin.install.places import find_places
+from osvc_ha.admin.operations import images
+from osvc_ha.admin.operations.creation import CONTAINER, ENGINES, KINDS, Creation, creations, with_ports
+from osvc_ha.admin.operations.orders import Orders, refuse_unready
 from osvc_ha.agents.siblings import list_resources
 from osvc_ha.cli.doctor import template_of
 from osvc_ha.cli.url import urls_of
@@ -18,21 +24,15 @@ from osvc_ha.cluster.labels import discover
 from osvc_ha.cluster.stores import BY_SYSTEM, store_listeners, store_of
 from osvc_ha.cluster.stores import KINDS as STORES
 from osvc_ha.cluster.types import Cluster, full_path
-from osvc_ha.doctor import examine
-from osvc_ha.doctor.gather import gather
-from osvc_ha.doctor.used import used_here
 from osvc_ha.host import Host
-from osvc_ha.install.places import find_places
 from osvc_ha.machine.parallel import of_each
-from osvc_ha.operations import images
-from osvc_ha.operations.creation import CONTAINER, ENGINES, KINDS, Creation, creations, with_ports
-from osvc_ha.operations.orders import Orders, refuse_unready
 from osvc_ha.planner.errors import ApplyError, ConfigError, UnsafePlan
+from osvc_ha.planner.registry import load_system
 from osvc_ha.planner.types import Verb
+from osvc_ha.plugins import logins
 from osvc_ha.plugins.findings import Verdict
-from osvc_ha.registry import load_system
-from osvc_ha.terminal import options, shape, targets
-from osvc_ha.terminal.service import evaluate_snapshot, read_service_keywords
+from osvc_ha.plugins.terminal import options, shape, targets
+from osvc_ha.plugins.terminal.service import evaluate_snapshot, read_service_keywords
 
 Say = Callable[[str], None]
 ENGINE_SECONDS = 20.0

@@ -10,21 +10,21 @@ from typing import TYPE_CHECKING, Any, Dict, List, Optional, Tuple
 import click
 
 from osvc_ha import PROGRAM
+from osvc_ha.admin.doctor import examine, exit_code
+from osvc_ha.admin.doctor.facts import Facts
+from osvc_ha.admin.doctor.fixing import Findings, Fix, fixes_in, make
+from osvc_ha.admin.doctor.gather import gather
+from osvc_ha.admin.doctor.used import Used, used_here
+from osvc_ha.admin.install.places import find_places
 from osvc_ha.agents.feed import local_name
 from osvc_ha.agents.om import sections_in
 from osvc_ha.cluster.types import Cluster, Node, Object, Sections
-from osvc_ha.doctor import examine, exit_code
-from osvc_ha.doctor.facts import Facts
-from osvc_ha.doctor.fixing import Findings, Fix, fixes_in, make
-from osvc_ha.doctor.gather import gather
-from osvc_ha.doctor.used import Used, used_here
 from osvc_ha.host import Host
-from osvc_ha.install.places import find_places
 from osvc_ha.machine.ssh import ssh_to
 from osvc_ha.planner.errors import ApplyError, ConfigError, HaError, NotConverged, ObserveError
 from osvc_ha.plugins.findings import Finding, Verdict
-from osvc_ha.terminal import listing, options, shape
-from osvc_ha.terminal.service import evaluate_snapshot
+from osvc_ha.plugins.terminal import listing, options, shape
+from osvc_ha.plugins.terminal.service import evaluate_snapshot
 
 if TYPE_CHECKING:
     from rich.console import Console

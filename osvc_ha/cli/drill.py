@@ -9,14 +9,14 @@ from typing import Any, Optional, Tuple
 
 import click
 
-from osvc_ha.drill import course, loads
-from osvc_ha.drill.faults import FAULTS, Order, refuse_harmful
+from osvc_ha.admin.drill import course, loads
+from osvc_ha.admin.drill.faults import FAULTS, Order, refuse_harmful
 from osvc_ha.planner.errors import ConfigError
 from osvc_ha.planner.values import endpoint
 from osvc_ha.plugins.holder import hold_change, send_answer
 from osvc_ha.plugins.target import Target
-from osvc_ha.terminal import shape
-from osvc_ha.terminal.targets import PATIENCE, of_service
+from osvc_ha.plugins.terminal import shape
+from osvc_ha.plugins.terminal.targets import PATIENCE, of_service
 
 
 @click.command()

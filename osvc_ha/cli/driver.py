@@ -19,8 +19,8 @@ from osvc_ha.host import Host
 from osvc_ha.machine.deadline import TimedHost, TooLate, alarm
 from osvc_ha.machine.output import unfiltered_stdout
 from osvc_ha.planner.errors import ApplyError, ConfigError, HaError, UnsafePlan
+from osvc_ha.planner.registry import load_system
 from osvc_ha.planner.types import Status, Verb
-from osvc_ha.registry import load_system
 
 # Seconds, each with GRACE below the templates' time-out for it. An agent ends what it cuts off by SIGKILL, without a word, and a
 # status that was cut off counts as down (om3, drivers/resapp/unix.go), which is not known.
@@ -147,7 +147,7 @@ def _reader(snapshot: Optional[Path], node: str, host: Host) -> Callable[[], Clu
 
     @cache
     def source() -> Callable[[], Cluster]:
-        from osvc_ha.sources.cluster import Source
+        from osvc_ha.agents.sources.cluster import Source
 
         return Source(snapshot, node, host).read
 

@@ -9,24 +9,24 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any, Dict, FrozenSet, List, NamedTuple, Optional, Tuple
 
+from osvc_ha.admin.audit.gather import lacking_here
+from osvc_ha.admin.audit.knowledge import from_configs
 from osvc_ha.agents.resource import LastStart
 from osvc_ha.agents.siblings import list_resources
-from osvc_ha.alerts.disks import measure_disks
-from osvc_ha.audit.gather import lacking_here
-from osvc_ha.audit.knowledge import from_configs
+from osvc_ha.agents.sources.containers import inspect
+from osvc_ha.agents.sources.engine_rules import has_lost_rules
 from osvc_ha.cluster.containers import lasting_containers
 from osvc_ha.cluster.risks import Examination
 from osvc_ha.cluster.types import Cluster, Object, filled
 from osvc_ha.host import Host
 from osvc_ha.machine.parallel import of_each
+from osvc_ha.node.alerts.disks import measure_disks
 from osvc_ha.planner.errors import HaError
 from osvc_ha.planner.reconcile import judge
+from osvc_ha.planner.registry import find_systems, load_system
 from osvc_ha.planner.types import Status, System, Verb
-from osvc_ha.registry import find_systems, load_system
-from osvc_ha.sources.containers import inspect
-from osvc_ha.sources.engine_rules import has_lost_rules
-from osvc_ha.terminal import options, targets
-from osvc_ha.terminal.service import Evaluated, evaluate_quickly, is_disabled, read_service_keywords
+from osvc_ha.plugins.terminal import options, targets
+from osvc_ha.plugins.terminal.service import Evaluated, evaluate_quickly, is_disabled, read_service_keywords
 
 # A node that has just died must not hold up the status for long.
 SECONDS = 10.0

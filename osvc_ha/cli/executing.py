@@ -9,15 +9,15 @@ from typing import List, Tuple
 
 import click
 
+from osvc_ha.admin.operations.orders import Orders
 from osvc_ha.cluster.projects import is_project, select_services
 from osvc_ha.cluster.stores import BY_SYSTEM
 from osvc_ha.cluster.types import Cluster, Object, filled
 from osvc_ha.host import Host
 from osvc_ha.machine.ssh import ssh_to
-from osvc_ha.operations.orders import Orders
 from osvc_ha.planner.errors import ConfigError, ObserveError
-from osvc_ha.projects.containers import DOCKER, RUNNING, find_store_system, list_containers, list_rows
-from osvc_ha.terminal import shape, targets
+from osvc_ha.plugins.terminal import shape, targets
+from osvc_ha.project.containers import DOCKER, RUNNING, find_store_system, list_containers, list_rows
 
 SECONDS = 30.0
 

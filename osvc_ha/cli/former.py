@@ -9,8 +9,8 @@ import click
 
 from osvc_ha.cli import verbs
 from osvc_ha.plugins.operations import Action, operations_of
-from osvc_ha.terminal import options, shape
-from osvc_ha.terminal.backups import make_backup_command
+from osvc_ha.plugins.terminal import options, shape
+from osvc_ha.plugins.terminal.backups import make_backup_command
 
 # System -> its former commands, beside `backup` and `restore`.
 FORMER = {

@@ -14,42 +14,42 @@ from typing import Any, Dict, List, Optional, Tuple
 import click
 
 from osvc_ha import PROGRAM
+from osvc_ha.admin.doctor.checks.cluster import takeover
+from osvc_ha.admin.doctor.facts import Facts
+from osvc_ha.admin.doctor.gather import gather
+from osvc_ha.admin.operations import filling, folders
+from osvc_ha.admin.operations.creation import PATH, ingress_of
+from osvc_ha.admin.operations.file_copies import LONGEST
+from osvc_ha.admin.operations.filling import Filling
+from osvc_ha.admin.operations.obstacles import find_obstacles, find_unreached
+from osvc_ha.admin.operations.orders import Orders, refuse_unready
+from osvc_ha.admin.operations.undoing import Undoing, interruptible
 from osvc_ha.agents.sockets import local_name
 from osvc_ha.cli import audit, create, doctor
 from osvc_ha.cli.doctor import template_of
 from osvc_ha.cluster.conventions import COPIES, SNAPSHOTS
 from osvc_ha.cluster.imported import DIGEST, PROJECT
 from osvc_ha.cluster.types import Cluster, Node, Sections, full_path
-from osvc_ha.compose import network, own_image, proxy
-from osvc_ha.compose.client import adopting, edits, output, reading, recording, trial
-from osvc_ha.compose.client.cutover import Cutover
-from osvc_ha.compose.client.deploying import Deployment
-from osvc_ha.compose.containers import Mount
-from osvc_ha.compose.project import LOCAL, SPAN, Choices, allowed
-from osvc_ha.compose.services import REPORT, Import, choose_networks, choose_own_images, deployed, imported, refuse_deploy
-from osvc_ha.compose.stores import Store
-from osvc_ha.compose.summary import count_fates, summarise
-from osvc_ha.doctor.checks.cluster import takeover
-from osvc_ha.doctor.facts import Facts
-from osvc_ha.doctor.gather import gather
 from osvc_ha.host import Host
 from osvc_ha.machine.database_files import find_database
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.machine.port_holders import who_listens
 from osvc_ha.machine.routes import list_routes
 from osvc_ha.machine.tunnels import find_unreached_nodes
-from osvc_ha.operations import filling, folders
-from osvc_ha.operations.creation import PATH, ingress_of
-from osvc_ha.operations.file_copies import LONGEST
-from osvc_ha.operations.filling import Filling
-from osvc_ha.operations.obstacles import find_obstacles, find_unreached
-from osvc_ha.operations.orders import Orders, refuse_unready
-from osvc_ha.operations.undoing import Undoing, interruptible
 from osvc_ha.planner.errors import ConfigError, HaError, NotConverged, UnsafePlan
 from osvc_ha.plugins.copies import load_copies
 from osvc_ha.plugins.findings import Finding
-from osvc_ha.projects.versions import MIGRATIONS, Version
-from osvc_ha.terminal import options, shape
+from osvc_ha.plugins.terminal import options, shape
+from osvc_ha.project.apply import adopting, edits, output, reading, recording, trial
+from osvc_ha.project.apply.cutover import Cutover
+from osvc_ha.project.apply.deploying import Deployment
+from osvc_ha.project.apply.versions import MIGRATIONS, Version
+from osvc_ha.project.translate import network, own_image, proxy
+from osvc_ha.project.translate.containers import Mount
+from osvc_ha.project.translate.project import LOCAL, SPAN, Choices, allowed
+from osvc_ha.project.translate.services import REPORT, Import, choose_networks, choose_own_images, deployed, imported, refuse_deploy
+from osvc_ha.project.translate.stores import Store
+from osvc_ha.project.translate.summary import count_fates, summarise
 
 AGENTS = ("2.1", "3")
 # Without a cluster, this name stands for the second node of DRBD.

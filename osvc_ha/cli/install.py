@@ -9,15 +9,16 @@ from typing import Any
 
 import click
 
-from osvc_ha import __version__, install
+from osvc_ha import __version__
+from osvc_ha.admin import install
+from osvc_ha.admin.install import firewall, node_process
+from osvc_ha.admin.install.plan import summary
 from osvc_ha.agents.feed import local_name
 from osvc_ha.host import Host
-from osvc_ha.install import firewall, node_process
-from osvc_ha.install.plan import summary
 from osvc_ha.machine import extras
 from osvc_ha.planner.errors import ConfigError, NotConverged
-from osvc_ha.registry import SYSTEMS, load_system
-from osvc_ha.terminal import shape
+from osvc_ha.planner.registry import SYSTEMS, load_system
+from osvc_ha.plugins.terminal import shape
 
 
 @click.command()

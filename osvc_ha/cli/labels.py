@@ -11,7 +11,7 @@ from osvc_ha.cluster.labels import discover
 from osvc_ha.cluster.needed_ports import clashes
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ConfigError
-from osvc_ha.terminal import listing, options, shape
+from osvc_ha.plugins.terminal import listing, options, shape
 
 if TYPE_CHECKING:
     from rich.console import Console

@@ -10,24 +10,25 @@ from typing import List
 
 import click
 
+from osvc_ha.admin.operations.file_copies import LONGEST
+from osvc_ha.admin.operations.obstacles import ROOM, read_free_bytes
+from osvc_ha.admin.operations.orders import Orders
+from osvc_ha.admin.operations.undoing import Undoing, interruptible
 from osvc_ha.cli import importing
 from osvc_ha.cli.projects import HERE, PATIENCE, go_on_at
 from osvc_ha.cli.remove import describe_data
 from osvc_ha.cluster.projects import is_project, list_imported, list_members, read_namespace, select_services
-from osvc_ha.compose.client.host_names import add_host_names_file, install_host_names_file
-from osvc_ha.compose.client.returning import Returning
 from osvc_ha.host import Host
 from osvc_ha.machine.parallel import of_each
-from osvc_ha.operations.file_copies import LONGEST
-from osvc_ha.operations.obstacles import ROOM, read_free_bytes
-from osvc_ha.operations.orders import Orders
-from osvc_ha.operations.undoing import Undoing, interruptible
 from osvc_ha.planner.errors import ApplyError, ConfigError, HaError, UnsafePlan
-from osvc_ha.projects import removal, staging
-from osvc_ha.projects.containers import DOCKER, RUNNING, list_rows
-from osvc_ha.projects.gathering import find_holder, gather_parts
-from osvc_ha.projects.records import Place, Record, read_record
-from osvc_ha.terminal import shape
+from osvc_ha.plugins.terminal import shape
+from osvc_ha.project.apply import removal
+from osvc_ha.project.apply.host_names import add_host_names_file, install_host_names_file
+from osvc_ha.project.apply.returning import Returning
+from osvc_ha.project.backup import staging
+from osvc_ha.project.backup.gathering import find_holder, gather_parts
+from osvc_ha.project.containers import DOCKER, RUNNING, list_rows
+from osvc_ha.project.records import Place, Record, read_record
 
 
 @click.command()

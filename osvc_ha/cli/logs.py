@@ -16,10 +16,10 @@ from osvc_ha.host import Host
 from osvc_ha.machine.child import command as run_child
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.planner.errors import ConfigError, HaError, ObserveError
-from osvc_ha.projects.containers import find_store_system, list_containers
-from osvc_ha.projects.logs import BILLION, Line, clean_line
-from osvc_ha.projects.reaching import PART, spell_command
-from osvc_ha.terminal import options, shape
+from osvc_ha.plugins.terminal import options, shape
+from osvc_ha.project.containers import find_store_system, list_containers
+from osvc_ha.project.logs import BILLION, Line, clean_line
+from osvc_ha.project.reaching import PART, spell_command
 
 ASK_SECONDS, AGAIN_SECONDS = 120.0, 2.0
 # For the time in which a node could not be asked.

@@ -10,26 +10,26 @@ from typing import Optional
 
 import click
 
+from osvc_ha.admin.operations.image_keeper import ImageKeeper
 from osvc_ha.agents import drained
 from osvc_ha.agents.feed import SettledFeed
-from osvc_ha.alerts.findings import Clients
-from osvc_ha.alerts.tasks import Alerts
+from osvc_ha.agents.jobs.files import Job
+from osvc_ha.agents.jobs.hosting import PART, Hosting, Wake
 from osvc_ha.cli import watch
 from osvc_ha.cli.node_calls import plan_task
 from osvc_ha.cluster.types import Cluster
-from osvc_ha.follower.assembly import Follower, Sight
-from osvc_ha.follower.log_lines import Fields, make_handlers
-from osvc_ha.follower.loop import Watch
 from osvc_ha.host import Host
-from osvc_ha.jobs.files import Job
-from osvc_ha.jobs.hosting import PART, Hosting, Wake
+from osvc_ha.node.alerts.findings import Clients
+from osvc_ha.node.alerts.tasks import Alerts
 from osvc_ha.node.feed import NodeFeed
+from osvc_ha.node.follower.assembly import Follower, Sight
+from osvc_ha.node.follower.log_lines import Fields, make_handlers
+from osvc_ha.node.follower.loop import Watch
 from osvc_ha.node.logs import begin_log, logging_to, open_log
 from osvc_ha.node.process import NodeProcess
 from osvc_ha.node.workers import Work
-from osvc_ha.operations.image_keeper import ImageKeeper
-from osvc_ha.projects.warnings import list_backup_warnings
-from osvc_ha.registry import load_part
+from osvc_ha.planner.registry import load_part
+from osvc_ha.project.backup.warnings import list_backup_warnings
 
 
 @click.command()

@@ -13,19 +13,19 @@ import click
 
 from osvc_ha.agents import v2_program, v3
 from osvc_ha.agents.config_files import config_file
+from osvc_ha.agents.jobs import calls
 from osvc_ha.cli import driver, prepare, resource
 from osvc_ha.cluster.agent_words import without_secrets
 from osvc_ha.cluster.types import Cluster, full_path
 from osvc_ha.host import Host
-from osvc_ha.jobs import calls
 from osvc_ha.node.feed import NodeFeed
 from osvc_ha.node.hosts import CallHost
 from osvc_ha.node.logs import logging_to
 from osvc_ha.node.server import Call, Output, Task
 from osvc_ha.node.workers import Locks
 from osvc_ha.planner.errors import ApplyError, HaError
-from osvc_ha.registry import SYSTEMS, load_system
-from osvc_ha.terminal import options
+from osvc_ha.planner.registry import SYSTEMS, load_system
+from osvc_ha.plugins.terminal import options
 
 # For a command whose only time limits are those of its keywords.
 UNLIMITED_SECONDS = 86400.0

@@ -19,9 +19,9 @@ from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ObserveError
 from osvc_ha.planner.measures import spoken
-from osvc_ha.registry import find_systems, load_part
-from osvc_ha.sentinel.authority import View, named
-from osvc_ha.terminal import listing
+from osvc_ha.planner.registry import find_systems, load_part
+from osvc_ha.plugins.sentinel.authority import View, named
+from osvc_ha.plugins.terminal import listing
 
 # The age of the agent's statuses: when each node last evaluated its instances.
 
@@ -86,8 +86,8 @@ def group_rows(cluster: Cluster, evaluated: Evaluated, credentials: Path, host: 
 
     The login comes from the group's resource on this node, else from the labels.
     """
-    from osvc_ha.sentinel.connections import links
-    from osvc_ha.sentinel.groups import read_answers, view_of
+    from osvc_ha.plugins.sentinel.connections import links
+    from osvc_ha.plugins.sentinel.groups import read_answers, view_of
 
     groups = (
         group for name in find_systems("groups") for group in load_part(name, "groups").list_groups(cluster, evaluated, credentials, host)
@@ -106,11 +106,11 @@ def _group_row(name: str, view: View) -> dict[str, Any]:
 
 def warnings(cluster: Cluster, evaluated: Evaluated, host: Host) -> list[str]:
     """Return this node's open data services, failed backups and expiring certificates, and unused values in [env]."""
-    from osvc_ha.doctor.backups import verdicts
-    from osvc_ha.doctor.certificates import gather_certificates
-    from osvc_ha.doctor.exposed import SYSTEMS, open_to_strangers
-    from osvc_ha.doctor.unused import unused_values
-    from osvc_ha.doctor.used import used_here
+    from osvc_ha.admin.doctor.backups import verdicts
+    from osvc_ha.admin.doctor.certificates import gather_certificates
+    from osvc_ha.admin.doctor.exposed import SYSTEMS, open_to_strangers
+    from osvc_ha.admin.doctor.unused import unused_values
+    from osvc_ha.admin.doctor.used import used_here
     from osvc_ha.planner.expiry import warn_of_expiry
 
     services = used_here(cluster, evaluated, {}, {*SYSTEMS, *find_systems("backup"), *find_systems("certificates")}).services

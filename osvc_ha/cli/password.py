@@ -13,7 +13,7 @@ from osvc_ha.cluster.types import full_path
 from osvc_ha.host import Host
 from osvc_ha.machine.output import unfiltered_stdout
 from osvc_ha.planner.errors import ConfigError, HaError, ObserveError
-from osvc_ha.terminal import options, shape
+from osvc_ha.plugins.terminal import options, shape
 
 
 @click.command()
@@ -55,7 +55,7 @@ def _find_backup_password(name: str, host: Host) -> str:
     """Return the password of a project's backups; "" for a service."""
     if "/" in name:
         return ""
-    from osvc_ha.projects.settings import find_settings
+    from osvc_ha.project.backup.settings import find_settings
 
     with suppress(HaError):
         if not service_login.Sec(service_login.kept_at(name), host).exists() and (settings := find_settings(name, host)):
@@ -68,7 +68,7 @@ def _shown(path: str, via: str, host: Host) -> str:
         return service_login.show(path, host)
     except ConfigError:
         # Not at the top: each start of a service runs --write.
-        from osvc_ha.terminal.targets import find_target, forward_if_outside
+        from osvc_ha.plugins.terminal.targets import find_target, forward_if_outside
 
         target = None
         # A mistyped name is the likelier mistake, and its error lists the services.

@@ -8,7 +8,7 @@ import click
 
 from osvc_ha.planner.reconcile import look, reconcile
 from osvc_ha.planner.types import Step
-from osvc_ha.terminal import options, shape
+from osvc_ha.plugins.terminal import options, shape
 
 # osvc-ha plan: show steps and reasons without changing anything.
 

@@ -10,26 +10,26 @@ from typing import Any, NamedTuple, Optional, Tuple
 
 import click
 
+from osvc_ha.admin.operations.dependencies import HEALTH_SECONDS, Dependency, await_container
+from osvc_ha.admin.operations.folders import data_of
 from osvc_ha.agents.resource import noting
+from osvc_ha.agents.sources.containers import inspect
 from osvc_ha.cli.driver import Printer, Printing
 from osvc_ha.cluster.bindings import Access
 from osvc_ha.cluster.networks import find_network, list_joined, read_table
 from osvc_ha.cluster.our_resources import read_config
 from osvc_ha.cluster.types import Cluster, Object
 from osvc_ha.host import Host
-from osvc_ha.logins import find_silence, read_login, try_login
 from osvc_ha.machine.joining import write_hosts_file
 from osvc_ha.machine.mount_sources import refuse_leaving_mounts
 from osvc_ha.machine.parallel import of_each, run_together
 from osvc_ha.machine.tunnels import claim_addresses
-from osvc_ha.operations.dependencies import HEALTH_SECONDS, Dependency, await_container
-from osvc_ha.operations.folders import data_of
 from osvc_ha.planner.errors import ApplyError, ConfigError
 from osvc_ha.planner.reconcile import reconcile
+from osvc_ha.planner.registry import load_system
 from osvc_ha.planner.types import Verb
-from osvc_ha.registry import load_system
-from osvc_ha.sources.containers import inspect
-from osvc_ha.terminal import options
+from osvc_ha.plugins.logins import find_silence, read_login, try_login
+from osvc_ha.plugins.terminal import options
 
 EVERY, LOADING_SECONDS = 0.3, 20.0
 

@@ -9,21 +9,20 @@ from typing import Any, Dict, List, Optional
 
 import click
 
-from osvc_ha.backups.verdict import BACKUP, VERIFICATION
+from osvc_ha.admin.operations.orders import Orders
 from osvc_ha.cli import page
 from osvc_ha.cli.projects import go_on_at, spell_size
-from osvc_ha.compose.client.host_names import add_host_names_file
-from osvc_ha.compose.client.node_folders import add_node_folders
+from osvc_ha.cluster.backup_verdict import BACKUP, VERIFICATION
 from osvc_ha.host import Host
 from osvc_ha.machine import scratch as scratches
 from osvc_ha.machine.parallel import of_each
-from osvc_ha.operations.orders import Orders
 from osvc_ha.planner.errors import ApplyError, ConfigError, HaError, UnsafePlan
-from osvc_ha.projects import points, repositories, staging
-from osvc_ha.projects.reaching import PART, spell_command
-from osvc_ha.projects.records import load_record, read_record
-from osvc_ha.projects.restic import URL, hide_login
-from osvc_ha.projects.settings import (
+from osvc_ha.plugins.terminal import backups, shape
+from osvc_ha.project.apply.host_names import add_host_names_file
+from osvc_ha.project.apply.node_folders import add_node_folders
+from osvc_ha.project.backup import points, repositories, staging
+from osvc_ha.project.backup.restic import URL, hide_login
+from osvc_ha.project.backup.settings import (
     NODES,
     SCHEDULE,
     Settings,
@@ -34,8 +33,9 @@ from osvc_ha.projects.settings import (
     schedule_backups,
     store_settings,
 )
-from osvc_ha.projects.warnings import recording_task
-from osvc_ha.terminal import backups, shape
+from osvc_ha.project.backup.warnings import recording_task
+from osvc_ha.project.reaching import PART, spell_command
+from osvc_ha.project.records import load_record, read_record
 
 LOCKS = Path("/run/osvc_ha/backups")
 STEP_SECONDS = 180.0

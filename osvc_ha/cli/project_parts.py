@@ -12,20 +12,20 @@ from typing import Any, Tuple
 
 import click
 
+from osvc_ha.admin.operations.file_copies import LONGEST
+from osvc_ha.admin.operations.orders import Orders
 from osvc_ha.agents.sockets import local_name
 from osvc_ha.host import Host
 from osvc_ha.machine.interruption import InterruptibleHost
-from osvc_ha.operations.file_copies import LONGEST
-from osvc_ha.operations.orders import Orders
 from osvc_ha.planner.errors import ApplyError, NotConverged
-from osvc_ha.projects import node_saving
-from osvc_ha.projects.logs import Line, Reader
-from osvc_ha.projects.records import Place, load_fields
-from osvc_ha.projects.repositories import receive_copy
-from osvc_ha.projects.restic import Repository, Restic
-from osvc_ha.projects.swapping import Swap
-from osvc_ha.projects.updating import sum_config
-from osvc_ha.terminal import options, shape
+from osvc_ha.plugins.terminal import options, shape
+from osvc_ha.project.apply.swapping import Swap
+from osvc_ha.project.apply.updating import sum_config
+from osvc_ha.project.backup import node_saving
+from osvc_ha.project.backup.repositories import receive_copy
+from osvc_ha.project.backup.restic import Repository, Restic
+from osvc_ha.project.logs import Line, Reader
+from osvc_ha.project.records import Place, load_fields
 
 LOAD_SECONDS = 60.0
 
@@ -131,7 +131,7 @@ def copy(ids: Tuple[str, ...]) -> None:
 def place(staged: Path, source: str) -> None:
     """Move a restored folder to a path or into a volume, and print the new names of what was there."""
     # Not at the top: `logs` needs no importer.
-    from osvc_ha.compose.client.returning import Placing
+    from osvc_ha.project.apply.returning import Placing
 
     work = Placing(Orders(LONGEST, lambda line: None, Host()))
     work.place_folder(staged, source)

@@ -12,24 +12,24 @@ from typing import Any, List, Optional
 import click
 import yaml
 
+from osvc_ha.admin.operations.asking import ask_services
+from osvc_ha.admin.operations.orders import Orders
 from osvc_ha.cli import importing, page
 from osvc_ha.cli.doctor import template_of
 from osvc_ha.cli.project_backup import CREDENTIALS, PASSWORD, REPOSITORY, change_settings, take_lock
 from osvc_ha.cli.projects import go_on_at, spell_size
 from osvc_ha.cluster.projects import list_members, list_projects
-from osvc_ha.compose import renaming
-from osvc_ha.compose.client import adopting, output, returning
-from osvc_ha.compose.client.deploying import Deployment
-from osvc_ha.compose.client.node_folders import restore_node_folders
-from osvc_ha.compose.project import allowed
 from osvc_ha.host import Host
-from osvc_ha.operations.asking import ask_services
-from osvc_ha.operations.orders import Orders
 from osvc_ha.planner.errors import ApplyError, ConfigError, HaError, NotConverged, UnsafePlan
-from osvc_ha.projects import points, removal, repositories, staging
-from osvc_ha.projects.records import Record, find_record, load_fields, load_record
-from osvc_ha.projects.settings import Settings, choose_nodes, find_settings, schedule_backups, store_settings
-from osvc_ha.terminal import shape
+from osvc_ha.plugins.terminal import shape
+from osvc_ha.project.apply import adopting, output, removal, returning
+from osvc_ha.project.apply.deploying import Deployment
+from osvc_ha.project.apply.node_folders import restore_node_folders
+from osvc_ha.project.backup import points, repositories, staging
+from osvc_ha.project.backup.settings import Settings, choose_nodes, find_settings, schedule_backups, store_settings
+from osvc_ha.project.records import Record, find_record, load_fields, load_record
+from osvc_ha.project.translate import renaming
+from osvc_ha.project.translate.project import allowed
 
 OWN = ("repository", "credentials", "password_file", "point", "name", "directory")
 SHARED = ("here", "seconds", "yes")

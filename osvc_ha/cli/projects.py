@@ -10,14 +10,14 @@ from typing import Any
 
 import click
 
+from osvc_ha.admin.operations.orders import Orders
 from osvc_ha.cluster.projects import is_project, list_imported, read_namespace
 from osvc_ha.cluster.types import full_path
 from osvc_ha.host import Host
-from osvc_ha.operations.orders import Orders
 from osvc_ha.planner.errors import ConfigError, HaError
-from osvc_ha.projects.reaching import pass_command
-from osvc_ha.projects.settings import find_settings
-from osvc_ha.terminal import options, shape
+from osvc_ha.plugins.terminal import options, shape
+from osvc_ha.project.backup.settings import find_settings
+from osvc_ha.project.reaching import pass_command
 
 PATIENCE = shape.within(600, "The time limit for each step, except for copies.", click.IntRange(20, 86400))
 HERE = click.option("--here", is_flag=True, help="Work on this node, and not on the one that has the project's directory.")

@@ -10,16 +10,16 @@ from typing import Dict, List
 import click
 
 from osvc_ha.agents.siblings import list_resources
-from osvc_ha.backups.recovery import PART, Holding, Order, Recovery, by_om, recovery_of
 from osvc_ha.cluster.agent_words import spelled
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.machine.ssh import ssh_to
 from osvc_ha.planner.errors import ApplyError, ConfigError, HaError, NotConverged, ObserveError, UnsafePlan
+from osvc_ha.planner.registry import find_systems
 from osvc_ha.planner.types import Verb
+from osvc_ha.plugins.backups.recovery import PART, Holding, Order, Recovery, by_om, recovery_of
 from osvc_ha.plugins.target import STEP_SECONDS, Target
-from osvc_ha.registry import find_systems
-from osvc_ha.terminal import options, shape
-from osvc_ha.terminal.targets import PATIENCE, of_service
+from osvc_ha.plugins.terminal import options, shape
+from osvc_ha.plugins.terminal.targets import PATIENCE, of_service
 
 ORDER_SECONDS = 900.0
 

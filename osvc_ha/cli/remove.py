@@ -14,11 +14,11 @@ from osvc_ha.cluster.projects import is_project, list_members, select_services
 from osvc_ha.cluster.types import Cluster, full_path
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError, HaError
-from osvc_ha.projects import removal
-from osvc_ha.projects.records import OF_BACKUPS, find_record, locate_object
-from osvc_ha.projects.restic import hide_login, locate_on_node
-from osvc_ha.projects.settings import find_settings
-from osvc_ha.terminal import shape
+from osvc_ha.plugins.terminal import shape
+from osvc_ha.project.apply import removal
+from osvc_ha.project.backup.restic import hide_login, locate_on_node
+from osvc_ha.project.backup.settings import find_settings
+from osvc_ha.project.records import OF_BACKUPS, find_record, locate_object
 
 
 @click.command()

@@ -9,9 +9,9 @@ import click
 
 from osvc_ha.cli import driver
 from osvc_ha.cli.driver import WITHIN
+from osvc_ha.planner.registry import SYSTEMS
 from osvc_ha.planner.types import Keyword
-from osvc_ha.registry import SYSTEMS
-from osvc_ha.terminal import options, shape
+from osvc_ha.plugins.terminal import options, shape
 
 VERBS = {
     "start": "Run it on this node, and wait until it serves as it should.",

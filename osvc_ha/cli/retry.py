@@ -6,6 +6,7 @@ from collections.abc import Sequence
 
 import click
 
+from osvc_ha.admin.operations.orders import Orders, would_provision_twice
 from osvc_ha.agents.monitors import reports_in
 from osvc_ha.agents.om import is_taken, reason_of
 from osvc_ha.cluster.agent_words import spelled
@@ -13,9 +14,8 @@ from osvc_ha.cluster.reasons import find_half_started
 from osvc_ha.cluster.types import Object
 from osvc_ha.host import Host
 from osvc_ha.machine.parallel import of_each
-from osvc_ha.operations.orders import Orders, would_provision_twice
 from osvc_ha.planner.errors import ApplyError, ConfigError, UnsafePlan
-from osvc_ha.terminal import options, shape
+from osvc_ha.plugins.terminal import options, shape
 
 OM_SECONDS, ACCEPT_SECONDS, START_SECONDS = 60.0, 60.0, 900.0
 

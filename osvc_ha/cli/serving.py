@@ -7,11 +7,10 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import Any, Dict, List, Optional, Tuple
 
+from osvc_ha.admin.operations.asking import Answer, ask_services
 from osvc_ha.agents.siblings import Evaluated, find_resources, list_resources
-from osvc_ha.alerts.findings import Clients
-from osvc_ha.backups import history
-from osvc_ha.backups.verdict import BACKUP
 from osvc_ha.cli.examining import Survey, needs_examination
+from osvc_ha.cluster.backup_verdict import BACKUP
 from osvc_ha.cluster.freezes import Reports
 from osvc_ha.cluster.listeners import Listener
 from osvc_ha.cluster.reasons import DEGRADED, DOWN, SERVING, STOPPED, Reason, of_instances, of_nodes, state_of
@@ -19,16 +18,17 @@ from osvc_ha.cluster.risks import Examination, find_risks, is_frozen_for_failove
 from osvc_ha.cluster.stores import BY_SYSTEM, choose_scheme
 from osvc_ha.cluster.types import Cluster, Object
 from osvc_ha.host import Host
+from osvc_ha.machine import backup_history as history
 from osvc_ha.machine.extras import missing
 from osvc_ha.machine.parallel import of_each
-from osvc_ha.operations.asking import Answer, ask_services
+from osvc_ha.node.alerts.findings import Clients
 from osvc_ha.planner.errors import HaError, NotConverged, ObserveError
 from osvc_ha.planner.measures import UNITS, Group, spoken
+from osvc_ha.planner.registry import find_systems, load_system
 from osvc_ha.planner.types import System, Verb
 from osvc_ha.planner.values import is_address, joined
-from osvc_ha.registry import find_systems, load_system
-from osvc_ha.terminal import listing
-from osvc_ha.terminal.service import evaluate_quickly, is_disabled, read_service_keywords
+from osvc_ha.plugins.terminal import listing
+from osvc_ha.plugins.terminal.service import evaluate_quickly, is_disabled, read_service_keywords
 
 # For `status`: is each service serving? By its instances, its servers and this node's HAProxy.
 
@@ -178,7 +178,7 @@ def reason_lines(reasons: Sequence[Row]) -> Iterator[str]:
 # For `status`: what this node's resources find when they ask their servers. One row for each data service, and HAProxy's listeners.
 
 StoreRow = Dict[str, Any]
-# The fact of backups/verdict.py. Only the node that took a backup has its record, and the agents carry the fact to the others.
+# The fact of cluster/backup_verdict.py. Only the node that took a backup has its record, and the agents carry the fact to the others.
 LAST_BACKUP = re.compile(rf"last good {BACKUP}: (\d+) (\w+) ago")
 
 

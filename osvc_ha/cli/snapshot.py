@@ -9,17 +9,17 @@ from typing import Any, Optional
 
 import click
 
+from osvc_ha.admin.audit.gather import gather
+from osvc_ha.admin.audit.knowledge import FIELD
 from osvc_ha.agents.feed import local_name
-from osvc_ha.audit.gather import gather
-from osvc_ha.audit.knowledge import FIELD
+from osvc_ha.agents.sources.surroundings import load_json
 from osvc_ha.cluster.snapshot import snapshot_of
 from osvc_ha.cluster.types import Cluster, full_path
 from osvc_ha.cluster.v2 import cluster_from_v2
 from osvc_ha.cluster.v3 import cluster_from_v3
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ConfigError
-from osvc_ha.sources.surroundings import load_json
-from osvc_ha.terminal import options, shape
+from osvc_ha.plugins.terminal import options, shape
 
 READERS = {"2.1": cluster_from_v2, "3": cluster_from_v3}
 

@@ -11,6 +11,7 @@ from typing import Any, List, Optional, Tuple
 
 import click
 
+from osvc_ha.admin.operations.asking import ask_services
 from osvc_ha.agents import moments
 from osvc_ha.agents.health import add_certificates, report_health
 from osvc_ha.agents.monitors import reports_in
@@ -24,16 +25,15 @@ from osvc_ha.cluster.needed_ports import clashes
 from osvc_ha.cluster.projects import is_project, list_members, list_projects
 from osvc_ha.cluster.reasons import JUST_STARTED, Reason
 from osvc_ha.cluster.types import Cluster, full_path
-from osvc_ha.follower.probes import links_of
 from osvc_ha.host import Host
 from osvc_ha.machine.extras import missing
-from osvc_ha.operations.asking import ask_services
+from osvc_ha.node.follower.probes import links_of
 from osvc_ha.planner.errors import ConfigError, HaError, NotConverged, ObserveError
 from osvc_ha.planner.measures import spoken
 from osvc_ha.planner.reconcile import Health
 from osvc_ha.planner.types import Status, System
-from osvc_ha.terminal import listing, options, shape
-from osvc_ha.terminal.service import evaluate_quickly, evaluate_snapshot
+from osvc_ha.plugins.terminal import listing, options, shape
+from osvc_ha.plugins.terminal.service import evaluate_quickly, evaluate_snapshot
 
 EXIT = {Status.UP: 0, Status.NA: 0, Status.DOWN: 1, Status.WARN: NotConverged.exit_code, Status.UNDEF: ObserveError.exit_code}
 Page = Tuple[dict[str, Any], int]
@@ -134,9 +134,9 @@ def _credentials(cluster: Cluster, systems: Systems, haproxy: options.Wanted, re
 
 def _add_projects(document: dict[str, Any], names: List[str], cluster: Cluster, host: Host) -> None:
     """Add the containers of each project that is named, and the state of its backups. The whole page gets only their warnings."""
-    from osvc_ha.operations.orders import Orders
-    from osvc_ha.projects.containers import list_rows
-    from osvc_ha.projects.warnings import judge_backups
+    from osvc_ha.admin.operations.orders import Orders
+    from osvc_ha.project.backup.warnings import judge_backups
+    from osvc_ha.project.containers import list_rows
 
     named = [name for name in names if is_project(name, cluster)]
     paths = [path for name in named for path in list_members(name, cluster)]

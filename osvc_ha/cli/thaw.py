@@ -10,16 +10,16 @@ from pathlib import Path
 
 import click
 
+from osvc_ha.admin.doctor.parsing import longest_timeout
+from osvc_ha.admin.install.places import agent_python
+from osvc_ha.admin.install.state import REJOIN
 from osvc_ha.agents.lone_node import LoneNode
 from osvc_ha.agents.om import Om, find_om, holds_agent_2, node_section
 from osvc_ha.agents.sockets import local_name
 from osvc_ha.agents.thaw import Agent, Thaw
 from osvc_ha.cluster.freezes import PEER_LOST
 from osvc_ha.cluster.timers import parse_seconds
-from osvc_ha.doctor.parsing import longest_timeout
 from osvc_ha.host import Host
-from osvc_ha.install.places import agent_python
-from osvc_ha.install.state import REJOIN
 from osvc_ha.planner.errors import ApplyError, ConfigError, NotConverged, ObserveError
 
 GRACE, DEFAULT_GRACE = "maintenance_grace_period", 60.0

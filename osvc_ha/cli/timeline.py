@@ -7,10 +7,10 @@ from datetime import datetime
 
 import click
 
-from osvc_ha.drill.timeline import FOLLOWERS, all_events, last_failover, own_events
+from osvc_ha.admin.drill.timeline import FOLLOWERS, all_events, last_failover, own_events
 from osvc_ha.plugins.target import Target
-from osvc_ha.terminal import shape
-from osvc_ha.terminal.targets import of_service
+from osvc_ha.plugins.terminal import shape
+from osvc_ha.plugins.terminal.targets import of_service
 
 
 @click.command()

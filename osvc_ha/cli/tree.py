@@ -13,7 +13,7 @@ import click
 import osvc_ha
 from osvc_ha.machine.output import clean
 from osvc_ha.planner.errors import KINDS, ApplyError, HaError
-from osvc_ha.registry import find_systems
+from osvc_ha.planner.registry import find_systems
 
 TASKS = {
     "See what is going on": {
@@ -84,7 +84,7 @@ PLACES = {
     "project-part": ("cli.project_parts", "command"),
     "close-ports": ("cli.close_ports", "command"),
     "demo": ("lab.cli", "command"),
-    "conformance": ("conformance.cli", "command"),
+    "conformance": ("lab.conformance.cli", "command"),
 }
 
 EPILOG = """\b

@@ -4,19 +4,19 @@ from __future__ import annotations
 
 import click
 
+from osvc_ha.admin.operations.file_copies import LONGEST
+from osvc_ha.admin.operations.folders import way_of, without_folder
+from osvc_ha.admin.operations.obstacles import ask_node
+from osvc_ha.admin.operations.orders import Orders
+from osvc_ha.admin.operations.undoing import interruptible
+from osvc_ha.admin.operations.unreplicating import abandon_snapshots, make_plain, refuse_without_room
 from osvc_ha.cli.doctor import template_of
 from osvc_ha.cluster.conventions import SNAPSHOTS
 from osvc_ha.cluster.our_resources import read_config
 from osvc_ha.host import Host
-from osvc_ha.operations.file_copies import LONGEST
-from osvc_ha.operations.folders import way_of, without_folder
-from osvc_ha.operations.obstacles import ask_node
-from osvc_ha.operations.orders import Orders
-from osvc_ha.operations.undoing import interruptible
-from osvc_ha.operations.unreplicating import abandon_snapshots, make_plain, refuse_without_room
 from osvc_ha.planner.errors import ConfigError, UnsafePlan
-from osvc_ha.registry import load_system
-from osvc_ha.terminal import shape
+from osvc_ha.planner.registry import load_system
+from osvc_ha.plugins.terminal import shape
 
 # The groups of resources that make a service up.
 RESOURCES = ("app#", "container#", "disk#", "fs#", "ip#", "volume#")

@@ -11,24 +11,24 @@ from typing import List
 import click
 
 from osvc_ha import PROGRAM
+from osvc_ha.admin.operations import images
+from osvc_ha.admin.operations.file_copies import LONGEST
+from osvc_ha.admin.operations.orders import Orders
+from osvc_ha.admin.operations.undoing import interruptible
 from osvc_ha.cli import importing, page
 from osvc_ha.cli.projects import HERE, PATIENCE, go_on_at
 from osvc_ha.cluster.imported import PROJECT
 from osvc_ha.cluster.projects import is_project, list_imported, read_namespace, select_services
 from osvc_ha.cluster.reasons import has_containers
 from osvc_ha.cluster.types import Object
-from osvc_ha.compose.client import output, reading
-from osvc_ha.compose.client.deploying import DOCKER, Deployment
 from osvc_ha.host import Host
-from osvc_ha.operations import images
-from osvc_ha.operations.file_copies import LONGEST
-from osvc_ha.operations.orders import Orders
-from osvc_ha.operations.undoing import interruptible
 from osvc_ha.planner.errors import ApplyError, ConfigError, UnsafePlan
-from osvc_ha.projects.records import BEFORE, DEPLOYED, OF_DEPLOYS, read_record, read_value, store_values
-from osvc_ha.projects.updating import describe_update, replace_version, return_to, sort_by_dependencies
-from osvc_ha.projects.versions import MIGRATIONS, Version, find_earlier, find_engine, keep_versions, read_version, restore_inputs
-from osvc_ha.terminal import shape
+from osvc_ha.plugins.terminal import shape
+from osvc_ha.project.apply import output, reading
+from osvc_ha.project.apply.deploying import DOCKER, Deployment
+from osvc_ha.project.apply.updating import describe_update, replace_version, return_to, sort_by_dependencies
+from osvc_ha.project.apply.versions import MIGRATIONS, Version, find_earlier, find_engine, keep_versions, read_version, restore_inputs
+from osvc_ha.project.records import BEFORE, DEPLOYED, OF_DEPLOYS, read_record, read_value, store_values
 
 BACKUP = click.option("--backup", is_flag=True, help="Back the project up first.")
 

@@ -9,7 +9,6 @@ from urllib.parse import quote
 
 import click
 
-from osvc_ha import logins
 from osvc_ha.agents.service_login import files_of
 from osvc_ha.cluster.bindings import access_of, bindings_of
 from osvc_ha.cluster.labels import discover
@@ -19,7 +18,8 @@ from osvc_ha.host import Host
 from osvc_ha.machine.output import unfiltered_stdout
 from osvc_ha.planner.errors import ConfigError
 from osvc_ha.planner.values import joined
-from osvc_ha.terminal import options, shape
+from osvc_ha.plugins import logins
+from osvc_ha.plugins.terminal import options, shape
 
 
 @click.command()

@@ -7,16 +7,16 @@ from functools import partial
 
 import click
 
+from osvc_ha.admin.operations import rotation
+from osvc_ha.admin.operations import switchover as switching
 from osvc_ha.machine.secret_files import read_password, trouble
-from osvc_ha.operations import rotation
-from osvc_ha.operations import switchover as switching
 from osvc_ha.planner.errors import ConfigError
 from osvc_ha.plugins import rolling
 from osvc_ha.plugins.holder import hold_change
 from osvc_ha.plugins.operations import PART, Result, offering, operations_of
 from osvc_ha.plugins.target import Target
-from osvc_ha.terminal import shape, targets
-from osvc_ha.terminal.targets import PATIENCE, of_service
+from osvc_ha.plugins.terminal import shape, targets
+from osvc_ha.plugins.terminal.targets import PATIENCE, of_service
 
 # The node that a forwarded part is meant for. A wrong --via must not make another node do it.
 MEANT_FOR = click.option("--meant-for", default="", hidden=True)

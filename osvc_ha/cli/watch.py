@@ -13,14 +13,14 @@ import click
 from osvc_ha.agents.feed import SettledFeed
 from osvc_ha.agents.follow import follow_agent
 from osvc_ha.cluster.conventions import LOG_FORMATS
-from osvc_ha.follower.assembly import Follower, Order, Sight
-from osvc_ha.follower.log_lines import begin_log
-from osvc_ha.follower.loop import StoppableHost, Watch
 from osvc_ha.host import Host
 from osvc_ha.machine.wakeups import Wake, follow_file
+from osvc_ha.node.follower.assembly import Follower, Order, Sight
+from osvc_ha.node.follower.log_lines import begin_log
+from osvc_ha.node.follower.loop import StoppableHost, Watch
 from osvc_ha.planner.errors import ConfigError
 from osvc_ha.planner.types import Followed
-from osvc_ha.terminal import options, shape
+from osvc_ha.plugins.terminal import options, shape
 
 
 @click.command()

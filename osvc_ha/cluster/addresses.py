@@ -1,4 +1,4 @@
-"""The address of a node: its label, else the resolved one. Pure; sources/surroundings.py resolves."""
+"""The address of a node: its label, else the resolved one. Pure; agents/sources/surroundings.py resolves."""
 
 from __future__ import annotations
 

@@ -11,9 +11,9 @@ from osvc_ha.cluster.needed_ports import ANY
 from osvc_ha.cluster.our_resources import EVERYWHERE, fronts_of, values_of
 from osvc_ha.cluster.types import Cluster, Object
 from osvc_ha.planner.errors import ConfigError
+from osvc_ha.planner.registry import load_store_kinds
 from osvc_ha.planner.store_kind import StoreKind
 from osvc_ha.planner.values import joined
-from osvc_ha.registry import load_store_kinds
 
 Endpoint = Tuple[str, int]
 # The records are constants of the source, so reading them leaves this module pure.

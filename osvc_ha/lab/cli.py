@@ -13,7 +13,7 @@ from typing import Any, NamedTuple
 import click
 
 from osvc_ha.planner.errors import ApplyError, ConfigError, HaError
-from osvc_ha.terminal import shape
+from osvc_ha.plugins.terminal import shape
 
 # The programs of the Redis scenes, and their Debian packages.
 PROGRAMS = {"redis-server": "redis-server", "redis-sentinel": "redis-sentinel", "haproxy": "haproxy"}

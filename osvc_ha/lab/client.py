@@ -9,10 +9,10 @@ from typing import Tuple
 
 import redis
 
-from osvc_ha.drill.ledger import Outcome
+from osvc_ha.admin.drill.ledger import Outcome
 from osvc_ha.plugins.redis_list import RedisList
-from osvc_ha.sentinel.blocking import Failure, Session
-from osvc_ha.sentinel.connections import Peer
+from osvc_ha.plugins.sentinel.blocking import Failure, Session
+from osvc_ha.plugins.sentinel.connections import Peer
 
 from .worker import Worker, outcome_of, work
 

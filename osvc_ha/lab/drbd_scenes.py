@@ -11,7 +11,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Tuple
 
-from osvc_ha.drill.ledger import Summary
+from osvc_ha.admin.drill.ledger import Summary
 from osvc_ha.planner.errors import ApplyError
 
 from .report import SceneResult

@@ -13,7 +13,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Dict, Tuple
 
-from osvc_ha.drill import delay_line
+from osvc_ha.admin.drill import delay_line
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError, ConfigError
 

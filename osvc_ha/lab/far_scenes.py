@@ -11,7 +11,7 @@ from dataclasses import asdict
 from functools import partial
 from typing import Any, ContextManager, List, NamedTuple
 
-from osvc_ha.drill.ledger import Summary, summarise
+from osvc_ha.admin.drill.ledger import Summary, summarise
 
 from .apart import apart
 from .events import Findings

@@ -15,7 +15,7 @@ from http import HTTPStatus
 from http.client import HTTPConnection, HTTPException
 from typing import List
 
-from osvc_ha.drill.ledger import Op, Outcome
+from osvc_ha.admin.drill.ledger import Op, Outcome
 from osvc_ha.machine.tls import client_context
 
 from .worker import outcome_of, ticks

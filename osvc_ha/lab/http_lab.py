@@ -10,7 +10,7 @@ import sys
 from collections.abc import Mapping
 from typing import Any, Dict
 
-from osvc_ha.drill.ledger import Outcome
+from osvc_ha.admin.drill.ledger import Outcome
 from osvc_ha.machine import processes
 
 from .http_client import Visitor

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Tuple
 
-from osvc_ha.drill.ledger import summarise
+from osvc_ha.admin.drill.ledger import summarise
 
 from .http_lab import HttpLab
 from .report import SceneResult

@@ -13,10 +13,10 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from osvc_ha.drill.ledger import Ledger, parse_ops
+from osvc_ha.admin.drill.ledger import Ledger, parse_ops
 from osvc_ha.planner.errors import ApplyError, ConfigError, ObserveError
-from osvc_ha.sentinel.blocking import Failure, call
-from osvc_ha.sentinel.connections import Peer
+from osvc_ha.plugins.sentinel.blocking import Failure, call
+from osvc_ha.plugins.sentinel.connections import Peer
 
 from .client import PASSWORD_VARIABLE
 from .process import Process

@@ -16,7 +16,7 @@ import bson
 from pymongo.errors import AutoReconnect, PyMongoError, ServerSelectionTimeoutError
 from pymongo.uri_parser import parse_uri
 
-from osvc_ha.drill.ledger import Outcome
+from osvc_ha.admin.drill.ledger import Outcome
 from osvc_ha.plugins.collection import Collection
 
 from .worker import Worker, work

@@ -9,7 +9,7 @@ import sys
 from functools import partial
 from pathlib import Path
 
-from osvc_ha.drill.ledger import Outcome
+from osvc_ha.admin.drill.ledger import Outcome
 from osvc_ha.plugins.table import ERRORS, Table
 
 from .worker import Worker, work

@@ -18,8 +18,8 @@ from osvc_ha.cluster.addresses import is_loopback
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.planner.last_check import parse_seen
-from osvc_ha.sentinel.blocking import Failure, call
-from osvc_ha.sentinel.connections import Peer
+from osvc_ha.plugins.sentinel.blocking import Failure, call
+from osvc_ha.plugins.sentinel.connections import Peer
 
 from .process import Process
 from .processes import Reserved, Run, wait_until

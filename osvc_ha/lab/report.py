@@ -14,7 +14,7 @@ from pathlib import Path
 from statistics import median
 from typing import Dict, Optional, TextIO, Tuple
 
-from osvc_ha.drill.ledger import Summary
+from osvc_ha.admin.drill.ledger import Summary
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ConfigError
 

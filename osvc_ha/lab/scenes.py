@@ -8,14 +8,14 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Generic, Optional, Tuple, TypeVar
 
-from osvc_ha.audit.findings import report_of
-from osvc_ha.audit.forecast import Forecast
-from osvc_ha.audit.knowledge import from_configs
-from osvc_ha.audit.profiles import Profile
+from osvc_ha.admin.audit.findings import report_of
+from osvc_ha.admin.audit.forecast import Forecast
+from osvc_ha.admin.audit.knowledge import from_configs
+from osvc_ha.admin.audit.profiles import Profile
+from osvc_ha.admin.drill.ledger import Ledger, Outcome, Summary, summarise
+from osvc_ha.agents.sources.surroundings import snapshot_file
 from osvc_ha.cli.audit import lines_of
-from osvc_ha.drill.ledger import Ledger, Outcome, Summary, summarise
 from osvc_ha.planner.errors import ApplyError
-from osvc_ha.sources.surroundings import snapshot_file
 
 from .events import Event, Findings, Logs, Way, follower, stop_step
 from .load import Client, collect, start_client, survivors, wait_flowing

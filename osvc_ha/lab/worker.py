@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import Optional, Protocol, Tuple, Type
 
-from osvc_ha.drill.ledger import Op, Outcome
+from osvc_ha.admin.drill.ledger import Op, Outcome
 from osvc_ha.plugins.drills import Store
 
 

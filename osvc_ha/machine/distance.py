@@ -1,7 +1,7 @@
 """How far the other nodes are. Every deadline for a call to another node is a constant for its server, plus round trips from here.
 
 The kernel measures the round trip of each new connection, and ``note`` keeps the result for this process. A follower also probes each
-node once a second (follower/probes.py). Only those probes change a proxy's configuration: ``planned``.
+node once a second (node/follower/probes.py). Only those probes change a proxy's configuration: ``planned``.
 """
 
 from __future__ import annotations

@@ -10,7 +10,7 @@ import sys
 from pathlib import Path
 from urllib.parse import unquote, urlsplit
 
-from osvc_ha.registry import SYSTEMS, load_system
+from osvc_ha.planner.registry import SYSTEMS, load_system
 
 DISTRIBUTION = "osvc-ha"
 ALWAYS = ("yaml",)

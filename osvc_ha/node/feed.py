@@ -13,14 +13,14 @@ from typing import Any, List, NamedTuple, Optional, Tuple
 
 from osvc_ha.agents.feed import JUST_STARTED
 from osvc_ha.agents.follow import follow_agent
+from osvc_ha.agents.jobs.hosting import Inputs, Wake
+from osvc_ha.agents.sources.cluster import Source
+from osvc_ha.agents.sources.containers import Engines
+from osvc_ha.agents.sources.engine_events import EngineEvents
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
-from osvc_ha.jobs.hosting import Inputs, Wake
 from osvc_ha.machine.wakeups import follow_file
 from osvc_ha.planner.errors import HaError, ObserveError
-from osvc_ha.sources.cluster import Source
-from osvc_ha.sources.containers import Engines
-from osvc_ha.sources.engine_events import EngineEvents
 
 # While the agent is followed, a change outdates a reading long before this. Addresses and Podman's containers have no events.
 RECENT_SECONDS = 30.0

@@ -8,9 +8,9 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import ContextManager, Optional
 
-from osvc_ha.follower.loop import StoppableHost
 from osvc_ha.host import Host
 from osvc_ha.machine.deadline import TimedHost
+from osvc_ha.node.follower.loop import StoppableHost
 
 
 class _Inheriting(Host):

@@ -10,8 +10,8 @@ from contextvars import ContextVar
 from pathlib import Path
 from typing import List, Optional, TextIO
 
-from osvc_ha.follower.log_lines import TEXT
 from osvc_ha.machine.output import filter_log
+from osvc_ha.node.follower.log_lines import TEXT
 
 _OWN: ContextVar[Optional[Sequence[logging.Handler]]] = ContextVar("handlers", default=None)
 # The handlers that also get the lines of the shared threads, such as the loss of the agent.

@@ -17,19 +17,19 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Optional
 
-from osvc_ha.follower.firewall import CHECK_SECONDS, Firewall, select_inputs
-from osvc_ha.follower.probes import Surveyor
-from osvc_ha.follower.unfollowed import Unfollowed
+from osvc_ha.agents.jobs.files import SYNC, Job
+from osvc_ha.agents.jobs.hosting import PART, Hosting
+from osvc_ha.agents.jobs.process import DIRECTORY, PID_FILE
 from osvc_ha.host import Host
-from osvc_ha.jobs.files import SYNC, Job
-from osvc_ha.jobs.hosting import PART, Hosting
-from osvc_ha.jobs.process import DIRECTORY, PID_FILE
 from osvc_ha.machine.accounts import own_folder
 from osvc_ha.node.feed import NodeFeed
+from osvc_ha.node.follower.firewall import CHECK_SECONDS, Firewall, select_inputs
+from osvc_ha.node.follower.probes import Surveyor
+from osvc_ha.node.follower.unfollowed import Unfollowed
 from osvc_ha.node.server import Call, Server, Task, listen
 from osvc_ha.node.workers import END_SECONDS, Locks, Work, Workers
 from osvc_ha.planner.errors import ApplyError, HaError
-from osvc_ha.registry import find_systems, load_part
+from osvc_ha.planner.registry import find_systems, load_part
 
 LOG = logging.getLogger("osvc_ha.node")
 WATCHDOG_EVERY = 5.0

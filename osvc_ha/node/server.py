@@ -1,4 +1,4 @@
-"""The socket of the node process. Each call runs in a thread of its own; jobs/calls.py has the protocol."""
+"""The socket of the node process. Each call runs in a thread of its own; agents/jobs/calls.py has the protocol."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from collections.abc import Callable, Mapping
 from contextlib import suppress
 from typing import NamedTuple, Optional, Tuple
 
-from osvc_ha.jobs import calls
+from osvc_ha.agents.jobs import calls
 from osvc_ha.machine.output import clean
 from osvc_ha.node.hosts import Abandoned, CallHost
 

@@ -10,10 +10,10 @@ from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import Dict, Optional
 
+from osvc_ha.agents.jobs.files import Job, list_jobs, read_job
+from osvc_ha.agents.jobs.hosting import Ended, Feed, Hosting
+from osvc_ha.agents.jobs.process import LOG_FILE
 from osvc_ha.host import Host
-from osvc_ha.jobs.files import Job, list_jobs, read_job
-from osvc_ha.jobs.hosting import Ended, Feed, Hosting
-from osvc_ha.jobs.process import LOG_FILE
 from osvc_ha.node.hosts import JobHost
 from osvc_ha.node.logs import logging_to_file
 from osvc_ha.planner.errors import HaError

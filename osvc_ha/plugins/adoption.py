@@ -12,7 +12,7 @@ from osvc_ha.host import Host
 from osvc_ha.machine.accounts import own_folder
 from osvc_ha.planner.errors import ApplyError, ConfigError
 from osvc_ha.planner.keyword import FILE
-from osvc_ha.registry import load_part
+from osvc_ha.planner.registry import load_part
 
 from .containers import read_version
 

@@ -15,6 +15,8 @@ from pathlib import Path
 from signal import Signals
 from typing import Protocol, Tuple
 
+from osvc_ha.agents.sources.containers import inspect
+from osvc_ha.agents.sources.images import find_image, translate_reference
 from osvc_ha.cluster.own_images import CONFINED, FIXED
 from osvc_ha.cluster.types import short_name
 from osvc_ha.host import Completed, Host
@@ -22,8 +24,6 @@ from osvc_ha.machine import scratch
 from osvc_ha.machine.daemon import Ended, Refused, Start, how_it_ended
 from osvc_ha.machine.logs import Logs, Matters
 from osvc_ha.planner.errors import ApplyError, ConfigError
-from osvc_ha.sources.containers import inspect
-from osvc_ha.sources.images import find_image, translate_reference
 
 from .image_stores import hold_member_image
 

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import ContextManager, NamedTuple, Optional, TextIO, Tuple
 
 from osvc_ha.host import Host
-from osvc_ha.registry import load_part
+from osvc_ha.planner.registry import load_part
 
 
 class Copies(NamedTuple):

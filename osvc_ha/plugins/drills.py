@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any, NamedTuple, Protocol, Tuple, Type
 
 from osvc_ha.host import Host
-from osvc_ha.registry import load_part
+from osvc_ha.planner.registry import load_part
 
 # The key, database or table that a drill writes to, and removes.
 SCRATCH = "osvc_ha_drill"

@@ -7,11 +7,11 @@ import shlex
 from collections.abc import Collection, Sequence
 from typing import List, NamedTuple, Optional, Tuple
 
+from osvc_ha.agents.sources import images
 from osvc_ha.cluster.images import ID, OWN_NAMES, Image, parse_image, strip_algorithm
 from osvc_ha.host import Completed, Host
 from osvc_ha.machine.ssh import ssh_to
 from osvc_ha.planner.errors import ApplyError
-from osvc_ha.sources import images
 
 SECONDS = 120.0
 # The containerd store deletes an image when a build takes its last name, even under a running container. So these get a second name.

@@ -10,8 +10,8 @@ import click
 
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ConfigError
+from osvc_ha.planner.registry import find_systems, load_part
 from osvc_ha.planner.types import Plan
-from osvc_ha.registry import find_systems, load_part
 
 PART = "operations"
 

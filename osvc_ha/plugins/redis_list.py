@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from osvc_ha.plugins.drills import SCRATCH
-from osvc_ha.sentinel.blocking import Session
-from osvc_ha.sentinel.connections import Peer
+from osvc_ha.plugins.sentinel.blocking import Session
+from osvc_ha.plugins.sentinel.connections import Peer
 
 
 class RedisList(Session):

@@ -11,7 +11,7 @@ from typing import Any, ContextManager, NamedTuple, Protocol
 
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
-from osvc_ha.registry import load_part
+from osvc_ha.planner.registry import load_part
 
 PART = "saving"
 Facts = Mapping[str, str]

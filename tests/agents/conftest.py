@@ -1,243 +1,154 @@
-"""A unix socket that answers as agent 2.1's daemon does, from recorded documents."""
+"""A running cluster of each agent that is at hand: all tests with the one, then all with the other."""
 
 from __future__ import annotations
 
-import contextlib
-import json
 import os
-import re
-import socket
-import socketserver
-import threading
-import time
-from collections.abc import Iterator
-from dataclasses import dataclass, field
-from http.server import BaseHTTPRequestHandler
-from pathlib import Path
-from typing import Any
+import shutil
+from collections.abc import Callable, Iterator
+from typing import Optional
 
 import pytest
 
-from osvc_ha.agents import config_memory
+from tests.support.clusters import opensvc2, opensvc3
+from tests.support.clusters.agent_lab import Agent, Blueprint, Lab
+from tests.support.clusters.agreement import agree
+from tests.support.clusters.driver_services import Services
+from tests.support.clusters.ha_lab import HaLab
 
-SAMPLES = Path(__file__).parent.parent / "cluster" / "samples"
-
-
-def sample(name: str) -> Any:
-    """A fresh copy of a recorded document."""
-    return json.loads((SAMPLES / f"{name}.json").read_text(encoding="utf-8"))
-
-
-@pytest.fixture(autouse=True)
-def kept(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """Where configs are kept, not this machine's own place; it is made by who writes first."""
-    directory = tmp_path / "kept" / "configs"
-    monkeypatch.setattr(config_memory, "DIRECTORY", directory)
-    return directory
+SERVERS = ("redis-server", "redis-sentinel", "redis-cli", "haproxy")
+# Agent -> the variable that says where it is, and how to run it from there.
+AGENTS = {"2.1": ("OSVC2_AGENT", opensvc2.agent), "3": ("OSVC3_OM", opensvc3.agent)}
+# The fixtures whose cluster serves several files.
+SHARED = ("samples", "alone", "installed")
 
 
-@dataclass
-class Agent:
-    """The daemon: its status, its objects' configs, and how it misbehaves.
-
-    asked: what it was asked, in order. full: how often for all of its status. cut: answer only this many bytes, then hang up.
-    silent: answer nothing. ignored: an action that gets no answer. delay: seconds before each answer.
-    holds: keep the connection open after the answer. raw: answer this instead. posted: what was told to it, by action.
-    """
-
-    status: dict[str, Any]
-    configs: dict[str, Any]
-    asked: list[tuple[str, str]] = field(default_factory=list)
-    full: int = 0
-    cut: int = 0
-    silent: bool = False
-    ignored: str = ""
-    delay: float = 0.0
-    holds: bool = True
-    raw: bytes = b""
-    evaluated: dict[str, Any] = field(default_factory=dict)
-    posted: list[dict[str, Any]] = field(default_factory=list)
-    ended: threading.Event = field(default_factory=threading.Event)
-
-    def serve(self, listener: socket.socket) -> None:
-        """One connection after the other, one request each, as the daemon does."""
-        while not self.ended.is_set():
-            with contextlib.suppress(OSError):
-                connection, _ = listener.accept()
-                threading.Thread(target=self._answer, args=(connection,), daemon=True).start()
-
-    def _answer(self, connection: socket.socket) -> None:
-        with connection, contextlib.suppress(OSError):
-            request = b""
-            while not request.endswith(b"\0"):
-                request += connection.recv(4096)
-            asked = json.loads(request.rstrip(b"\0"))
-            self.asked.append((asked["action"], asked["options"].get("path", "")))
-            if self.silent or asked["action"] == self.ignored:
-                self.ended.wait(20)
-                return
-            self.ended.wait(self.delay)
-            answer = self.raw or json.dumps(self._reply(asked)).encode() + b"\0"
-            connection.sendall(answer[: self.cut] if self.cut else answer)
-            if self.holds and not self.cut:
-                self.ended.wait()
-
-    def change(self, node: str, path: str, **values: Any) -> None:
-        """An instance's status changes: its node publishes that, and this one has merged it."""
-        entry = self.status["monitor"]["nodes"][node]
-        entry["services"]["status"][path].update(values)
-        entry["updated"] += 1.0
-
-    def stamp(self, node: str) -> None:
-        """Something changed on a node that is none of our business."""
-        self.status["monitor"]["nodes"][node]["stats"]["load_15m"] += 0.1
-        self.status["monitor"]["nodes"][node]["updated"] += 1.0
-
-    def _reply(self, asked: dict[str, Any]) -> Any:
-        if asked["method"] == "POST":
-            self.posted.append(asked)
-            return {"status": 0}
-        if asked["action"] == "daemon_status":
-            self.full += not asked["options"]
-            return _without_objects(self.status) if asked["options"] else self.status
-        path = asked["options"]["path"]
-        if asked["action"] == "object_status":
-            nodes = self.status["monitor"]["nodes"]
-            return {"nodes": {name: {"status": entry["services"]["status"].get(path)} for name, entry in nodes.items()}}
-        if asked["options"].get("evaluate"):
-            return self.evaluated[path]
-        config = self.configs.get(path, {"status": "1", "error": repr(path), "traceback": "Traceback ..."})
-        return {"nodes": {"n2": config}, "status": 0} if asked.get("node") else config
+def why_not(version: str) -> str:
+    """The reason an agent cannot run here; empty when it can."""
+    variable, _ = AGENTS[version]
+    if os.geteuid() != 0:
+        return "namespaces need root"
+    return "" if os.environ.get(variable) else f"{variable} not set"
 
 
-def _without_objects(status: dict[str, Any]) -> dict[str, Any]:
-    """The answer when a namespace is asked for that is not there."""
-    nodes = {name: {**entry, "services": {"status": {}, "config": {}}} for name, entry in status["monitor"]["nodes"].items()}
-    return {**status, "monitor": {**status["monitor"], "nodes": nodes, "services": {}}}
+def pytest_configure(config: pytest.Config) -> None:
+    config.addinivalue_line("markers", "only_on(version): the other agent lacks this behaviour, or does not differ in it")
+    config.addinivalue_line("markers", "destructive: leaves a shared cluster unfit for other tests, so it runs after them")
+
+
+def is_for_its_agent(item: pytest.Item) -> bool:
+    only = item.get_closest_marker("only_on")
+    return not only or "agent" not in item.fixturenames or item.callspec.params["agent"] == only.args[0]
+
+
+def rank_by_cluster(item: pytest.Item) -> tuple[int, bool]:
+    """A file with a cluster of its own keeps its order."""
+    kinds = [number for number, fixture in enumerate(SHARED, 1) if fixture in getattr(item, "fixturenames", ())]
+    return max(kinds, default=0), item.get_closest_marker("destructive") is not None
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    """Each shared cluster is started once. pytest sorts by agent afterwards."""
+    config.hook.pytest_deselected(items=[item for item in items if not is_for_its_agent(item)])
+    items[:] = sorted(filter(is_for_its_agent, items), key=rank_by_cluster)
+
+
+class Bench:
+    """Room for one cluster: the machine has few cores, and agents that come late give up."""
+
+    def __init__(self) -> None:
+        self.lab: Optional[Lab] = None
+        self._of = ""
+
+    def take(self, of: str, make: Callable[[], Lab], *steps: Callable[[Lab], object]) -> Lab:
+        """The cluster of this kind; another one that is there has to go. So does one whose steps have failed."""
+        if self.lab is None or self._of != of:
+            self.clear()
+            self.lab = make()
+            try:
+                for step in steps:
+                    step(self.lab)
+            except BaseException:
+                self.clear()
+                raise
+            self._of = of
+        return self.lab
+
+    def clear(self) -> None:
+        """Power off."""
+        if self.lab is not None:
+            self.lab.close()
+        self.lab = None
+
+
+@pytest.fixture(scope="session")
+def bench() -> Iterator[Bench]:
+    """Empty at first and at the end."""
+    found = Bench()
+    yield found
+    found.clear()
+
+
+# Of the session, so that pytest does not change agents with each test.
+@pytest.fixture(scope="session", params=list(AGENTS))
+def agent(request: pytest.FixtureRequest) -> Agent:
+    """Each agent that is here."""
+    version: str = request.param
+    if why_not(version):
+        pytest.skip(f"agent {version}: {why_not(version)}")
+    variable, make = AGENTS[version]
+    return make(os.environ[variable])
 
 
 @pytest.fixture
-def agent(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Agent]:
-    """A daemon on this node, n1 of the recorded failover cluster, as its clients find it."""
-    root = tmp_path / "root"
-    (root / "var" / "lsnr").mkdir(parents=True)
-    monkeypatch.setenv("OSVC_ROOT_PATH", str(root))
-    monkeypatch.setattr(socket, "gethostname", lambda: "N1")
-    found = Agent(sample("v2_failover"), {"fo": sample("v2_failover_config"), "probe": {"DEFAULT": {"nodes": "n1 n2 n3"}}})
-    with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as listener:
-        listener.bind(str(root / "var" / "lsnr" / "lsnr.sock"))
-        listener.listen(16)
-        listener.settimeout(0.05)
-        thread = threading.Thread(target=found.serve, args=(listener,))
-        thread.start()
-        yield found
-        found.ended.set()
-        thread.join(5)
-
-
-@dataclass
-class Agent3:
-    """Agent 3: its status, and the event streams that are open, in chunks as it sends them.
-
-    refused: answers HTTP 400 to a question with filters. forbidden: and 403 to any for events. first: said together with the
-    head of a stream. ends: hangs up then.
-    """
-
-    status: dict[str, Any]
-    refused: bool = False
-    forbidden: bool = False
-    first: str = ""
-    ends: bool = False
-    asked: list[str] = field(default_factory=list)
-    streams: list[socket.socket] = field(default_factory=list)
-    looks: int = 0
-
-    def change(self, node: str, path: str, **values: Any) -> None:
-        """An instance's status changes."""
-        self.status["cluster"]["node"][node]["instance"][path]["status"].update(values)
-
-    def say(self, text: str) -> None:
-        """On the newest stream, each event in a chunk of its own."""
-        self.streams[-1].sendall(in_chunks(text))
-
-    def hang_up(self) -> None:
-        """The newest stream ends."""
-        self.streams[-1].shutdown(socket.SHUT_RDWR)
-
-
-def in_chunks(text: str) -> bytes:
-    """As HTTP/1.1 sends what has no end."""
-    events = [event.encode() for event in re.split(r"(?<=\n\n)", text) if event]
-    return b"".join(b"%x\r\n%s\r\n" % (len(event), event) for event in events)
+def samples(agent: Agent, bench: Bench) -> Lab:
+    """Nodes n1, n2, n3: a flex service on all of them, a failover service on n2, a secret. Leave it as you found it."""
+    return bench.take(f"samples {agent.version}", lambda: Lab(agent), Lab.add_secret)
 
 
 @pytest.fixture
-def agent3(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Agent3]:
-    """Agent 3 on this node, n1 of the recorded cluster; beside ``agent``, it is the one that has replaced it."""
-    root = Path(os.environ["OSVC_ROOT_PATH"]) if "OSVC_ROOT_PATH" in os.environ else tmp_path
-    (root / "var" / "lsnr").mkdir(parents=True, exist_ok=True)
-    monkeypatch.setenv("OSVC_ROOT_PATH", str(root))
-    monkeypatch.setattr(socket, "gethostname", lambda: "n1")
-    found = Agent3(sample("opensvc3/settled"))
-
-    class Handler(BaseHTTPRequestHandler):
-        protocol_version = "HTTP/1.1"
-
-        def do_GET(self) -> None:
-            found.asked.append(self.path)
-            if not self.path.startswith("/api/node"):
-                found.looks += 1
-                self._answer(200, json.dumps(found.status))
-            elif found.refused and "filter=" in self.path:
-                self._answer(400, '{"detail": "no such kind"}')
-            elif found.forbidden:
-                self._answer(403, '{"detail": "no such role"}')
-            else:
-                self.connection.sendall(b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n" + in_chunks(found.first))
-                found.streams.append(self.connection)
-                # Until either side hangs up.
-                with contextlib.suppress(OSError):
-                    self.connection.recv(0 if found.ends else 1)
-                self.close_connection = True
-
-        def _answer(self, code: int, body: str) -> None:
-            self.send_response(code)
-            self.send_header("Content-Length", str(len(body.encode())))
-            self.end_headers()
-            self.wfile.write(body.encode())
-
-        def log_message(self, *words: object) -> None:
-            return
-
-    with socketserver.ThreadingUnixStreamServer(str(root / "var" / "lsnr" / "http.sock"), Handler) as server:
-        server.daemon_threads = True
-        server.block_on_close = False
-        thread = threading.Thread(target=server.serve_forever, args=(0.02,))
-        thread.start()
-        yield found
-        server.shutdown()
-        thread.join(5)
-
-
-@dataclass
-class Woken:
-    """Counts wake-ups."""
-
-    times: list[float] = field(default_factory=list)
-
-    def wake(self) -> None:
-        """One more."""
-        self.times.append(time.monotonic())
-
-    def more_than(self, count: int, seconds: float = 3.0) -> bool:
-        """Wait until there were more than this many."""
-        give_up = time.monotonic() + seconds
-        while len(self.times) <= count and time.monotonic() < give_up:
-            time.sleep(0.005)
-        return len(self.times) > count
+def lab(samples: Lab) -> Lab:
+    """Unless a file has a fixture of this name."""
+    return samples
 
 
 @pytest.fixture
-def woken() -> Woken:
-    """What follow_agent wakes."""
-    return Woken()
+def servers() -> None:
+    """Redis and HAProxy are on this machine."""
+    absent = [name for name in SERVERS if shutil.which(name) is None]
+    if absent:
+        pytest.skip(f"not installed: {', '.join(absent)}; `make test-agent` as root installs them")
+
+
+@pytest.fixture
+def alone(agent: Agent, bench: Bench, servers: None) -> Lab:
+    """A cluster of n1 alone, with osvc_ha installed."""
+    return bench.take(f"alone {agent.version}", lambda: HaLab(agent, blueprint=Blueprint(nodes=("n1",), labelled=True)))
+
+
+@pytest.fixture
+def installed(agent: Agent, bench: Bench, servers: None) -> Lab:
+    """Nodes n1, n2, n3 with osvc_ha installed. n4 beside them has no power yet."""
+    return bench.take(f"servers {agent.version}", lambda: HaLab(agent))
+
+
+@pytest.fixture
+def serving(installed: HaLab, bench: Bench) -> HaLab:
+    """The same with Redis behind HAProxy on n1, n2 and n3, all well, whatever an earlier test has left behind."""
+    try:
+        installed.bring_up()
+        agree(installed)
+        return installed
+    except AssertionError:
+        bench.clear()
+        fresh = bench.take(f"servers {installed.agent.version}", lambda: HaLab(installed.agent), HaLab.bring_up, agree)
+        assert isinstance(fresh, HaLab)
+        return fresh
+
+
+@pytest.fixture
+def services(alone: Lab) -> Iterator[Services]:
+    """None yet, on a cluster of one node."""
+    found = Services(alone)
+    yield found
+    found.clear()

@@ -14,16 +14,16 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from agent_stage import Agent, HaLab, agents
-from dns_servers import ZONE
-from outside_knot import DOMAIN, outside_knot
 from stage import Say, sleep_until
-from web_stage import ADDRESS, HTTP, SHOP, VIP, Web, web_on, why_not
 
-from osvc_ha.drill.ledger import Ledger
+from osvc_ha.admin.drill.ledger import Ledger
 from osvc_ha.lab.load import collect, wait_flowing
 from osvc_ha.lab.processes import wait_until
 from osvc_ha.lab.report import Case
 from osvc_ha.planner.errors import ApplyError
+from tests.support.clusters.web_stage import ADDRESS, HTTP, SHOP, VIP, Web, web_on, why_not
+from tests.support.dns.dns_servers import ZONE
+from tests.support.dns.outside_knot import DOMAIN, outside_knot
 
 LEAST_RUNS = 5
 RATE = 100.0

@@ -15,16 +15,16 @@ import time
 from dataclasses import replace
 
 from agent_stage import LSNR, Agent, HaLab, Writers, agents, agree, inside, serving
-from mongo_outsider import __file__ as outsider
-from mongods import Writer
 from stage import Say
-from writers import OutsideRun
 
 from osvc_ha.agents import rest
 from osvc_ha.host import Host
 from osvc_ha.lab.mongo_program import find_mongod
 from osvc_ha.lab.report import Case
 from osvc_ha.planner.errors import ApplyError
+from tests.support.clients.mongo_outsider import __file__ as outsider
+from tests.support.clients.writers import OutsideRun
+from tests.support.stores.mongods import Writer
 
 # With two agents and two settings, that is twenty power cuts for each system.
 LEAST_RUNS = 5

@@ -17,8 +17,6 @@ from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from typing import Tuple
 
-import storm
-from agent_lab import Blueprint, Lab
 from agent_stage import INGRESS, LSNR, Agent, agents, cpu_seconds, daemon_of, follower_of, inside, server_states
 from stage import Say
 
@@ -27,6 +25,8 @@ from osvc_ha.host import Host
 from osvc_ha.lab.report import Case
 from osvc_ha.planner.errors import ApplyError, ObserveError
 from osvc_ha.planner.types import Status
+from tests.support.clusters import storm
+from tests.support.clusters.agent_lab import Blueprint, Lab
 
 LEAST_RUNS = 20
 COUNTS = (10, 50, 200)

@@ -4,25 +4,19 @@ from __future__ import annotations
 
 import contextlib
 import os
-import sys
 from collections.abc import Iterable, Iterator
-from pathlib import Path
 
 from stage import Say
 
 from osvc_ha.planner.errors import ApplyError
-
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lab"))
-
-import opensvc2
-import opensvc3
-from agent_lab import Agent
-from agreement import agree
-from ha_lab import INGRESS, HaLab
-from node_looks import HAPROXY, LSNR, cpu_seconds, daemon_of, follower_of, inside, server_states
-from uml_agents import AgentLab
-from uml_service import Service
-from writers import Writers
+from tests.support.clients.writers import Writers
+from tests.support.clusters import opensvc2, opensvc3
+from tests.support.clusters.agent_lab import Agent
+from tests.support.clusters.agreement import agree
+from tests.support.clusters.ha_lab import INGRESS, HaLab
+from tests.support.clusters.uml_agents import AgentLab
+from tests.support.clusters.uml_service import Service
+from tests.support.nodes.node_looks import HAPROXY, LSNR, cpu_seconds, daemon_of, follower_of, inside, server_states
 
 __all__ = [
     "AGENTS",

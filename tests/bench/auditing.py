@@ -16,8 +16,8 @@ from pathlib import Path
 
 from stage import Say
 
+from osvc_ha.admin.audit.knowledge import FIELD, from_configs
 from osvc_ha.agents.om import sections_in
-from osvc_ha.audit.knowledge import FIELD, from_configs
 from osvc_ha.cluster.snapshot import snapshot_of
 from osvc_ha.cluster.types import Cluster, Instance, Node, Object
 from osvc_ha.lab.report import Case

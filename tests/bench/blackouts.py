@@ -13,17 +13,16 @@ import random
 import time
 from dataclasses import replace
 
-# It puts tests/lab on the path.
 from agent_stage import Agent, agents
 
 # isort: split
-import boot_image
-from boot_lab import BootLab
-from boot_writers import SERVICES, Writer, durable_losses, writing
 from stage import Say
 
 from osvc_ha.lab.report import Case
 from osvc_ha.planner.errors import ApplyError
+from tests.support.clients.boot_writers import SERVICES, Writer, durable_losses, writing
+from tests.support.clusters.boot_lab import BootLab
+from tests.support.nodes import boot_image
 
 LEAST_RUNS = 20
 LATEST = 150.0

@@ -9,17 +9,13 @@ import json
 import sys
 import time
 from dataclasses import replace
-from pathlib import Path
 
 from stage import DOWN_AFTER, SETTLE_SECONDS, Say, Seen, make_ready, outages_over, settle, sleep_until, writers
 
 from osvc_ha.lab.load import wait_flowing
 from osvc_ha.lab.processes import Run, wait_until
 from osvc_ha.lab.report import Case
-
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lab"))
-
-from cable_lab import CableLab, apart, why_not
+from tests.support.nodes.cable_lab import CableLab, apart, why_not
 
 LEAST_RUNS = 10
 CUT_SECONDS = DOWN_AFTER / 1000 + 4.0

@@ -7,18 +7,13 @@ its HAProxy, also when the links are back. A figure is their lost writes divided
 
 from __future__ import annotations
 
-import sys
 from dataclasses import replace
-from pathlib import Path
 
 from stage import Say
 
 from osvc_ha.lab import far_lab, far_scenes
 from osvc_ha.lab.report import Case
-
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lab"))
-
-import cut_scene
+from tests.support.stores import cut_scene
 
 LEAST_RUNS = 3
 WRITERS = 2

@@ -22,15 +22,13 @@ from typing import Any
 
 from stage import Say
 
+from osvc_ha.agents.sources.surroundings import load_cluster
 from osvc_ha.lab.report import Case
 from osvc_ha.planner.errors import ApplyError, HaError
 from osvc_ha.planner.reconcile import reconcile
 from osvc_ha.planner.types import Verb
-from osvc_ha.sources.surroundings import load_cluster
 
 HERE = Path(__file__).resolve().parent
-LAB = HERE.parent / "lab"
-sys.path.insert(0, str(LAB))
 
 LEAST_RUNS = 5
 FOREIGN, CHANGED = 10_000, 1000
@@ -90,8 +88,8 @@ class Stage:
     def __init__(self, folder: Path, plan: str, foreign: int = 0) -> None:
         self.folder = folder
         folder.mkdir()
-        argv = [sys.executable, "-m", "cloudflare_double", "--plan", plan, "--foreign", str(foreign)]
-        self.env = {**os.environ, "PYTHONPATH": os.pathsep.join([str(HERE.parents[1]), str(LAB)])}
+        argv = [sys.executable, "-m", "tests.support.dns.cloudflare_double", "--plan", plan, "--foreign", str(foreign)]
+        self.env = {**os.environ, "PYTHONPATH": str(HERE.parents[1])}
         self.double = subprocess.Popen(argv, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, env=self.env)
         told = json.loads(self._line() or "null") or {}
         if not told:
@@ -174,9 +172,8 @@ def _many_records(folder: Path) -> dict[str, float]:
 
 def _flapping(folder: Path) -> dict[str, float]:
     """Every two simulated seconds the writer and a service that has a name move to other nodes, each writer with its own budget."""
-    from cloudflare_lab import Lab, Node
-
     from osvc_ha.systems.dns import SYSTEM
+    from tests.support.dns.cloudflare_lab import Lab, Node
 
     lab = Lab(folder)
     try:

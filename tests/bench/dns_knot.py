@@ -8,7 +8,6 @@ zone alone; later checks ask only for what changed (IXFR).
 from __future__ import annotations
 
 import resource
-import sys
 import tempfile
 import threading
 import time
@@ -21,8 +20,6 @@ from stage import Say
 from osvc_ha.lab.report import Case
 from osvc_ha.planner.errors import ApplyError, HaError
 from osvc_ha.planner.types import Verb
-
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lab"))
 
 LEAST_RUNS = 20
 FOREIGN = 10_000
@@ -39,7 +36,7 @@ FIGURES = (ANSWER, RATIO, LARGE, NOTHING, FIRST, MEMORY)
 
 def measure(runs: int, say: Say) -> list[Case]:
     """A small zone and a large one in turn, each change followed by a bare update of a record that nobody manages."""
-    from dns_servers import dns_server, why_not
+    from tests.support.dns.dns_servers import dns_server, why_not
 
     if why_not("knot"):
         raise ApplyError(f"{why_not('knot')}; install it, with its nsupdate (Debian: knot, knot-dnsutils)")
@@ -69,7 +66,7 @@ def measure(runs: int, say: Say) -> list[Case]:
 
 
 def _stage(server: Any, folder: Path) -> Any:
-    from dns_cluster import Stage
+    from tests.support.dns.dns_cluster import Stage
 
     stage = Stage(server, folder)
     stage.resource("n1").do(Verb.START)
@@ -78,8 +75,8 @@ def _stage(server: Any, folder: Path) -> Any:
 
 def _change(stage: Any, number: int) -> float:
     """The instance moves; until the address of its new node is what clients are told."""
-    from dns_cluster import NODES, PUBLIC
-    from dns_servers import ZONE
+    from tests.support.dns.dns_cluster import NODES, PUBLIC
+    from tests.support.dns.dns_servers import ZONE
 
     stage.redis = NODES[number % len(NODES)]
     failed: list[HaError] = []
@@ -105,7 +102,8 @@ def _bare(server: Any, number: int) -> float:
     import dns.query
     import dns.tsig
     import dns.update
-    from dns_servers import KEY, ZONE
+
+    from tests.support.dns.dns_servers import KEY, ZONE
 
     algorithm, secret = server.keys[KEY]
     address = f"192.0.2.{number % 250 + 1}"
@@ -144,7 +142,7 @@ def _first_look(stage: Any) -> float:
 
 def _listing(server: Any) -> float:
     """The same zone by the provider alone. (dnspython's own transfer is no measure: Knot cuts it off, for it parses while it reads.)"""
-    from dns_stage import provider
+    from tests.support.dns.dns_stage import provider
 
     fresh = provider(server)
     began = time.perf_counter()

@@ -17,10 +17,10 @@ from pathlib import Path
 from typing import Optional
 
 from osvc_ha.agents.resource import Resource
+from osvc_ha.agents.sources.surroundings import load_cluster
 from osvc_ha.host import RUN_SECONDS, Completed, Host
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.planner.types import Verb
-from osvc_ha.sources.surroundings import load_cluster
 from osvc_ha.systems.drbd import SYSTEM
 
 PRIMARY = ("drbdadm", "primary", "r0")

@@ -7,21 +7,17 @@ after 100 files have changed. The bare rsync sends the same change to one node, 
 
 from __future__ import annotations
 
-import sys
 import time
 from collections.abc import Callable
 from contextlib import closing
 from dataclasses import replace
-from pathlib import Path
 
 from stage import Say
 
 from osvc_ha.lab.processes import wait_until
 from osvc_ha.lab.report import Case
 from osvc_ha.systems.folder.config import Config
-
-sys.path.append(str(Path(__file__).resolve().parents[1] / "lab"))
-from folder_nodes import DATA, Nodes
+from tests.support.folders.folder_nodes import DATA, Nodes
 
 LEAST_RUNS = 3
 IDLE = Case("folder of 100,000 files: idle, share of a core", "%", (), 2.0)

@@ -7,17 +7,13 @@ node starts. The part fails unless `integrity_check` passes there, and every tra
 from __future__ import annotations
 
 import random
-import sys
 from contextlib import closing
 from dataclasses import replace
-from pathlib import Path
 
 from stage import Say
 
 from osvc_ha.lab.report import Case
-
-sys.path.append(str(Path(__file__).resolve().parents[1] / "lab"))
-from folder_nodes import Nodes
+from tests.support.folders.folder_nodes import Nodes
 
 LEAST_RUNS = 50
 LOST = Case("SQLite by copies, power cut: seconds of commits lost", "s", ())

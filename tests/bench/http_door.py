@@ -13,21 +13,17 @@ import sys
 import time
 from collections.abc import Callable, Iterator
 from dataclasses import replace
-from pathlib import Path
 from statistics import median
 
 from stage import Say, sleep_until
 
-from osvc_ha.drill.ledger import Ledger
+from osvc_ha.admin.drill.ledger import Ledger
 from osvc_ha.lab.http_lab import HttpLab
 from osvc_ha.lab.http_programs import why_no_traefik
 from osvc_ha.lab.load import collect, wait_flowing
 from osvc_ha.lab.processes import Run
 from osvc_ha.lab.report import Case
-
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lab"))
-
-from cable_lab import CableLab, apart, why_not
+from tests.support.nodes.cable_lab import CableLab, apart, why_not
 
 LEAST_RUNS = 10
 RATE = 200.0

@@ -19,9 +19,7 @@ from stage import Say
 
 from osvc_ha.lab.report import Case
 from osvc_ha.planner.errors import ApplyError
-
-sys.path.append(str(Path(__file__).resolve().parents[1] / "lab"))
-from compose_stack import STACK
+from tests.support.sites.compose_stack import STACK
 
 LEAST_RUNS = 3
 IMPORT = Case("import of 750 Compose services, against 75", "s", (), 12.0)

@@ -23,7 +23,7 @@ from pathlib import Path
 from promotions import Promotions
 from stage import TEMPLATES, Say, Seen, cluster, make_ready, outages_over, settle, sleep_until, writers
 
-from osvc_ha.drill.ledger import Ledger
+from osvc_ha.admin.drill.ledger import Ledger
 from osvc_ha.lab.load import KEY_PREFIX, Client, survivors, wait_flowing
 from osvc_ha.lab.redis_lab import GROUP, Lab
 from osvc_ha.lab.report import Case

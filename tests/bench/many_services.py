@@ -26,20 +26,18 @@ from contextlib import closing
 from dataclasses import replace
 from pathlib import Path
 
-# It puts tests/lab on the path.
 from agent_stage import agents
 
 # isort: split
-import boot_image
-import node_costs
-from boot_lab import BootLab
-from pasted import blocks
 from stage import Say
 
 from osvc_ha.agents.om import sections_in
 from osvc_ha.cluster.timers import find_earliest_takeover
 from osvc_ha.lab.report import Case
 from osvc_ha.planner.errors import ApplyError
+from tests.support.calls.pasted import blocks
+from tests.support.clusters.boot_lab import BootLab
+from tests.support.nodes import boot_image, node_costs
 
 LEAST_RUNS = 1
 # The CPU of a failover is counted for FAILOVER_SECONDS with 24 applications, and for longer with more.

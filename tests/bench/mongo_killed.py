@@ -17,9 +17,9 @@ from mongo_l4 import front
 from mongo_stage import ELECTION_MILLISECONDS, MongoGroup, Writer, absent, group, make_first
 from stage import Say, sleep_until
 
-from osvc_ha.follower.loop import Followed
-from osvc_ha.follower.takeover import Takeovers
 from osvc_ha.lab.report import Case
+from osvc_ha.node.follower.loop import Followed
+from osvc_ha.node.follower.takeover import Takeovers
 from osvc_ha.systems.mongo.plan.takeover import YOUNG_SECONDS
 
 LEAST_RUNS = 20

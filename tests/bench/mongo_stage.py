@@ -3,20 +3,15 @@
 from __future__ import annotations
 
 import contextlib
-import sys
 from collections.abc import Iterator
-from pathlib import Path
 
 from stage import Say
 
 from osvc_ha.lab.mongo_program import why_no_mongod
 from osvc_ha.lab.processes import Run, reserve, wait_until
 from osvc_ha.systems.mongo.config import Config
-
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lab"))
-
-from mongo_group import MongoGroup
-from mongods import Mongods, Writer
+from tests.support.stores.mongo_group import MongoGroup
+from tests.support.stores.mongods import Mongods, Writer
 
 __all__ = ["ELECTION_MILLISECONDS", "MongoGroup", "Mongods", "Writer", "absent", "by_hand", "group", "make_first"]
 

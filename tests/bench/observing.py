@@ -18,20 +18,20 @@ import redis
 import yaml
 from stage import Say
 
-from osvc_ha.drill.course import Traffic
-from osvc_ha.drill.ledger import Ledger
-from osvc_ha.drill.loads import Load
-from osvc_ha.follower.log_lines import Fields
-from osvc_ha.follower.loop import Followed
-from osvc_ha.follower.metrics import Meter
+from osvc_ha.admin.drill.course import Traffic
+from osvc_ha.admin.drill.ledger import Ledger
+from osvc_ha.admin.drill.loads import Load
 from osvc_ha.lab.processes import Run, reserve, wait_until
 from osvc_ha.lab.redis_lab import Lab
 from osvc_ha.lab.report import Case
+from osvc_ha.node.follower.log_lines import Fields
+from osvc_ha.node.follower.loop import Followed
+from osvc_ha.node.follower.metrics import Meter
 from osvc_ha.planner.reconcile import judge, reconcile
 from osvc_ha.planner.types import Verb
+from osvc_ha.plugins.terminal.options import Source
 from osvc_ha.systems.redis import SYSTEM
 from osvc_ha.systems.redis.drill import DRILL
-from osvc_ha.terminal.options import Source
 
 LEAST_RUNS = 20
 GAP = Case("a drill's client: what it adds to a known gap", "ms", (), 1.0)

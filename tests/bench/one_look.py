@@ -14,11 +14,11 @@ from typing import Any
 
 import yaml
 
+from osvc_ha.agents.sources.surroundings import load_cluster
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.planner.reconcile import reconcile
 from osvc_ha.planner.types import Step, Verb
-from osvc_ha.sources.surroundings import load_cluster
 from osvc_ha.systems.haproxy import SYSTEM
 
 

@@ -15,12 +15,12 @@ from dataclasses import replace
 
 from patroni_faults import CUT, FAULTS, KILL, MOVE
 from patroni_stage import WritersOnly, cut_leader, measured, serving
-from private_engine import running_engines, why_no_engine
 from stage import Say
 
 from osvc_ha.lab.report import Case
 from osvc_ha.systems.patroni.client.process import postmaster
 from osvc_ha.systems.patroni.config import Config
+from tests.support.nodes.private_engine import running_engines, why_no_engine
 
 LEAST_RUNS = 3
 NAMES = (MOVE, KILL, "both are killed", CUT)

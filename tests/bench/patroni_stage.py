@@ -8,20 +8,16 @@ import sys
 import time
 import uuid
 from dataclasses import replace
-from pathlib import Path
 
 from stage import sleep_until
 
-from osvc_ha.follower.loop import UNWELL
 from osvc_ha.lab.load import wait_flowing
 from osvc_ha.lab.postgres_programs import why_no_patroni
 from osvc_ha.lab.processes import Run, wait_until
 from osvc_ha.lab.scenes import run_under
-
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lab"))
-
-from cable_lab import CableLab, apart, why_not
-from patroni_nodes import Nodes
+from osvc_ha.node.follower.loop import UNWELL
+from tests.support.nodes.cable_lab import CableLab, apart, why_not
+from tests.support.stores.patroni_nodes import Nodes
 
 
 class Cabled(CableLab, Nodes):

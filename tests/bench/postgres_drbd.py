@@ -7,15 +7,9 @@ node, each by a program of its own, as on agent 3, once DRBD and the cluster hav
 from __future__ import annotations
 
 import random
-import sys
 import time
 from dataclasses import replace
-from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lab"))
-
-from pgbench_writer import CLIENTS, SCRIPT, TABLES, Account, acknowledged, rows_of, torn_of, weigh
-from postgres_server import PROGRAMS, why_no_postgres
 from stage import Say
 
 from osvc_ha.lab.report import Case
@@ -23,6 +17,8 @@ from osvc_ha.lab.uml.drbd import DrbdLab
 from osvc_ha.lab.uml.guest import addresses
 from osvc_ha.lab.uml.lab import SNAPSHOT, missing
 from osvc_ha.planner.errors import ApplyError
+from tests.support.clients.pgbench_writer import CLIENTS, SCRIPT, TABLES, Account, acknowledged, rows_of, torn_of, weigh
+from tests.support.stores.postgres_server import PROGRAMS, why_no_postgres
 
 LEAST_RUNS = 20
 LONGEST_MOMENT = 1.0

@@ -9,21 +9,17 @@ from __future__ import annotations
 
 import random
 import subprocess
-import sys
 import time
 from dataclasses import replace
-from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lab"))
-
-from pgbench_writer import PgbenchWriter, crash
-from postgres_server import PATIENCE, PROGRAMS, Server, why_no_postgres
 from stage import Say
 
 from osvc_ha.lab.processes import Run, reserve
 from osvc_ha.lab.report import Case
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.systems.postgres.client.asking import as_owner, environment
+from tests.support.clients.pgbench_writer import PgbenchWriter, crash
+from tests.support.stores.postgres_server import PATIENCE, PROGRAMS, Server, why_no_postgres
 
 LEAST_RUNS = 20
 # Kills come at any moment of the load.

@@ -18,9 +18,9 @@ from typing import Any
 import yaml
 from stage import Say, cluster
 
+from osvc_ha.admin.drill.ledger import Outcome, summarise
 from osvc_ha.cluster.snapshot import cluster_from_snapshot
 from osvc_ha.cluster.types import Cluster
-from osvc_ha.drill.ledger import Outcome, summarise
 from osvc_ha.lab.load import collect, start_client, wait_flowing
 from osvc_ha.lab.redis_lab import Lab
 from osvc_ha.lab.report import Case

@@ -15,20 +15,19 @@ from collections import defaultdict
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 
-# It puts tests/lab on the path.
 from agent_stage import Agent, agents
 
 # isort: split
-import boot_image
-import small_site
-from boot_lab import BootLab
-from journey import MOVE, PREPARE
-from pasted import NODES, blocks
-from small_site import FILES, FRONT, HOME, choose_version, list_failures, measure_gap, read_page, receiving, requesting
 from stage import Say
 
 from osvc_ha.lab.report import Case
 from osvc_ha.planner.errors import ApplyError
+from tests.support.calls.pasted import NODES, blocks
+from tests.support.clusters.boot_lab import BootLab
+from tests.support.nodes import boot_image
+from tests.support.sites import small_site
+from tests.support.sites.journey import MOVE, PREPARE
+from tests.support.sites.small_site import FILES, FRONT, HOME, choose_version, list_failures, measure_gap, read_page, receiving, requesting
 
 LEAST_RUNS = 3
 KINDS = {

@@ -13,7 +13,7 @@ from redis.exceptions import ReadOnlyError, RedisError, ResponseError, TimeoutEr
 from redis.retry import Retry
 from redis.sentinel import MasterNotFoundError, Sentinel
 
-from osvc_ha.drill.ledger import Op, Outcome
+from osvc_ha.admin.drill.ledger import Op, Outcome
 from osvc_ha.lab.worker import work
 
 TIMEOUT = 1.0

@@ -14,7 +14,6 @@ import sys
 import time
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
-from pathlib import Path
 
 from stage import SETTLE_SECONDS, Say, make_ready, settle, sleep_until, writers
 
@@ -25,11 +24,8 @@ from osvc_ha.lab.processes import Run, wait_until
 from osvc_ha.lab.report import Case
 from osvc_ha.systems.mongo.config import Config as MongoConfig
 from osvc_ha.systems.redis.config import Config as RedisConfig
-
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lab"))
-
-from cable_lab import CableLab, MongoCableLab, apart, why_not
-from mongods import Writer
+from tests.support.nodes.cable_lab import CableLab, MongoCableLab, apart, why_not
+from tests.support.stores.mongods import Writer
 
 LEAST_RUNS = 20
 ALONE_RUNS = 3

@@ -23,11 +23,9 @@ from stage import Say
 
 from osvc_ha.lab.processes import wait_until
 from osvc_ha.lab.report import Case
-
-sys.path.append(str(Path(__file__).resolve().parents[1] / "lab"))
-from far_machines import FarMachines
-from folder_nodes import DATA
-from snapshot_nodes import BANK, FOLDERS, Nodes
+from tests.support.folders.folder_nodes import DATA
+from tests.support.folders.snapshot_nodes import BANK, FOLDERS, Nodes
+from tests.support.nodes.far_machines import FarMachines
 
 LEAST_RUNS = 10
 NEAR = Case("snapshots under MariaDB: lag at 0 ms", "s", (), 3.0)

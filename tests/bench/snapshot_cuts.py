@@ -9,17 +9,13 @@ The figures are those of the active node's half of the 100 cuts.
 from __future__ import annotations
 
 import random
-import sys
 from contextlib import closing
 from dataclasses import replace
-from pathlib import Path
 
 from stage import Say
 
 from osvc_ha.lab.report import Case
-
-sys.path.append(str(Path(__file__).resolve().parents[1] / "lab"))
-from snapshot_nodes import DISK, Nodes
+from tests.support.folders.snapshot_nodes import DISK, Nodes
 
 LEAST_RUNS = 100
 LOST = Case("MariaDB by snapshots, power cut: seconds of commits lost", "s", ())

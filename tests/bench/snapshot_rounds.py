@@ -11,15 +11,12 @@ import sys
 import time
 from contextlib import closing
 from dataclasses import replace
-from pathlib import Path
 
 from stage import Say
 
 from osvc_ha.lab.processes import wait_until
 from osvc_ha.lab.report import Case
-
-sys.path.append(str(Path(__file__).resolve().parents[1] / "lab"))
-from snapshot_nodes import DISK, Nodes
+from tests.support.folders.snapshot_nodes import DISK, Nodes
 
 LEAST_RUNS = 10_000
 TIME = Case("snapshots, 10,000 rounds: a late round, against an early one", "ms", (), 1.2)

@@ -18,9 +18,7 @@ from pathlib import Path
 from stage import Say
 
 from osvc_ha.lab.report import Case
-
-sys.path.append(str(Path(__file__).resolve().parents[1] / "lab"))
-from spanned_nodes import COMPOSE, SpannedNodes, describe
+from tests.support.sites.spanned_nodes import COMPOSE, SpannedNodes, describe
 
 LEAST_RUNS = 10
 MOVE = Case("network: a peer has moved and started, until its caller reaches it", "s", (), 1.0)

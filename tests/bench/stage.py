@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Optional
 
-from osvc_ha.drill.ledger import Ledger, lost
+from osvc_ha.admin.drill.ledger import Ledger, lost
 from osvc_ha.lab.load import Client, collect, start_client, survivors, wait_flowing
 from osvc_ha.lab.processes import Run, reserve, wait_until
 from osvc_ha.lab.redis_lab import Lab

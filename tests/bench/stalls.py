@@ -17,7 +17,6 @@ import sys
 import time
 from collections.abc import Iterator
 from dataclasses import replace
-from pathlib import Path
 
 from stage import TEMPLATES, Say, Seen, settle, sleep_until, writers
 
@@ -27,10 +26,7 @@ from osvc_ha.lab.process import residents
 from osvc_ha.lab.processes import Run
 from osvc_ha.lab.redis_lab import GROUP, Lab
 from osvc_ha.lab.report import Case
-
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lab"))
-
-from cable_lab import CableLab, apart, why_not
+from tests.support.nodes.cable_lab import CableLab, apart, why_not
 
 LEAST_RUNS = 2
 RUN_SECONDS = 60.0

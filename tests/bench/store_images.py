@@ -29,8 +29,8 @@ from osvc_ha.lab.report import Case
 from osvc_ha.machine.processes import search
 
 # isort: split
-from operated import Operated
-from private_engine import running_engines, why_no_engine
+from tests.support.clusters.operated import Operated
+from tests.support.nodes.private_engine import running_engines, why_no_engine
 
 LEAST_RUNS = 3
 FACTOR, WRITE_SECONDS = 1.3, 3.0

@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from osvc_ha.drill.ledger import Ledger, Op, Outcome
+from osvc_ha.admin.drill.ledger import Ledger, Op, Outcome
 from osvc_ha.host import Host
 from osvc_ha.lab.report import Case, write_bench
 from osvc_ha.planner.errors import ApplyError

@@ -13,8 +13,8 @@ from dataclasses import replace
 import yaml
 from stage import Say, sleep_until
 
+from osvc_ha.admin.drill.ledger import Outcome
 from osvc_ha.cluster.types import Cluster, Instance, Node, Object
-from osvc_ha.drill.ledger import Outcome
 from osvc_ha.lab.http_client import Visitor
 from osvc_ha.lab.http_lab import HttpLab
 from osvc_ha.lab.http_programs import DOMAIN, why_no_traefik

@@ -9,10 +9,9 @@ from pathlib import Path
 import atheris
 
 ROOT = Path(__file__).resolve().parents[2]
-sys.path.append(str(ROOT / "tests/lab"))
 
 with atheris.instrument_imports(include=["osvc_ha"]):
-    from fuzz_targets import PARSERS, TARGETS, attempt
+    from tests.support.inputs.fuzz_targets import PARSERS, TARGETS, attempt
 
 
 def fuzz(name, function, folder, seconds):

@@ -1,8 +1,9 @@
 """The quick, seeded part of `make fuzz`, for the parsers."""
 
 import pytest
-from fuzz_input import try_changed_input, try_huge_input
-from fuzz_targets import PARSERS
+
+from tests.support.inputs.fuzz_input import try_changed_input, try_huge_input
+from tests.support.inputs.fuzz_targets import PARSERS
 
 
 @pytest.mark.parametrize("name", PARSERS)

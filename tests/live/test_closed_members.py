@@ -10,12 +10,12 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from pathlib import Path
 
-import namespaces
 import pytest
 
 from osvc_ha.agents.om import sections_in
 from osvc_ha.host import Host
 from osvc_ha.lab.processes import wait_until
+from tests.support.nodes import namespaces
 
 LACKING = [name for name in ("nft", "iptables-legacy", "redis-sentinel") if not shutil.which(name)]
 WHY_NOT = namespaces.why_not() or (f"no {LACKING[0]}" if LACKING else "")
@@ -32,7 +32,7 @@ PORTS = [6379, 26379]
 RELOAD = "(echo flush ruleset; nft list ruleset) >/root/saved && nft -f /root/saved && nft flush ruleset && nft -f /root/saved"
 UPGRADE = """
 from osvc_ha.host import Host
-from osvc_ha.install import firewall
+from osvc_ha.admin.install import firewall
 for step in firewall.plan_steps(False, Host()):
     firewall.take_step(step, Host())
     print(step.do)

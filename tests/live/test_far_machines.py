@@ -3,11 +3,11 @@
 import contextlib
 import re
 
-import namespaces
 import pytest
-from far_machines import FarMachines
 
 from osvc_ha.lab import far_lab
+from tests.support.nodes import namespaces
+from tests.support.nodes.far_machines import FarMachines
 
 WHY_NOT = namespaces.why_not() or far_lab.why_not()
 

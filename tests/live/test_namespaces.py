@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from contextlib import closing
 
-import containers
 import pytest
-from namespaces import OUTSIDER, Contents, Machines, own_cgroups, why_not
 
 from osvc_ha.host import Host
 from osvc_ha.lab.processes import wait_until
+from tests.support.nodes import containers
+from tests.support.nodes.namespaces import OUTSIDER, Contents, Machines, own_cgroups, why_not
 
 pytestmark = pytest.mark.skipif(bool(why_not()), reason=why_not())
 CONNECT = f"import socket; print(socket.socket().connect_ex(('{OUTSIDER}', 9)))"

@@ -8,13 +8,13 @@ import time
 import psycopg
 import pymongo
 import redis
-from ha_lab import REDIS
-from node_looks import inside
 
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import HaError
+from osvc_ha.planner.registry import load_system
 from osvc_ha.plugins.drills import LONG, load_drill
-from osvc_ha.registry import load_system
+from tests.support.clusters.ha_lab import REDIS
+from tests.support.nodes.node_looks import inside
 
 ERRORS = (HaError, psycopg.Error, pymongo.errors.PyMongoError, redis.RedisError)
 PAUSE, SECONDS = 0.2, 2

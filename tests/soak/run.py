@@ -78,7 +78,7 @@ def main():
     for agent in found:
         if failed := play(agent, itertools.islice(drawn(given.seed), given.count), float("inf") if given.count else given.seconds):
             short = shrunk(failed, functools.partial(play, agent))
-            say(f"add this to FOUND in tests/lab/agents/test_soak.py: {' '.join(map(str, short))}")
+            say(f"add this to FOUND in tests/agents/test_soak.py: {' '.join(map(str, short))}")
             return True
     return not found
 

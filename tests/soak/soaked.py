@@ -5,14 +5,14 @@ import re
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from agreement import agree
 from groups import ERRORS, Mongo, Patroni, Redis
-from ha_lab import INGRESS, REDIS
 from schedule import Made, may_redis_lose
 
-from osvc_ha.drill.faults import slow
+from osvc_ha.admin.drill.faults import slow
 from osvc_ha.host import Host
 from osvc_ha.lab.mongo_program import find_mongod
+from tests.support.clusters.agreement import agree
+from tests.support.clusters.ha_lab import INGRESS, REDIS
 
 SERVERS = "redis-server|mongod|postgres"
 # Not the shell that keeps it alive, whose arguments end with the same words.

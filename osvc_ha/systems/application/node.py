@@ -1,10 +1,10 @@
-"""What the node process does for applications. jobs/hosting.py describes this file."""
+"""What the node process does for applications. agents/jobs/hosting.py describes this file."""
 
 from __future__ import annotations
 
+from osvc_ha.agents.jobs import files as jobs
+from osvc_ha.agents.jobs.hosting import Hosting
 from osvc_ha.host import Host
-from osvc_ha.jobs import files as jobs
-from osvc_ha.jobs.hosting import Hosting
 from osvc_ha.machine.threads import Thread
 from osvc_ha.systems.application import SYSTEM, client
 from osvc_ha.systems.application.client.fence import Fence

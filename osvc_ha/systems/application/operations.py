@@ -8,10 +8,10 @@ from dataclasses import replace
 from typing import Optional
 
 from osvc_ha.cluster.bindings import Login
-from osvc_ha.logins import read_login
 from osvc_ha.planner.errors import ApplyError, ConfigError, UnsafePlan
 from osvc_ha.planner.reconcile import reconcile
 from osvc_ha.planner.types import Verb
+from osvc_ha.plugins.logins import read_login
 from osvc_ha.plugins.operations import Operations, Result
 from osvc_ha.plugins.target import Target
 

@@ -6,13 +6,13 @@ from collections.abc import Iterator
 from contextlib import suppress
 
 from osvc_ha.agents.moments import moment
+from osvc_ha.agents.sources.containers import inspect
 from osvc_ha.cluster.containers import lasting_containers
 from osvc_ha.cluster.our_resources import read_config
 from osvc_ha.cluster.types import Object
 from osvc_ha.host import Host
 from osvc_ha.machine.logs import last_lines, read_local_time
 from osvc_ha.plugins.drills import STARTED, Entry
-from osvc_ha.sources.containers import inspect
 
 from . import SYSTEM
 from .config import LOG, NONE

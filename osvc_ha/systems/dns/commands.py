@@ -13,9 +13,9 @@ from osvc_ha.cluster.types import Sections
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import UnsafePlan
 from osvc_ha.planner.types import Verb
+from osvc_ha.plugins.terminal import options, shape
 from osvc_ha.systems.dns.state import AUTOMATIC, LOAD_BALANCER, Actual, Change, Do, Listing, Record
 from osvc_ha.systems.dns.state.names import is_below
-from osvc_ha.terminal import options, shape
 
 AUTOMATIC_SECONDS = 300  # The TTL that Cloudflare's "automatic" means for a record without proxy.
 

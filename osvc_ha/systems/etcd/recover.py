@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from osvc_ha.backups.recovery import Holding, Order, Recovery, by_om, by_us, set_aside
 from osvc_ha.cluster.our_resources import values_of
 from osvc_ha.cluster.types import Cluster, full_path
 from osvc_ha.host import Host
+from osvc_ha.plugins.backups.recovery import Holding, Order, Recovery, by_om, by_us, set_aside
 
 from .client import observe, snapshots
 from .config import DATA, Config

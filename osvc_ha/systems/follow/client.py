@@ -7,10 +7,10 @@ from collections.abc import Callable, Mapping
 from dataclasses import replace
 from typing import Tuple
 
+from osvc_ha.agents.jobs import files as jobs
+from osvc_ha.agents.jobs.process import find_node_process
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
-from osvc_ha.jobs import files as jobs
-from osvc_ha.jobs.process import find_node_process
 from osvc_ha.machine import processes
 from osvc_ha.machine.daemon import Start, after, end_process
 from osvc_ha.machine.logs import Logs

@@ -1,10 +1,10 @@
-"""Moves the follower of an earlier version into the node process. jobs/hosting.py describes this file."""
+"""Moves the follower of an earlier version into the node process. agents/jobs/hosting.py describes this file."""
 
 from __future__ import annotations
 
+from osvc_ha.agents.jobs import files as jobs
+from osvc_ha.agents.jobs.process import ensure_node_process
 from osvc_ha.host import Host
-from osvc_ha.jobs import files as jobs
-from osvc_ha.jobs.process import ensure_node_process
 from osvc_ha.machine import processes
 from osvc_ha.systems.follow import client
 from osvc_ha.systems.follow.config import Config

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from osvc_ha.backups.files import by_look, in_files
 from osvc_ha.host import Host
 from osvc_ha.machine import scratch
 from osvc_ha.planner.errors import ApplyError
+from osvc_ha.plugins.backups.files import by_look, in_files
 
 from . import SYSTEM
 from .client import backups

@@ -20,14 +20,14 @@ from osvc_ha.machine.secret_files import read_secret
 from osvc_ha.planner.errors import ApplyError, ConfigError, UnsafePlan
 from osvc_ha.plugins.rolling import order_nodes, restart_instances
 from osvc_ha.plugins.target import Target
+from osvc_ha.plugins.terminal import options, shape
+from osvc_ha.plugins.terminal.targets import PATIENCE, of_service
 from osvc_ha.systems.mongo.client.link import Fault, Trouble, is_writable, session
 from osvc_ha.systems.mongo.client.peers import keys_in, peer_at
 from osvc_ha.systems.mongo.client.renaming import prepare, rename
 from osvc_ha.systems.mongo.config import Config
 from osvc_ha.systems.mongo.state.setconfig import same_host
 from osvc_ha.systems.mongo.state.survivors import Remains, Report, dropped, forced, leader
-from osvc_ha.terminal import options, shape
-from osvc_ha.terminal.targets import PATIENCE, of_service
 
 # osvc-ha mongo rotate-keyfile.
 #

@@ -6,10 +6,10 @@ from collections.abc import Iterator, Sequence
 from datetime import datetime, timezone
 from pathlib import Path
 
-from osvc_ha.backups.recovery import Holding, Order, Recovery, by_om, by_us, in_files
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.planner.types import Verb
+from osvc_ha.plugins.backups.recovery import Holding, Order, Recovery, by_om, by_us, in_files
 
 from .client import observe
 from .config import Config

@@ -1,4 +1,4 @@
-"""What the node process does for the projects' networks. jobs/hosting.py describes this file.
+"""What the node process does for the projects' networks. agents/jobs/hosting.py describes this file.
 
 The networks work without it. It applies a changed table or a new node, restores what was removed, and leads a tunnel round a broken link.
 """
@@ -13,11 +13,11 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Dict, Tuple
 
+from osvc_ha.agents.jobs.hosting import Hosting
 from osvc_ha.cluster.addresses import address_of
 from osvc_ha.cluster.networks import ONE, find_network, has_table, name_device, read_table
 from osvc_ha.cluster.our_resources import read_config
 from osvc_ha.cluster.types import Cluster, Object
-from osvc_ha.jobs.hosting import Hosting
 from osvc_ha.machine import distance
 from osvc_ha.machine.arp import call_addresses
 from osvc_ha.machine.tunnels import find_unreached_nodes

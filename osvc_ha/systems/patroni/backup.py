@@ -7,14 +7,14 @@ from dataclasses import replace
 from pathlib import Path
 from typing import List
 
-from osvc_ha.backups.files import in_files
-from osvc_ha.backups.kinds import SECONDS, Backup, Saved, Storage
-from osvc_ha.backups.postgres import hold_wal, verify_tar, write_tar
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.machine.scratch_postgres import Scratch
 from osvc_ha.planner.errors import ApplyError, ConfigError, ObserveError, UnsafePlan
 from osvc_ha.planner.types import Verb
+from osvc_ha.plugins.backups.files import in_files
+from osvc_ha.plugins.backups.kinds import SECONDS, Backup, Saved, Storage
+from osvc_ha.plugins.backups.postgres import hold_wal, verify_tar, write_tar
 
 from . import SYSTEM
 from .client import observe, repository

@@ -7,8 +7,10 @@ from typing import Optional
 
 import click
 
-from osvc_ha.backups.kinds import Storage
 from osvc_ha.planner.errors import ConfigError, UnsafePlan
+from osvc_ha.plugins.backups.kinds import Storage
+from osvc_ha.plugins.terminal import options, shape
+from osvc_ha.plugins.terminal.backups import describe_turn, take_here
 from osvc_ha.systems.patroni.backup import take
 from osvc_ha.systems.patroni.client import applying, importing, repository
 from osvc_ha.systems.patroni.client.disk import read_position
@@ -16,8 +18,6 @@ from osvc_ha.systems.patroni.client.store import keys_of
 from osvc_ha.systems.patroni.config import DATA
 from osvc_ha.systems.patroni.plan.differences import turns
 from osvc_ha.systems.patroni.state.keys import FIRST, HAS
-from osvc_ha.terminal import options, shape
-from osvc_ha.terminal.backups import describe_turn, take_here
 
 from .operations import with_etcd
 

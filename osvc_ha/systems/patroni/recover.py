@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from osvc_ha.backups.recovery import Holding, Order, Recovery, by_om, by_us
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
+from osvc_ha.plugins.backups.recovery import Holding, Order, Recovery, by_om, by_us
 
 from .client import observe
 from .client.disk import read_position

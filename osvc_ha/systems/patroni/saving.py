@@ -11,13 +11,13 @@ from contextlib import ExitStack
 from pathlib import Path
 from typing import Any, Dict, List
 
-from osvc_ha.backups.postgres import Session, hold_wal
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.machine import scratch, untrusted
 from osvc_ha.machine.scratch_postgres import SIZES
 from osvc_ha.machine.whole_files import LARGEST
 from osvc_ha.planner.errors import ApplyError, ConfigError, UnsafePlan
+from osvc_ha.plugins.backups.postgres import Session, hold_wal
 from osvc_ha.plugins.saving import Facts, Saver, Saving
 
 from .backup import source

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from osvc_ha.backups.files import in_files
-from osvc_ha.backups.postgres import hold_wal, verify_tar, write_tar
 from osvc_ha.host import Host
 from osvc_ha.machine.scratch_postgres import Scratch
+from osvc_ha.plugins.backups.files import in_files
+from osvc_ha.plugins.backups.postgres import hold_wal, verify_tar, write_tar
 
 from . import SYSTEM
 from .client.asking import as_owner, environment, password_variable

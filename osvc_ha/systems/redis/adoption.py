@@ -19,8 +19,8 @@ from osvc_ha.machine.untrusted import walk_entries
 from osvc_ha.planner.errors import ApplyError, ConfigError
 from osvc_ha.plugins.adoption import COPY, LOGIN, Adoption, OldServer, Survey, find_program, keep_copy, place_copy
 from osvc_ha.plugins.containers import read_version
-from osvc_ha.sentinel.blocking import Failure, Session
-from osvc_ha.sentinel.connections import Peer
+from osvc_ha.plugins.sentinel.blocking import Failure, Session
+from osvc_ha.plugins.sentinel.connections import Peer
 
 from .client.folders import NEEDED, sentinel_directory, server_directory
 from .client.scratch import SOCKET, run_server

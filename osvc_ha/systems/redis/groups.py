@@ -11,10 +11,10 @@ from osvc_ha.cluster.listeners import RedisGroup
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import HaError
+from osvc_ha.planner.registry import load_system
 from osvc_ha.planner.values import joined
-from osvc_ha.registry import load_system
-from osvc_ha.sentinel.groups import Group, group_of
-from osvc_ha.sentinel.listeners import find_redis_groups, make_group_id
+from osvc_ha.plugins.sentinel.groups import Group, group_of
+from osvc_ha.plugins.sentinel.listeners import find_redis_groups, make_group_id
 from osvc_ha.systems.redis.client.peers import sentinel_peer, server_peer
 from osvc_ha.systems.redis.config import Config
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from osvc_ha.backups.recovery import Holding, Order, Recovery, by_om, in_files, set_aside
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
+from osvc_ha.plugins.backups.recovery import Holding, Order, Recovery, by_om, in_files, set_aside
 
 from .client import observe
 from .client.folders import sentinel_directory, server_directory

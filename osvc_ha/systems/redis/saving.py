@@ -17,8 +17,8 @@ from osvc_ha.machine import scratch, untrusted
 from osvc_ha.planner.errors import ApplyError, ConfigError
 from osvc_ha.planner.types import Verb
 from osvc_ha.plugins.saving import Facts, Saver, Saving
-from osvc_ha.sentinel.blocking import Session, call
-from osvc_ha.sentinel.connections import Peer
+from osvc_ha.plugins.sentinel.blocking import Session, call
+from osvc_ha.plugins.sentinel.connections import Peer
 
 from . import SYSTEM
 from .backup import NEEDED

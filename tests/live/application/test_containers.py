@@ -4,13 +4,12 @@ import json
 import shutil
 import sys
 
-import applications
-import containers
-import namespaces
 import pytest
-from applications import labels_of
 
 from osvc_ha.lab.processes import wait_until
+from tests.support.nodes import containers, namespaces
+from tests.support.sites import applications
+from tests.support.sites.applications import labels_of
 
 WHY_NOT = namespaces.why_not() or containers.why_not()
 pytestmark = [pytest.mark.timeout(400), pytest.mark.skipif(bool(WHY_NOT), reason=WHY_NOT)]

@@ -6,8 +6,6 @@ import shutil
 import sys
 from pathlib import Path
 
-import containers
-import namespaces
 import pytest
 
 from osvc_ha import PROGRAM
@@ -15,6 +13,7 @@ from osvc_ha.agents.om import sections_in
 from osvc_ha.cluster.types import Object, filled
 from osvc_ha.host import Host
 from osvc_ha.lab.processes import wait_until
+from tests.support.nodes import containers, namespaces
 
 WEB = containers.Image("localhost/web:lab", lambda: shutil.which("busybox"), ("httpd", "sh", "hostname"))
 WHY_NOT = namespaces.why_not() or containers.why_not(WEB) or containers.why_not_docker()
@@ -28,10 +27,10 @@ NODE6, PEER6, OUTSIDER6 = "fd77::1", "fd77::3", "fd77::fe"
 DOCTOR = """
 from pathlib import Path
 from osvc_ha.host import Host
-from osvc_ha.sources.surroundings import load_cluster
+from osvc_ha.agents.sources.surroundings import load_cluster
 cluster = load_cluster(Path("/root/cluster.json"), Host())[0]
-from osvc_ha.doctor import facts, node_ports
-from osvc_ha.doctor.checks import services
+from osvc_ha.admin.doctor import facts, node_ports
+from osvc_ha.admin.doctor.checks import services
 found = facts.Facts(facts.AgentFacts("3", "n1", (), {}), node_ports=node_ports.read_node_ports(cluster, Host()))
 print(services.node_ports(found).fix)
 """

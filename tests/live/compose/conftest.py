@@ -2,8 +2,8 @@
 
 import pytest
 
-from osvc_ha import logins
-from osvc_ha.operations import filling
+from osvc_ha.admin.operations import filling
+from osvc_ha.plugins import logins
 
 
 @pytest.fixture(autouse=True)

@@ -5,12 +5,12 @@ from datetime import datetime
 import pytest
 from bson import Decimal128, Int64, Timestamp
 from pymongo import MongoClient
-from store_moves import MARKS, NEW, OLD, VERSIONS, Project, serving, writing
 
 from osvc_ha.cluster.stores import KINDS
-from osvc_ha.compose.client import mongodb_data
 from osvc_ha.lab.mongo_program import find_mongod
 from osvc_ha.planner.errors import ApplyError
+from osvc_ha.project.apply import mongodb_data
+from tests.support.stores.store_moves import MARKS, NEW, OLD, VERSIONS, Project, serving, writing
 
 pytestmark = MARKS
 ADMIN = ("root", "the-administrators")

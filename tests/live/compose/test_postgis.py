@@ -3,12 +3,12 @@
 from pathlib import Path
 
 import pytest
-from store_moves import AS_POSTGRES, MARKS, NEW, OLD, Project, serving
 
 from osvc_ha.cluster.stores import KINDS
 from osvc_ha.host import Host
 from osvc_ha.lab.processes import wait_until
 from osvc_ha.machine.psql import Login
+from tests.support.stores.store_moves import AS_POSTGRES, MARKS, NEW, OLD, Project, serving
 
 PROGRAMS = Path("/usr/lib/postgresql/15/bin")
 HAS_POSTGIS = Path("/usr/share/postgresql/15/extension/postgis.control").exists()

@@ -5,16 +5,16 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
-from store_moves import AS_POSTGRES, MARKS, NEW, OLD, VERSIONS, Project, serving
 
 from osvc_ha.cluster.stores import KINDS
 from osvc_ha.host import Host
 from osvc_ha.lab.processes import wait_until
-from osvc_ha.logins import postgresql_logins
 from osvc_ha.machine.interruption import InterruptibleHost
 from osvc_ha.machine.psql import Login
 from osvc_ha.planner.errors import ApplyError
+from osvc_ha.plugins.logins import postgresql_logins
 from osvc_ha.systems.application import state
+from tests.support.stores.store_moves import AS_POSTGRES, MARKS, NEW, OLD, VERSIONS, Project, serving
 
 pytestmark = MARKS
 NEWER = VERSIONS / "postgresql-17/bin"

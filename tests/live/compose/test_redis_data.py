@@ -2,12 +2,12 @@
 
 import pytest
 from redis import Redis
-from store_moves import MARKS, NEW, OLD, VERSIONS, Project, serving, writing
 
 from osvc_ha.cluster.stores import KINDS
-from osvc_ha.compose.client import redis_data
-from osvc_ha.compose.client.redis_values import list_writes
 from osvc_ha.planner.errors import ApplyError
+from osvc_ha.project.apply import redis_data
+from osvc_ha.project.apply.redis_values import list_writes
+from tests.support.stores.store_moves import MARKS, NEW, OLD, VERSIONS, Project, serving, writing
 
 pytestmark = MARKS
 SAME = f"{NEW}0"

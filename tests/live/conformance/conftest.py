@@ -1,7 +1,8 @@
 """The subjects of volumes mount devices, which have to be free again after a stop."""
 
 import pytest
-from namespaces import own_mounts
+
+from tests.support.nodes.namespaces import own_mounts
 
 
 @pytest.fixture(autouse=True)

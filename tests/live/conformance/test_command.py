@@ -12,8 +12,8 @@ from pathlib import Path
 
 import pytest
 
-from osvc_ha.conformance import PASS, find_subjects
 from osvc_ha.host import Host
+from osvc_ha.lab.conformance import PASS, find_subjects
 from osvc_ha.lab.process import residents
 from osvc_ha.lab.processes import Run, wait_until
 

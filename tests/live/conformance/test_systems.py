@@ -1,7 +1,8 @@
 """Every system starts and ends by the exec runner, and refuses a wrong keyword and a missing program."""
 
 import pytest
-from contract import BASIC, SUBJECTS, broken, lacking
+
+from tests.support.calls.contract import BASIC, SUBJECTS, broken, lacking
 
 pytestmark = pytest.mark.timeout(300)
 

@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import pytest
-from dns_cluster import PUBLIC, Stage
-from dns_servers import ZONE, dns_server
-from dns_stage import create, keywords_of, provider, server, sort
 
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import HaError
 from osvc_ha.planner.reconcile import status
 from osvc_ha.planner.types import Status, Verb
+from tests.support.dns.dns_cluster import PUBLIC, Stage
+from tests.support.dns.dns_servers import ZONE, dns_server
+from tests.support.dns.dns_stage import create, keywords_of, provider, server, sort
 
 __all__ = ["server", "sort"]
 

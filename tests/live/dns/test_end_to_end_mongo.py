@@ -5,15 +5,15 @@ from __future__ import annotations
 import dns.resolver
 import pymongo.uri_parser
 import pytest
-from dns_cluster import MONGO, PUBLIC, Stage
-from dns_servers import ZONE
-from dns_stage import server, sort
 
 from osvc_ha.cluster.seedlist import Seedlist, render_seedlist, seedlist_file
 from osvc_ha.host import Host
 from osvc_ha.planner.types import Step, Verb
 from osvc_ha.systems.mongo import SYSTEM as MONGO_SYSTEM
 from osvc_ha.systems.mongo.client import apply, seedlist
+from tests.support.dns.dns_cluster import MONGO, PUBLIC, Stage
+from tests.support.dns.dns_servers import ZONE
+from tests.support.dns.dns_stage import server, sort
 
 __all__ = ["server", "sort"]
 SEEDS = "db=n1:27017,n2:27018,n3/admin?replicaSet=rs0"

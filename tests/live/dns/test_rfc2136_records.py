@@ -5,16 +5,16 @@ from __future__ import annotations
 import time
 
 import dns.rcode
-import dns_servers
 import pytest
-from dns_servers import ZONE
-from dns_stage import CLUSTER, OTHER, create, delete, provider, record, server, shown, sort, update
 
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.systems.dns.client import rfc2136
 from osvc_ha.systems.dns.client.registry_zone import lines_of
 from osvc_ha.systems.dns.state import Owner
+from tests.support.dns import dns_servers
+from tests.support.dns.dns_servers import ZONE
+from tests.support.dns.dns_stage import CLUSTER, OTHER, create, delete, provider, record, server, shown, sort, update
 
 __all__ = ["server", "sort"]
 

@@ -6,12 +6,12 @@ import time
 from types import SimpleNamespace
 
 import dns.message
-import dns_servers
 import pytest
-from dns_servers import KEY
-from dns_stage import create, provider, server, shown, sort
 
 from osvc_ha.planner.errors import ApplyError, ObserveError
+from tests.support.dns import dns_servers
+from tests.support.dns.dns_servers import KEY
+from tests.support.dns.dns_stage import create, provider, server, shown, sort
 
 __all__ = ["server", "sort"]
 POLICIES = {"knot": "    update-type: [A, TXT]\n", "bind": f"update-policy {{ grant {KEY} zonesub A TXT; }};"}

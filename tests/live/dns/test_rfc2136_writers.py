@@ -6,12 +6,12 @@ import signal
 import threading
 from functools import partial
 
-import dns_servers
 import pytest
-from dns_servers import ZONE
-from dns_stage import CLUSTER, OTHER, Proxy, create, delete, provider, server, shown, sort, update
 
 from osvc_ha.planner.errors import ApplyError, ObserveError
+from tests.support.dns import dns_servers
+from tests.support.dns.dns_servers import ZONE
+from tests.support.dns.dns_stage import CLUSTER, OTHER, Proxy, create, delete, provider, server, shown, sort, update
 
 __all__ = ["server", "sort"]
 ROUNDS = 10

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from osvc_ha.drill.ledger import Outcome, lost, summarise
+from osvc_ha.admin.drill.ledger import Outcome, lost, summarise
 from osvc_ha.lab import load, processes
 from osvc_ha.lab.load import Client, collect, survivors
 from osvc_ha.lab.processes import Run

@@ -10,7 +10,7 @@ import time
 
 import pytest
 
-from osvc_ha.drill.faults import DELAY, slow
+from osvc_ha.admin.drill.faults import DELAY, slow
 from osvc_ha.host import Host
 from osvc_ha.lab import far_lab
 from osvc_ha.lab.apart import apart

@@ -17,8 +17,8 @@ from osvc_ha.lab.process import Process
 from osvc_ha.lab.processes import Reserved, Run, reserve, wait_until
 from osvc_ha.planner.reconcile import reconcile
 from osvc_ha.planner.types import Verb
-from osvc_ha.sentinel.connections import Peer, links
-from osvc_ha.sentinel.listeners import find_redis_groups
+from osvc_ha.plugins.sentinel.connections import Peer, links
+from osvc_ha.plugins.sentinel.listeners import find_redis_groups
 from osvc_ha.systems.haproxy import SYSTEM
 from osvc_ha.systems.haproxy.client.fast_path import FastPath, FastPaths
 

@@ -11,10 +11,10 @@ import pytest
 
 from osvc_ha.host import Host
 from osvc_ha.lab.processes import Reserved, Run, listening, reserve, wait_until
-from osvc_ha.sentinel.connections import Peer, links
-from osvc_ha.sentinel.events import Subscription
-from osvc_ha.sentinel.groups import Group
-from osvc_ha.sentinel.listeners import find_redis_groups
+from osvc_ha.plugins.sentinel.connections import Peer, links
+from osvc_ha.plugins.sentinel.events import Subscription
+from osvc_ha.plugins.sentinel.groups import Group
+from osvc_ha.plugins.sentinel.listeners import find_redis_groups
 from osvc_ha.systems.haproxy.client.fast_path import FastPath, FastPaths
 
 if TYPE_CHECKING:

@@ -3,12 +3,12 @@
 import os
 import sys
 
-import folder_programs
 import pytest
-from folder_nodes import DATA, HOME, WHY_NOT, Nodes
-from folder_operations import Application, describe_tree
 
 from osvc_ha.lab.processes import wait_until
+from tests.support.folders import folder_programs
+from tests.support.folders.folder_nodes import DATA, HOME, WHY_NOT, Nodes
+from tests.support.folders.folder_operations import Application, describe_tree
 
 pytestmark = [pytest.mark.timeout(400), pytest.mark.skipif(bool(WHY_NOT), reason=WHY_NOT)]
 RUN = f"{sys.executable} {folder_programs.__file__}"

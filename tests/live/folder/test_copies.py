@@ -3,9 +3,9 @@
 import sys
 
 import pytest
-from folder_nodes import DATA, HOME, WHY_NOT, Nodes
 
 from osvc_ha.lab.processes import wait_until
+from tests.support.folders.folder_nodes import DATA, HOME, WHY_NOT, Nodes
 
 pytestmark = [pytest.mark.timeout(400), pytest.mark.skipif(bool(WHY_NOT), reason=WHY_NOT)]
 ODD = r"""mkdir -p a/b 'with space' ./-rf; echo 1 >a/b/c; echo 2 >'#hash'; echo 3 >"$(printf 'line\nend\377é')"; echo 4 >'\#012*'

@@ -6,7 +6,6 @@ from contextlib import closing
 from pathlib import Path
 
 import pytest
-from folder_nodes import WHY_NOT
 
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError
@@ -15,6 +14,7 @@ from osvc_ha.systems.folder.client.changes import Changes
 from osvc_ha.systems.folder.client.merging import Merge
 from osvc_ha.systems.folder.client.outgoing import Outgoing
 from osvc_ha.systems.folder.client.rsync_output import find_failed, has_disk_failed
+from tests.support.folders.folder_nodes import WHY_NOT
 
 pytestmark = pytest.mark.skipif(bool(WHY_NOT), reason=WHY_NOT)
 

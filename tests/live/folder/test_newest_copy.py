@@ -2,10 +2,10 @@
 
 import time
 
-import folder_nodes
 import pytest
-import snapshot_nodes
-from folder_nodes import HOME
+
+from tests.support.folders import folder_nodes, snapshot_nodes
+from tests.support.folders.folder_nodes import HOME
 
 pytestmark = pytest.mark.timeout(400)
 STALE, FRESH, ACTIVE = "n1", "n2", "n3"

@@ -4,11 +4,11 @@ import os
 import sys
 
 import pytest
-from folder_nodes import DATA, HOME
-from snapshot_nodes import DISK, FOLDERS, LOG, SENDER, WHY_NOT, Nodes
 
 from osvc_ha import PROGRAM
 from osvc_ha.lab.processes import wait_until
+from tests.support.folders.folder_nodes import DATA, HOME
+from tests.support.folders.snapshot_nodes import DISK, FOLDERS, LOG, SENDER, WHY_NOT, Nodes
 
 pytestmark = [pytest.mark.timeout(400), pytest.mark.skipif(bool(WHY_NOT), reason=WHY_NOT)]
 ODD = r"""mkdir -p a/b 'with space'; echo 3 >"$(printf 'line\nend\377é')"; ln -s /var/outside out; ln kept a/hard; mkfifo a/pipe

@@ -11,18 +11,18 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from signals import send
 
 from osvc_ha.agents.resource import Resource
+from osvc_ha.agents.sources.cluster import Source
 from osvc_ha.host import Host
 from osvc_ha.lab.process import residents
 from osvc_ha.lab.processes import Reserved, Run, reserve, wait_until
 from osvc_ha.planner.last_check import Seen, parse_seen
 from osvc_ha.planner.reconcile import Health, reconcile
 from osvc_ha.planner.types import Step, Verb
-from osvc_ha.sources.cluster import Source
 from osvc_ha.systems import haproxy
 from osvc_ha.systems.follow import SYSTEM
+from tests.support.nodes.signals import send
 
 PATH = "prod/svc/ingress"
 

@@ -5,9 +5,8 @@ from __future__ import annotations
 import sys
 from pathlib import Path
 
-from hooked_node import node
-
 from osvc_ha.host import Host
+from tests.support.calls.hooked_node import node
 
 __all__ = ["node"]
 OSVC_HA = Path(sys.executable).with_name("osvc-ha")

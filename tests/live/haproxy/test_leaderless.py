@@ -8,13 +8,13 @@ from dataclasses import replace
 
 import pytest
 
+from osvc_ha.admin.operations.asking import ask_services
 from osvc_ha.cli.serving import judge
 from osvc_ha.cluster.types import Object
 from osvc_ha.lab.processes import wait_until
-from osvc_ha.operations.asking import ask_services
 from osvc_ha.planner.reconcile import reconcile
 from osvc_ha.planner.types import Verb
-from osvc_ha.sentinel.listeners import make_group_id
+from osvc_ha.plugins.sentinel.listeners import make_group_id
 from osvc_ha.systems.haproxy import SYSTEM
 
 PATIENCE = 30.0

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import pytest
-from mongods import SMALL
 
-from osvc_ha.follower.companions import Companions
-from osvc_ha.follower.loop import Followed
 from osvc_ha.lab.mongo_program import find_mongod, why_no_mongod
 from osvc_ha.lab.processes import listening, wait_until
+from osvc_ha.node.follower.companions import Companions
+from osvc_ha.node.follower.loop import Followed
 from osvc_ha.systems.haproxy import SYSTEM
+from tests.support.stores.mongods import SMALL
 
 PATIENCE = 90.0
 

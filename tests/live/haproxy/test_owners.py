@@ -6,12 +6,12 @@ import os
 import signal
 
 import pytest
-from signals import send
 
 from osvc_ha.cluster.types import Instance, Object
 from osvc_ha.lab.processes import wait_until
 from osvc_ha.planner.errors import UnsafePlan
 from osvc_ha.planner.types import Status, Verb
+from tests.support.nodes.signals import send
 
 FIRST, SECOND = "prod/svc/first", "prod/svc/second"
 PATIENCE = 30.0

@@ -7,8 +7,8 @@ import time
 import pytest
 
 from osvc_ha.lab.processes import wait_until
-from osvc_ha.sentinel.haproxy_push import cut_old_workers
-from osvc_ha.sentinel.listeners import make_group_id
+from osvc_ha.plugins.sentinel.haproxy_push import cut_old_workers
+from osvc_ha.plugins.sentinel.listeners import make_group_id
 
 PATIENCE = 30.0
 GROUP = make_group_id("prod/svc/cache", "cache")

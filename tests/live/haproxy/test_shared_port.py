@@ -12,13 +12,13 @@ import subprocess
 from collections.abc import Callable, Iterator
 
 import pytest
-from mongods import SMALL
 
 from osvc_ha.lab.mongo_program import find_mongod, why_no_mongod
 from osvc_ha.lab.processes import listening, wait_until
 from osvc_ha.planner.reconcile import reconcile, status
 from osvc_ha.planner.types import Verb
 from osvc_ha.systems.haproxy import SYSTEM
+from tests.support.stores.mongods import SMALL
 
 PATIENCE = 30.0
 

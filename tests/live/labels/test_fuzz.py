@@ -1,10 +1,10 @@
 """The quick, seeded part of `make fuzz`, for what labels render."""
 
 import pytest
-from fuzz_input import try_changed_input, try_huge_input
-from fuzz_targets import RENDERERS
 
 from osvc_ha.lab.http_programs import why_no_traefik
+from tests.support.inputs.fuzz_input import try_changed_input, try_huge_input
+from tests.support.inputs.fuzz_targets import RENDERERS
 
 pytestmark = [pytest.mark.timeout(300), pytest.mark.skipif(bool(why_no_traefik()), reason=why_no_traefik())]
 

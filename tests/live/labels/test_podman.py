@@ -12,10 +12,10 @@ from pathlib import Path
 import psutil
 import pytest
 
+from osvc_ha.agents.sources.surroundings import containers_on
 from osvc_ha.cluster.labels import Placement, discover
 from osvc_ha.cluster.types import Cluster, Instance, Node, Object
 from osvc_ha.host import Host
-from osvc_ha.sources.surroundings import containers_on
 
 BUSYBOX = Path("/bin/busybox")
 SECONDS = 60

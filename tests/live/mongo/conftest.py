@@ -10,7 +10,6 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from mongo_group import MongoGroup
 
 from osvc_ha.host import Host
 from osvc_ha.lab.mongo_program import why_no_mongod
@@ -18,6 +17,7 @@ from osvc_ha.lab.processes import Run, reserve
 from osvc_ha.planner.reconcile import reconcile
 from osvc_ha.planner.types import Verb
 from osvc_ha.systems.haproxy import SYSTEM as HAPROXY
+from tests.support.stores.mongo_group import MongoGroup
 
 PASSWORD = "it's a secret/with:signs@"
 MakeGroup = Callable[..., MongoGroup]

@@ -1,9 +1,8 @@
 """docs/systems/mongo.md, "Begun by hand": what a person does where mongod does not tell that it is empty."""
 
-from mongods import NAME, ask
-
 from osvc_ha.planner.types import Status, Verb
 from osvc_ha.systems.mongo import SYSTEM
+from tests.support.stores.mongods import NAME, ask
 
 
 def test_a_set_that_a_person_begins_is_gone_on_with(secured):

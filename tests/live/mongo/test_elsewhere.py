@@ -1,9 +1,9 @@
 """A person's own member on a machine that is no node of the service: it is counted, left alone, and may be the primary."""
 
 import pytest
-from mongods import NAME, Mongods
 
 from osvc_ha.planner.types import Status, Verb
+from tests.support.stores.mongods import NAME, Mongods
 
 
 @pytest.fixture

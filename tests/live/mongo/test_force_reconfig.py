@@ -6,10 +6,9 @@ import json
 import signal
 from typing import Any
 
-from command_line import Command, bare_node, osvc_ha
-from mongo_group import MongoGroup
-
 from osvc_ha.planner.types import Status
+from tests.support.calls.command_line import Command, bare_node, osvc_ha
+from tests.support.stores.mongo_group import MongoGroup
 
 __all__ = ["bare_node", "osvc_ha"]
 

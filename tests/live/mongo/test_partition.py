@@ -7,13 +7,13 @@ import shutil
 import sys
 from pathlib import Path
 
-import mongo_node
 import pytest
-from mongods import small_mongod
-from namespaces import Contents, Machines, why_not
 
 from osvc_ha.lab.mongo_program import why_no_mongod
 from osvc_ha.lab.processes import wait_until
+from tests.support.nodes.namespaces import Contents, Machines, why_not
+from tests.support.stores import mongo_node
+from tests.support.stores.mongods import small_mongod
 
 pytestmark = pytest.mark.skipif(bool(why_not()), reason=why_not())
 SCRIPT = str(Path(mongo_node.__file__).resolve())

@@ -2,11 +2,11 @@
 
 import pytest
 from click.testing import CliRunner
-from mongods import NAME, ask
 
 from osvc_ha.planner.errors import HaError
 from osvc_ha.planner.types import Status, Verb
 from osvc_ha.systems.mongo.commands import command
+from tests.support.stores.mongods import NAME, ask
 
 
 def test_a_set_goes_on_under_its_new_names(group):

@@ -6,7 +6,6 @@ import contextlib
 
 import pymongo
 import pytest
-from mongo_door import Door
 
 from osvc_ha.lab.mongo_program import find_mongod
 from osvc_ha.lab.processes import listening
@@ -14,6 +13,7 @@ from osvc_ha.planner.errors import HaError
 from osvc_ha.planner.types import Status, Verb
 from osvc_ha.systems.mongo.client.folder import configuration
 from osvc_ha.systems.mongo.commands import leads
+from tests.support.stores.mongo_door import Door
 
 
 @pytest.fixture

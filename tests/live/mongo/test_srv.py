@@ -3,14 +3,14 @@
 import threading
 
 import dns.resolver
-import dns_servers
 import pytest
-from dns_stage import provider, record
 
 from osvc_ha.cluster.seedlist import parse_seedlist, seedlist_file
 from osvc_ha.planner.types import Verb
 from osvc_ha.systems.dns.state import Change, Do
 from osvc_ha.systems.mongo.client import seedlist
+from tests.support.dns import dns_servers
+from tests.support.dns.dns_stage import provider, record
 
 pytestmark = pytest.mark.skipif(bool(dns_servers.why_not("knot")), reason=dns_servers.why_not("knot"))
 HOST = f"db.{dns_servers.ZONE}"

@@ -1,11 +1,11 @@
 """A mongod on our port that is not ours, and data that no set knows: nothing of it is touched."""
 
 import pytest
-from mongods import Mongods
 
 from osvc_ha.lab.processes import listening
 from osvc_ha.planner.errors import HaError, UnsafePlan
 from osvc_ha.planner.types import Status, Verb
+from tests.support.stores.mongods import Mongods
 
 
 @pytest.fixture

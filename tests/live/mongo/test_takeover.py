@@ -6,8 +6,8 @@ from concurrent.futures import ThreadPoolExecutor, wait
 
 import pytest
 
-from osvc_ha.follower.silence import HANG_UP_SECONDS
 from osvc_ha.machine.hang_up import can_hang_up, hang_up
+from osvc_ha.node.follower.silence import HANG_UP_SECONDS
 from osvc_ha.planner.types import Verb
 
 

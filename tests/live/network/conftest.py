@@ -1,7 +1,8 @@
 """Three nodes with Docker for each file."""
 
 import pytest
-import spanned_nodes
+
+from tests.support.sites import spanned_nodes
 
 
 @pytest.fixture(scope="module")

@@ -4,7 +4,6 @@ import shlex
 import shutil
 import sys
 
-import namespaces
 import pytest
 
 from osvc_ha.cluster.networks import name_device
@@ -13,6 +12,7 @@ from osvc_ha.planner.types import Verb
 from osvc_ha.systems.network import SYSTEM
 from osvc_ha.systems.network.state import Desired
 from osvc_ha.systems.network.state.rules import list_accepted
+from tests.support.nodes import namespaces
 
 WHY_NOT = namespaces.why_not() or ("" if shutil.which("nft") else "no nft")
 pytestmark = pytest.mark.skipif(bool(WHY_NOT), reason=WHY_NOT)

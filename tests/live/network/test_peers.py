@@ -26,8 +26,8 @@ def test_the_trial_names_the_containers_of_other_projects_on_an_external_network
     project = "Project({'networks': {'edge': {'name': 'edge'}, 'own': {'name': 'absent'}}}, '')"
     script = f"""
 from types import SimpleNamespace as Of
-from osvc_ha.compose.client.networking import list_outsiders
-from osvc_ha.compose.project import Project
+from osvc_ha.project.apply.networking import list_outsiders
+from osvc_ha.project.translate.project import Project
 from osvc_ha.host import Host
 print(*list_outsiders(Of(result=Of(project={project}), old={{}}, orders=Of(host=Host()))))
 """

@@ -7,12 +7,12 @@ import shutil
 import sys
 from contextlib import contextmanager
 
-import namespaces
 import pytest
-from released import RELEASES, unpack
 
 from osvc_ha import PROGRAM
 from osvc_ha.lab.processes import wait_until
+from tests.support.inputs.released import RELEASES, unpack
+from tests.support.nodes import namespaces
 
 pytestmark = [pytest.mark.timeout(300), pytest.mark.skipif(bool(namespaces.why_not()), reason=namespaces.why_not())]
 CLI = f"{sys.executable} -m osvc_ha.cli"
@@ -20,7 +20,7 @@ SNAPSHOT = "/root/cluster.json"
 PID = "$(cat /run/osvc_ha/node/node.pid)"
 ADOPT = """
 from osvc_ha.host import Host
-from osvc_ha.install.node_process import plan_steps, take_step
+from osvc_ha.admin.install.node_process import plan_steps, take_step
 for step in list(plan_steps(False, Host())):
     take_step(step, Host())
     print(step.do)

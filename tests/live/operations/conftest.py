@@ -2,12 +2,12 @@
 
 import pytest
 import redis as redis_py
-from operated import Operated
 
 from osvc_ha.lab.mongo_lab import MongoLab
 from osvc_ha.lab.mongo_program import find_mongod
 from osvc_ha.lab.processes import Run, reserve
 from osvc_ha.lab.redis_lab import Lab
+from tests.support.clusters.operated import Operated
 
 
 class RedisNodes(Operated):

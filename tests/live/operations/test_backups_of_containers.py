@@ -9,13 +9,13 @@ from types import SimpleNamespace
 import pytest
 from redis import Redis
 
-from osvc_ha.backups.files import take_cold
 from osvc_ha.host import Host
 from osvc_ha.lab.mongo_program import find_mongod
 from osvc_ha.lab.programs import why_missing
 from osvc_ha.machine import scratch
 from osvc_ha.planner.errors import ApplyError, UnsafePlan
-from osvc_ha.sentinel.connections import Peer
+from osvc_ha.plugins.backups.files import take_cold
+from osvc_ha.plugins.sentinel.connections import Peer
 from osvc_ha.systems.mongo import backup as mongo_backup
 from osvc_ha.systems.mongo.client import backups as mongo_backups
 from osvc_ha.systems.mongo.client import link

@@ -7,14 +7,15 @@ from contextlib import suppress
 from pathlib import Path
 
 import pytest
-from applications import Application, labels_of
 from pymongo import MongoClient
 from pymongo.errors import OperationFailure
 from redis import AuthenticationError, Redis, RedisError
 from redis.exceptions import NoPermissionError
 
+from tests.support.sites.applications import Application, labels_of
+
 pytestmark = pytest.mark.timeout(500)
-QUEUES, JOBS = Path(sys.prefix, "versions/queues"), Path(__file__).parents[2] / "lab/queues"
+QUEUES, JOBS = Path(sys.prefix, "versions/queues"), Path(__file__).parents[2] / "support/clients/queues"
 
 
 def test_applications_share_a_redis_without_reaching_each_other(redis):

@@ -6,10 +6,10 @@ from concurrent.futures import ThreadPoolExecutor
 import pymongo
 import pytest
 import redis as redis_py
-from dated_certificates import issue, write_pem
 
 from osvc_ha.lab.processes import listening
 from osvc_ha.lab.programs import why_missing
+from tests.support.inputs.dated_certificates import issue, write_pem
 
 pytestmark = pytest.mark.timeout(400)
 

@@ -1,4 +1,4 @@
-"""`osvc-ha drill` and `osvc-ha timeline` on real groups. Faults of a node need an agent: tests/lab/agents/test_drills.py."""
+"""`osvc-ha drill` and `osvc-ha timeline` on real groups. Faults of a node need an agent: tests/agents/test_drills.py."""
 
 import html
 import json
@@ -8,9 +8,9 @@ import sys
 
 import pytest
 
-from osvc_ha.drill.ledger import Ledger, Op, Outcome
-from osvc_ha.drill.timeline import Event
-from osvc_ha.drill.verdict import Verdict, rates
+from osvc_ha.admin.drill.ledger import Ledger, Op, Outcome
+from osvc_ha.admin.drill.timeline import Event
+from osvc_ha.admin.drill.verdict import Verdict, rates
 from osvc_ha.host import Host
 from osvc_ha.lab.processes import wait_until
 from osvc_ha.plugins.drills import SCRATCH

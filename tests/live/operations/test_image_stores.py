@@ -13,20 +13,20 @@ from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
-from boot_image import TREE
-from private_engine import running_engine, why_no_engine
 
-from osvc_ha.compose.client import adopting, recording
+from osvc_ha.admin.operations import image_keeper, images
+from osvc_ha.admin.operations.image_keeper import Need, SecondNames, restore_image
+from osvc_ha.admin.operations.orders import Orders
+from osvc_ha.agents.sources import images as image_sources
 from osvc_ha.host import Host
-from osvc_ha.operations import image_keeper, images
-from osvc_ha.operations.image_keeper import Need, SecondNames, restore_image
-from osvc_ha.operations.orders import Orders
 from osvc_ha.planner.errors import ApplyError, ConfigError, UnsafePlan
 from osvc_ha.plugins.containers import find_image_trouble
 from osvc_ha.plugins.image_stores import hold_member_image
-from osvc_ha.projects import points, staging, versions
-from osvc_ha.projects.records import Image
-from osvc_ha.sources import images as image_sources
+from osvc_ha.project.apply import adopting, recording, versions
+from osvc_ha.project.backup import points, staging
+from osvc_ha.project.records import Image
+from tests.support.nodes.boot_image import TREE
+from tests.support.nodes.private_engine import running_engine, why_no_engine
 
 pytestmark = [pytest.mark.timeout(300), pytest.mark.skipif(bool(why_no_engine()), reason=why_no_engine())]
 NO_NETWORK = ("unshare", "--net")

@@ -7,19 +7,29 @@ from pathlib import Path
 
 import pytest
 import redis as redis_py
-from adopted import adopt, engine, images, module, mongo_image, read_config, redis_image, start_old_mongod, start_old_server  # noqa: F401
-from operated import PATIENCE, other_version
-from private_engine import why_no_engine
 from pymongo import MongoClient
 from pymongo.errors import OperationFailure
-from signals import send
 
+from osvc_ha.admin.operations.images import try_program
 from osvc_ha.host import Host
 from osvc_ha.lab.processes import wait_until
 from osvc_ha.machine.port_holders import listener
-from osvc_ha.operations.images import try_program
 from osvc_ha.planner.errors import ConfigError
 from osvc_ha.plugins.adoption import load_adoption
+from tests.support.clusters.operated import PATIENCE, other_version
+from tests.support.nodes.private_engine import why_no_engine
+from tests.support.nodes.signals import send
+from tests.support.stores.adopted import (  # noqa: F401
+    adopt,
+    engine,
+    images,
+    module,
+    mongo_image,
+    read_config,
+    redis_image,
+    start_old_mongod,
+    start_old_server,
+)
 
 # ruff: noqa: F811
 pytestmark = [pytest.mark.timeout(600), pytest.mark.skipif(bool(why_no_engine()), reason=why_no_engine())]

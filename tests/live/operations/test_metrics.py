@@ -10,13 +10,13 @@ from pathlib import Path
 import pytest
 import requests
 import yaml
-from dated_certificates import issue, write_pem
 
-from osvc_ha.backups.verdict import Task, Verdict
+from osvc_ha.cluster.backup_verdict import Task, Verdict
 from osvc_ha.host import Host
 from osvc_ha.lab.processes import listening, wait_until
 from osvc_ha.planner.expiry import Certificate, measure_expiry
 from osvc_ha.planner.measures import MEANINGS, Measure, render
+from tests.support.inputs.dated_certificates import issue, write_pem
 
 pytestmark = [
     pytest.mark.timeout(300),

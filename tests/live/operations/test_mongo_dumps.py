@@ -8,10 +8,10 @@ import pymongo
 import pytest
 import yaml
 
+from osvc_ha.agents.sources.cluster import Source
 from osvc_ha.host import Completed, Host
 from osvc_ha.lab.programs import why_missing
 from osvc_ha.planner.types import Verb
-from osvc_ha.sources.cluster import Source
 from osvc_ha.systems.mongo import SYSTEM
 from osvc_ha.systems.mongo.client import backups
 

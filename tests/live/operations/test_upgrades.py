@@ -3,10 +3,10 @@
 import os
 
 import pytest
-from released import RELEASES, unpack
 
 from osvc_ha.lab.load import start_client, survivors
 from osvc_ha.lab.scenes import run_under
+from tests.support.inputs.released import RELEASES, unpack
 
 MIXED_SECONDS = int(os.environ.get("MIXED_SECONDS", "0"))
 

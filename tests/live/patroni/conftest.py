@@ -1,11 +1,11 @@
 """Three nodes for etcd and Patroni, and a password that needs quoting."""
 
 import pytest
-from patroni_nodes import Nodes
-from private_engine import running_engine
 
 from osvc_ha.lab.postgres_programs import why_no_patroni
 from osvc_ha.lab.processes import Run, reserve
+from tests.support.nodes.private_engine import running_engine
+from tests.support.stores.patroni_nodes import Nodes
 
 
 @pytest.fixture

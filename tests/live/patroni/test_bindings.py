@@ -4,9 +4,9 @@ from concurrent.futures import ThreadPoolExecutor
 
 import psycopg
 import pytest
-from applications import Application
 
 from osvc_ha.lab.processes import wait_until
+from tests.support.sites.applications import Application
 
 pytestmark = pytest.mark.timeout(500)
 

@@ -5,9 +5,6 @@ import shutil
 from pathlib import Path
 
 import pytest
-from operated import PATIENCE, other_version
-from patroni_images import adopt, ask, assert_logins, await_leader, connect, read_config
-from private_engine import why_no_engine
 
 from osvc_ha.host import Host
 from osvc_ha.lab.processes import wait_until
@@ -15,6 +12,9 @@ from osvc_ha.planner.errors import ConfigError
 from osvc_ha.systems.patroni.client.images import examine_image
 from osvc_ha.systems.patroni.client.process import postmaster
 from osvc_ha.systems.patroni.config import parse
+from tests.support.clusters.operated import PATIENCE, other_version
+from tests.support.nodes.private_engine import why_no_engine
+from tests.support.stores.patroni_images import adopt, ask, assert_logins, await_leader, connect, read_config
 
 pytestmark = [pytest.mark.timeout(600), pytest.mark.skipif(bool(why_no_engine()), reason=why_no_engine())]
 

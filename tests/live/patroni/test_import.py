@@ -4,10 +4,10 @@ import os
 import shutil
 
 import pytest
-from postgres_server import Server
 
 from osvc_ha.lab.postgres_programs import find_programs
 from osvc_ha.machine.psql import Login
+from tests.support.stores.postgres_server import Server
 
 pytestmark = pytest.mark.timeout(600)
 SHOP = "CREATE USER shop PASSWORD 'own'; CREATE TABLE orders AS SELECT 7; ALTER TABLE orders OWNER TO shop"

@@ -5,12 +5,12 @@ import re
 from pathlib import Path
 
 import pytest
-from dns_servers import dns_server
 
 from osvc_ha.lab.load import wait_flowing
 from osvc_ha.lab.postgres_programs import find_programs, server_account
 from osvc_ha.lab.scenes import run_under
 from osvc_ha.machine.accounts import run_as
+from tests.support.dns.dns_servers import dns_server
 
 pytestmark = pytest.mark.timeout(600)
 DOCS = Path(__file__).parents[3] / "docs"

@@ -2,10 +2,10 @@
 
 import psycopg
 import pytest
-from operated import NO_COLUMN_OPTIONS, other_version
 
 from osvc_ha.lab.postgres_programs import find_programs
 from osvc_ha.lab.processes import wait_until
+from tests.support.clusters.operated import NO_COLUMN_OPTIONS, other_version
 
 pytestmark = pytest.mark.timeout(600)
 

@@ -6,11 +6,11 @@ import shutil
 
 import pytest
 import requests
-from operated import PATIENCE
 
 from osvc_ha.lab.patroni_lab import ETCD
 from osvc_ha.lab.processes import wait_until
 from osvc_ha.systems.patroni.state.rendering import MARK
+from tests.support.clusters.operated import PATIENCE
 
 pytestmark = pytest.mark.timeout(600)
 OTHER = "/service/demo.pg2/leader"

@@ -13,13 +13,13 @@ import psycopg
 import pytest
 import yaml
 
+from osvc_ha.agents.sources.cluster import Source
 from osvc_ha.lab.postgres_programs import find_programs, server_account
 from osvc_ha.lab.processes import wait_until
 from osvc_ha.lab.programs import find_program
 from osvc_ha.machine.psql import Login
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.planner.types import Verb
-from osvc_ha.sources.cluster import Source
 from osvc_ha.systems.patroni import SYSTEM
 from osvc_ha.systems.patroni.doctor import examine
 from osvc_ha.systems.patroni.state import Actual, Answer

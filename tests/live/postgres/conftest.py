@@ -6,9 +6,9 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
-from postgres_server import Server, why_no_postgres
 
 from osvc_ha.lab.processes import Reserved, Run, reserve
+from tests.support.stores.postgres_server import Server, why_no_postgres
 
 MakeServer = Callable[..., Server]
 

@@ -9,13 +9,13 @@ from dataclasses import replace
 
 import psycopg
 import pytest
-from pasted import lines
-from postgres_server import PROGRAMS, SECRET
 
 from osvc_ha.cluster.snapshot import snapshot_of
 from osvc_ha.planner.reconcile import reconcile
 from osvc_ha.planner.types import Verb
 from osvc_ha.systems.pgbouncer import SYSTEM as POOLER
+from tests.support.calls.pasted import lines
+from tests.support.stores.postgres_server import PROGRAMS, SECRET
 
 
 def test_a_backup_is_verified_and_restored(running, make_blank):

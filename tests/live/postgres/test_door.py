@@ -7,11 +7,11 @@ import signal
 import subprocess
 
 import pytest
-from postgres_door import Door
-from postgres_server import PATIENCE
 
 from osvc_ha.systems.postgres.client.asking import as_owner, environment
 from osvc_ha.systems.postgres.client.machine import running as found_of
+from tests.support.stores.postgres_door import Door
+from tests.support.stores.postgres_server import PATIENCE
 
 
 @pytest.fixture

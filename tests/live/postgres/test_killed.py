@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import pytest
-from pgbench_writer import PgbenchWriter, crash, parse_log
 
 from osvc_ha.planner.types import Status
+from tests.support.clients.pgbench_writer import PgbenchWriter, crash, parse_log
 
 
 @pytest.mark.parametrize("everything", [False, True], ids=["the postmaster alone", "every process"])

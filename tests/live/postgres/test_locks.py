@@ -9,12 +9,12 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from postgres_server import PATIENCE, PROGRAMS
 
 from osvc_ha.planner.errors import UnsafePlan
 from osvc_ha.planner.types import Status
 from osvc_ha.systems.postgres.client.asking import as_owner, environment
 from osvc_ha.systems.postgres.client.machine import running as found_of
+from tests.support.stores.postgres_server import PATIENCE, PROGRAMS
 
 
 @pytest.fixture

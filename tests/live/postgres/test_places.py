@@ -10,11 +10,11 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from postgres_server import PATIENCE
 
 from osvc_ha.planner.errors import UnsafePlan
 from osvc_ha.planner.types import Status
 from osvc_ha.systems.postgres.client.asking import as_owner, environment
+from tests.support.stores.postgres_server import PATIENCE
 
 PAGE = Path(__file__).parents[3] / "docs" / "systems" / "postgres.md"
 

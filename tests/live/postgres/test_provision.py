@@ -7,11 +7,11 @@ import stat
 import subprocess
 
 import pytest
-from postgres_server import PATIENCE, SECRET
 
 from osvc_ha.planner.errors import ApplyError, UnsafePlan
 from osvc_ha.planner.types import Status, Verb
 from osvc_ha.systems.postgres.client.creating import SECRETS
+from tests.support.stores.postgres_server import PATIENCE, SECRET
 
 
 def test_a_database_is_made_with_checksums_and_the_password_of_the_file(make_blank, template) -> None:

@@ -6,13 +6,13 @@ import os
 import signal
 
 import pytest
-from postgres_server import PATIENCE
-from signals import send
 
 from osvc_ha.planner.errors import UnsafePlan
 from osvc_ha.planner.types import Status
 from osvc_ha.systems.postgres.client.asking import as_owner, environment
 from osvc_ha.systems.postgres.client.machine import running as found_of
+from tests.support.nodes.signals import send
+from tests.support.stores.postgres_server import PATIENCE
 
 
 def startup_process(server) -> int:

@@ -6,11 +6,11 @@ import signal
 import subprocess
 
 import pytest
-from postgres_server import PATIENCE, PROGRAMS
-from signals import send
 
 from osvc_ha.planner.types import Status, Verb
 from osvc_ha.systems.postgres.client import process
+from tests.support.nodes.signals import send
+from tests.support.stores.postgres_server import PATIENCE, PROGRAMS
 
 
 def state_of(server) -> str:

@@ -9,8 +9,8 @@ import pytest
 
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ConfigError, ObserveError
-from osvc_ha.projects import restic
-from osvc_ha.projects.folder_layers import finish_folder, lay_over, save_folder
+from osvc_ha.project.backup import restic
+from osvc_ha.project.backup.folder_layers import finish_folder, lay_over, save_folder
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0 or not shutil.which("restic"), reason="needs root and restic")
 LIST = r"find . -printf '%p %y %m %U %l\n' | sort; find . -type f -exec sha256sum {} + | sort"

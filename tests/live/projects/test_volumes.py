@@ -3,10 +3,10 @@
 from types import SimpleNamespace
 
 import pytest
-from private_engine import running_engine, why_no_engine
 
 from osvc_ha.host import Host
-from osvc_ha.projects import removal
+from osvc_ha.project.apply import removal
+from tests.support.nodes.private_engine import running_engine, why_no_engine
 
 pytestmark = pytest.mark.skipif(bool(why_no_engine()), reason=why_no_engine())
 

@@ -12,19 +12,19 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
-from placed_group import PlacedGroup
-from signals import send
 
 from osvc_ha.lab.processes import Run, listening, reserve
 from osvc_ha.planner.errors import HaError, ObserveError
 from osvc_ha.planner.types import Verb
-from osvc_ha.sentinel.connections import Peer, Refusal, Silence, links
+from osvc_ha.plugins.sentinel.connections import Peer, Refusal, Silence, links
 from osvc_ha.systems.redis import SYSTEM
 from osvc_ha.systems.redis.client import observe_group
 from osvc_ha.systems.redis.config import Config
 from osvc_ha.systems.redis.plan import desired
 from osvc_ha.systems.redis.state import Actual
 from osvc_ha.systems.redis.state.replies import parse_pairs
+from tests.support.nodes.signals import send
+from tests.support.stores.placed_group import PlacedGroup
 
 PATH = "prod/svc/grp"
 # Other servers than the installed ones: REDIS_SERVER=/opt/valkey/bin/valkey-server REDIS_SENTINEL=/opt/valkey/bin/valkey-sentinel

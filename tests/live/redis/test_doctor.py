@@ -7,8 +7,8 @@ from collections.abc import Iterator
 
 import pytest
 
+from osvc_ha.admin.doctor import exposed
 from osvc_ha.cluster.types import Cluster, Instance, Node, Object
-from osvc_ha.doctor import exposed
 from osvc_ha.host import Host
 from osvc_ha.lab.processes import Run, reserve
 

@@ -8,8 +8,8 @@ import pytest
 from osvc_ha.host import Host
 from osvc_ha.lab.processes import Run, reserve
 from osvc_ha.planner.errors import ApplyError, ObserveError
-from osvc_ha.sentinel.haproxy_push import backends_of, grant
-from osvc_ha.sentinel.listeners import make_group_id
+from osvc_ha.plugins.sentinel.haproxy_push import backends_of, grant
+from osvc_ha.plugins.sentinel.listeners import make_group_id
 
 GROUP = make_group_id("prod/svc/grp", "grp")
 BACKEND = f"l4:prod:svc:grp:main:rw:{GROUP}"

@@ -7,7 +7,7 @@ import pytest
 
 from osvc_ha.planner.errors import ApplyError, UnsafePlan
 from osvc_ha.planner.types import Status, Verb
-from osvc_ha.sentinel.authority import authority
+from osvc_ha.plugins.sentinel.authority import authority
 from osvc_ha.systems.redis.client import apply, observe, observe_authority
 from osvc_ha.systems.redis.plan import desired, handover_plan
 

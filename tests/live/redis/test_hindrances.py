@@ -6,7 +6,7 @@ import threading
 import pytest
 
 from osvc_ha.planner.types import Verb
-from osvc_ha.sentinel.listeners import make_group_id
+from osvc_ha.plugins.sentinel.listeners import make_group_id
 
 BACKEND = f"l4:prod:svc:grp:main:rw:{make_group_id('prod/svc/grp', 'grp')}"
 STATE = f"1\n# be_id be_name srv_id srv_name\n3 {BACKEND} 1 n1\n3 {BACKEND} 2 n2\n3 {BACKEND} 3 n3\n".encode()

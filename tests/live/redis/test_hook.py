@@ -6,10 +6,10 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from hooked_node import HOOKS, ear, node
 
 from osvc_ha.lab.processes import Run, reserve, wait_until
-from osvc_ha.sentinel.connections import Peer, links
+from osvc_ha.plugins.sentinel.connections import Peer, links
+from tests.support.calls.hooked_node import HOOKS, ear, node
 
 __all__ = ["ear", "node"]
 HOOK = HOOKS / "sentinel-reconfig"

@@ -6,7 +6,7 @@ import signal
 import pytest
 
 from osvc_ha.planner.types import Verb
-from osvc_ha.sentinel.connections import links
+from osvc_ha.plugins.sentinel.connections import links
 
 STEPS = ("pause", "drain", "failover", "promoted", "demote", "disconnect", "release", "settle", "end-server", "end-sentinel")
 

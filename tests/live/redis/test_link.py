@@ -5,7 +5,7 @@ import threading
 
 import pytest
 
-from osvc_ha.sentinel.connections import Links, Peer, Silence
+from osvc_ha.plugins.sentinel.connections import Links, Peer, Silence
 
 
 @pytest.fixture

@@ -10,9 +10,9 @@ import pytest
 
 from osvc_ha.planner.errors import ApplyError, UnsafePlan
 from osvc_ha.planner.types import Status, Verb
-from osvc_ha.sentinel.authority import named
-from osvc_ha.sentinel.connections import Peer, links
-from osvc_ha.sentinel.groups import read_answers, view_of
+from osvc_ha.plugins.sentinel.authority import named
+from osvc_ha.plugins.sentinel.connections import Peer, links
+from osvc_ha.plugins.sentinel.groups import read_answers, view_of
 from osvc_ha.systems.redis.groups import list_groups
 from osvc_ha.systems.redis.state.replies import parse_pairs
 

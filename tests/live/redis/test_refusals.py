@@ -6,7 +6,7 @@ import pytest
 
 from osvc_ha.planner.errors import ObserveError, UnsafePlan
 from osvc_ha.planner.types import Status, Verb
-from osvc_ha.sentinel.connections import links
+from osvc_ha.plugins.sentinel.connections import links
 from osvc_ha.systems.redis.state import Health
 
 

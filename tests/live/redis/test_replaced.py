@@ -11,11 +11,11 @@ import time
 
 import pytest
 
-from osvc_ha.follower.loop import Followed
-from osvc_ha.follower.takeover import Takeovers
 from osvc_ha.lab.processes import wait_until
+from osvc_ha.node.follower.loop import Followed
+from osvc_ha.node.follower.takeover import Takeovers
 from osvc_ha.planner.types import Verb
-from osvc_ha.sentinel.connections import links
+from osvc_ha.plugins.sentinel.connections import links
 from osvc_ha.systems.redis import SYSTEM
 from osvc_ha.systems.redis.client import old_master
 from osvc_ha.systems.redis.client.old_master import OldMasters

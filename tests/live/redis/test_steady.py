@@ -6,7 +6,7 @@ import pytest
 
 from osvc_ha.planner.errors import UnsafePlan
 from osvc_ha.planner.types import Status, Verb
-from osvc_ha.sentinel.connections import Links, Peer
+from osvc_ha.plugins.sentinel.connections import Links, Peer
 from osvc_ha.systems.redis.client import observe_authority
 from osvc_ha.systems.redis.state.replies import parse_info
 

@@ -10,14 +10,14 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
-from signals import started
 
-from osvc_ha.follower.loop import Followed
-from osvc_ha.follower.takeover import Takeovers
+from osvc_ha.node.follower.loop import Followed
+from osvc_ha.node.follower.takeover import Takeovers
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.planner.types import Verb
-from osvc_ha.sentinel.connections import links
+from osvc_ha.plugins.sentinel.connections import links
 from osvc_ha.systems.redis import SYSTEM
+from tests.support.nodes.signals import started
 
 
 def notes(group, node):

@@ -1,10 +1,10 @@
 """One start, one planned move and one kill for each data system, under writers: the scenes of the demo that `make check` plays."""
 
 import pytest
-from command_line import osvc_ha
 
 from osvc_ha.lab.mongo_program import why_no_mongod
 from osvc_ha.lab.postgres_programs import why_no_patroni
+from tests.support.calls.command_line import osvc_ha
 
 __all__ = ["osvc_ha"]
 # System -> why it cannot run, and its two scenes with an event of each.

@@ -5,15 +5,15 @@ from types import SimpleNamespace
 
 import pytest
 
-from osvc_ha.compose.client import handover
-from osvc_ha.compose.proxy import DOMAIN
+from osvc_ha.admin.operations.asking import Answer, ask
+from osvc_ha.admin.operations.questions import Question
 from osvc_ha.host import Host
 from osvc_ha.lab.http_programs import find_traefik
 from osvc_ha.lab.processes import Run, reserve
 from osvc_ha.machine.issuing import self_signed
-from osvc_ha.operations.asking import Answer, ask
-from osvc_ha.operations.questions import Question
 from osvc_ha.planner.errors import ApplyError
+from osvc_ha.project.apply import handover
+from osvc_ha.project.translate.proxy import DOMAIN
 from osvc_ha.systems.traefikd import state
 
 pytestmark = pytest.mark.skipif(not find_traefik(), reason="there is no Traefik here")

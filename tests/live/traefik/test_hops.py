@@ -9,10 +9,10 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from pathlib import Path
 
+from osvc_ha.admin.operations.asking import ask_services
 from osvc_ha.cluster.snapshot import snapshot_of
 from osvc_ha.host import Host
 from osvc_ha.lab.processes import wait_until
-from osvc_ha.operations.asking import ask_services
 from osvc_ha.planner.types import Verb
 
 PATIENCE = 30.0

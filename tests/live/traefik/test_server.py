@@ -14,8 +14,6 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from dated_certificates import issue, write_pem
-from dns_servers import KEY, ZONE, make_server, why_not
 
 from osvc_ha.agents.health import report_health
 from osvc_ha.host import Host
@@ -28,6 +26,8 @@ from osvc_ha.planner.reconcile import Health, Outcome, reconcile
 from osvc_ha.planner.types import Status, Verb
 from osvc_ha.systems.traefik import SYSTEM as ROUTES
 from osvc_ha.systems.traefikd import SYSTEM
+from tests.support.dns.dns_servers import KEY, ZONE, make_server, why_not
+from tests.support.inputs.dated_certificates import issue, write_pem
 
 pytestmark = pytest.mark.skipif(bool(why_no_traefik()), reason=why_no_traefik())
 PATIENCE = 40.0

@@ -13,11 +13,11 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-import ceph_cluster
-import gluster_nodes
 import pytest
-from namespaces import own_mounts
-from volume_node import Told, told
+
+from tests.support.folders import ceph_cluster, gluster_nodes
+from tests.support.folders.volume_node import Told, told
+from tests.support.nodes.namespaces import own_mounts
 
 
 def run(*argv: object) -> str:

@@ -5,12 +5,12 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-import silent_scenes
-from cable_lab import apart, why_not
 
 from osvc_ha.host import Host
 from osvc_ha.lab.mongo_program import why_no_mongod
 from osvc_ha.machine.hang_up import can_hang_up
+from tests.support.nodes.cable_lab import apart, why_not
+from tests.support.stores import silent_scenes
 
 pytestmark = pytest.mark.skipif(bool(why_not()), reason=why_not())
 SCRIPT = str(Path(silent_scenes.__file__).resolve())

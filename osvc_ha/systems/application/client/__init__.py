@@ -10,12 +10,12 @@ from dataclasses import replace
 from typing import Dict, List
 
 from osvc_ha.agents import servers
+from osvc_ha.agents.jobs import files as jobs
+from osvc_ha.agents.jobs.process import find_node_process
 from osvc_ha.cluster.conventions import HOSTS_FILES
 from osvc_ha.cluster.node_ports import Restriction
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
-from osvc_ha.jobs import files as jobs
-from osvc_ha.jobs.process import find_node_process
 from osvc_ha.machine import firewall, processes
 from osvc_ha.machine.accounts import account, own_folder
 from osvc_ha.machine.logs import Logs

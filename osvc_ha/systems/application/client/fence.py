@@ -15,6 +15,9 @@ from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from typing import NamedTuple, Optional, Tuple
 
+from osvc_ha.agents.jobs import files as jobs
+from osvc_ha.agents.jobs.hosting import Hosting
+from osvc_ha.agents.jobs.process import DIRECTORY
 from osvc_ha.agents.om import read_node_files, reason_of
 from osvc_ha.agents.pulse import Pulse
 from osvc_ha.agents.raw import short
@@ -23,9 +26,6 @@ from osvc_ha.cluster.fencing import Duty, find_duty
 from osvc_ha.cluster.timers import find_earliest_takeover
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
-from osvc_ha.jobs import files as jobs
-from osvc_ha.jobs.hosting import Hosting
-from osvc_ha.jobs.process import DIRECTORY
 from osvc_ha.machine.daemon import end
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.machine.threads import Thread

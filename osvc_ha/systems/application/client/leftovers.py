@@ -17,10 +17,10 @@ from osvc_ha.cluster.our_resources import is_of
 from osvc_ha.cluster.stores import BY_CHECK, Store, store_listeners, store_of
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
-from osvc_ha.logins import AGAIN_SECONDS, RECORD, load_dialect, read_admin_password, read_login, read_record, repeat_action
 from osvc_ha.machine.output import note
 from osvc_ha.planner.errors import ApplyError, ConfigError, HaError
 from osvc_ha.planner.types import Step
+from osvc_ha.plugins.logins import AGAIN_SECONDS, RECORD, load_dialect, read_admin_password, read_login, read_record, repeat_action
 from osvc_ha.systems.application.config import Config
 from osvc_ha.systems.application.state import Bound, Desired, Leftover
 

@@ -10,11 +10,20 @@ from typing import Dict, Tuple
 from osvc_ha.agents import service_login
 from osvc_ha.cluster.bindings import Access, Binding, Login
 from osvc_ha.host import Host
-from osvc_ha.logins import AGAIN_SECONDS, RECORD, find_silence, load_dialect, read_admin_password, read_login, repeat_action, try_login
 from osvc_ha.machine.output import note
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.planner.types import Step
+from osvc_ha.plugins.logins import (
+    AGAIN_SECONDS,
+    RECORD,
+    find_silence,
+    load_dialect,
+    read_admin_password,
+    read_login,
+    repeat_action,
+    try_login,
+)
 from osvc_ha.systems.application.config import Config
 from osvc_ha.systems.application.state import Bound, Desired, rendering
 

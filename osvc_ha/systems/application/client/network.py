@@ -7,11 +7,11 @@ from ipaddress import ip_network
 from typing import Optional
 
 from osvc_ha.agents.raw import short
+from osvc_ha.agents.sources.containers import command_of, inspect
 from osvc_ha.host import Host
 from osvc_ha.machine.interfaces import Interface, read_interface
 from osvc_ha.machine.routes import list_routes, run_ip
 from osvc_ha.planner.errors import ApplyError
-from osvc_ha.sources.containers import command_of, inspect
 from osvc_ha.systems.application.config import Config
 from osvc_ha.systems.application.state import Network
 from osvc_ha.systems.application.state.rendering import FIRST, GATEWAY

@@ -10,9 +10,9 @@ import threading
 from contextlib import suppress
 from typing import Optional, Tuple
 
+from osvc_ha.agents.jobs.hosting import Hosting
 from osvc_ha.agents.push import push
 from osvc_ha.cluster.our_resources import is_of
-from osvc_ha.jobs.hosting import Hosting
 from osvc_ha.machine.output import clean
 from osvc_ha.planner.errors import HaError
 from osvc_ha.planner.reconcile import status

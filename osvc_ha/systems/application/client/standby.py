@@ -9,10 +9,10 @@ import logging
 import threading
 from typing import Dict, Tuple
 
+from osvc_ha.agents.jobs.hosting import Hosting
 from osvc_ha.cluster.containers import RESOURCE_PREFIX, is_on, name_container
 from osvc_ha.cluster.our_resources import is_of, read_config
 from osvc_ha.cluster.types import Cluster, Object
-from osvc_ha.jobs.hosting import Hosting
 from osvc_ha.planner.errors import HaError
 from osvc_ha.planner.reconcile import look, reconcile
 from osvc_ha.planner.types import System, Verb

@@ -15,13 +15,13 @@ from contextlib import suppress
 from typing import Any, Dict, List, NamedTuple, Optional, Set, Tuple
 
 from osvc_ha.agents import stopped_resources
+from osvc_ha.agents.jobs.hosting import Hosting
+from osvc_ha.agents.sources.containers import command_of, inspect
 from osvc_ha.agents.stopped_resources import FREEZING_AGENT
 from osvc_ha.cluster.containers import RESOURCE_PREFIX
 from osvc_ha.host import Host
-from osvc_ha.jobs.hosting import Hosting
 from osvc_ha.machine.kept_logs import keep_log
 from osvc_ha.planner.errors import ConfigError, HaError
-from osvc_ha.sources.containers import command_of, inspect
 from osvc_ha.systems.application.config import FENCED, Config
 from osvc_ha.systems.application.state import STARTING
 

@@ -16,13 +16,14 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any, Dict, List, Optional
 
+from osvc_ha.agents.jobs.hosting import Hosting
 from osvc_ha.agents.om import is_queued, reason_of
 from osvc_ha.agents.push import push
 from osvc_ha.agents.raw import short
+from osvc_ha.agents.sources.containers import command_of
 from osvc_ha.cluster.conventions import locate_hosts
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
-from osvc_ha.jobs.hosting import Hosting
 from osvc_ha.machine.connect import reach
 from osvc_ha.machine.deaths import Deaths
 from osvc_ha.machine.joining import adjust_container
@@ -30,7 +31,6 @@ from osvc_ha.machine.kept_logs import keep_log
 from osvc_ha.planner.errors import HaError, ObserveError
 from osvc_ha.planner.reconcile import Health
 from osvc_ha.planner.types import Status
-from osvc_ha.sources.containers import command_of
 from osvc_ha.systems.application.config import FENCED, HEALTH, NONE, Config
 from osvc_ha.systems.application.state import HEALTHY, STARTING
 

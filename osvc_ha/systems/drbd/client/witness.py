@@ -9,10 +9,10 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Any, Optional, Tuple
 
+from osvc_ha.agents.sources.surroundings import load_cluster
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import HaError, ObserveError
-from osvc_ha.sources.surroundings import load_cluster
 from osvc_ha.systems.drbd.config import Config
 from osvc_ha.systems.drbd.plan.copies import all_same, state_of
 from osvc_ha.systems.drbd.state.metadata import Lineage

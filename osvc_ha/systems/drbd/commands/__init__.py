@@ -11,8 +11,8 @@ from typing import Any, Optional, TypeVar
 import click
 
 from osvc_ha.planner.errors import ConfigError
+from osvc_ha.plugins.terminal import shape
 from osvc_ha.systems.drbd.config import node_name
-from osvc_ha.terminal import shape
 
 from .reaching import reaching
 

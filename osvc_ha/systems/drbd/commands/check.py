@@ -9,12 +9,12 @@ import click
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import HaError
 from osvc_ha.planner.types import Verb
+from osvc_ha.plugins.terminal import shape
 from osvc_ha.systems.drbd.client.reading import look
 from osvc_ha.systems.drbd.commands.shared import alone, config_of, local_name
 from osvc_ha.systems.drbd.config import Config
 from osvc_ha.systems.drbd.plan import Kind, check, desired, outlook
 from osvc_ha.systems.drbd.state import Actual, Desired
-from osvc_ha.terminal import shape
 
 EVERY = 0.2
 

@@ -11,8 +11,8 @@ import click
 
 from osvc_ha import PROGRAM
 from osvc_ha.planner.errors import ConfigError
+from osvc_ha.plugins.terminal import shape
 from osvc_ha.systems.drbd.client.programs import REMOTE
-from osvc_ha.terminal import shape
 
 
 def reaching(function: Callable[..., Any]) -> Callable[..., Any]:

@@ -10,6 +10,7 @@ import click
 
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ConfigError, UnsafePlan
+from osvc_ha.plugins.terminal import listing, shape
 from osvc_ha.systems.drbd.client.marks import Marks
 from osvc_ha.systems.drbd.client.reading import look
 from osvc_ha.systems.drbd.client.split_brain import Resolver, given, look_here, look_there, with_holders
@@ -19,7 +20,6 @@ from osvc_ha.systems.drbd.config import Config, node_name
 from osvc_ha.systems.drbd.plan.split_brain import Side, Way, opinion, peer_of, refusal, steps
 from osvc_ha.systems.drbd.state import STANDALONE, Actual
 from osvc_ha.systems.drbd.state.metadata import Superblock
-from osvc_ha.terminal import listing, shape
 
 from .reaching import reaching
 

@@ -14,9 +14,9 @@ import click
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ConfigError
 from osvc_ha.planner.types import Verb
+from osvc_ha.plugins.terminal import shape
 from osvc_ha.systems.drbd.config import RESOURCE, Config, node_name
 from osvc_ha.systems.drbd.state import Desired
-from osvc_ha.terminal import shape
 
 F = TypeVar("F", bound=Callable[..., Any])
 # Without a terminal, a line at most this often.

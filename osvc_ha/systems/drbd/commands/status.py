@@ -9,6 +9,7 @@ import click
 
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ConfigError, HaError, NotConverged, ObserveError
+from osvc_ha.plugins.terminal import listing, shape
 from osvc_ha.systems.drbd.client.kernel import PROC
 from osvc_ha.systems.drbd.client.programs import ask
 from osvc_ha.systems.drbd.client.reading import look
@@ -16,7 +17,6 @@ from osvc_ha.systems.drbd.commands.shared import alone, config_of, local_name
 from osvc_ha.systems.drbd.config import RESOURCE
 from osvc_ha.systems.drbd.plan.status import wrong
 from osvc_ha.systems.drbd.state import Actual
-from osvc_ha.terminal import listing, shape
 
 if TYPE_CHECKING:
     from rich.console import Console

@@ -8,6 +8,7 @@ import click
 
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError, NotConverged, UnsafePlan
+from osvc_ha.plugins.terminal import shape
 from osvc_ha.systems.drbd.client.reading import look
 from osvc_ha.systems.drbd.client.split_brain import moving
 from osvc_ha.systems.drbd.client.steps import drbdadm
@@ -16,7 +17,6 @@ from osvc_ha.systems.drbd.config import Config
 from osvc_ha.systems.drbd.plan.copies import differing, invalidate_refusal, source, verify_refusal, verify_result, verifying
 from osvc_ha.systems.drbd.plan.split_brain import Course, course
 from osvc_ha.systems.drbd.state import Actual
-from osvc_ha.terminal import shape
 
 EVERY = 0.2
 DIFFERENT = 1

@@ -11,10 +11,10 @@ from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
 
+from osvc_ha.agents.jobs.process import SYSTEMD
 from osvc_ha.cluster.containers import RESOURCE_PREFIX, arguments, options_in
 from osvc_ha.cluster.types import Object
 from osvc_ha.host import Host
-from osvc_ha.jobs.process import SYSTEMD
 from osvc_ha.machine.lazy_log import LazyLog
 
 LOG = LazyLog("osvc_ha.folder")

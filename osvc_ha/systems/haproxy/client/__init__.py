@@ -16,7 +16,7 @@ from osvc_ha.machine.secret_files import login_in, trouble
 from osvc_ha.planner.errors import ApplyError, ConfigError, HaError, ObserveError
 from osvc_ha.planner.round_trips import noted_in
 from osvc_ha.planner.types import Step
-from osvc_ha.sentinel.protocol import encode
+from osvc_ha.plugins.sentinel.protocol import encode
 from osvc_ha.systems.haproxy.config import Config
 from osvc_ha.systems.haproxy.state import Actual, parse_runtime
 from osvc_ha.systems.haproxy.state.parts import STARTUP, digest_of

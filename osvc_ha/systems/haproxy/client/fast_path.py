@@ -17,11 +17,11 @@ from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import HaError
 from osvc_ha.planner.types import Followed
-from osvc_ha.sentinel import haproxy_push
-from osvc_ha.sentinel.authority import Grant, View, authority, named
-from osvc_ha.sentinel.groups import Group, group_of, view_of
-from osvc_ha.sentinel.listeners import find_redis_groups
-from osvc_ha.sentinel.subscriber import Attendant, Attendants, Heard
+from osvc_ha.plugins.sentinel import haproxy_push
+from osvc_ha.plugins.sentinel.authority import Grant, View, authority, named
+from osvc_ha.plugins.sentinel.groups import Group, group_of, view_of
+from osvc_ha.plugins.sentinel.listeners import find_redis_groups
+from osvc_ha.plugins.sentinel.subscriber import Attendant, Attendants, Heard
 
 LOG = logging.getLogger("osvc_ha.sentinel.fast_path")
 EVENTS = ("+try-failover", "+failover-state-wait-promotion", "+promoted-slave", "+config-update-from", "+switch-master")

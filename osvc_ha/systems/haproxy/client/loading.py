@@ -14,7 +14,7 @@ from osvc_ha.machine.daemon import Start, after
 from osvc_ha.machine.logs import Logs
 from osvc_ha.planner.errors import ApplyError, HaError, ObserveError
 from osvc_ha.planner.types import Step
-from osvc_ha.sentinel.haproxy_push import cut_sessions
+from osvc_ha.plugins.sentinel.haproxy_push import cut_sessions
 from osvc_ha.systems.haproxy.config import Config
 from osvc_ha.systems.haproxy.state import (
     digest_of,
@@ -58,10 +58,10 @@ LOOK_SECONDS = 0.1
 def grant_at_start(groups: Sequence[RedisGroup], config: Config, host: Host) -> None:
     """Open each group's master for ``lease`` seconds, if its Sentinels agree on it now. A failure only leaves it to the checks."""
     # Not at the top: both import this system.
-    from osvc_ha.sentinel.authority import authority
-    from osvc_ha.sentinel.connections import Links
-    from osvc_ha.sentinel.groups import group_of, read_answers, view_of
-    from osvc_ha.sentinel.haproxy_push import grant
+    from osvc_ha.plugins.sentinel.authority import authority
+    from osvc_ha.plugins.sentinel.connections import Links
+    from osvc_ha.plugins.sentinel.groups import group_of, read_answers, view_of
+    from osvc_ha.plugins.sentinel.haproxy_push import grant
 
     for found in groups:
         with contextlib.suppress(HaError), contextlib.closing(Links()) as links:

@@ -15,7 +15,7 @@ from osvc_ha.host import Host
 from osvc_ha.machine.threads import Thread
 from osvc_ha.planner.errors import HaError
 from osvc_ha.planner.types import Followed
-from osvc_ha.sentinel.haproxy_push import cut_sessions, old_workers
+from osvc_ha.plugins.sentinel.haproxy_push import cut_sessions, old_workers
 from osvc_ha.systems.haproxy.client.process import LOOK, PROCESSES
 from osvc_ha.systems.haproxy.config import Config
 from osvc_ha.systems.haproxy.plan.listeners import electing

@@ -45,7 +45,7 @@ from osvc_ha.planner.errors import ConfigError
 from osvc_ha.planner.guard import refuse_unresolved
 from osvc_ha.planner.measures import Measure, Measures
 from osvc_ha.planner.types import Plan, Step, Verb
-from osvc_ha.sentinel.listeners import collect_groups, find_addresses
+from osvc_ha.plugins.sentinel.listeners import collect_groups, find_addresses
 from osvc_ha.systems.haproxy.config import Config
 from osvc_ha.systems.haproxy.state import (
     METRICS,

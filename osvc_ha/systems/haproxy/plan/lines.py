@@ -9,8 +9,8 @@ from osvc_ha.cluster.alphabets import shown
 from osvc_ha.cluster.checks import CONNECT, REDIS_INFO, REDIS_MASTER
 from osvc_ha.cluster.labels import Listener
 from osvc_ha.planner.values import joined
-from osvc_ha.sentinel.listeners import name_section
-from osvc_ha.sentinel.protocol import encode
+from osvc_ha.plugins.sentinel.listeners import name_section
+from osvc_ha.plugins.sentinel.protocol import encode
 from osvc_ha.systems.haproxy.config import Config
 from osvc_ha.systems.haproxy.state import MARK, NAMED, OTHERS, STARTUP, WAITS, Fragment, Server
 

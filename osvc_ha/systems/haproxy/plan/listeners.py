@@ -26,7 +26,7 @@ from typing import Tuple
 
 from osvc_ha.cluster.labels import Listener, Placement
 from osvc_ha.planner.values import is_address
-from osvc_ha.sentinel.listeners import name_backend, name_group, name_section
+from osvc_ha.plugins.sentinel.listeners import name_backend, name_group, name_section
 from osvc_ha.systems.haproxy.config import Config
 from osvc_ha.systems.haproxy.state import Fragment, Server
 

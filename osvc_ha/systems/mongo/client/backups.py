@@ -11,11 +11,11 @@ from pathlib import Path
 from typing import List
 from urllib.parse import quote
 
+from osvc_ha.agents.sources.images import translate_reference
 from osvc_ha.cluster.own_images import CONFINED
 from osvc_ha.host import Host
 from osvc_ha.machine.secret_files import read_password
 from osvc_ha.planner.errors import ApplyError, ConfigError
-from osvc_ha.sources.images import translate_reference
 from osvc_ha.systems.mongo.config import Config
 from osvc_ha.systems.mongo.plan.problems import electing
 from osvc_ha.systems.mongo.plan.topology import lag, primary

@@ -7,12 +7,12 @@ import socket
 from collections.abc import Callable
 from typing import Dict, List, Optional
 
+from osvc_ha.agents.sources.containers import inspect
 from osvc_ha.cluster.networks import NUMBERS, PORT, STORE, name_device
 from osvc_ha.host import Host
 from osvc_ha.machine.interfaces import Interface, read_interface
 from osvc_ha.machine.routes import SECONDS, list_routes, run_ip
 from osvc_ha.planner.errors import ApplyError
-from osvc_ha.sources.containers import inspect
 from osvc_ha.systems.network.config import Config
 from osvc_ha.systems.network.plan import CABLE
 from osvc_ha.systems.network.state import Desired, Tunnel

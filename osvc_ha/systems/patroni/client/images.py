@@ -6,11 +6,11 @@ import re
 from contextlib import suppress
 from typing import Dict
 
+from osvc_ha.agents.sources.images import find_image, translate_reference
 from osvc_ha.cluster.images import ID, strip_algorithm
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ConfigError, HaError
 from osvc_ha.plugins.containers import REMEDY, SECONDS, confine_account
-from osvc_ha.sources.images import find_image, translate_reference
 from osvc_ha.systems.patroni.config import DATA, IMAGE, Config
 from osvc_ha.systems.patroni.state.image import OLDEST, Choice, Image, find_mismatch, parse_image
 from osvc_ha.systems.patroni.state.keys import Stored

@@ -5,12 +5,12 @@ from __future__ import annotations
 from datetime import datetime, timezone
 from pathlib import Path
 
-from osvc_ha.backups.kinds import SECONDS
-from osvc_ha.backups.postgres import unpack_tar
 from osvc_ha.host import Host
 from osvc_ha.machine.accounts import own_folder
 from osvc_ha.machine.postgres_programs import major_of
 from osvc_ha.planner.errors import ApplyError, ConfigError
+from osvc_ha.plugins.backups.kinds import SECONDS
+from osvc_ha.plugins.backups.postgres import unpack_tar
 from osvc_ha.systems.patroni.config import DATA, HOME, IMAGE, Config
 from osvc_ha.systems.patroni.state import Actual, Desired
 from osvc_ha.systems.patroni.state.image import Image

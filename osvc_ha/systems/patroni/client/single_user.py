@@ -10,12 +10,12 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import NamedTuple, Tuple
 
+from osvc_ha.agents.sources.images import translate_reference
 from osvc_ha.host import Host
 from osvc_ha.machine import scratch
 from osvc_ha.machine.accounts import english_environment, own_folder, run_as
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.plugins.containers import confine_account, remove_container
-from osvc_ha.sources.images import translate_reference
 from osvc_ha.systems.patroni.config import Config
 from osvc_ha.systems.patroni.state.image import Image
 

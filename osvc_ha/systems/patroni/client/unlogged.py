@@ -12,11 +12,11 @@ from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import List
 
-from osvc_ha.backups.postgres import Session
 from osvc_ha.host import Host
 from osvc_ha.machine.accounts import give
 from osvc_ha.machine.child import command
 from osvc_ha.planner.errors import ApplyError, UnsafePlan
+from osvc_ha.plugins.backups.postgres import Session
 
 from .importing import COPY_SECONDS, quote_text
 

@@ -17,8 +17,8 @@ Sources: Patroni's manual, "Replication modes", "DCS Failsafe Mode" and "Convert
 
 from __future__ import annotations
 
-from osvc_ha.backups.verdict import schedule_of
 from osvc_ha.cluster.addresses import addresses_of
+from osvc_ha.cluster.backup_verdict import schedule_of
 from osvc_ha.cluster.types import Cluster, full_path
 from osvc_ha.planner.guard import refuse_unresolved
 from osvc_ha.planner.types import Plan, Verb

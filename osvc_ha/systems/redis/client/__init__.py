@@ -13,8 +13,8 @@ from osvc_ha.machine.daemon import Refused
 from osvc_ha.machine.port_holders import pid_at
 from osvc_ha.planner.errors import ApplyError, ObserveError
 from osvc_ha.planner.types import Step, Verb
-from osvc_ha.sentinel.haproxy_push import backends_of
-from osvc_ha.sentinel.listeners import make_group_id
+from osvc_ha.plugins.sentinel.haproxy_push import backends_of
+from osvc_ha.plugins.sentinel.listeners import make_group_id
 from osvc_ha.systems.redis.config import Config
 from osvc_ha.systems.redis.plan import desired
 from osvc_ha.systems.redis.plan.priority import needs_ages

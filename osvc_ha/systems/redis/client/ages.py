@@ -17,7 +17,7 @@ from typing import Dict, Optional
 from osvc_ha.host import Host
 from osvc_ha.machine import untrusted
 from osvc_ha.planner.types import Step
-from osvc_ha.sentinel.connections import Answer, Peer, Silence, links
+from osvc_ha.plugins.sentinel.connections import Answer, Peer, Silence, links
 from osvc_ha.systems.redis.config import Config
 from osvc_ha.systems.redis.state import Actual, Desired, Server
 from osvc_ha.systems.redis.state.replies import Names, parse_info, parse_server

@@ -13,7 +13,7 @@ from osvc_ha.host import Host
 from osvc_ha.machine import durable, untrusted
 from osvc_ha.machine.whole_files import LARGEST
 from osvc_ha.planner.errors import ApplyError, ConfigError
-from osvc_ha.sentinel.blocking import call
+from osvc_ha.plugins.sentinel.blocking import call
 from osvc_ha.systems.redis.config import Config
 from osvc_ha.systems.redis.plan.roles import named_master
 from osvc_ha.systems.redis.state import Actual, Desired

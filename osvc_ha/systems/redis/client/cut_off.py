@@ -26,8 +26,8 @@ from osvc_ha.machine.probes import CALM_SECONDS, Hearing, Probe, hear
 from osvc_ha.machine.threads import Thread
 from osvc_ha.planner.errors import HaError
 from osvc_ha.planner.types import Followed, Verb
-from osvc_ha.sentinel.connections import links
-from osvc_ha.sentinel.endpoints import resolve
+from osvc_ha.plugins.sentinel.connections import links
+from osvc_ha.plugins.sentinel.endpoints import resolve
 from osvc_ha.systems.redis.client.peers import server_peer, tell
 from osvc_ha.systems.redis.plan import desired
 from osvc_ha.systems.redis.state import Desired

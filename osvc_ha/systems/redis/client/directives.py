@@ -13,8 +13,8 @@ from osvc_ha.host import Host
 from osvc_ha.machine.tuner import Tuner
 from osvc_ha.planner.tuning import InForce
 from osvc_ha.planner.types import Step
-from osvc_ha.sentinel.connections import links
-from osvc_ha.sentinel.protocol import Refusal, Reply
+from osvc_ha.plugins.sentinel.connections import links
+from osvc_ha.plugins.sentinel.protocol import Refusal, Reply
 from osvc_ha.systems.redis.config import AT_START, Config
 from osvc_ha.systems.redis.state import Actual, Desired, ReadBack
 from osvc_ha.systems.redis.state.replies import parse_info, parse_pairs
@@ -140,7 +140,7 @@ def _passwords(reply: Reply) -> Dict[str, Tuple[str, ...]]:
 def _copy_users(config: Config, step: Step, host: Host) -> None:
     """A binding tells the master first. So the master is read last, and this undoes no change that is under way."""
     # Not at the top: a status check does without redis-py.
-    from osvc_ha.sentinel.blocking import change_users
+    from osvc_ha.plugins.sentinel.blocking import change_users
 
     here, master = (server_peer(config, step.arg(name), host) for name in ("at", "master"))
     own, wanted = (_bound(tell(peer, USERS)[0]) for peer in (here, master))
@@ -149,7 +149,7 @@ def _copy_users(config: Config, step: Step, host: Host) -> None:
 
 
 def _upgrade_user(config: Config, step: Step, host: Host) -> None:
-    from osvc_ha.sentinel.blocking import change_users
+    from osvc_ha.plugins.sentinel.blocking import change_users
 
     command = ("ACL", "SETUSER", step.on, *REDIS_INSPECTION, fingerprint_rules(REDIS_INSPECTION))
     for at in step.arg("at").split():

@@ -15,12 +15,12 @@ from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.machine import distance
 from osvc_ha.planner.reconcile import one_by_one
+from osvc_ha.planner.registry import load_system
 from osvc_ha.planner.types import Step, Verb
-from osvc_ha.registry import load_system
-from osvc_ha.sentinel.connections import Peer, Silence
-from osvc_ha.sentinel.groups import Group, view_of
-from osvc_ha.sentinel.listeners import make_group_id
-from osvc_ha.sentinel.subscriber import Attendant, Attendants, Heard
+from osvc_ha.plugins.sentinel.connections import Peer, Silence
+from osvc_ha.plugins.sentinel.groups import Group, view_of
+from osvc_ha.plugins.sentinel.listeners import make_group_id
+from osvc_ha.plugins.sentinel.subscriber import Attendant, Attendants, Heard
 from osvc_ha.systems.redis.client import proxies
 from osvc_ha.systems.redis.client.peers import sentinel_peer, server_peer
 from osvc_ha.systems.redis.client.reading import channel

@@ -6,8 +6,8 @@ from osvc_ha.host import Host
 from osvc_ha.machine.daemon import Refused
 from osvc_ha.machine.secret_files import read_password
 from osvc_ha.planner.errors import ApplyError, HaError
-from osvc_ha.sentinel.connections import Command, Peer, Silence, links
-from osvc_ha.sentinel.protocol import Refusal, Reply
+from osvc_ha.plugins.sentinel.connections import Command, Peer, Silence, links
+from osvc_ha.plugins.sentinel.protocol import Refusal, Reply
 from osvc_ha.systems.redis.config import Config
 
 LOOK_SECONDS = 2.0

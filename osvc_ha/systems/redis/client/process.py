@@ -22,8 +22,8 @@ from osvc_ha.planner.errors import ApplyError, ObserveError
 from osvc_ha.planner.types import Step
 from osvc_ha.planner.values import is_whole
 from osvc_ha.plugins.containers import ContainerStart, forget_container, read_started_image
-from osvc_ha.sentinel.connections import Peer, Silence, links
-from osvc_ha.sentinel.protocol import Refusal
+from osvc_ha.plugins.sentinel.connections import Peer, Silence, links
+from osvc_ha.plugins.sentinel.protocol import Refusal
 from osvc_ha.systems.redis.config import USUAL_PING_PERIOD, Config
 from osvc_ha.systems.redis.plan.steps import BARRED
 from osvc_ha.systems.redis.state import Actual, Desired, Health, Sentinel, Server

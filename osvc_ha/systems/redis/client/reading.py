@@ -9,10 +9,10 @@ from typing import Dict, List, Optional, Tuple
 from osvc_ha.host import Host
 from osvc_ha.machine import distance
 from osvc_ha.planner.values import is_address, joined
-from osvc_ha.sentinel.authority import Claim, View, Vote
-from osvc_ha.sentinel.connections import Answer, Command, Peer, Silence, links
-from osvc_ha.sentinel.endpoints import resolve
-from osvc_ha.sentinel.protocol import Refusal, spelled
+from osvc_ha.plugins.sentinel.authority import Claim, View, Vote
+from osvc_ha.plugins.sentinel.connections import Answer, Command, Peer, Silence, links
+from osvc_ha.plugins.sentinel.endpoints import resolve
+from osvc_ha.plugins.sentinel.protocol import Refusal, spelled
 from osvc_ha.systems.redis.config import Config
 from osvc_ha.systems.redis.state import Actual, Health, Sentinel, Server
 from osvc_ha.systems.redis.state.replies import Names, parse_info, parse_pairs, parse_sentinel, parse_server

@@ -12,7 +12,7 @@ from osvc_ha.machine.certificates import renewed
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.planner.renewal import Renewal
 from osvc_ha.planner.types import Step
-from osvc_ha.sentinel.connections import links
+from osvc_ha.plugins.sentinel.connections import links
 from osvc_ha.systems.redis.config import Config
 from osvc_ha.systems.redis.plan.roles import named_master
 from osvc_ha.systems.redis.plan.steps import at_sentinel

@@ -8,9 +8,9 @@ from collections.abc import Callable, Mapping
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import UnsafePlan
 from osvc_ha.planner.types import Step
-from osvc_ha.sentinel.blocking import call, change_users
-from osvc_ha.sentinel.connections import Command
-from osvc_ha.sentinel.protocol import Reply
+from osvc_ha.plugins.sentinel.blocking import call, change_users
+from osvc_ha.plugins.sentinel.connections import Command
+from osvc_ha.plugins.sentinel.protocol import Reply
 from osvc_ha.systems.redis.plan.steps import at_sentinel, at_server
 from osvc_ha.systems.redis.state import Desired
 

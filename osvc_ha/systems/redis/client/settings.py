@@ -12,7 +12,7 @@ from osvc_ha.machine.daemon import Refused
 from osvc_ha.machine.secret_files import read_password
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.planner.types import Step
-from osvc_ha.sentinel.connections import Peer, links
+from osvc_ha.plugins.sentinel.connections import Peer, links
 from osvc_ha.systems.redis.config import Config
 from osvc_ha.systems.redis.plan.priority import describe_bar, needs_ages, plan_priority
 from osvc_ha.systems.redis.plan.roles import Move, moved_master, named_master, part

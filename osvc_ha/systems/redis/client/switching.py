@@ -11,11 +11,11 @@ from osvc_ha.machine import distance
 from osvc_ha.planner.errors import ApplyError, HaError
 from osvc_ha.planner.types import Step
 from osvc_ha.planner.values import same_host
-from osvc_ha.sentinel.authority import View, named
-from osvc_ha.sentinel.connections import Peer, Silence, links
-from osvc_ha.sentinel.haproxy_push import SOCKET_SECONDS, grant
-from osvc_ha.sentinel.listeners import make_group_id
-from osvc_ha.sentinel.protocol import Refusal
+from osvc_ha.plugins.sentinel.authority import View, named
+from osvc_ha.plugins.sentinel.connections import Peer, Silence, links
+from osvc_ha.plugins.sentinel.haproxy_push import SOCKET_SECONDS, grant
+from osvc_ha.plugins.sentinel.listeners import make_group_id
+from osvc_ha.plugins.sentinel.protocol import Refusal
 from osvc_ha.systems.redis.config import Config
 from osvc_ha.systems.redis.state import Desired
 from osvc_ha.systems.redis.state.replies import number, parse_info

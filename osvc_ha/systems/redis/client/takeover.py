@@ -9,9 +9,9 @@ from osvc_ha.host import Host
 from osvc_ha.machine import distance
 from osvc_ha.planner.errors import ApplyError, ObserveError
 from osvc_ha.planner.types import Step
-from osvc_ha.sentinel.authority import View
-from osvc_ha.sentinel.connections import Command, Peer, Silence, links
-from osvc_ha.sentinel.protocol import Refusal
+from osvc_ha.plugins.sentinel.authority import View
+from osvc_ha.plugins.sentinel.connections import Command, Peer, Silence, links
+from osvc_ha.plugins.sentinel.protocol import Refusal
 from osvc_ha.systems.redis.config import Config
 from osvc_ha.systems.redis.plan import takeover
 from osvc_ha.systems.redis.plan.steps import URGENT, USUAL

@@ -9,8 +9,8 @@ from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.planner.types import Neighbours, Verb
 from osvc_ha.planner.values import joined
-from osvc_ha.sentinel.connections import Silence, links
-from osvc_ha.sentinel.protocol import Reply
+from osvc_ha.plugins.sentinel.connections import Silence, links
+from osvc_ha.plugins.sentinel.protocol import Reply
 from osvc_ha.systems.redis.config import Config
 from osvc_ha.systems.redis.plan import desired
 from osvc_ha.systems.redis.plan.roles import named_master

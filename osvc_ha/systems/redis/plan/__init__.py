@@ -36,7 +36,7 @@ from osvc_ha.cluster.types import Cluster, filled, settings_of, short_name
 from osvc_ha.planner.guard import refuse_unresolved
 from osvc_ha.planner.types import Plan, Verb
 from osvc_ha.planner.values import address, is_address
-from osvc_ha.sentinel.authority import Claim, Grant, View, Vote, authority
+from osvc_ha.plugins.sentinel.authority import Claim, Grant, View, Vote, authority
 from osvc_ha.systems.redis.config import AT_START, Config
 from osvc_ha.systems.redis.state import Actual, Desired
 

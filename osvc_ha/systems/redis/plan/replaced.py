@@ -33,7 +33,7 @@ from dataclasses import dataclass
 from typing import Tuple
 
 from osvc_ha.planner.types import Plan, Step
-from osvc_ha.sentinel.authority import View, authority, named
+from osvc_ha.plugins.sentinel.authority import View, authority, named
 from osvc_ha.systems.redis.state import Actual, Desired, Health, Proxy, Server
 
 from .steps import at_server

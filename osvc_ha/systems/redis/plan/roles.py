@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from enum import Enum
 from typing import Tuple
 
-from osvc_ha.sentinel.authority import named
+from osvc_ha.plugins.sentinel.authority import named
 from osvc_ha.systems.redis.state import Actual, Desired, Health, Sentinel, Server
 
 CHOOSE = 'see "Data that exists" in docs/systems/redis.md'

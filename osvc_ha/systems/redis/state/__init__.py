@@ -15,7 +15,7 @@ from osvc_ha.planner.renewal import Renewal
 from osvc_ha.planner.tuning import InForce, Tuning
 from osvc_ha.planner.types import Verb
 from osvc_ha.planner.values import joined
-from osvc_ha.sentinel.authority import Claim, View, Vote
+from osvc_ha.plugins.sentinel.authority import Claim, View, Vote
 from osvc_ha.systems.redis.config import Config
 
 # What a check finds beside the servers' roles: this node's directory and HAProxies, and the settings in force.

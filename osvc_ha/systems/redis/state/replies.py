@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import Optional
 
 from osvc_ha.planner.values import joined
-from osvc_ha.sentinel.protocol import Reply, spelled
+from osvc_ha.plugins.sentinel.protocol import Reply, spelled
 from osvc_ha.systems.redis.state import NEVER, Health, Seen, Sentinel, Server
 
 WRITTEN = {"aof_last_write_status": "its append-only file", "rdb_last_bgsave_status": "its dump"}

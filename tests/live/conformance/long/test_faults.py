@@ -3,9 +3,9 @@
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from contract import BASIC, SUBJECTS, broken, lacking
 
-from osvc_ha.conformance import CASES, name_of
+from osvc_ha.lab.conformance import CASES, name_of
+from tests.support.calls.contract import BASIC, SUBJECTS, broken, lacking
 
 pytestmark = pytest.mark.timeout(900)
 

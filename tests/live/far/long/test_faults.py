@@ -3,13 +3,13 @@
 import contextlib
 import sys
 
-import cut_scene
 import pytest
 
 from osvc_ha.lab import far_lab
 from osvc_ha.lab.apart import apart
 from osvc_ha.lab.far_scenes import play
 from osvc_ha.lab.processes import Run
+from tests.support.stores import cut_scene
 
 pytestmark = [pytest.mark.skipif(bool(far_lab.why_not()), reason=far_lab.why_not()), pytest.mark.timeout(900)]
 REPLACES = {"20": False, "stall": False, "oneway": False, "move": True, "kill": True, "power": True}

@@ -3,14 +3,14 @@
 import os
 import sys
 
-import containers
 import pytest
-from namespaces import OUTSIDER
-from spanned_nodes import ASK, ECHO, OSVC_HA, SNAPSHOT, describe, each
 
 from osvc_ha.cluster.networks import name_device
 from osvc_ha.host import Host
 from osvc_ha.lab.processes import wait_until
+from tests.support.nodes import containers
+from tests.support.nodes.namespaces import OUTSIDER
+from tests.support.sites.spanned_nodes import ASK, ECHO, OSVC_HA, SNAPSHOT, describe, each
 
 pytestmark = pytest.mark.timeout(600)
 FIXED = "192.168.77.5"

@@ -8,17 +8,27 @@ from pathlib import Path
 
 import pytest
 import redis as redis_py
-from adopted import adopt, engine, images, module, mongo_image, read_config, redis_image, start_old_mongod, start_old_server  # noqa: F401
-from operated import PATIENCE, other_version
-from private_engine import why_no_engine
 from pymongo import MongoClient
 from pymongo.errors import OperationFailure
 
+from osvc_ha.agents.sources.cluster import Source
 from osvc_ha.lab.processes import listening, wait_until
 from osvc_ha.planner.errors import HaError
 from osvc_ha.plugins.adoption import load_adoption
 from osvc_ha.plugins.saving import load_saving
-from osvc_ha.sources.cluster import Source
+from tests.support.clusters.operated import PATIENCE, other_version
+from tests.support.nodes.private_engine import why_no_engine
+from tests.support.stores.adopted import (  # noqa: F401
+    adopt,
+    engine,
+    images,
+    module,
+    mongo_image,
+    read_config,
+    redis_image,
+    start_old_mongod,
+    start_old_server,
+)
 
 # ruff: noqa: F811
 pytestmark = [pytest.mark.timeout(900), pytest.mark.skipif(bool(why_no_engine()), reason=why_no_engine())]

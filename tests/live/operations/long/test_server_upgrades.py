@@ -2,11 +2,11 @@
 
 import pymongo
 import pytest
-from operated import other_version
 
 from osvc_ha.lab.load import start_client, survivors
 from osvc_ha.lab.mongo_program import find_mongod
 from osvc_ha.lab.scenes import run_under
+from tests.support.clusters.operated import other_version
 
 pytestmark = pytest.mark.timeout(500)
 

@@ -3,7 +3,8 @@
 import shutil
 
 import pytest
-from private_engine import why_no_engine
+
+from tests.support.nodes.private_engine import why_no_engine
 
 pytestmark = pytest.mark.timeout(600)
 IMAGE = pytest.param("image", marks=pytest.mark.skipif(bool(why_no_engine()), reason=why_no_engine()))

@@ -1,12 +1,12 @@
 """A backup of PostgreSQL 14 opens although an index needs a preloaded library, as VectorChord's does for Immich."""
 
 import pytest
-from operated import other_version
-from patroni_images import await_container
-from private_engine import running_engine, why_no_engine
 
 from osvc_ha.host import Host
 from osvc_ha.plugins.saving import load_saving
+from tests.support.clusters.operated import other_version
+from tests.support.nodes.private_engine import running_engine, why_no_engine
+from tests.support.stores.patroni_images import await_container
 
 pytestmark = [pytest.mark.timeout(600), pytest.mark.skipif(bool(why_no_engine()), reason=why_no_engine())]
 # pg_stat_statements refuses a call unless it was preloaded, and the planner calls it when it opens this index.

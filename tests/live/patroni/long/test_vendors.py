@@ -1,11 +1,11 @@
 """Images of other vendors, which name their superuser in other ways."""
 
 import pytest
-from patroni_images import ADOPTION, adopt_container, ask, await_container, read_config
-from private_engine import why_no_engine
 
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.plugins.adoption import OldServer
+from tests.support.nodes.private_engine import why_no_engine
+from tests.support.stores.patroni_images import ADOPTION, adopt_container, ask, await_container, read_config
 
 pytestmark = [pytest.mark.timeout(600), pytest.mark.skipif(bool(why_no_engine()), reason=why_no_engine())]
 # As Bitnami's image: a uid without a name, settings outside of the data, and passwords on the socket too.

@@ -5,8 +5,14 @@ from contextlib import contextmanager
 from threading import Event
 
 import pytest
-from operated import PATIENCE
-from patroni_images import (
+
+from osvc_ha.agents.sources.cluster import Source
+from osvc_ha.planner.errors import HaError
+from osvc_ha.plugins.adoption import OldServer
+from osvc_ha.plugins.saving import load_saving
+from tests.support.clusters.operated import PATIENCE
+from tests.support.nodes.private_engine import why_no_engine
+from tests.support.stores.patroni_images import (
     ADOPTION,
     adopt,
     adopt_container,
@@ -17,12 +23,6 @@ from patroni_images import (
     read_config,
     start_adopted,
 )
-from private_engine import why_no_engine
-
-from osvc_ha.planner.errors import HaError
-from osvc_ha.plugins.adoption import OldServer
-from osvc_ha.plugins.saving import load_saving
-from osvc_ha.sources.cluster import Source
 
 pytestmark = [pytest.mark.timeout(600), pytest.mark.skipif(bool(why_no_engine()), reason=why_no_engine())]
 SAVING = load_saving("patroni")

@@ -4,17 +4,17 @@ from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
-from operated import other_version
-from private_engine import running_engine, why_no_engine
 
 from osvc_ha.agents.health import report_health
-from osvc_ha.compose.client import proxy_trial
 from osvc_ha.host import Host
 from osvc_ha.lab.http_programs import DOMAIN, make_certificate
 from osvc_ha.planner.reconcile import reconcile
 from osvc_ha.planner.types import Verb
 from osvc_ha.plugins.findings import Verdict
+from osvc_ha.project.apply import proxy_trial
 from osvc_ha.systems.traefikd import SYSTEM, client, doctor
+from tests.support.clusters.operated import other_version
+from tests.support.nodes.private_engine import running_engine, why_no_engine
 
 pytestmark = [pytest.mark.timeout(600), pytest.mark.skipif(bool(why_no_engine()), reason=why_no_engine())]
 REFUSED_API = "1.11"

@@ -8,7 +8,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from ceph_cluster import processes
+
+from tests.support.folders.ceph_cluster import processes
 
 pytestmark = pytest.mark.timeout(180)
 

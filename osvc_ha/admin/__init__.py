@@ -1,0 +1,1 @@
+"""What a person runs on a service or on a node."""

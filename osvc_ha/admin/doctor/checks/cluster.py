@@ -1,0 +1,306 @@
+"""How the agents behave when nodes lose each other."""
+
+from __future__ import annotations
+
+import math
+from math import ceil
+from typing import Tuple
+
+from osvc_ha.admin.doctor.facts import AgentFacts, Facts
+from osvc_ha.cluster.agent_words import spelled
+from osvc_ha.cluster.timers import Heartbeat
+from osvc_ha.planner.round_trips import NEAR
+from osvc_ha.plugins.findings import Change, Finding, advise, fail, ok, unknown, warn
+
+# 2.1 waits this long before it crashes its own node (daemon/shared.py, NODE.suicide(delay=2)).
+SUICIDE_2 = 2.0
+# 3 waits a third of a constant 5 s, whatever node.ready_period is. Arbitrators add up to two more thirds, because it asks all of them
+# twice: for the number of votes, and for its own (daemon/nmon/main.go, main_cmd.go).
+SUICIDE_3 = 5.0 / 3
+# Beats that may be lost before a peer counts as dead. Both agents' defaults allow three (15 s / 5 s).
+LEAST_BEATS = 3
+# In both agents the newest time stamp wins. Their own loops take about a second.
+SLIGHT, GREAT = 1.0, 5.0
+# Seconds. These timers leave room for nodes that are 500 ms apart, by the rule of `links`.
+# Agent 2.1 keeps its default time-out. When a peer returns, its daemon evaluates every object and asks the container engine, with a lock
+# that the heartbeats need (daemon/monitor.py, merge_rx). That takes 0.4 s on an idle node, and 12 s on one without spare CPU.
+QUICK = {"2.1": Heartbeat(timeout=15.0, interval=1.0), "3": Heartbeat(timeout=5.0, interval=1.0)}
+# By agent: the time-out, and a ready period of up to 4 s.
+SLOW_TAKEOVER = {kind: beat.timeout + 4 for kind, beat in QUICK.items()}
+# For a change of the cluster's config to reach all nodes.
+SPREAD_SECONDS = 5
+
+
+def version(facts: Facts) -> Finding:
+    """All nodes should run one version of one agent. The drivers are tested with 2.1 and 3.0 (docs/guarantees.md)."""
+    if facts.agent is None:
+        return fail(facts.silence, "om daemon start  # on a node with an agent")
+    reported = {name: node.version for name, node in facts.agent.nodes.items() if node.version}
+    if len(set(reported.values())) > 1:
+        return warn(
+            ", ".join(f"{name} {said}" for name, said in sorted(reported.items())), "upgrade the agents to one version, node by node"
+        )
+    silent = sorted(set(facts.agent.nodes) - set(reported))
+    if silent:
+        said = f"agent {facts.agent.kind}; its version is unknown on {', '.join(silent)}"
+        return warn(said, "install a released agent: this build has no version")
+    return ok(f"agent {facts.agent.kind}, version {next(iter(reported.values()))}, on {', '.join(sorted(reported))}")
+
+
+def quorum(facts: Facts) -> Finding:
+    """Quorum is off by default on both agents, and then both sides of a split start the service (2.1: measured; om3: node_keywords.go)."""
+    agent = facts.agent
+    if agent is None:
+        return unknown(facts.silence)
+    if len(agent.members) < 2:
+        return ok("one node")
+    if not agent.quorum:
+        return fail(
+            "cluster.quorum is off: after a network split both sides run every service",
+            spelled(agent.kind, "cluster_set", "cluster.quorum=true"),
+        )
+    if agent.arbitrators:
+        return _arbitrators(agent)
+    if len(agent.members) % 2 == 0:
+        return warn(
+            f"{len(agent.members)} nodes and no arbitrator: after a split into halves neither has a majority, and all nodes crash",
+            _add(agent),
+        )
+    return ok(f"on, {len(agent.members)} nodes, no arbitrator")
+
+
+def _arbitrators(agent: AgentFacts) -> Finding:
+    """Judges by the published status: an arbitrator that is only configured has no vote.
+
+    2.1 ignores an arbitrator without a secret (core/node/node.py, arbitrators). One that is down still counts as a vote that is needed.
+    """
+    reported = {name: node.votes for name, node in sorted(agent.nodes.items()) if node.votes is not None}
+    for arbitrator in sorted(agent.arbitrators):
+        ignoring = [name for name, votes in reported.items() if arbitrator not in votes]
+        if ignoring:
+            needs = "name and secret" if agent.kind == "2.1" else "uri"
+            said = f"arbitrator#{arbitrator} has no vote: {', '.join(ignoring)} ignores it; it needs {needs}"
+            return fail(said, _add(agent, arbitrator))
+        down = [name for name, votes in reported.items() if votes[arbitrator] != "up"]
+        if down:
+            said = f"arbitrator#{arbitrator} is down for {', '.join(down)}: its vote is missing, but still counted"
+            fix = (
+                f"om node ping --node <name of arbitrator#{arbitrator}>"
+                if agent.kind == "2.1"
+                else f"om cluster config get --kw arbitrator#{arbitrator}.uri"
+            )
+            return fail(said, f"{fix}  # on {down[0]}; then start it, or fix the connection to it")
+    if not reported:
+        return ok(f"on, {len(agent.members)} nodes, {len(agent.arbitrators)} arbitrators, whose state the agents do not report")
+    return ok(f"on, {len(agent.members)} nodes, {len(agent.arbitrators)} arbitrators, up")
+
+
+def _add(agent: AgentFacts, name: str = "1") -> str:
+    """Return the fix that adds an arbitrator: on 2.1 a machine with an agent and its secret, on 3 any address that accepts connections."""
+    if agent.kind != "2.1":
+        return spelled(agent.kind, "cluster_set", f"arbitrator#{name}.uri=<host:port of a third place>")
+    words = (f"arbitrator#{name}.name=<a third place with an agent>", f"arbitrator#{name}.secret=<its own cluster.secret>")
+    return spelled(agent.kind, "cluster_set", *words)
+
+
+def ready_period(facts: Facts) -> Finding:
+    """The side with quorum may start services only after the other side has crashed itself.
+
+    The sides notice the split up to one heartbeat interval apart, because each counts from the last beat it received. Measured on 2.1 with
+    ready_period 1 s: the start was decided 0.5 s before the crash.
+    """
+    agent = facts.agent
+    if agent is None:
+        return unknown(facts.silence)
+    if not agent.quorum or len(agent.members) < 2:
+        return ok("not needed: without quorum no node crashes itself")
+    reported = {name: node.ready for name, node in agent.nodes.items() if node.ready is not None}
+    if not reported:
+        return unknown("node.ready_period is unknown")
+    delay = _suicide(agent)
+    least = delay + max((beat.interval for beat in agent.heartbeats.values()), default=5.0)
+    name, ready = min(reported.items(), key=lambda pair: pair[1])
+    said = f"{ready:g} s on {name}; a side without quorum crashes {delay:.3g} s after it notices the split"
+    command = spelled(agent.kind, "node_set", f"node.ready_period={math.ceil(least)}s")
+    fix, own = f"{command}  # on {name}", [Change(command)] * (reported.get(agent.local, least) < least)
+    if ready <= delay:
+        return fail(f"{said}: until then both sides run the services", fix, *own)
+    if ready < least:
+        return warn(f"{said}, and may notice it up to a heartbeat interval later: {least:.3g} s is safe", fix, *own)
+    return ok(f"{ready:g} s, {least:.3g} s needed")
+
+
+def split_action(facts: Facts) -> Finding:
+    """Check what a node without quorum does.
+
+    On agent 3, `disabled` lets the minority keep running what the majority starts. 2.1 only has crash and reboot (nodedict.py).
+    """
+    agent = facts.agent
+    if agent is None:
+        return unknown(facts.silence)
+    disabled = [name for name, node in agent.nodes.items() if node.split == "disabled"]
+    if disabled and agent.quorum:
+        fix = spelled(agent.kind, "node_set", "node.split_action=crash") + f"  # on {', '.join(disabled)}"
+        return fail(f"disabled on {', '.join(disabled)}: these nodes keep running their services without quorum", fix)
+    reported = sorted({node.split for node in agent.nodes.values() if node.split})
+    return ok(", ".join(reported)) if reported else unknown("not told")
+
+
+def stonith(facts: Facts) -> Finding:
+    """Check fencing. Both agents start even if the fencing command fails (2.1: measured; om3: orchestration_started.go)."""
+    agent = facts.agent
+    if agent is None:
+        return unknown(facts.silence)
+    if not agent.stonith and not agent.fenced:
+        return ok("not configured; it would not protect, because both agents continue when it fails")
+    who = ", ".join((*agent.fenced, *(f"[stonith#{name}]" for name in agent.stonith)))
+    if not agent.quorum:
+        return warn(
+            f"{who}: does not protect, because both agents continue when it fails",
+            spelled(agent.kind, "cluster_set", "cluster.quorum=true"),
+        )
+    return warn(
+        f"{who}: does not protect, because both agents continue when it fails; quorum is on", "test each: om node stonith --node <node>"
+    )
+
+
+def heartbeat(facts: Facts) -> Finding:
+    """Both agents' default of 15 s / 5 s allows three lost beats. One lost beat must not make a node look dead."""
+    agent = facts.agent
+    if agent is None:
+        return unknown(facts.silence)
+    if not agent.heartbeats:
+        return (
+            ok("not needed: one node")
+            if len(agent.members) < 2
+            else fail("none configured", spelled(agent.kind, "cluster_set", "hb#1.type=unicast"))
+        )
+    for name, beat in sorted(agent.heartbeats.items()):
+        fix = spelled(agent.kind, "cluster_set", f"{name}.timeout={max(LEAST_BEATS * beat.interval, 1):g}s")
+        said = f"{name}: timeout {beat.timeout:g} s, interval {beat.interval:g} s"
+        if beat.timeout <= beat.interval:
+            return fail(f"{said}: a healthy peer looks dead", fix, Change(fix, shared=True))
+        if beat.timeout < LEAST_BEATS * beat.interval:
+            return warn(f"{said}: fewer than {LEAST_BEATS} lost beats make a peer look dead", fix, Change(fix, shared=True))
+    return ok(", ".join(f"{name} {beat.timeout:g} s / {beat.interval:g} s" for name, beat in sorted(agent.heartbeats.items())))
+
+
+def takeover(facts: Facts) -> Finding:
+    """Check how soon an application is started elsewhere. The stores elect by themselves, and need no quick agent."""
+    agent = facts.agent
+    if agent is None:
+        return unknown(facts.silence)
+    if "application" not in agent.systems or not agent.heartbeats:
+        return ok("not needed: no application may move to this node")
+    quick = QUICK[agent.kind]
+    longest = max(beat.timeout for beat in agent.heartbeats.values())
+    if agent.kind == "2.1" and longest < quick.timeout:
+        said = (
+            f"the heartbeat time-out is {longest:g} s. A busy agent 2.1 sends no heartbeat for longer than that when a peer returns, "
+            "so a healthy node can look dead and crash itself"
+        )
+        timeouts = (f"{name}.timeout={quick.timeout:g}s" for name in sorted(agent.heartbeats))
+        return advise(said, Change(spelled(agent.kind, "cluster_set", *timeouts), shared=True))
+    if facts.slow_encryption:
+        return warn(
+            f"agent 2.1 on {', '.join(facts.slow_encryption)} encrypts its heartbeats without PyCryptodome, "
+            "which takes too much CPU for a beat each second",
+            "apt-get install -y python3-pycryptodome && om daemon restart  # on one node after the other; then osvc-ha doctor --fix --yes",
+        )
+    ready, least = agent.nodes[agent.local].ready or 0.0, ceil(_suicide(agent) + quick.interval)
+    seconds = longest + ready
+    said = f"the agent waits {seconds:g} s before it starts the applications of a lost node"
+    if seconds <= max(SLOW_TAKEOVER[agent.kind], quick.timeout + least):
+        return ok(said)
+    slow = [name for name, beat in sorted(agent.heartbeats.items()) if beat.timeout > quick.timeout or beat.interval > quick.interval]
+    # The interval comes first: with the old interval and the new time-out, a healthy peer would look dead.
+    timers = ([f"{name}.{timer}={getattr(quick, timer):g}s" for name in slow] for timer in ("interval", "timeout"))
+    pause = ceil(max(beat.interval for beat in agent.heartbeats.values())) + SPREAD_SECONDS
+    beats = Change(f" && sleep {pause} && ".join(spelled(agent.kind, "cluster_set", *values) for values in timers), shared=True)
+    return advise(said, *[beats] * bool(slow), Change(spelled(agent.kind, "node_set", f"node.ready_period={least}s")))
+
+
+def frozen(facts: Facts) -> Finding:
+    """A frozen node starts nothing, takes nothing over, and does not crash itself without quorum (2.1: daemon/shared.py)."""
+    if facts.agent is None:
+        return unknown(facts.silence)
+    found = sorted(name for name, node in facts.agent.nodes.items() if node.frozen)
+    if found:
+        return warn(
+            f"{', '.join(found)} frozen: services cannot fail over to it",
+            spelled(facts.agent.kind, "thaw_node") + f"  # on {', '.join(found)}",
+        )
+    return ok("none")
+
+
+def clocks(facts: Facts) -> Finding:
+    """In both agents the newest time stamp wins (configs, orders). The bounds come from each peer's own answer."""
+    if facts.agent is None:
+        return unknown(facts.silence)
+    peers = {name: node.clock for name, node in facts.agent.nodes.items() if name != facts.agent.local}
+    for name, bounds in sorted(peers.items()):
+        if bounds is not None and _surely(bounds) > SLIGHT:
+            low, high = bounds
+            said = f"{name} is {f'at least {low:.1f} s ahead' if low > 0 else f'at least {-high:.1f} s behind'}"
+            return (fail if _surely(bounds) > GREAT else warn)(said, "chronyc makestep  # there, and here")
+    vague = sorted(name for name, bounds in peers.items() if bounds is None or max(-bounds[0], bounds[1]) > GREAT)
+    if vague:
+        return unknown(f"{', '.join(vague)} did not report the time in time", "chronyc tracking  # on each node")
+    return ok(f"{', '.join(sorted(peers))} within {GREAT:g} s of ours" if peers else "one node")
+
+
+def config_dates(facts: Facts) -> Finding:
+    """A clock that was ahead leaves such dates. There is no fix: with earlier dates, the old copy of a node that is away would win."""
+    if facts.agent is None:
+        return unknown(facts.silence)
+    if not facts.postdated:
+        return ok("none is in the future")
+    if len(facts.agent.members) < 2:
+        return ok("one node copies no config")
+    date, file = max((date, file) for file, date in facts.postdated.items())
+    minutes = math.ceil((date - facts.now) / 60)
+    said = f"{file} is dated {minutes} min in the future, so a change by `om` may not reach the other nodes"
+    return warn(
+        said, f"find /etc/opensvc -name '*.conf' ! -path /etc/opensvc/node.conf -newermt now  # change none of these for {minutes} min"
+    )
+
+
+def _surely(bounds: Tuple[float, float]) -> float:
+    return max(bounds[0], -bounds[1], 0.0)
+
+
+def _suicide(agent: AgentFacts) -> float:
+    if agent.kind == "2.1":
+        return SUICIDE_2 + sum(agent.arbitrators.values())
+    return SUICIDE_3 * (3 if agent.arbitrators else 1)
+
+
+# The network between the nodes.
+
+FARTHEST_MS = 250
+# A heartbeat may need a new connection, and TCP repeats a lost request after a second.
+BEAT_TRIPS, REPEAT_SECONDS = 4, 1.0
+
+
+def links(facts: Facts) -> Finding:
+    """Nodes may be 250 ms apart. The agent's timers must leave room for that, and for one lost packet."""
+    agent, found = facts.agent, facts.links
+    if agent is None or found is None:
+        return unknown(facts.silence or "not measured")
+    if not found.measured:
+        return ok("no living node on another machine")
+    said = "; ".join(map(str, found.measured))
+    if any(link.round_trip is None for link in found.measured):
+        return warn(f"{said}: the agent's port is not reached there", "osvc-ha status  # names a broken link; check the VPN and firewalls")
+    for node, mtu in sorted(found.too_large.items()):
+        fix = "ip link set dev <VPN device> mtu 1280  # on every node, and in the VPN's configuration"
+        return warn(f"packets of {mtu} bytes do not reach {node}, although the route's MTU allows them, so replication hangs", fix)
+    longest = max(link.round_trip or 0.0 for link in found.measured)
+    for name, beat in sorted(agent.heartbeats.items()) if longest > 1000 * NEAR else ():
+        least = ceil(2 * beat.interval + REPEAT_SECONDS + BEAT_TRIPS * longest / 1000)
+        if beat.timeout < least:
+            change = Change(spelled(agent.kind, "cluster_set", f"{name}.timeout={least}s"), shared=True)
+            return advise(f"{said}: with {name}.timeout={beat.timeout:g}s a few lost packets make a peer look dead", change)
+    if longest > FARTHEST_MS:
+        return warn(f"{said}: more than {FARTHEST_MS} ms", "tailscale ping <node>  # or the like: does the VPN use a relay?")
+    return ok(said)

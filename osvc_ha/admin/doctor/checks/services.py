@@ -1,0 +1,153 @@
+"""Problems of services with this node: ports, logins, containers, labels, names."""
+
+from __future__ import annotations
+
+import math
+
+from osvc_ha import PROGRAM
+from osvc_ha.admin.doctor.facts import Facts
+from osvc_ha.cluster.agent_words import spelled
+from osvc_ha.cluster.fencing import STOP_WITHOUT_AGENT
+from osvc_ha.cluster.schedules import add_all_weeks, find_longest_pause
+from osvc_ha.planner.measures import spoken
+from osvc_ha.plugins.findings import Change, Finding, advise, fail, ok, unknown, warn
+
+# The day on which the clocks are put back has an hour more.
+LATE_SECONDS = 3900
+
+
+def own_name(facts: Facts) -> Finding:
+    """Check the node's own name.
+
+    Debian's installer maps a machine's name to 127.0.1.1. Agent 3 then sends its heartbeats from there (daemon/hb/hbucast/hbtx.go).
+    """
+    line, fix = facts.own_name
+    if not line:
+        return ok("resolves to an address that the other nodes can reach, or is not in /etc/hosts")
+    if facts.agent is None or facts.agent.kind == "3":
+        return fail(f"/etc/hosts has `{line}`: agent 3's heartbeats do not reach the other nodes", fix)
+    return ok(f"/etc/hosts has `{line}`, which is no problem for agent 2.1")
+
+
+def taken(facts: Facts) -> Finding:
+    """Check that no systemd unit has our ports.
+
+    Debian's packages start their servers after the installation and at each boot. The service's own server then cannot start.
+    """
+    wanted = [port for port in facts.taken if port.service]
+    for claim in wanted or facts.taken:
+        said = f"port {claim.port} of {claim.server}{f' in {claim.service}' if claim.service else ''} is used by {claim.who}"
+        fix = claim.way_out.partition("free it: ")[2] or claim.way_out
+        return fail(said, fix) if claim.service else warn(f"{said}: a service could not use it", fix)
+    return ok("no systemd unit uses a port of our servers")
+
+
+def strangers(facts: Facts) -> Finding:
+    """This node's servers are asked without a login, at the node's own address."""
+    if facts.agent is None:
+        return unknown(facts.silence)
+    if facts.open_ports:
+        return warn("; ".join(facts.open_ports), "osvc-ha doctor  # again after the change")
+    said = "no server that was asked on this node answers without a login"
+    return ok(f"{said}; not asked: {', '.join(facts.unasked)}" if facts.unasked else said)
+
+
+def node_ports(facts: Facts) -> Finding:
+    """Check that only the nodes reach the stores' members, and the ports that containers publish for the ingress."""
+    if facts.agent is None:
+        return unknown(facts.silence)
+    found, kind = facts.node_ports, facts.agent.kind
+    if found.mistakes:
+        return fail("; ".join(found.mistakes.values()), spelled(kind, "edit", path=min(found.mistakes)))
+    if found.error:
+        return fail(found.error, "osvc-ha doctor  # again after the change")
+    said, changes = [], []
+    for service in found.unlabelled:
+        said.append(f"{service.path} publishes port {' '.join(service.ports)} to everybody, past osvc.l4.allow and ufw")
+        changes.append(Change(spelled(kind, "service_set", *service.keywords, path=service.path), shared=True))
+    for path in found.unenforced:
+        said.append(f"this node's firewall rules for {path} are missing or outdated")
+        changes.append(Change(f"{PROGRAM} close-ports {path}"))
+    return advise("; ".join(said), *changes) if said else ok("on this node, members and node ports are closed, or open on purpose")
+
+
+def check_fencing(facts: Facts) -> Finding:
+    """Check that no application would run twice when only its node's daemon ends."""
+    if facts.agent is None:
+        return unknown(facts.silence)
+    if not facts.unfenced:
+        return ok("each application that could run twice has the label " + STOP_WITHOUT_AGENT)
+    commands = (spelled(facts.agent.kind, "service_set", f"env.{STOP_WITHOUT_AGENT}=true", path=path) for path in facts.unfenced)
+    said = f"{', '.join(facts.unfenced)} would run twice if only the agent's daemon of its node died"
+    return advise(said, *(Change(command, shared=True) for command in commands))
+
+
+def labels(facts: Facts) -> Finding:
+    """Return the mistakes from `osvc-ha labels` that prevent a listener, or take a service's port."""
+    if facts.agent is None:
+        return unknown(facts.silence)
+    if facts.labels:
+        return fail("; ".join((*facts.labels, *facts.shared_ports)), "osvc-ha labels")
+    if facts.agent.withheld:
+        said = f"no other node returns the config of {' '.join(facts.agent.withheld)}, so this node has no listener or route for it"
+        # A daemon of agent 3 that did not join keeps the CA that it made at its first start, and the others refuse its questions.
+        return fail(said, "om daemon restart  # on every node, one at a time")
+    if facts.shared_ports:
+        return warn("; ".join(facts.shared_ports), "osvc-ha labels")
+    return ok(f"{len(facts.agent.listeners)} listeners, no mistakes")
+
+
+def env(facts: Facts) -> Finding:
+    """Check that each value of [env] is used: both agents accept any name with --env."""
+    if facts.agent is None:
+        return unknown(facts.silence)
+    if facts.unused:
+        service = facts.unused[0].partition(":")[0]
+        show = f"om {service} print config" if facts.agent.kind == "2.1" else f"om {service} config show"
+        return warn("; ".join(facts.unused), show)
+    return ok("no service with a resource of osvc_ha has an unused value")
+
+
+def backups(facts: Facts) -> Finding:
+    """Judge the backups as in the status of each service. A service without backups is its owner's choice."""
+    if facts.agent is None:
+        return unknown(facts.silence)
+    for verdict in facts.backups:
+        if verdict.warnings():
+            said = "; ".join(f"{each.path}: {line}" for each in facts.backups for line in each.warnings())
+            # Each warning ends with its command.
+            return warn(said, verdict.warnings()[0].split("`")[-2])
+    return ok(
+        "; ".join(f"{verdict.path}: {name} {value}" for verdict in facts.backups for name, value in verdict.facts())
+        or "none is recorded here"
+    )
+
+
+def schedules(facts: Facts) -> Finding:
+    """Check that the agent's next status check, backup and verification of each service is when its schedule says."""
+    if facts.agent is None or facts.runs is None:
+        return unknown(facts.silence or "the agent does not list its schedules")
+    late = [run for run in facts.runs if run.at - facts.now > (find_longest_pause(run.schedule) or math.inf) + LATE_SECONDS]
+    if not late:
+        return ok("each next run is on time")
+    kind, waits = facts.agent.kind, (f"{run.path}: {run.keyword}={run.schedule} runs next in {spoken(run.at - facts.now)}" for run in late)
+    if kind != "3" or any(run.schedule == add_all_weeks(run.schedule) for run in late):
+        return warn("; ".join(waits), f"{spelled(kind, 'restart')}  # after a check of this node's clock")
+    commands = (spelled(kind, "service_set", f"{run.keyword}={add_all_weeks(run.schedule)}", path=run.path) for run in late)
+    return advise(f"{'; '.join(waits)}; agent 3 skips week 53 unless a schedule names it", *(Change(one, shared=True) for one in commands))
+
+
+def podman(facts: Facts) -> Finding:
+    """Check that the agent can read Podman's output.
+
+    Agent 3 expects one object from `podman container inspect --format '{{json .}}'` (rescontainerocibase/executor_args.go).
+    """
+    if facts.agent is None:
+        return unknown(facts.silence)
+    if facts.agent.kind != "3" or not facts.lists:
+        return ok("the agent can read its output, or Podman is not installed")
+    if not facts.agent.podman and facts.agent.services:
+        return ok("the agent cannot read this version's `inspect`, but no service here uses Podman")
+    who = f", as {', '.join(facts.agent.podman)} {'does' if len(facts.agent.podman) == 1 else 'do'}" if facts.agent.podman else ""
+    said = f"agent 3 cannot read this version's `inspect`: a Podman container{who} would run but always look down"
+    return fail(said, "use Docker (type=docker), or the wrapper in docs/doctor.md, Podman")

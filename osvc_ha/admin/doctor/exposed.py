@@ -1,0 +1,94 @@
+"""Finds data services that accept clients without a login at an address other than loopback.
+
+Only this node's own address is tested, at the ports in its services' resources. Nothing is changed.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from typing import Tuple
+
+from osvc_ha.admin.doctor.used import Keywords
+from osvc_ha.agents.sources.surroundings import resolve_addresses
+from osvc_ha.cluster.addresses import address_of, is_loopback
+from osvc_ha.cluster.node_ports import is_private
+from osvc_ha.cluster.types import Cluster
+from osvc_ha.host import Host
+from osvc_ha.planner.errors import ConfigError
+from osvc_ha.planner.registry import find_systems, load_part, load_system
+from osvc_ha.planner.values import joined
+
+PART = "strangers"
+# The systems with a file strangers.py, whose servers can be tested.
+SYSTEMS = find_systems(PART)
+
+
+@dataclass(frozen=True)
+class ServerPort:
+    """One port to test. server: the program. keyword: the one that enables the login."""
+
+    system: str
+    service: str
+    server: str
+    port: int
+    keyword: str
+
+
+def server_ports(system: str, service: str, keywords: Keywords) -> Iterator[ServerPort]:
+    """Yield the ports of one resource."""
+    for port in load_system(system).requires.ports:
+        number = keywords.get(port.keyword, "")
+        if port.login and number.isascii() and number.isdigit():
+            yield ServerPort(system, service, port.server, int(number), port.login)
+
+
+def open_to_strangers(cluster: Cluster, found: Mapping[str, Mapping[str, Tuple[Keywords, ...]]], host: Host) -> Tuple[str, ...]:
+    """Return a sentence for each open server. found: system -> service -> the keywords of its resources here."""
+    address = _own_address(cluster, host)
+    if not address or is_loopback(address):
+        return ()
+    return tuple(
+        f"{server_port.server} of {server_port.service} accepts clients at {joined(address, server_port.port)} without a login; "
+        f"set its {server_port.keyword}"
+        for system, path, keywords in _list_resources(found)
+        if _is_asked(system, path, cluster)
+        for server_port in server_ports(system, path, keywords)
+        if _answers(server_port, address, host)
+    )
+
+
+def list_unasked(cluster: Cluster, found: Mapping[str, Mapping[str, Tuple[Keywords, ...]]], host: Host) -> Tuple[str, ...]:
+    """Return the services with a server that ``open_to_strangers`` does not ask."""
+    address = _own_address(cluster, host)
+    can_ask = bool(address) and not is_loopback(address)
+    unasked = {
+        path
+        for system, path, _ in _list_resources(found)
+        if load_system(system).requires.ports and not (can_ask and _is_asked(system, path, cluster))
+    }
+    return tuple(sorted(unasked))
+
+
+def _list_resources(found: Mapping[str, Mapping[str, Tuple[Keywords, ...]]]) -> Iterator[Tuple[str, str, Keywords]]:
+    for system, services in found.items():
+        for path, resources in services.items():
+            yield from ((system, path, keywords) for keywords in resources)
+
+
+def _is_asked(system: str, path: str, cluster: Cluster) -> bool:
+    """A private store needs no login. The check of the node ports looks at its firewall rules."""
+    return system in SYSTEMS and not (path in cluster.objects and is_private(cluster.objects[path]))
+
+
+def _own_address(cluster: Cluster, host: Host) -> str:
+    try:
+        node = cluster.node(cluster.local)
+        return address_of(node, cluster.resolved or ({} if node.address else resolve_addresses([node.name], host)))
+    except ConfigError:
+        return ""
+
+
+def _answers(server_port: ServerPort, address: str, host: Host) -> bool:
+    asked: bool = load_part(server_port.system, PART).answers(server_port.server, address, server_port.port, host)
+    return asked

@@ -1,0 +1,245 @@
+"""Reads everything that the checks need from the agent and this machine. Unreadable values stay unknown."""
+
+from __future__ import annotations
+
+import contextlib
+import importlib
+import importlib.util
+import os
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from pathlib import Path
+from typing import Dict, Optional, Tuple
+
+from osvc_ha import __version__
+from osvc_ha.admin import install
+from osvc_ha.admin.doctor import PART, network, node, parsing
+from osvc_ha.admin.doctor.backups import verdicts
+from osvc_ha.admin.doctor.certificates import gather_certificates
+from osvc_ha.admin.doctor.checks.cluster import GREAT
+from osvc_ha.admin.doctor.checks.machine import HUGE_PAGES, OVERCOMMIT, SOMAXCONN
+from osvc_ha.admin.doctor.encryption import find_slow_encryption
+from osvc_ha.admin.doctor.exposed import list_unasked, open_to_strangers
+from osvc_ha.admin.doctor.facts import AgentFacts, Bounds, Facts, Kept, NodeFacts, Program, Socket, Watcher
+from osvc_ha.admin.doctor.network import read_links
+from osvc_ha.admin.doctor.node import read_boot
+from osvc_ha.admin.doctor.node_ports import read_node_ports
+from osvc_ha.admin.doctor.runs import read_runs
+from osvc_ha.admin.doctor.unused import unused_values
+from osvc_ha.admin.doctor.used import Settings, Used, used_here
+from osvc_ha.agents.config_files import dated_after
+from osvc_ha.agents.feed import Feed
+from osvc_ha.agents.om import Om, daemon_pid
+from osvc_ha.agents.sockets import find_agent
+from osvc_ha.agents.sources.cluster import Source
+from osvc_ha.cluster.fencing import lacks_fencing
+from osvc_ha.cluster.labels import discover
+from osvc_ha.cluster.needed_ports import clashes
+from osvc_ha.cluster.timers import parse_seconds
+from osvc_ha.host import Host
+from osvc_ha.machine import port_holders, ports
+from osvc_ha.machine.extras import command
+from osvc_ha.machine.secret_files import is_open
+from osvc_ha.planner.errors import HaError, ObserveError
+from osvc_ha.planner.last_check import parse_seen, troubles
+from osvc_ha.planner.registry import SETTINGS, SYSTEMS, find_systems, load_part, load_system
+from osvc_ha.plugins.findings import Finding
+
+RUN = Path("/run/osvc_ha")
+KERNEL = {
+    SOMAXCONN: "/proc/sys/net/core/somaxconn",
+    OVERCOMMIT: "/proc/sys/vm/overcommit_memory",
+    HUGE_PAGES: "/sys/kernel/mm/transparent_hugepage/enabled",
+}
+LISTENER = "listener"
+TYPES = frozenset(f"ha{name}" for name in SYSTEMS)
+# The defaults of agent 2.1 (core/node/nodedict.py).
+DEFAULTS_2 = {"ready_period": "5", "rejoin_grace_period": "90", "split_action": "crash"}
+
+
+def gather(host: Host, settings: Settings, planned: Optional[Used] = None) -> Facts:
+    """Read everything, within a few seconds. ConfigError for a broken install.
+
+    settings: keywords by system, as in settings.yaml. planned: resources that do not exist yet; their programs are checked too.
+    """
+    found = install.find_node(host)
+    facts = Facts(
+        version=__version__,
+        to_install=install.links_to_make(found),
+        files=_files(host),
+        watchers=tuple(_watchers(host)),
+        sysctls=_sysctls(host),
+        absent=_absent(),
+        to_add={name: command(name) for name in _absent()},
+        now=host.now(),
+        own_name=node.own_name(host, ""),
+        lists=node.lists(host),
+        # A copy has the date of the node that has changed it, whose clock may be a little ahead.
+        postdated=dated_after(host.now() + GREAT),
+    )
+    with contextlib.suppress(ObserveError):
+        facts = replace(facts, sockets=_listening(), datagrams=node.datagrams(host))
+    with contextlib.suppress(ObserveError):
+        broken, old = install.driver_state(found)
+        facts = replace(facts, drivers=broken, old_daemon=old)
+    used = Used(settings)
+    if found.om is None:
+        facts = replace(facts, silence="this node has no OpenSVC agent")
+    else:
+        try:
+            facts, used = _agent(facts, found.om, settings, host)
+        except HaError as error:
+            facts = replace(facts, silence=str(error))
+    if planned is not None:
+        used = replace(used, resources={name: (*used.resources.get(name, ()), *planned.resources.get(name, ())) for name in SYSTEMS})
+        # No follower has to run yet.
+        more = set(planned.resources) - {"follow"}
+        facts = replace(facts, agent=facts.agent and replace(facts.agent, systems=tuple(sorted(more.union(facts.agent.systems)))))
+    if facts.agent and facts.agent.kind == "2.1" and "application" in facts.agent.systems:
+        facts = replace(facts, slow_encryption=find_slow_encryption(facts.agent.local, facts.agent.nodes, host))
+    return _of_used(facts, used, host)
+
+
+def _of_used(facts: Facts, used: Used, host: Host) -> Facts:
+    """Add what the keywords in use refer to on this machine."""
+    haproxies = used.all_of("haproxy")
+    named = facts.agent.secret_files if facts.agent else ()
+    return replace(
+        facts,
+        bind=tuple(dict.fromkeys(part.strip() for haproxy in haproxies for part in haproxy["bind"].split(","))),
+        programs=_programs(used, host),
+        rowless=tuple(keyword.usual for name in SYSTEMS for keyword in load_system(name).requires.programs if not keyword.row),
+        kept=tuple(_kept([Path(haproxy["credentials_dir"]) for haproxy in haproxies], (*used.secret_files(), *named))),
+        untold=used.untold,
+        missing_accounts=tuple(node.missing_accounts(used)),
+        taken=node.taken(used, host),
+        own=_own(facts.agent, used, host) if facts.agent else {},
+    )
+
+
+def _agent(facts: Facts, om: Om, settings: Settings, host: Host) -> Tuple[Facts, Used]:
+    """Add the agent's information, and how its services look from outside."""
+    feed = Feed(host)
+    cluster = feed.read()
+    config = om.cluster_config()
+    listeners = discover(cluster, ())
+    agent = parsing.from_cluster(cluster, config, listeners, TYPES)
+    if om.version == "3":
+        agent = parsing.from_v3(agent, feed.status, config)
+    else:
+        written = {**config.get("node", {}), **om.read_node_config().get("node", {})}
+        ready, grace, split = (om.evaluate_node_keyword(name, written) or default for name, default in DEFAULTS_2.items())
+        agent = parsing.from_v2(agent, feed.status, NodeFacts(ready=parse_seconds(ready), grace=parse_seconds(grace), split=split))
+        # Not evaluated: om shows a default of 10, but the daemon takes half the number of CPUs, and at least 2.
+        parallel = written.get("max_parallel", "")
+        agent = replace(agent, parallel=int(parallel) if parallel.isdecimal() else 0)
+    used = used_here(cluster, feed.evaluated, settings)
+    # The firewall's rules also have the last known addresses of silent nodes.
+    addressed = Source(None, "", host, feed).read()
+    problems = (*(problem for problem in listeners.problems if problem.closes), *clashes(cluster, listeners.listeners))
+    return replace(
+        facts,
+        agent=parsing.with_clocks(agent, _clocks(agent, host)),
+        links=read_links(cluster, host),
+        boot=read_boot(agent, host),
+        open_ports=open_to_strangers(cluster, used.services, host),
+        unasked=list_unasked(cluster, used.services, host),
+        node_ports=read_node_ports(addressed, host),
+        unfenced=tuple(path for path, service in sorted(cluster.objects.items()) if lacks_fencing(service)),
+        backups=tuple(verdicts(cluster, used.services, host)),
+        certificates=tuple(gather_certificates(cluster, used.services, host)),
+        unused=unused_values(cluster),
+        runs=read_runs(cluster, host),
+        labels=tuple(dict.fromkeys(problem.message for problem in problems if not problem.shared)),
+        shared_ports=tuple(problem.message for problem in problems if problem.shared),
+    ), used
+
+
+def _clocks(facts: AgentFacts, host: Host) -> Dict[str, Bounds]:
+    """Return the clocks of the peers that answer."""
+    peers = [name for name in facts.nodes if name != facts.local]
+    found: Dict[str, Optional[Bounds]] = {}
+    if facts.kind == "3":
+        found = {name: network.clock_of_v3(name, facts.ports.get(LISTENER, 0), host) for name in peers}
+    else:
+        # With an agent that can only be read with om there is no socket.
+        with contextlib.suppress(HaError):
+            socket = find_agent().socket
+            found = {name: network.clock_of_v2(name, socket, host) for name in peers}
+    return {name: bounds for name, bounds in found.items() if bounds is not None}
+
+
+def _listening() -> Tuple[Socket, ...]:
+    found = {Socket(*where, port_holders.program(pid)) for where, pid in ports.sockets()}
+    return tuple(sorted(found, key=lambda socket: (socket.port, socket.address)))
+
+
+def _files(host: Host) -> Optional[int]:
+    with contextlib.suppress(ObserveError):
+        if limits := host.read(Path(f"/proc/{daemon_pid(host)}/limits")):
+            return parsing.hard_limit(limits)
+    return None
+
+
+def _programs(used: Used, host: Host) -> Dict[str, Tuple[Program, ...]]:
+    """By usual name. For containers, this is the program that a command on this machine would use, if there is one."""
+    found = {}
+    for system, program in ((name, keyword) for name in SYSTEMS for keyword in load_system(name).requires.programs):
+        names = [
+            resource.get(program.keyword, program.usual) for resource in used.resources.get(system, ()) if node.runs_packages(resource)
+        ]
+        asked = dict.fromkeys(names or [used.by_command(system)[program.keyword]])
+        found[program.usual] = tuple(Program(name, _version(name, program.option, host), bool(names)) for name in asked)
+    return found
+
+
+def _own(agent: AgentFacts, used: Used, host: Host) -> Dict[str, Finding]:
+    """Return the findings of the own doctor.py of each system in use."""
+    found: Dict[str, Finding] = {}
+    for name in set(agent.systems) & set(find_systems(PART)):
+        finding = load_part(name, PART).examine(used.resources.get(name, ()), agent.kind, host)
+        if finding is not None:
+            found[name] = finding
+    return found
+
+
+def _version(program: str, option: str, host: Host) -> str:
+    try:
+        done = host.run([program, option])
+    except HaError:
+        return ""
+    return " ".join((done.out or done.err).split()[:3]) if done.code == 0 else ""
+
+
+def _kept(folders: Sequence[Path], named: Sequence[str]) -> Iterator[Kept]:
+    """Yield files with secrets. folders: directories with HAProxy's credentials."""
+    files = [str(path) for folder in folders for path in sorted(folder.glob("*")) if path.is_file()]
+    for path, secret in [(str(SETTINGS), False), *((path, True) for path in dict.fromkeys((*files, *named)))]:
+        with contextlib.suppress(OSError):
+            mode = os.stat(path).st_mode
+            yield Kept(path, mode & 0o7777, is_open(mode), secret)
+
+
+def _absent() -> Dict[str, Tuple[str, ...]]:
+    found = {
+        name: tuple(package for package in load_system(name).requires.packages if importlib.util.find_spec(package) is None)
+        for name in SYSTEMS
+    }
+    return {name: packages for name, packages in found.items() if packages}
+
+
+def _watchers(host: Host) -> Iterator[Watcher]:
+    for file in sorted(RUN.glob("*/watch.json")):
+        with contextlib.suppress(ObserveError):
+            seen = parse_seen(host.read(file))
+            yield Watcher(str(file), seen.pid, seen.pid > 0 and host.alive(seen.pid), seen.looked_at, troubles(seen))
+
+
+def _sysctls(host: Host) -> Dict[str, str]:
+    found = {}
+    for name, file in KERNEL.items():
+        with contextlib.suppress(ObserveError):
+            text = host.read(Path(file))
+            if text is not None:
+                found[name] = text.strip()
+    return found

@@ -1,0 +1,160 @@
+"""The course of a drill: load, one fault, the recovery, and the verdict."""
+
+from __future__ import annotations
+
+import threading
+import time
+from collections.abc import Callable
+from contextlib import suppress
+from typing import List, Optional
+
+from osvc_ha.admin.drill.ledger import Ledger, Op, Outcome
+from osvc_ha.planner.errors import ApplyError, HaError, UnsafePlan
+from osvc_ha.plugins.drills import LONG, SHORT, Store
+from osvc_ha.plugins.holder import start_holder
+from osvc_ha.plugins.target import Target
+
+from .faults import FAULTS, Order
+from .loads import Load
+from .timeline import SKEW, all_events
+from .verdict import Verdict, rates
+
+# One writer of rising numbers, and one reader that compares what it gets with what was acknowledged before it asked.
+
+
+class Traffic:
+    """They work while the context lasts. Times are those of time.monotonic, which no change of the clock moves."""
+
+    def __init__(self, load: Load, rate: float) -> None:
+        self.writes: List[Op] = []
+        self.reads: List[Op] = []
+        self.stale, self.last_error = 0, ""
+        self._load, self._pause = load, 1 / rate
+        self._acknowledged = 0
+        self._ended = threading.Event()
+        self._jobs = [(self._read, self.reads), *([(self._write, self.writes)] if load.writes else [])]
+        self._threads = [threading.Thread(target=self._work, args=job, daemon=True) for job in self._jobs]
+
+    def __enter__(self) -> Traffic:
+        for thread in self._threads:
+            thread.start()
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self._ended.set()
+        for thread in self._threads:
+            thread.join(LONG)
+
+    def flows(self, since: float) -> bool:
+        """Has the last operation of each succeeded, and begun after that time?"""
+        return all(ops and ops[-1].ok and ops[-1].at >= since for _, ops in self._jobs)
+
+    def _write(self, store: Store, number: int) -> None:
+        store.write(number)
+        self._acknowledged = number
+
+    def _read(self, store: Store, number: int) -> None:
+        due = self._acknowledged
+        self.stale += max(store.newest(1), default=0) < due
+
+    def _work(self, operate: Callable[[Store, int], None], ops: List[Op]) -> None:
+        while not self._ended.wait(self._pause):
+            began = time.monotonic()
+            try:
+                with self._load.opened(SHORT) as store:
+                    while not self._ended.is_set():
+                        operate(store, len(ops) + 1)
+                        ops.append(Op(len(ops) + 1, began, time.monotonic() - began, Outcome.OK))
+                        self._ended.wait(began + self._pause - time.monotonic())
+                        began = time.monotonic()
+            except HaError as error:
+                self.last_error = str(error)
+                ops.append(Op(len(ops) + 1, began, time.monotonic() - began, Outcome.ERROR))
+
+
+CALM = 2.0
+Say = Callable[[str], None]
+
+
+def run(target: Target, order: Order, load: Load, rate: float, say: Say) -> Verdict:
+    """Raise HaError when no fault was made."""
+    host = target.host
+    _refuse_second(target, load)
+    words = ["drill", target.path, "--hold", f"--fault={order.kind}", f"--on={order.node}", f"--seconds={order.seconds}"]
+    words += [*(f"--from={peer}" for peer in order.peers), *((load.option, load.where) if load.writes else ())]
+    with start_holder(target, order.node, words) as go_on:
+        with load.opened() as store:
+            store.drop()
+            store.prepare()
+        with Traffic(load, rate) as traffic:
+            if not _served(target, traffic, 5 * CALM):
+                raise ApplyError(f"the clients are not served, so no fault is made: {traffic.last_error}")
+            # Again, for the question may have waited long for its answer.
+            leader = target.leader()
+            zero, epoch = time.monotonic(), host.now()
+            served = _suffer(target, order, traffic, go_on, say)
+        writer, reader = Ledger.of("writer", traffic.writes), Ledger.of("reader", traffic.reads, writes=False)
+        lost = _lost(load, writer)
+        # The holder does that too, unless its node has lost its power.
+        load.tidy()
+    (events, notes), (successor, lacks) = all_events(target), target.state()
+    if abs(jump := host.now() - epoch - (time.monotonic() - zero)) > SKEW:
+        events, notes = [], [f"this node's clock jumped by {jump:+.0f} s, so the stages are left out"]
+    clients = (writer, reader) if load.writes else (reader,)
+    return Verdict(
+        target.path,
+        order.kind,
+        (leader, successor),
+        {ledger.client: round(ledger.outage, 3) for ledger in clients},
+        len(writer.acked),
+        lost,
+        traffic.stale,
+        lacks or ("" if served else f"clients are not served: {traffic.last_error}"),
+        [event._replace(at=round(event.at - epoch, 3)) for event in events if event.at >= epoch],
+        {ledger.client: rates(ledger, zero) for ledger in clients},
+        notes,
+    )
+
+
+def _suffer(target: Target, order: Order, traffic: Traffic, go_on: Callable[[], object], say: Say) -> bool:
+    """Are the clients served in the end?"""
+    host, fault, seconds = target.host, FAULTS[order.kind], order.seconds
+    say(str(order))
+    go_on()
+    host.sleep(fault.lasts)
+    if order.kind == "manual":
+        host.wait(lambda: not traffic.flows(time.monotonic() - CALM) or bool(traffic.last_error), seconds, 0.1)
+    say("clients are served" if _served(target, traffic, seconds) else f"clients are still not served: {traffic.last_error}")
+    say("the fault may end now; waiting until the service is whole")
+    try:
+        go_on()
+    except ApplyError:
+        # A node that was reset has nothing to undo.
+        if not fault.fatal and order.kind != "manual":
+            raise
+    else:
+        if order.kind == "power":
+            raise ApplyError(f"{order.node} has not rebooted, for it lacks CAP_SYS_BOOT; use --fault manual")
+    host.wait(lambda: not target.state()[1], seconds, 1.0)
+    return _served(target, traffic, seconds / 2)
+
+
+def _refuse_second(target: Target, load: Load) -> None:
+    """The lock of another drill may be on another node. Its numbers show it."""
+    with load.opened() as store:
+        before = list(store.newest(1))
+        if before and target.host.wait(lambda: list(store.newest(1)) != before, CALM, 0.1):
+            raise UnsafePlan(f"another drill runs on {target.path}; wait for its end")
+
+
+def _served(target: Target, traffic: Traffic, seconds: float) -> bool:
+    """Not at once: a listener closes only after its checks have failed."""
+    since = time.monotonic() + CALM
+    return target.host.wait(lambda: traffic.flows(since), CALM + seconds)
+
+
+def _lost(load: Load, writer: Ledger) -> Optional[int]:
+    with suppress(HaError), load.opened() as store:
+        # A write that was sent again may be there several times.
+        return len(writer.acked - set(store.newest(4 * len(writer.ops))))
+    return None

@@ -1,0 +1,108 @@
+"""The events of a failover, from the logs of all nodes."""
+
+from __future__ import annotations
+
+import glob
+import json
+import re
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import List, NamedTuple, Tuple
+
+from osvc_ha.cluster.types import short_name
+from osvc_ha.machine.logs import last_lines
+from osvc_ha.machine.parallel import of_each
+from osvc_ha.node.follower.log_lines import parse_line
+from osvc_ha.planner.errors import HaError
+from osvc_ha.plugins.drills import STARTED, Drill, load_drill
+from osvc_ha.plugins.target import Target
+
+from .application import list_entries
+
+FOLLOWERS = "/run/osvc_ha/*/watch.log"
+# A failover's events lie within so many seconds of its promotion, and none is older than this many after the promotion before it.
+AROUND, AFTERMATH = 60.0, 2.0
+# A smaller difference between two clocks cannot be told from the time that an answer takes.
+SKEW = 2.0
+MOST, NODE_SECONDS = 2000, 30.0
+PLACED = re.compile("haproxy: set |traefik: write ")
+TOOK = re.compile(r"(.*?); (.*) \((\d+\.\d+) s\)\Z")
+
+
+class Event(NamedTuple):
+    """Holds one line of a timeline. at: seconds since the epoch. stage: noticed, asked, promoted, proxy moved, DNS moved, or "".
+
+    An application has the stages started and healthy in place of promoted.
+    """
+
+    at: float
+    node: str
+    stage: str
+    text: str
+
+
+def own_events(target: Target, node: str, followers: str) -> List[Event]:
+    """Read the events from this node's logs. followers: a pattern for theirs."""
+    found = list(_of_server(load_drill(target.system.name), target.config, node)) if target.system else []
+    service, logs = target.read().object(target.path), list(map(Path, glob.glob(followers)))
+    if not target.system and service.topology != "flex":
+        found += (Event(at, node, stage, text) for at, stage, text in list_entries(service, logs, target.host))
+    # HAProxy's names have colons for slashes. Those of Traefik have an underscore before the router.
+    routers = re.escape(target.path.replace("/svc/", "_"))
+    named = re.compile(re.escape(target.path).replace("/", "[/:]") + rf"(?![\w.-])|[( ]{routers}_")
+    for log in logs:
+        lines, own = last_lines(log), log.parent.name == short_name(target.path)
+        for line in lines if own else filter(named.search, lines):
+            with suppress(ValueError):
+                found.extend(event for event in _of_follower(node, *parse_line(line), not target.system) if own or event.stage)
+    return sorted(found)[-MOST:]
+
+
+def _of_server(drill: Drill, config: object, node: str) -> Iterator[Event]:
+    for line in filter(re.compile("|".join(drill.stages)).search, last_lines(drill.log(config))):
+        with suppress(ValueError, LookupError, TypeError):
+            at, text = drill.parse(line)
+            yield Event(at, node, next(stage for pattern, stage in drill.stages.items() if re.search(pattern, line)), text)
+
+
+def _of_follower(node: str, at: float, logger: str, text: str, placed: bool = False) -> Iterator[Event]:
+    """placed: the proxies follow the service's placement, and not a leader."""
+    took = TOOK.match(text) if logger.endswith(".takeover") else None
+    if took:
+        # The line is written when all is done.
+        yield Event(at - float(took[3]), node, "noticed", took[1])
+        yield Event(at - float(took[3]) + 0.001, node, "" if took[2].startswith("nothing is asked") else "asked", took[2])
+    elif logger.endswith(".fast_path") and "failed" not in text and "refuses" not in text:
+        yield Event(at, node, "proxy moved", text.partition(": ")[2])
+    elif placed and PLACED.match(text):
+        yield Event(at, node, "proxy moved", text)
+    else:
+        yield Event(at, node, "DNS moved" if re.match("dns: (create|update|delete) ", text) else "", text)
+
+
+def all_events(target: Target) -> Tuple[List[Event], List[str]]:
+    """Return those of the service's nodes, in order; and a sentence for each node that is missing or has another time."""
+    notes = []
+
+    def ask(node: str) -> List[Event]:
+        try:
+            reported = json.loads(target.ask(node, ("timeline", target.path, "--own"), seconds=NODE_SECONDS))
+            ahead = reported["now"] - target.host.now()
+            if abs(ahead) > SKEW:
+                notes.append(f"the clock of {node} differs by {ahead:+.0f} s; its times are corrected, roughly")
+            return [Event(at - ahead * (abs(ahead) > SKEW), *rest) for at, *rest in reported["events"]]
+        except (HaError, ValueError, LookupError, TypeError) as error:
+            notes.append(f"the logs of {node} are missing ({' '.join(str(error).split())}); see --via")
+            return []
+
+    return sorted(event for events in of_each(ask, target.read().object(target.path).scope).values() for event in events), sorted(notes)
+
+
+def last_failover(events: Sequence[Event]) -> List[Event]:
+    """Return the events around the last promotion, or the last start of an application."""
+    times = [event.at for event in events if event.stage in ("promoted", STARTED)]
+    if not times:
+        return []
+    since = max([times[-1] - AROUND, *(at + AFTERMATH for at in times if at + AFTERMATH < times[-1])])
+    return [event for event in events if since <= event.at <= times[-1] + AROUND]

@@ -1,0 +1,172 @@
+"""Installs osvc_ha's hooks, templates and drivers on a node: observe, plan, apply, observe again.
+
+places.py has the paths, plan.py decides (pure), client.py reads and writes. docs/install.md lists what is installed where.
+"""
+
+from __future__ import annotations
+
+import os
+from dataclasses import dataclass, replace
+from typing import Callable, Dict, Optional, Tuple
+
+from osvc_ha import __version__
+from osvc_ha.admin.install import client, drivers
+from osvc_ha.admin.install.places import AgentPython, agent_python, find_places
+from osvc_ha.admin.install.plan import desired, desired_gone, foreign, notes, plan
+from osvc_ha.admin.install.state import Actual, Desired, Places
+from osvc_ha.agents.feed import Feed
+from osvc_ha.agents.om import Om, find_om
+from osvc_ha.agents.sockets import find_agent, local_name
+from osvc_ha.cluster.types import full_path
+from osvc_ha.host import Host
+from osvc_ha.planner.errors import ApplyError, HaError
+from osvc_ha.planner.types import Plan, Step
+
+__all__ = ["Answer", "Node", "carry_out", "driver_state", "find_node", "links_to_make", "look"]
+
+
+@dataclass(frozen=True)
+class Node:
+    """This machine: its paths, its agent's ``om``, and agent 2.1's Python."""
+
+    places: Places
+    om: Optional[Om]
+    python: Optional[AgentPython]
+    host: Host
+
+    @property
+    def agent(self) -> str:
+        """2.1, 3, or "" for none."""
+        return self.om.version if self.om else ""
+
+
+@dataclass(frozen=True)
+class Answer:
+    """The result. steps: to do, or done. foreign: files in the way. drivers: driver -> agent 2.1's import error, "" if it has none.
+
+    silent: the agent does not answer.
+    """
+
+    steps: Plan
+    foreign: Tuple[str, ...]
+    drivers: Dict[str, str]
+    notes: Tuple[str, ...] = ()
+    silent: bool = False
+
+    @property
+    def broken(self) -> Tuple[str, ...]:
+        """Drivers that agent 2.1 cannot import. It would silently drop their resources."""
+        return tuple(f"{name}: agent 2.1 cannot import it: {error}" for name, error in self.drivers.items() if error)
+
+
+def find_node(host: Host) -> Node:
+    """Find the agent and all paths. HaError when the agent cannot be identified."""
+    python = agent_python(host)
+    om = find_om(host, python.root)
+    places = find_places()
+    if om is None or om.version != "2.1":
+        return Node(replace(places, drivers={}), om, None, host)
+    return Node(replace(places, agent_root=python.root), om, python, host)
+
+
+def look(node: Node, gone: bool) -> Answer:
+    """The steps to do, without doing them. gone: for an uninstall. May raise ObserveError."""
+    wanted = _wanted(node, gone)
+    actual = _observe(node, wanted)
+    return _answer(node, wanted, actual, plan(actual, wanted, node.places))
+
+
+def carry_out(node: Node, gone: bool, report: Callable[[Step], None]) -> Answer:
+    """Do the steps; the answer lists them. ApplyError names the step that failed; earlier ones stay done."""
+    wanted = _wanted(node, gone)
+    actual = _observe(node, wanted)
+    todo = plan(actual, wanted, node.places)
+    files = tuple(step for step in todo if step.do in client.FILES)
+    if files and not gone:
+        # The import of the drivers can only be tested now. The label tells the other nodes the result.
+        _take(files, node, report)
+        actual = replace(actual, drivers=_import_errors(node))
+        reported = tuple(step for step in plan(actual, wanted, node.places) if step.do not in client.FILES)
+        _take(reported, node, report)
+        todo = (*files, *reported)
+    else:
+        _take(todo, node, report)
+    if files:
+        # pip syncs nothing, and a hook that a power cut has emptied would leave the cluster frozen.
+        os.sync()
+    after = replace(client.observe(node.places, node.om, node.host), drivers=actual.drivers)
+    left = plan(after, wanted, node.places)
+    if left:
+        raise ApplyError("steps are still needed after the install: " + "; ".join(step.line for step in left))
+    return _answer(node, wanted, after, todo)
+
+
+def _take(steps: Plan, node: Node, report: Callable[[Step], None]) -> None:
+    for step in steps:
+        report(step)
+        try:
+            client.apply(step, node.places, node.om)
+        except HaError as error:
+            raise ApplyError(f"{step.do} {step.on}: {error}") from error
+
+
+def _wanted(node: Node, gone: bool) -> Desired:
+    return desired_gone(node.places) if gone else desired(node.places, node.agent, __version__)
+
+
+def _observe(node: Node, wanted: Desired) -> Actual:
+    actual = client.observe(node.places, node.om, node.host)
+    # Drivers can only be imported after their links exist.
+    ready = not wanted.gone and not any(step.do == "link" for step in plan(actual, wanted, node.places))
+    return replace(actual, drivers=_import_errors(node)) if ready else actual
+
+
+def _import_errors(node: Node) -> Dict[str, str]:
+    return drivers.import_errors(node.python, node.places.drivers, node.host) if node.python else {}
+
+
+def _answer(node: Node, wanted: Desired, actual: Actual, steps: Plan) -> Answer:
+    reported = notes(actual, wanted) + (() if wanted.gone else _old_daemon(node))
+    return Answer(steps, foreign(actual, wanted, node.places), dict(actual.drivers), reported, bool(actual.silence))
+
+
+def links_to_make(node: Node) -> Tuple[str, ...]:
+    """Return the missing or wrong links, one sentence each. The agent is not asked. May raise ObserveError."""
+    wanted, actual = _wanted(node, False), client.observe(node.places, None, node.host)
+    return (*(f"{step.on}: {step.why}" for step in plan(actual, wanted, node.places)), *foreign(actual, wanted, node.places))
+
+
+def driver_state(node: Node) -> Tuple[Optional[Dict[str, str]], str]:
+    """Return agent 2.1's import errors by driver (None with another agent), and a reason to restart its daemon. May raise ObserveError."""
+    if node.python is None:
+        return None, ""
+    return drivers.import_errors(node.python, node.places.drivers, node.host), "".join(_old_daemon(node))
+
+
+def _old_daemon(node: Node) -> Tuple[str, ...]:
+    """Does the daemon of agent 2.1 still use older drivers?
+
+    It imports a service's drivers when it first loads the service's config, and keeps them until it ends (utilities/drivers.py:
+    importlib.import_module does not read a file twice).
+    """
+    if node.om is None or node.places.agent_root is None or node.places.site is None:
+        return ()
+    try:
+        feed = Feed(node.host)
+        users = drivers.users_of(feed.read(), node.places.drivers)
+        if not users:
+            return ()
+        started = float(feed.status["listener"]["created"])
+        reported = feed.status["monitor"]["nodes"][local_name()]["services"]["config"]
+        edited = {full_path(path): float(about["updated"]) for path, about in reported.items()}
+    except (HaError, KeyError, TypeError, ValueError):
+        # Without a running daemon there is no old driver in memory.
+        return ()
+    links = (node.places.agent_root / "osvc_ha", *(node.places.site / name for name in node.places.drivers))
+    changed = drivers.newest(node.places.package, links)
+    if changed <= started:
+        return ()
+    users = drivers.known_before(users, changed, edited, find_agent().socket.parent.parent, node.host)
+    if not users:
+        return ()
+    return (f"the agent's daemon still uses older drivers for {', '.join(users)}; restart it: om daemon restart",)

@@ -1,0 +1,81 @@
+"""Waits for a container of another service, on whichever node it runs. Each wait ends, and none fails the start."""
+
+from __future__ import annotations
+
+import json
+import os
+import shlex
+from collections.abc import Callable
+from contextlib import suppress
+from typing import Any, NamedTuple, Tuple
+
+from osvc_ha.agents.sources.containers import inspect
+from osvc_ha.cluster.conventions import STARTED_FILE, locate_application
+from osvc_ha.cluster.types import Cluster
+from osvc_ha.host import Host
+from osvc_ha.machine.ssh import ssh_to
+from osvc_ha.planner.errors import HaError
+
+# The conditions of `depends_on`.
+STARTED, HEALTHY, COMPLETED = "started", "healthy", "completed"
+EVERY, ASK_SECONDS = 0.5, 5.0
+# The container's own retries usually end the wait sooner.
+HEALTH_SECONDS = 600.0
+# The states of a wait. BUSY: the container runs, and is on its way.
+MET, BUSY, ABSENT, HOPELESS = "is ready", "is not ready yet", "does not run", "cannot run now"
+
+
+class Dependency(NamedTuple):
+    """Names a container by its service and its name in the engine."""
+
+    path: str
+    container: str
+    condition: str
+
+
+def await_container(dependency: Dependency, seconds: float, read: Callable[[], Cluster], host: Host) -> str:
+    """Return what is lacking at the end of the wait; "" if nothing is. seconds: for which the container may be absent."""
+    began = host.monotonic()
+    while True:
+        state = ABSENT
+        with suppress(HaError, ValueError):
+            state = _examine(dependency, read(), host)
+        if state in (MET, HOPELESS) or host.monotonic() - began >= (HEALTH_SECONDS if state == BUSY else seconds):
+            return "" if state == MET else f"{dependency.container} of {dependency.path} {state}"
+        host.sleep(EVERY)
+
+
+def _examine(dependency: Dependency, cluster: Cluster, host: Host) -> str:
+    service = cluster.objects.get(dependency.path)
+    if service is None:
+        # The agents forget a service whose nodes are all lost.
+        return HOPELESS
+    scope = [node for node in service.scope if node in cluster.alive() and (service.topology != "flex" or node == cluster.local)]
+    if not scope:
+        return HOPELESS
+    if not (nodes := [node for node in scope if cluster.runs(service.path, node)]):
+        has_failed = any(instance.state.endswith("failed") for instance in service.instances.values())
+        return HOPELESS if has_failed and not cluster.standbys(service.path) else ABSENT
+    # The container may be ready long before its service, which may even wait for the caller.
+    state, is_started = _read_state(dependency, nodes[0], cluster, host)
+    return MET if is_started and dependency.condition != HEALTHY else _judge_state(state, dependency.condition)
+
+
+def _read_state(dependency: Dependency, node: str, cluster: Cluster, host: Host) -> Tuple[Any, bool]:
+    """Also return whether all containers of its service have been started. One that has ended may be gone by then."""
+    mark = f"{locate_application(dependency.path)}/{STARTED_FILE}"
+    if node == cluster.local:
+        return inspect("docker", "container", dependency.container, host).get("State", {}), os.path.exists(mark)
+    line = shlex.join(("docker", "container", "inspect", "--format={{json .State}}", dependency.container))
+    done = host.run([*ssh_to(node), f"{line}; test -e {shlex.quote(mark)}"], ASK_SECONDS)
+    return json.loads(done.out.strip() or "{}"), done.code == 0
+
+
+def _judge_state(state: Any, condition: str) -> str:
+    if not state.get("Running"):
+        return MET if condition != HEALTHY and (state.get("Status"), state.get("ExitCode")) == ("exited", 0) else ABSENT
+    health = (state.get("Health") or {}).get("Status", "healthy")
+    if condition == STARTED or (condition == HEALTHY and health == "healthy"):
+        return MET
+    # An unhealthy container is restarted, so it counts like one that is absent.
+    return ABSENT if health == "unhealthy" else BUSY

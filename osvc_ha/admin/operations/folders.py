@@ -1,0 +1,89 @@
+"""Gives a service a replicated folder, from one of three templates, or takes it away. Pure."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+
+from osvc_ha.admin.operations.creation import claimed_ports
+from osvc_ha.cluster.conventions import COPIES, SNAPSHOTS, locate_folder
+from osvc_ha.cluster.types import Cluster, Sections
+from osvc_ha.planner.errors import ConfigError
+
+WAY = re.compile(f"{COPIES}|{SNAPSHOTS}|drbd:[1-9][0-9]{{0,5}}[MGT]")
+# The ways in which the active node sends its changes. AUTO lets an import choose between them.
+SENT, AUTO = (COPIES, SNAPSHOTS), "auto"
+TEMPLATES = ("folder-copies", "folder-snapshots", "folder-drbd")
+DRIVERS = "app#0drivers"
+
+
+def data_of(path: str) -> str:
+    """Return where the templates have a service's files."""
+    return f"{locate_folder(path)}/data"
+
+
+def way_of(config: Sections) -> str:
+    """Return how a service's folder is replicated; "" without one."""
+    env, keys = config.get("env", {}), config.get("fs#0folder")
+    if keys is None:
+        return ""
+    if keys.get("method") == SNAPSHOTS or f"method={SNAPSHOTS}" in keys.get("blocking_pre_start", ""):
+        return SNAPSHOTS
+    return f"drbd:{env.get('size')}" if "minor" in env else COPIES
+
+
+class Folders:
+    """Makes the configs of folders, each DRBD device with its own number and port."""
+
+    def __init__(self, cluster: Cluster, templates: Mapping[str, Sections]) -> None:
+        self._cluster, self._templates, ports = cluster, templates, set(claimed_ports(cluster))
+        self._minors = (str(minor) for minor in range(100, 1000) if 7000 + minor not in ports)
+
+    def config(self, path: str, way: str, home: str) -> Sections:
+        """Return a service with nothing but the folder. Values that the folder has already stay."""
+        kind, _, size = way.partition(":")
+        template, earlier = self._templates[f"folder-{kind}"], self._cluster.objects.get(path)
+        env = dict(template["env"])
+        if earlier and way_of(earlier.config) == way:
+            if earlier.env.get("folder") != env["folder"]:
+                raise ConfigError(
+                    f"{path} has its folder in {earlier.env.get('folder')}, and not in the usual place; copy the files by hand"
+                )
+            env.update({key: value for key, value in earlier.env.items() if key in env})
+        elif size:
+            others = [node for node in self._cluster.alive() if node != home]
+            if not others:
+                raise ConfigError(f"{path}: DRBD needs a second node; run this on a node of the cluster")
+            env.update(nodes=f"{home} {others[0]}", size=size, minor=next(self._minors))
+        return {**template, "env": env}
+
+
+def merged(service: Sections, folder: Sections) -> Sections:
+    """Return a service with the resources, values and nodes of a folder."""
+    found = dict(service)
+    for name, keys in folder.items():
+        own = f"{name}folder" if name == DRIVERS and name in service else name
+        found[own] = {**found.get(own, {}), **keys}
+    return dict(sorted(found.items(), key=lambda section: section[0] == "env"))
+
+
+def with_copy(service: Sections, folder: Sections, source: str, target: str) -> Sections:
+    """Return a service with a folder, and with the copy's path wherever it has named the original."""
+    named = re.compile(rf"""(?<![^\s='"]){re.escape(source)}(?![^\s/:,'"])""")
+    renamed = {name: {key: named.sub(target, value) for key, value in keys.items()} for name, keys in service.items()}
+    if way_of(service):
+        return renamed
+    if service and renamed == service:
+        raise ConfigError(f"the service's config does not name {source}, so it would not use the copy; write that path there in full")
+    if clashing := sorted(service.get("env", {}).keys() & folder["env"].keys() - {"nodes", "agent"}):
+        raise ConfigError(f"the folder needs {', '.join(clashing)} in the service's [env]; rename the service's own")
+    return merged(renamed, folder)
+
+
+def without_folder(service: Sections, folder: Sections, node: str) -> Sections:
+    """Return a service that stays on one node, without what a folder's template has added. Values that it still uses stay."""
+    found = {name: keys for name, keys in service.items() if name not in ("fs#0folder", "app#0folder", "app#0active")}
+    found = {name: keys for name, keys in found.items() if not (name.startswith(DRIVERS) and "hafolder" in keys.get("check", ""))}
+    texts = " ".join(value for keys in found.values() for value in keys.values())
+    env = {key: value for key, value in found.get("env", {}).items() if key not in folder["env"] or f"{{env.{key}}}" in texts}
+    return {**found, "DEFAULT": {**found["DEFAULT"], "nodes": "{env.nodes}"}, "env": {**env, "nodes": node}}

@@ -1,0 +1,322 @@
+"""Gives the agents orders about whole services, and waits for each result."""
+
+from __future__ import annotations
+
+import shlex
+import tempfile
+import threading
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from copy import copy
+from functools import partial
+from itertools import count
+from typing import Dict
+
+from osvc_ha.agents.config_files import config_file, superseding
+from osvc_ha.agents.monitors import reports_in
+from osvc_ha.agents.om import is_taken, reason_of
+from osvc_ha.agents.service_login import SETTLE_SECONDS, Sec
+from osvc_ha.agents.sources.cluster import Source
+from osvc_ha.agents.sources.shared import SharedSource
+from osvc_ha.cluster.agent_words import WORDS, spelled
+from osvc_ha.cluster.config_text import text_of
+from osvc_ha.cluster.reasons import of_instances
+from osvc_ha.cluster.stores import identity_of
+from osvc_ha.cluster.types import Cluster, Object, Sections
+from osvc_ha.host import Completed, Host
+from osvc_ha.machine.parallel import of_each
+from osvc_ha.machine.ssh import ssh_to
+from osvc_ha.planner.errors import ApplyError, NotConverged, UnsafePlan
+
+EVERY = 0.5
+AT_ONCE = 4
+# For orders that mostly wait until the nodes have heard of each other.
+WAITING_AT_ONCE = 12
+# An agent refuses an order while it works on the one before.
+BUSY_SECONDS = 60.0
+# After its effect, an order lasts until each node has heard of that.
+ENDING_SECONDS, NUDGE_SECONDS = 15.0, 4.0
+RESTING = {"down", "stdby up", "stdby down", "n/a"}
+
+
+def refuse_unready(cluster: Cluster) -> None:
+    """Raise UnsafePlan unless every node takes orders."""
+    for node in (node for node in map(cluster.node, sorted(cluster.nodes)) if not node.alive or node.frozen):
+        raise UnsafePlan(f"{node.name} is {'frozen' if node.alive else 'down'}, so nothing was changed; `osvc-ha status` has the remedy")
+
+
+def would_provision_twice(service: Object) -> bool:
+    """Would the order `provision` start a second copy? It starts the instance of the first node, wherever the service runs."""
+    return service.topology != "flex" and service.placed() not in ((), service.scope[:1])
+
+
+def _list_unprovisioned_standbys(service: Object) -> list[str]:
+    """Return the nodes whose instance does not run, and is not provisioned or has failed to be."""
+    standbys = (instance for instance in service.instances.values() if not instance.up)
+    return sorted(instance.node for instance in standbys if not instance.provisioned or instance.state == "provision failed")
+
+
+class Orders:
+    """Runs `om` on this node. seconds: the time limit for each step. say: shows progress. given: the commands of ``act`` and ``give``."""
+
+    def __init__(self, seconds: float, say: Callable[[str], None], host: Host) -> None:
+        self._reader, self._shown = SharedSource(Source(None, "", host), host), ""
+        self.read, self.seconds, self.say, self.host = self._reader.read, seconds, say, host
+        cluster = self._reader.source.read_joined()
+        self.local, self.agent = cluster.local, cluster.agent
+        self.given: list[str] = []
+
+    def for_each(self, order: Callable[[Orders, str], None], paths: Iterable[str], what: str = "working", at_once: int = AT_ONCE) -> None:
+        """Give one order for several services, a few at a time. One failure does not hold up the others.
+
+        what: for more than a few services, one line with this word and a count stands for all their steps.
+        """
+        todo, ended, counting = tuple(paths), count(1), threading.Lock()
+        is_many = len(todo) > AT_ONCE
+
+        def give(path: str) -> None:
+            own = copy(self)
+            own.given, own.say = [], (lambda line: None) if is_many else self.say
+            order(own, path)
+            if is_many:
+                with counting:
+                    done = next(ended)
+                    self.say(f"{what}: {done} of {len(todo)} services" + ("\r" if done < len(todo) else ""))
+
+        with ThreadPoolExecutor(at_once) as pool:
+            given = [pool.submit(give, path) for path in todo]
+        for result in given:
+            result.result()
+
+    def quietly(self) -> Orders:
+        """Return orders that show no progress."""
+        own = copy(self)
+        own.given, own.say = [], lambda line: None
+        return own
+
+    def patiently(self) -> Orders:
+        """Return orders that no signal interrupts."""
+        own = copy(self)
+        own.host = Host()
+        return own
+
+    def attempt(self, argv: Sequence[str], node: str = "", seconds: float = 0) -> Completed:
+        """Run a program here, or on another node."""
+        return self.host.run(argv if node in ("", self.local) else [*ssh_to(node), shlex.join(argv)], seconds or self.seconds)
+
+    def run(self, argv: Sequence[str], node: str = "", seconds: float = 0) -> str:
+        """Return the output of a program that has to succeed."""
+        done = self.attempt(argv, node, seconds)
+        if done.code:
+            raise ApplyError(f"{node}{node and ': '}{shlex.join(argv)}: {reason_of(done)}")
+        return done.out
+
+    def finish(self, argv: Sequence[str], node: str = "") -> None:
+        """Run a program that has to succeed, and that no interruption of this command may cut short."""
+        self.host.sleep(0)
+        self.patiently().run(argv, node)
+
+    def act(self, path: str, what: str, node: str = "", *options: str) -> None:
+        """Have one node's agent act on its instance, without waiting for the cluster to agree. what: a key of WORDS."""
+        argv = ["om", path, *WORDS[self.agent][what], *options]
+        self.await_copied(path, {self.local, node or self.local})
+        self.say(f"{node or self.local}: {shlex.join(argv)}")
+        self.finish(argv, node)
+        self.given.append(f"{spelled(self.agent, what, *options, path=path)}  # on {node or self.local}")
+
+    def give(self, argv: Sequence[str]) -> None:
+        """Run one command of `om PATH`. Agent 3 refuses the next one until each node has reported the service."""
+
+        def is_known() -> bool:
+            cluster = self.read()
+            service = cluster.objects.get(argv[1])
+            return service is not None and bool(service.scope) and service.instances.keys() >= {*service.scope} & {*cluster.alive()}
+
+        self.say(shlex.join(argv))
+        if argv[2] == "create":
+            self.finish(argv)
+        elif not self.host.wait(lambda: is_taken(argv[2], self.attempt(argv)), BUSY_SECONDS, 4 * EVERY):
+            self.run(argv)
+        self.given.append(shlex.join(argv))
+        self.host.wait(is_known, self.seconds, EVERY)
+
+    def _states(self, path: str) -> Dict[str, str]:
+        instances = sorted(self.read().object(path).instances.items())
+        states = {node: instance.avail if instance.state == "idle" else instance.state for node, instance in instances}
+        if self._shown != (line := f"{path}: {', '.join(map(' '.join, states.items()))}"):
+            self.say(line)
+        self._shown = line
+        return states
+
+    def _await(self, path: str, goal: str, reached: Callable[[set[str]], bool]) -> None:
+        nudged = [self.host.monotonic()]
+
+        def is_reached() -> bool:
+            states = set(self._states(path).values())
+            if self.host.monotonic() > nudged[0] + NUDGE_SECONDS:
+                nudged[0] = self.host.monotonic()
+                self._nudge_lone_instance(path)
+            if any(state.endswith("failed") for state in states):
+                cluster = self.read()
+                reasons = of_instances(cluster.object(path), cluster, reports_in(cluster.agent, self._reader.source.status, cluster.local))
+                said = (f"{reason.node}: {reason.why}{reason.command and f' (`{reason.command}`)'}" for reason in reasons)
+                raise ApplyError(f"{path}: {'; '.join(said)}")
+            return reached(states)
+
+        if not self.host.wait(is_reached, self.seconds, EVERY):
+            raise NotConverged(f"{self._shown}: not {goal} after {self.seconds:g} s; see `osvc-ha status {path}`, and repeat this command")
+
+    def _nudge_lone_instance(self, path: str) -> None:
+        """Agent 3 leaves an order that comes during an evaluation until its next event, and without peers there may be none."""
+        instances = self.read().object(path).instances.values()
+        for instance in (one for one in instances if len(instances) == 1 and one.ordered and one.state == "idle"):
+            self.attempt(["om", path, *WORDS[self.agent]["instance_status"]], instance.node)
+
+    def await_up(self, path: str) -> None:
+        """Wait until a service runs, and the agents have nothing more to do."""
+        others = set() if self.read().object(path).topology == "flex" else RESTING
+        self._await(path, "up", lambda states: states - others == {"up"})
+        self._await_end_of_order(path)
+
+    def _await_end_of_order(self, path: str) -> None:
+        """Agent 3 would reject the user's next command. The order has had its effect, so a node that still holds it is no error."""
+        self.host.wait(lambda: not self.read().object(path).is_ordered, ENDING_SECONDS, EVERY)
+
+    def _abort(self, path: str) -> None:
+        """The agents refuse this when they hold no order."""
+        if not self.attempt(argv := ["om", path, "abort"]).code:
+            self.given.append(shlex.join(argv))
+
+    def clear(self, path: str) -> None:
+        """Have the agents forget that an action on a service has failed."""
+
+        def has_failed() -> bool:
+            return any(state.endswith("failed") for state in self._states(path).values())
+
+        if has_failed():
+            self._abort(path)
+            self.give(["om", path, "clear"])
+            self.host.wait(lambda: not has_failed(), SETTLE_SECONDS, EVERY)
+
+    def start(self, path: str) -> None:
+        """Start a service, and provision it where it is not."""
+        standbys = _list_unprovisioned_standbys(self.read().object(path))
+        self.clear(path)
+        service = self.read().object(path)
+        if would_provision_twice(service):
+            # A new instance is frozen.
+            for what in ("provision_standby", "thaw_instance"):
+                of_each(partial(self.act, path, what), standbys)
+        elif not all(instance.provisioned for instance in service.instances.values()):
+            self.give(["om", path, "provision"])
+        elif not service.placed():
+            self.give(["om", path, "start"])
+        self.await_up(path)
+
+    def stop(self, path: str) -> None:
+        """Stop a service on all nodes."""
+        self.clear(path)
+        if set(self._states(path).values()) - RESTING:
+            self.give(["om", path, "stop"])
+            self._await(path, "stopped", RESTING.issuperset)
+
+    def freeze(self, path: str) -> None:
+        """Keep the agents from starting anything of a service."""
+        self._set_frozen(path, "freeze", True)
+
+    def thaw(self, path: str) -> None:
+        """Leave a service to the agents again."""
+        self._set_frozen(path, WORDS[self.agent]["thaw"][0], False)
+        self._await_end_of_order(path)
+
+    def _set_frozen(self, path: str, word: str, frozen: bool) -> None:
+        def is_set() -> bool:
+            return all(instance.frozen == frozen for instance in self.read().object(path).instances.values())
+
+        if not is_set():
+            self.give(["om", path, word])
+            self._await(path, "frozen" if frozen else "thawed", lambda _: is_set())
+
+    def refuse_failure(self, path: str, node: str) -> None:
+        """Raise ApplyError if the agents have given up running a service on a node."""
+        self._await(path, "read", lambda states: True)
+        if moved := sorted(set(self.read().object(path).placed()) - {node}):
+            raise ApplyError(f"{path} keeps failing on {node}, and has moved to {moved[0]}; `om {path} logs` says why")
+
+    def halt(self, path: str) -> None:
+        """Stop a service, whatever the agents are doing with it."""
+        self._abort(path)
+        self.stop(path)
+
+    def restore(self, path: str, config: Sections, start: bool) -> None:
+        """Give a service an earlier config back."""
+        if self.read().object(path).config != config:
+            self.install(path, config)
+        if start:
+            self.start(path)
+
+    def set_values(self, path: str, values: Mapping[str, str]) -> None:
+        """Change values of a service's [env]. Nothing restarts."""
+        with superseding(path):
+            self.finish(
+                shlex.split(spelled(self.agent, "service_set", *(f"env.{key}={value}" for key, value in values.items()), path=path))
+            )
+
+    def install(self, path: str, config: Sections) -> None:
+        """Create a service, or stop it and replace its config."""
+        cluster = self.read()
+        if path not in cluster.objects:
+            return self._create(path, config)
+        self.stop(path)
+        self.extend(path, config)
+        nodes = config.get("env", {}).get("nodes", "").split()
+        scope = nodes if nodes and cluster.nodes.keys() >= set(nodes) else cluster.alive()
+        self.await_copied(path, scope)
+        of_each(lambda node: self.attempt(["om", path, *WORDS[cluster.agent]["instance_status"]], node), scope)
+        self.host.wait(lambda: self.read().object(path).instances.keys() == set(scope), SETTLE_SECONDS, EVERY)
+        return None
+
+    def extend(self, path: str, config: Sections) -> None:
+        """Replace the config of a service that may run. The new one has to keep the resources that are up."""
+        config = {**config, "DEFAULT": {**config["DEFAULT"], "id": identity_of(self.read().object(path))}}
+        self._create(path, config, "--restore", *["--force"] * (self.agent == "3"))
+
+    def _create(self, path: str, config: Sections, *more: str) -> None:
+        """The config may have secrets, so it travels in a file."""
+        with tempfile.NamedTemporaryFile("w", encoding="utf-8", suffix=".conf") as file, superseding(path):
+            file.write(text_of(config, self.agent))
+            file.flush()
+            self.give(["om", path, "create", "--config", file.name, *more])
+
+    def store(self, path: str, values: Mapping[str, str]) -> None:
+        """Put keys into a cfg or sec object, and read them back."""
+        kept = Sec(path, self.host)
+
+        def wrong() -> list[str]:
+            return [key for key, value in values.items() if kept.read_plain(key) != value]
+
+        for key in wrong():
+            self.say(f"{path}: writing {key}")
+            kept.put(key, values[key])
+        if not self.host.wait(lambda: not wrong(), SETTLE_SECONDS, EVERY):
+            raise ApplyError(f"{path}: the agent returns other values for {', '.join(wrong())}; repeat this command")
+        self.await_copied(path, self.read().alive())
+
+    def await_copied(self, path: str, nodes: Collection[str]) -> None:
+        """Wait until these nodes have the same file of an object. An agent would start a container with an old one, and say nothing."""
+        file = config_file(path)
+
+        def is_copied() -> bool:
+            cluster = self.read()
+            service = cluster.objects.get(path)
+            asked = set(nodes)
+            if service and service.scope and self.local not in service.scope:
+                asked.update(service.scope)
+                # A node outside of the scope has the file only from a change there until the others have fetched it.
+                if not file.exists():
+                    asked.discard(self.local)
+            sums = of_each(lambda node: self.attempt(["sha256sum", str(file)], node).out, asked.intersection(cluster.alive()))
+            return len(set(sums.values())) <= 1
+
+        if not self.host.wait(is_copied, self.seconds, 2 * EVERY):
+            raise NotConverged(f"{file} differs between the nodes after {self.seconds:g} s; `osvc-ha doctor` checks heartbeats and ssh")

@@ -1,0 +1,80 @@
+"""What the node process gives to a job, and what it asks of a system.
+
+A system with jobs has a file ``node.py``, with these parts. One that has only tasks needs only the last.
+
+    run_job(job: Job, hosting: Hosting) -> None         does one job, until hosting.ended is set
+    find_old_process(config, host: Host) -> int         returns the pid of a process that an earlier version runs in place of a job
+    adopt_process(config, host: Host) -> None           turns that process into a job
+    TASKS: name -> function of a Hosting                each works for all services of the node, until hosting.ended is set
+"""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable, Mapping
+from typing import TYPE_CHECKING, ContextManager, NamedTuple, Optional, Protocol
+
+from osvc_ha.cluster.types import Cluster
+from osvc_ha.host import Host
+
+if TYPE_CHECKING:
+    from osvc_ha.agents.sources.engine_events import EngineEvents
+
+PART = "node"
+Wake = Callable[[], None]
+Inputs = Callable[[Cluster], object]
+
+
+class Feed(Protocol):
+    """The cluster as all jobs of a node see it. Any thread may use it. A reading raises an HaError when it fails."""
+
+    engine: EngineEvents
+    last_settled: Optional[Cluster]
+    """The last reading of a daemon that knew the cluster."""
+
+    def read(self) -> Cluster:
+        """Return a reading that has begun after this call."""
+
+    def read_recent(self) -> Cluster:
+        """Return a reading that has begun after the last known change."""
+
+    def read_settled(self) -> Cluster:
+        """Return a recent reading, unless the daemon is still learning the cluster."""
+
+    def evaluated(self, path: str, section: str) -> Mapping[str, str]:
+        """Return the keywords of a service's section for this node."""
+
+    def waking(self, wake: Wake, inputs: Optional[Inputs] = None) -> ContextManager[None]:
+        """Call ``wake`` whenever the cluster changes; or only when this function of it does."""
+
+    def look_closely(self) -> None:
+        """Expect a change that the agent may not report yet."""
+
+
+class Ended(threading.Event):
+    """Is set when a job has to end."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._wakes: list[Wake] = []
+
+    def then(self, wake: Wake) -> None:
+        """Call ``wake`` at the end, or now if that has come."""
+        self._wakes.append(wake)
+        if self.is_set():
+            wake()
+
+    def set(self) -> None:
+        """End the job."""
+        super().set()
+        for wake in tuple(self._wakes):
+            wake()
+
+
+class Hosting(NamedTuple):
+    """Holds what a job works with. take_turn: keeps the starts and stops of a service waiting, for as long as its context lasts."""
+
+    feed: Feed
+    host: Host
+    ended: Ended
+    take_turn: Callable[[str], ContextManager[object]]

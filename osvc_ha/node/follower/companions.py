@@ -1,0 +1,52 @@
+"""What runs beside the follower's loop: threads that act within milliseconds of an event, where the loop would be too late."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import Optional, Set, Tuple
+
+from osvc_ha.cluster.types import Cluster
+from osvc_ha.host import Host
+from osvc_ha.node.follower.firewall import Firewall
+from osvc_ha.node.follower.probes import Surveyor
+from osvc_ha.node.follower.unfollowed import Unfollowed
+from osvc_ha.planner.errors import HaError
+from osvc_ha.planner.types import Companion, Followed
+
+
+class Companions:
+    """All companions of one follower, as one. wake: makes the follower check.
+
+    alone: the follower is a process of its own. Otherwise the node process has the companions that belong to no system, once for all.
+    """
+
+    def __init__(self, host: Host, wake: Callable[[], None] = lambda: None, alone: bool = True) -> None:
+        self._host = host
+        self._all: Tuple[Companion, ...] = (Surveyor(wake), Unfollowed(host), Firewall(host)) if alone else ()
+        # The systems whose own companions are among them.
+        self._systems: Set[str] = set()
+
+    def follow(self, cluster: Cluster, followed: Sequence[Followed]) -> None:
+        """Every companion follows, and the first HaError is raised afterwards."""
+        for system in (resource.system for resource in followed):
+            if system.name not in self._systems and system.failover.companions:
+                self._all = (*self._all, *system.failover.companions(self._host))
+            self._systems.add(system.name)
+        failure: Optional[HaError] = None
+        for companion in self._all:
+            try:
+                companion.follow(cluster, followed)
+            except HaError as error:
+                failure = failure or error
+        if failure is not None:
+            raise failure
+
+    def look(self) -> None:
+        """Let every companion check now."""
+        for companion in self._all:
+            companion.look()
+
+    def stop(self) -> None:
+        """Every companion ends."""
+        for companion in self._all:
+            companion.stop()

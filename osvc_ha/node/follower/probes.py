@@ -1,0 +1,121 @@
+"""Probes the other nodes: how far away each is."""
+
+from __future__ import annotations
+
+import contextlib
+import errno
+import select
+import socket
+import threading
+import time
+from collections.abc import Callable, Mapping, Sequence
+from typing import TYPE_CHECKING, Dict, List, Optional, Tuple
+
+from osvc_ha.cluster.addresses import address_of, is_loopback
+from osvc_ha.cluster.links import Link
+from osvc_ha.cluster.types import Cluster
+from osvc_ha.machine import distance
+from osvc_ha.machine.probes import request
+from osvc_ha.machine.threads import Thread
+from osvc_ha.planner.errors import ConfigError
+from osvc_ha.planner.round_trips import FARTHEST
+from osvc_ha.plugins.sentinel.endpoints import resolve
+
+if TYPE_CHECKING:
+    from osvc_ha.planner.types import Followed
+
+# Measures the round trips to the other nodes, by connection requests to their agents' port. The agents never hear of them.
+
+# Every firewall between the nodes lets these pass. Where an agent has another port, the refusal is an answer as well.
+PORTS = {"2.1": 1214, "3": 1215}
+EVERY = 1.0
+PROBES = 20
+TICK = 0.002
+
+Places = Mapping[str, Tuple[str, int]]
+
+
+def places_of(cluster: Cluster) -> Places:
+    """Map each node to where to probe it, for the nodes on other machines."""
+    found = {}
+    for name, node in cluster.nodes.items():
+        with contextlib.suppress(ConfigError):
+            address = address_of(node, cluster.resolved)
+            if name != cluster.local and not is_loopback(address):
+                found[name] = address, PORTS.get(cluster.agent, PORTS["3"])
+    return found
+
+
+def probe(places: Places, count: int) -> Dict[str, List[float]]:
+    """Map each node to the round trips, in seconds, of those of ``count`` requests that were answered."""
+    found: Dict[str, List[float]] = {node: [] for node in places}
+    waiting: Dict[int, Tuple[str, socket.socket, float]] = {}
+    watch = select.poll()
+    with contextlib.ExitStack() as stack:
+        for node, place in places.items():
+            with contextlib.suppress(OSError):
+                address = resolve(*place)
+                for _ in range(count):
+                    sent = stack.enter_context(request(address))
+                    waiting[sent.fileno()] = node, sent, time.monotonic()
+                    watch.register(sent, select.POLLOUT)
+        began, unanswered = time.monotonic(), 0.0
+        while waiting and (now := time.monotonic()) - began < FARTHEST:
+            for number, _ in watch.poll(1000 * max(TICK, (now - began) / 20)):
+                watch.unregister(number)
+                node, sent, at = waiting.pop(number)
+                with sent:
+                    found[node] += _round_trip(sent, max(0.0, unanswered - at))
+            unanswered = now
+    for node, trips in found.items():
+        for seconds in trips:
+            distance.note(places[node][0], seconds)
+    return found
+
+
+def _round_trip(sent: socket.socket, at_least: float) -> List[float]:
+    """The kernel does not time a refusal. at_least: for how long the request was seen unanswered, which a busy machine cannot inflate."""
+    code = sent.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
+    return [distance.of_connection(sent)] if code == 0 else [at_least] if code == errno.ECONNREFUSED else []
+
+
+def links_of(cluster: Cluster) -> Tuple[Link, ...]:
+    """Return the links from this node, measured now."""
+    found = probe(places_of(cluster), PROBES).items()
+    return tuple(Link(node, 1000 * sorted(trips)[len(trips) // 2] if trips else None, PROBES, PROBES - len(trips)) for node, trips in found)
+
+
+class Surveyor:
+    """A companion of the follower. wake: makes the follower check, when the proxies have to allow for a longer round trip."""
+
+    def __init__(self, wake: Callable[[], None]) -> None:
+        self._wake = wake
+        self._places: Places = {}
+        self._ended = threading.Event()
+        self._thread: Optional[Thread] = None
+
+    def follow(self, cluster: Cluster, followed: Sequence[Followed]) -> None:
+        """The thread begins when there is a node on another machine."""
+        self._places = places_of(cluster)
+        if self._places and self._thread is None:
+            self._thread = Thread(target=self._run, name="survey", daemon=True)
+            self._thread.start()
+
+    def look(self) -> None:
+        """Do nothing: it probes all the time."""
+
+    def stop(self) -> None:
+        """End the thread."""
+        self._ended.set()
+
+    def _run(self) -> None:
+        # Enough for a first result at once.
+        count = distance.SAMPLES
+        while True:
+            places = self._places
+            probe(places, count)
+            if distance.surveyed(address for address, _ in places.values()):
+                self._wake()
+            if self._ended.wait(EVERY):
+                return
+            count = 1

@@ -1,0 +1,324 @@
+"""Moves a store that keeps its image. Its files are copied while the old server runs, and what has changed after that has stopped."""
+
+from __future__ import annotations
+
+import os
+import stat
+import time
+from collections.abc import Iterator, Mapping, Sequence
+from concurrent.futures import Executor, Future
+from contextlib import suppress
+from ipaddress import ip_interface
+from pathlib import Path, PurePath
+from typing import Any, Dict, List, Tuple
+
+from osvc_ha import PROGRAM
+from osvc_ha.admin.operations import images
+from osvc_ha.admin.operations.file_copies import DATE_SLACK, LONGEST, copy_changes, run_rsync
+from osvc_ha.admin.operations.filling import Mark
+from osvc_ha.admin.operations.obstacles import read_free_bytes
+from osvc_ha.admin.operations.orders import Orders
+from osvc_ha.agents.sources.containers import inspect
+from osvc_ha.cluster.agent_words import spelled
+from osvc_ha.cluster.imported import DATA, OWNER, PARTS
+from osvc_ha.cluster.labels import list_listeners
+from osvc_ha.cluster.node_ports import label_private
+from osvc_ha.cluster.our_resources import read_config
+from osvc_ha.cluster.stores import KINDS, store_listeners, store_of
+from osvc_ha.machine.connect import reach
+from osvc_ha.machine.output import note
+from osvc_ha.machine.parallel import of_each
+from osvc_ha.machine.untrusted import walk_entries
+from osvc_ha.planner.errors import ApplyError, ConfigError, HaError, NotConverged, UnsafePlan
+from osvc_ha.planner.registry import load_system
+from osvc_ha.planner.types import Verb
+from osvc_ha.plugins.adoption import COPY, OldServer, load_adoption
+from osvc_ha.plugins.logins import find_silence
+from osvc_ha.project.translate.own_image import merge_run_args
+from osvc_ha.project.translate.stores import Store
+
+from . import reading
+from .copying import Copied
+from .deploying import DOCKER, Deployment
+
+LIST_FILES = 'for folder; do test ! -e "$folder" || ls -A "$folder"; done'
+
+
+class StoreAdoption:
+    """Moves the data of one store. server: what the engine knows of its old container, which runs."""
+
+    def __init__(self, path: str, store: Store, server: Any, orders: Orders) -> None:
+        self.path, self.server, self._orders, self._store, self._name = path, server, orders, store, store.container.name
+        self._adoption, self._config = load_adoption(KINDS[store.kind].system), read_store_config(path, store, orders)
+        self._mark, self._begun = Mark(path, "store", orders.host), 0.0
+        note(store.password)
+        words = (server["Path"], *server["Args"], *(server["Config"]["Env"] or ()))
+        inside, at = (DOCKER, "exec", "-i", server["Id"]), _locate_server(server, store)
+        self._old = OldServer(inside, store.user, store.password, list(_list_networks(server)), at, words)
+        other = f"Or add `--keep {self._name}`, which keeps the container"
+        try:
+            self._survey = self._adoption.survey(self._config, self._old, orders.host)
+            self._source = "" if self._survey.parts else _locate_data(server, self._survey.data)
+        except (ConfigError, ApplyError) as error:
+            raise ConfigError(f"{self._name} cannot be adopted: {escape_controls(str(error))}. {other}") from error
+        except (ValueError, TypeError, LookupError, AttributeError) as error:
+            # A container may answer anything.
+            raise ConfigError(f"{self._name} cannot be adopted: its answer cannot be read ({type(error).__name__}). {other}") from error
+
+    def rehearse(self) -> Copied:
+        """Check what the move needs. Nothing is copied."""
+        orders, size, folder = self._orders, self._survey.size, self._config.directory
+        self._refuse_other_data()
+        for node, free in of_each(lambda node: read_free_bytes(folder, node, orders), self._list_nodes()).items():
+            if free < size:
+                raise UnsafePlan(f"{node} has {free >> 20} MB free for {folder}, and the data needs {size >> 20} MB; make room")
+        source = self._source or f"{escape_controls(self._survey.data)} in {self._name}"
+        return Copied(f"a copy of {source}, {size >> 20} MB", list(self._survey.notes))
+
+    def _list_nodes(self) -> Sequence[str]:
+        return self._orders.read().object(self.path).scope
+
+    def _refuse_other_data(self) -> None:
+        orders, folders = self._orders, list(map(str, self._adoption.list_folders(self._config)))
+
+        def has_files(node: str) -> bool:
+            return bool(folders and orders.run(["sh", "-c", LIST_FILES, "sh", *folders], node).strip())
+
+        if self._mark.read():
+            return
+        if any(of_each(has_files, self._list_nodes()).values()) or self._adoption.has_data(self._config, orders.read(), orders.host):
+            raise UnsafePlan(f"it has data already, which may be newer; purge {self.path} and delete {self._config.directory} on all nodes")
+
+    def clear(self) -> None:
+        """Delete what an unfinished import has left, and give the nodes what the store's start needs."""
+        orders = self._orders
+        self._refuse_other_data()
+        orders.freeze(self.path)
+        if self._mark.read():
+            stop_members(self.path, self._store, orders)
+        self._mark.write()
+        self._adoption.discard(self._config, orders.read(), orders.host)
+        folders = (*self._adoption.list_folders(self._config), Path(self._config.directory, COPY))
+        of_each(lambda node: orders.run(["rm", "-rf", "--", *map(str, folders)], node), self._list_nodes())
+        change_values(self.path, {**_close_ports(self._store), **self._survey.values, **self._describe_data()}, orders)
+        self._config = read_store_config(self.path, self._store, orders)
+        orders.run([PROGRAM, "password", self.path, "--write"])
+        for file, text in self._survey.files.items():
+            orders.host.replace(Path(file), text, 0o600)
+            spread_file(file, self.path, orders, "--ignore-times")
+
+    def _describe_data(self) -> Dict[str, str]:
+        """Return where the data has to go, if it ever returns to Compose."""
+        found = {DATA: os.path.normpath(self._survey.data), PARTS: " ".join(self._survey.parts)}
+        with suppress(OSError):
+            facts = os.lstat(f"/proc/{self.server['State']['Pid']}/root{found[DATA]}")
+            found[OWNER] = f"{facts.st_uid}:{facts.st_gid}"
+        return found
+
+    def copy_ahead(self) -> None:
+        """Copy while the old server runs. A copy that a power cut has interrupted cannot be trusted, so ``clear`` has deleted it."""
+        if not self._source:
+            return
+        orders, (place, owner) = self._orders, self._adoption.make_place(self._config, self._orders.host)
+        orders.say(f"{self.path}: copying the data of {self._name}, while it serves")
+        self._adoption.flush(self._old, orders.host)
+        self._begun = time.time() - DATE_SLACK
+        # A write through mmap changes a file's date only once between two flushes.
+        orders.run(["sync", "--file-system", self._source], seconds=LONGEST)
+        run_rsync(self._source, str(place.parent), place.name, orders.local, orders, f"--chown={owner}")
+        orders.run(["sync", "--file-system", str(place)], seconds=LONGEST)
+
+    def flush(self) -> None:
+        """Keep the old server's stop short."""
+        self._adoption.flush(self._old, self._orders.host)
+
+    def copy(self) -> None:
+        """Copy the rest, after the old server has stopped. The engine also reads files that are in no volume."""
+        orders, (place, owner) = self._orders, self._adoption.make_place(self._config, self._orders.host)
+        orders.say(f"{self.path}: copying the rest of the data of {self._name}")
+        self._refuse_running()
+        if self._source:
+            copy_changes(self._source, str(place.parent), place.name, orders.local, orders, self._begun, f"--chown={owner}")
+        for part in self._survey.parts:
+            orders.run([DOCKER, "cp", f"{self.server['Id']}:{self._survey.data}/{part}", str(place)], seconds=LONGEST)
+        self._refuse_running()
+        self._adoption.finish(self._config, orders.read(), self._survey, orders.host)
+
+    def _refuse_running(self) -> None:
+        state = self._orders.run([DOCKER, "container", "inspect", "--format={{.State.Running}} {{.State.StartedAt}}", self.server["Id"]])
+        if state.split() != ["false", self.server["State"]["StartedAt"]]:
+            raise UnsafePlan(f"{self._name} was started again during the import; keep it from that, and repeat this command")
+
+
+def escape_controls(text: str) -> str:
+    """Return a container's text without the characters that a terminal would obey."""
+    return "".join(letter if letter.isprintable() else ascii(letter)[1:-1] for letter in text)
+
+
+def _list_networks(server: Any) -> Iterator[str]:
+    for network in server["NetworkSettings"]["Networks"].values():
+        if network["IPAddress"]:
+            yield str(ip_interface(f"{network['IPAddress']}/{network['IPPrefixLen']}").network)
+
+
+def _locate_server(server: Any, store: Store) -> Tuple[str, int]:
+    return next(iter(server["NetworkSettings"]["Networks"].values()))["IPAddress"], KINDS[store.kind].clients.port
+
+
+def _locate_data(server: Any, inside: str) -> str:
+    """Return where this node has a directory of a container. ConfigError unless one mount has all of it."""
+    data, mounts = PurePath(os.path.normpath(inside)), {PurePath(mount["Destination"]): mount["Source"] for mount in server["Mounts"]}
+    holder = next((folder for folder in (data, *data.parents) if mounts.get(folder)), None)
+    if holder is None:
+        raise ConfigError(f"its data in {data} is in no volume; mount one there")
+    for target in (target for target, source in mounts.items() if data in target.parents and not os.path.isfile(source)):
+        raise ConfigError(f"{target} is a mount of its own; keep all of the data in one volume")
+    source = Path(os.path.realpath(mounts[holder]), data.relative_to(holder))
+    for name in (name for name, facts in walk_entries(source) if stat.S_ISLNK(facts.st_mode)):
+        raise ConfigError(f"{data / name} is a symbolic link; put what it leads to in its place")
+    return str(source)
+
+
+def read_store_config(path: str, store: Store, orders: Orders) -> Any:
+    """Return the keywords of a store that exists."""
+    return read_config(load_system(KINDS[store.kind].system), orders.read().object(path))
+
+
+def spread_file(file: str, path: str, orders: Orders, *options: str) -> None:
+    """Copy a file of this node to the other nodes of a service."""
+    folder, name = os.path.split(file)
+
+    def copy(node: str) -> None:
+        orders.run(["mkdir", "-p", folder], node)
+        run_rsync(file, folder, name, node, orders, *options)
+        orders.run(["sync", file, folder], node)
+
+    of_each(copy, set(orders.read().object(path).scope) - {orders.local})
+
+
+def _close_ports(store: Store) -> Dict[str, str]:
+    """Only the project's network has reached the old server, so it may have weak passwords, or none."""
+    ports = (port for port in KINDS[store.kind].group.ports if not port.startswith("osvc."))
+    return {"osvc.l4.bind": "127.0.0.1", **label_private(ports)}
+
+
+def _choose_image(path: str, store: Store, deployment: Deployment) -> str:
+    """A store keeps its id for as long as the image is the same, so a build without a change restarts no member."""
+    orders = deployment.orders
+    server = deployment.server_of(store.container) if path in deployment.stores else {}
+    image = images.read_image_id(DOCKER, server.get("Image") or store.container.image, orders)
+    if not image:
+        name = store.container.name
+        raise ConfigError(f"services.{name}: a build has deleted the image that its container runs; run `docker compose up -d {name}`")
+    known = orders.read().objects.get(path)
+    recorded = known.env.get("image") if known else None
+    if recorded and recorded != image and images.is_same_image(DOCKER, recorded, image, orders):
+        images.open_images(DOCKER, orders).note_ids({recorded, image})
+        return recorded
+    return image
+
+
+def choose_values(path: str, store: Store, deployment: Deployment) -> Dict[str, str]:
+    """Return the values of a store's template. Data is adopted with the image that has served it, whatever its tag means by now."""
+    orders = deployment.orders
+    image = _choose_image(path, store, deployment)
+    images.copy_image(DOCKER, image, set(orders.read().alive()) - {orders.local}, orders, is_for_store=True)
+    return {**load_adoption(KINDS[store.kind].system).choose_values(path), **_close_ports(store), **store.values, "image": image}
+
+
+def initialise_server(store: Store, files: Sequence[Path], deployment: Deployment) -> None:
+    """Let the image's own entrypoint make the data of a new project. Its init scripts run on a server that no other container reaches."""
+    orders, name = deployment.orders, store.container.name
+    orders.say(f"starting {name} under Compose, so that it makes or opens its data")
+    reading.run_compose(files, deployment.result.choices.profile, ("up", "--detach", "--no-deps", name), orders.seconds, orders.host)
+    started = Deployment(deployment.result, orders).server_of(store.container)["Id"]
+
+    def listens() -> bool:
+        server = inspect(DOCKER, "container", started, orders.host)
+        if not server or not server["State"]["Running"] or server["RestartCount"]:
+            raise ApplyError(f"{name} has ended while it made its data; see `docker compose logs {name}`, and delete that data")
+        with suppress(OSError), reach(*_locate_server(server, store), 1.0):
+            return True
+        return False
+
+    if not orders.host.wait(listens, orders.seconds, 1.0):
+        raise NotConverged(f"{name} takes no connection after {orders.seconds:g} s; when it does, go on with `osvc-ha import data`")
+
+
+def update_store(path: str, store: Store, image: str, orders: Orders) -> bool:
+    """Give an existing store the project's image and limits, and return whether it had others. UnsafePlan for an unfit image."""
+    config, adoption = read_store_config(path, store, orders), load_adoption(KINDS[store.kind].system)
+    if config.image != image and (refusal := adoption.judge_image(config, image, orders.read(), orders.host)):
+        first = spelled(orders.agent, "service_set", f"env.image={image}", path=path)
+        raise UnsafePlan(f"{path} keeps its image, because {store.container.image} needs more than a restart. Run `{first}`. {refusal}")
+    return change_values(path, {"image": image, "run_args": " ".join(merge_run_args(config.run_args, store.run_args))}, orders)
+
+
+def change_values(path: str, values: Mapping[str, str], orders: Orders) -> bool:
+    """Set those values of a service's [env] that differ, and return whether any did."""
+
+    def find_different() -> Dict[str, str]:
+        env = orders.read().object(path).env
+        return {key: value for key, value in values.items() if env.get(key, "").split() != value.split()}
+
+    if not (different := find_different()):
+        return False
+    orders.set_values(path, different)
+    orders.await_copied(path, orders.read().object(path).scope)
+    if not orders.host.wait(lambda: not find_different(), orders.seconds, 0.5):
+        raise NotConverged(
+            f"{path}: the agent does not show the new {', '.join(different)} after {orders.seconds:g} s; repeat this command"
+        )
+    return True
+
+
+def _list_first_nodes(path: str, store: Store, orders: Orders) -> List[str]:
+    """Return the nodes without which an adopted store takes no write, the one with the data first."""
+    others = [node for node in orders.read().object(path).scope if node != orders.local]
+    return [orders.local, *others[: 0 if load_adoption(KINDS[store.kind].system).begins_alone else (len(others) + 1) // 2]]
+
+
+def start_members(path: str, store: Store, orders: Orders, beside: Executor) -> Future[object]:
+    """Start as few members as serve. The agents leave the frozen service alone, so the import can still be taken back.
+
+    Returns when the store takes writes. The start of the further members ends seconds later, when a failover would work.
+    """
+    first, *others = _list_first_nodes(path, store, orders)
+    orders.act(path, "provision_leader", first)
+    rest: Future[object] = beside.submit(of_each, lambda node: orders.act(path, "provision_leader", node), others)
+    if others:
+        orders.host.wait(lambda: rest.done() or _takes_writes(path, store, orders), orders.seconds, 0.25)
+    if rest.done():
+        rest.result()
+    return rest
+
+
+def _takes_writes(path: str, store: Store, orders: Orders) -> bool:
+    system, config, cluster = load_system(KINDS[store.kind].system), read_store_config(path, store, orders), orders.read()
+    assert system.reporting.group
+    with suppress(HaError):
+        group = system.reporting.group(system.observe(config, cluster, orders.host), system.desired(config, cluster, Verb.FOLLOW))
+        return group.takes_writes and not find_silence(store_of(path, cluster, store_listeners(list_listeners(cluster))))
+    return False
+
+
+def stop_members(path: str, store: Store, orders: Orders) -> None:
+    """Stop those members, the leader last."""
+    for node in reversed(_list_first_nodes(path, store, orders)):
+        orders.act(path, "stop_instance", node)
+
+
+def list_unfinished(deployment: Deployment) -> List[str]:
+    """Return the adopted stores that do not run on all of their nodes."""
+    cluster = deployment.orders.read()
+    adopted = (cluster.object(path) for path, store in deployment.result.stores.items() if store.adopted)
+    return [service.path for service in adopted if set(service.scope) - set(service.placed())]
+
+
+def list_resting(deployment: Deployment) -> Iterator[str]:
+    """Yield the adopted stores that an earlier run has left with too few members to serve."""
+    orders = deployment.orders
+    for path in list_unfinished(deployment):
+        placed, needed = orders.read().object(path).placed(), _list_first_nodes(path, deployment.result.stores[path], orders)
+        if set(placed) < set(needed) and set(placed) <= {orders.local}:
+            yield path

@@ -1,0 +1,97 @@
+"""Brings up the network service of an import, and says what would fail it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from functools import partial
+from typing import List
+
+from osvc_ha.admin.operations.obstacles import ask_node
+from osvc_ha.admin.operations.orders import Orders
+from osvc_ha.admin.operations.undoing import Undoing
+from osvc_ha.agents.sources.containers import inspect
+from osvc_ha.cluster import bindings
+from osvc_ha.cluster.addresses import is_loopback
+from osvc_ha.cluster.imported import DIGEST
+from osvc_ha.cluster.networks import PORT
+from osvc_ha.cluster.types import Sections
+from osvc_ha.machine.parallel import of_each
+from osvc_ha.planner.errors import ApplyError
+from osvc_ha.project.translate.network import Network, list_tables
+
+from .deploying import DOCKER, Deployment
+
+PACKAGES = {"nft": "nftables", "dnsmasq": "dnsmasq-base", "iptables": "iptables", "haproxy": "haproxy"}
+LACKING = 'PATH=$PATH:/usr/sbin:/sbin; for name; do command -v "$name" >/dev/null || echo "$name"; done'
+# A node may still be making its tunnels.
+REACH_SECONDS = 20.0
+
+
+def find_obstacles(network: Network, deployment: Deployment) -> Iterator[str]:
+    """Yield what a node lacks for the network."""
+    orders = deployment.orders
+    for several in of_each(partial(_examine_node, network, orders), orders.read().alive()).values():
+        yield from several
+
+
+def _examine_node(network: Network, orders: Orders, node: str) -> List[str]:
+    found = []
+    if lacking := orders.run(["sh", "-c", LACKING, "sh", *PACKAGES], node).split():
+        found.append(f"{node} lacks {' and '.join(lacking)}; run `apt-get install {' '.join(PACKAGES[name] for name in lacking)}` there")
+    ports = {str(outer) for member in network.table.members.values() for outer, _ in member.udp}
+    for row in orders.run(["ss", "-Hlunp"], node).splitlines() if ports else ():
+        address, _, port = row.split()[3].rpartition(":")
+        # A container of Compose gives its port up.
+        if port in ports and not is_loopback(address.partition("%")[0].strip("[]")) and not (node == orders.local and '"docker' in row):
+            found.append(f"{node}: a program has the UDP port {port}, which the project would take there; end it, or publish another port")
+    return found
+
+
+def list_outsiders(deployment: Deployment) -> Iterator[str]:
+    """Yield a warning for each network that has containers of other projects."""
+    project = deployment.result.project
+    ours = {old["Id"] for several in deployment.old.values() for old in several}
+    for name in (fields["name"] for fields in project.document.get("networks", {}).values() if "name" in fields):
+        attached = inspect(DOCKER, "network", name, deployment.orders.host).get("Containers")
+        if others := sorted(container["Name"] for identity, container in (attached or {}).items() if identity not in ours):
+            remedy = "import both as one project, or use published ports"
+            yield f"! the project and {', '.join(others)} will no longer reach each other on the network {name}; {remedy}"
+
+
+def start_network(network: Network, orders: Orders) -> None:
+    """Run the service on every node, and try its tunnels. Nothing else notices that.
+
+    A new one has no bindings yet, because those tell the next run that a store's data has moved.
+    """
+    if (table := list_tables(orders.read()).get(network.path)) is None or table.subnet != network.table.subnet:
+        earlier = orders.read().objects.get(network.path)
+        env = {key: value for key, value in network.config["env"].items() if key != DIGEST and not key.startswith(bindings.PREFIX)}
+        env.update({key: value for key, value in (earlier.env if earlier else {}).items() if key.startswith(bindings.PREFIX)})
+        orders.install(network.path, {**network.config, "env": env})
+    orders.start(network.path)
+
+    def find_unreached() -> List[str]:
+        answers = of_each(lambda node: ask_node(node, ("import", "try-tunnels", network.path), orders), orders.read().alive())
+        return [f"{node} to {peer}" for node, answer in answers.items() for peer in answer["unreached"]]
+
+    if not orders.host.wait(lambda: not find_unreached(), REACH_SECONDS, 1.0) and (links := find_unreached()):
+        raise ApplyError(f"the containers' packets do not pass from {', '.join(links)}; let UDP port {PORT} pass between the nodes")
+
+
+def update_network(network: Network, orders: Orders, undoing: Undoing) -> None:
+    """Give the running service its new members and bindings. No container is stopped for that."""
+    earlier = orders.read().object(network.path).config
+    if earlier["env"].get(DIGEST) != network.config["env"][DIGEST]:
+        undoing.note(partial(_replace_config, network.path, earlier))
+        _replace_config(network.path, network.config, orders)
+
+
+def _replace_config(path: str, config: Sections, orders: Orders) -> None:
+    def has_loaded() -> bool:
+        return orders.read().object(path).env.get(DIGEST) == config["env"].get(DIGEST)
+
+    orders.extend(path, config)
+    orders.await_copied(path, orders.read().alive())
+    orders.host.wait(has_loaded, orders.seconds, 0.2)
+    # A config that is replaced freezes this node's instance.
+    orders.act(path, "thaw_instance")

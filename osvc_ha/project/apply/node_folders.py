@@ -1,0 +1,113 @@
+"""Finds and restores the folders of containers that run on every node. Each node has its own."""
+
+from __future__ import annotations
+
+import json
+import shlex
+from collections.abc import Iterator, Mapping, Sequence
+from pathlib import Path
+from typing import Dict, List, Optional
+
+from osvc_ha import PROGRAM
+from osvc_ha.admin.operations.file_copies import LONGEST, run_rsync
+from osvc_ha.admin.operations.orders import Orders
+from osvc_ha.cluster.containers import mounts_in, options_in
+from osvc_ha.cluster.conventions import locate_carried
+from osvc_ha.cluster.projects import list_imported
+from osvc_ha.cluster.types import Cluster
+from osvc_ha.project.backup.staging import STAGING
+from osvc_ha.project.containers import list_containers
+from osvc_ha.project.reaching import PART
+from osvc_ha.project.records import Place, Record
+from osvc_ha.project.translate.containers import TIME, Mount, is_within
+
+from .deploying import DOCKER
+
+# The arguments are the engine, and a path or a volume. It prints the path, or nothing if this node has none.
+LOCATE = """case $1 in
+/*) test ! -e "$1" || printf %s "$1" ;;
+*) names=$("$0" volume ls --quiet) || exit
+   ! printf %s "$names" | grep -qxF -- "$1" || "$0" volume inspect --format={{.Mountpoint}} -- "$1" ;;
+esac"""
+
+
+def list_written(project: str, cluster: Cluster) -> Iterator[Place]:
+    """Yield each folder that such a container writes to. Its source is the one on the nodes."""
+    for service in map(cluster.object, list_imported(project, cluster)):
+        if service.topology != "flex":
+            continue
+        for container in list_containers(service):
+            words = shlex.split(service.config[container.rid].get("run_args", ""))
+            for fields in mounts_in(options_in(words)):
+                if _is_written_data(fields, service.path):
+                    yield Place(fields["source"], container.name.removeprefix(f"{project}."), fields["target"], service.path, "")
+
+
+def _is_written_data(fields: Mapping[str, str], path: str) -> bool:
+    source = fields.get("source", "")
+    is_elsewhere = "device" in fields or "volume-driver" in fields
+    if not source or source in TIME or is_elsewhere or "readonly" in fields:
+        return False
+    return is_within(source, locate_carried(path)) or Mount(fields.get("type", ""), source, "", True).is_data
+
+
+def list_node_folders(project: str, record: Record, cluster: Cluster) -> List[Place]:
+    """Return one place for each of those folders and each node. The record of the deploy has none, because nodes join later."""
+    found: Dict[tuple[str, str], Place] = {}
+    for place in list_written(project, cluster):
+        if is_within(record.directory, place.source):
+            continue
+        # The home has the original of what another container keeps, and the backup has that already.
+        is_saved = any(other.source and is_within(place.source, other.source) for other in record.places)
+        for node in cluster.object(place.service).scope:
+            if not (is_saved and node == record.home):
+                found.setdefault((place.source, node), place._replace(node=node))
+    return list(found.values())
+
+
+def add_node_folders(project: str, record: Record, orders: Orders) -> Record:
+    """Return a record with those of these places that exist, or whose node is down."""
+    cluster = orders.read()
+    places = list(record.places)
+    for place in list_node_folders(project, record, cluster):
+        # A copy of the project gets other paths for these, so it shares nothing.
+        source = "" if is_within(place.source, locate_carried(place.service)) else place.source
+        if place.node not in cluster.alive():
+            places.append(place._replace(source=source))
+        elif path := orders.run(["sh", "-c", LOCATE, DOCKER, place.source], place.node).rstrip("\n"):
+            places.append(place._replace(source=source, current=path))
+    return record._replace(places=places)
+
+
+def match_nodes(saved: Sequence[str], nodes: Sequence[str]) -> Dict[str, Optional[str]]:
+    """Map each node of a backup to the one that gets its folders: itself, else one that has none in the backup. None if none is left."""
+    spare = iter(sorted(set(nodes) - set(saved)))
+    return {node: node if node in nodes else next(spare, None) for node in sorted(set(saved))}
+
+
+def restore_node_folders(project: str, staged: Mapping[Place, Path], orders: Orders) -> List[str]:
+    """Give each node its folders after the import, which gives all nodes the same. Return what a user has to know."""
+    cluster = orders.read()
+    nodes = match_nodes([place.node for place in staged], cluster.alive())
+    mounts = {(place.container, place.target): place for place in list_written(project, cluster)}
+    services = sorted({mounts[place.container, place.target].service for place in staged if (place.container, place.target) in mounts})
+    lines = []
+    orders.for_each(Orders.stop, services, "stopping")
+    for place, path in staged.items():
+        node = nodes[place.node]
+        mount = mounts.get((place.container, place.target))
+        if node is None or mount is None:
+            lines.append(f"! this cluster has no place for {place.title}, so that is only in the backup")
+        else:
+            lines += (f"{node} keeps {old}" for old in _send_folder(project, path, mount.source, node, orders))
+    orders.for_each(Orders.start, services, "starting")
+    return lines
+
+
+def _send_folder(project: str, folder: Path, source: str, node: str, orders: Orders) -> List[str]:
+    """Put a folder at a path or into a volume of a node, and return the new names of what was there."""
+    sent = STAGING / f"{project}.node-folder"
+    orders.run(["rm", "-rf", "--one-file-system", str(sent)], node, LONGEST)
+    orders.run(["install", "-d", "-m700", str(STAGING)], node)
+    run_rsync(str(folder), str(STAGING), sent.name, node, orders, "--sparse")
+    return list(json.loads(orders.run([PROGRAM, PART, "place", "--", str(sent), source], node, LONGEST)))

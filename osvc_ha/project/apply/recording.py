@@ -1,0 +1,149 @@
+"""Writes down what a deploy has made of a project, so that any node can back it up or give it back to Compose."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from pathlib import Path
+from typing import Dict, List, Tuple
+
+from osvc_ha.admin.operations.images import find_pulled_digest, read_image_id
+from osvc_ha.agents.sources.containers import inspect
+from osvc_ha.agents.sources.images import find_image
+from osvc_ha.cluster.conventions import locate_carried
+from osvc_ha.cluster.images import ID
+from osvc_ha.cluster.imported import DATA, OWNER, PARTS
+from osvc_ha.cluster.stores import KINDS
+from osvc_ha.planner.errors import ConfigError
+from osvc_ha.project.records import BEFORE, DEPLOYED, OF_DEPLOYS, Image, Place, Record, find_record, store_values, write_record
+from osvc_ha.project.translate.containers import TIME, Container, is_within
+from osvc_ha.project.translate.groups import Group
+from osvc_ha.project.translate.project import File
+from osvc_ha.project.translate.proxy import FILES
+from osvc_ha.project.translate.stores import Store
+
+from . import literals
+from .deploying import DOCKER, Deployment
+from .mounted import read_small_file
+from .output import SETTINGS
+
+
+def record_deploy(deployment: Deployment, folder: Path, is_update: bool) -> None:
+    """Store the record. After an update the last one stays too, for a rollback."""
+    project, orders = deployment.result.choices.namespace, deployment.orders
+    last = find_record(project, orders.host) if is_update else None
+    values = {DEPLOYED: write_record(_describe_deploy(deployment, folder.resolve())), **({BEFORE: write_record(last)} if last else {})}
+    store_values(project, OF_DEPLOYS, values, orders)
+
+
+def _describe_deploy(deployment: Deployment, folder: Path) -> Record:
+    result = deployment.result
+    project, choices = result.project, result.choices
+    compose_files = [os.path.normpath(folder / file) for file in choices.files]
+    services: List[Tuple[Container, str]] = [(container, group.path) for group in result.groups for container in group.containers]
+    services += [(result.proxy.container, result.proxy.path)] if result.proxy else []
+    services += ((store.container, path) for path, store in result.stores.items())
+    places = sorted({place.source or place.title: place for place in reversed(list(_list_places(deployment)))}.values())
+    files = {**_read_named_files([*compose_files, str(folder / SETTINGS)], project.directory), **project.files}
+    packaged = [path for path, store in result.stores.items() if not store.adopted]
+    return Record(
+        project.name,
+        choices.home,
+        project.directory,
+        str(folder),
+        compose_files,
+        choices.profile,
+        {path: (file.text, file.mode, file.owner) for path, file in files.items()},
+        [container.name for container, _ in services],
+        places,
+        _list_images(services, deployment),
+        f"{packaged[0]} runs the nodes' packages, and its container of Compose could not read that data" if packaged else "",
+    )
+
+
+def _list_images(services: List[Tuple[Container, str]], deployment: Deployment) -> List[Image]:
+    """A store's data needs the image that the store runs, whatever its tag means by now."""
+    objects = deployment.orders.read().objects
+    used: Dict[Tuple[str, str], str] = {}
+    for container, path in services:
+        store = deployment.result.stores.get(path)
+        reference = objects[path].env["image"] if store and store.adopted else container.image
+        used[container.image, reference] = path
+    return [_describe_image(name, reference, path, deployment) for (name, reference), path in used.items()]
+
+
+def _describe_image(name: str, reference: str, service: str, deployment: Deployment) -> Image:
+    """An image without a digest is saved in the backups."""
+    found = find_image(DOCKER, reference, deployment.orders.host)
+    if found is None:
+        return Image(name, "", "", service)
+    image_id = reference if ID.match(reference) else found.id
+    is_built = any(
+        fields.get("build") and fields.get("image", name) == name for fields in deployment.result.project.document["services"].values()
+    )
+    digest = None if is_built else find_pulled_digest(DOCKER, found, deployment.orders)
+    return Image(name, image_id, digest or "", service)
+
+
+def _read_named_files(first: List[str], directory: str) -> Mapping[str, File]:
+    """Return these files, their .env, and each small text file in the directory that a YAML file among them names."""
+    waiting, found = list(first), dict[str, File]()
+    while waiting:
+        if (path := os.path.normpath(waiting.pop())) in found or not (file := read_small_file(os.path.realpath(path))):
+            continue
+        found[path] = file
+        with suppress(ConfigError):
+            documents = literals.parse_documents(file.text) if path in first or path.endswith((".yml", ".yaml")) else []
+            names = {".env", *(literals.DEFAULT.sub(r"\1", name) for name in literals.list_strings(documents, set()))} if documents else ()
+            named = (os.path.normpath(os.path.join(os.path.dirname(path), name)) for name in names if "\0" not in name)
+            waiting += (other for other in named if is_within(other, directory) and os.path.isfile(other))
+    return found
+
+
+def _list_places(deployment: Deployment) -> Iterator[Place]:
+    """Of several with one source, the first counts."""
+    result = deployment.result
+    yield from (_describe_store(path, store, deployment) for path, store in result.stores.items() if store.adopted)
+    for group in sorted(result.groups, key=lambda group: not group.way):
+        yield from (place for place in _list_folders(group, deployment) if not (place.service == "" and _is_copied(place, deployment)))
+    if proxy := result.proxy:
+        copies = {copy.source: f"{proxy.directory}/{name}" for name, copy in proxy.copies.items() if name.startswith(FILES)}
+        for mount in (mount for mount in proxy.container.mounts if mount.is_data and mount.source not in result.project.files):
+            if mount.source in copies:
+                yield Place(mount.source, proxy.container.name, mount.target, proxy.path, copies[mount.source], False)
+
+
+def _is_copied(place: Place, deployment: Deployment) -> bool:
+    """Has a container only the old original of something that a service or Traefik keeps elsewhere by now?"""
+    result = deployment.result
+    moved = [source for group in result.groups if group.way for source in group.folders]
+    moved += (mount.source for one in (*result.stores.values(), result.proxy) if one for mount in one.container.mounts if mount.writable)
+    return any(is_within(place.source, source) for source in moved)
+
+
+def _list_folders(group: Group, deployment: Deployment) -> Iterator[Place]:
+    project = deployment.result.project
+    for container, mount in ((one, own) for one in group.containers for own in one.mounts if own.is_data):
+        source, where = mount.source, (container.name, mount.target)
+        if source in group.folders and group.way and source not in container.apart:
+            yield Place(source, *where, group.path, group.locate_copy(source))
+        elif source in project.files and not mount.writable:
+            continue
+        elif source in group.carried:
+            yield Place(source, *where, group.path, f"{locate_carried(group.path)}/{group.carried[source]}", mount.writable)
+        elif group.everywhere or source in TIME or is_within(project.directory, source) or group.find_folder(source) not in ("", source):
+            continue
+        elif (mount.writable or is_within(source, project.directory)) and (original := deployment.find_original(source)):
+            yield Place(source, *where, "", os.path.realpath(original), mount.writable)
+
+
+def _describe_store(path: str, store: Store, deployment: Deployment) -> Place:
+    env, container, signs = deployment.orders.read().object(path).env, store.container, KINDS[store.kind].signs
+    described = inspect(DOCKER, "image", read_image_id(DOCKER, env["image"], deployment.orders) or env["image"], deployment.orders.host)
+    variables: Dict[str, str] = dict(pair.partition("=")[::2] for pair in described.get("Config", {}).get("Env") or ())
+    # An earlier release has not noted the directory.
+    data = env.get(DATA) or {**variables, **container.variables}.get(signs.data_variable) or signs.folders[0]
+    source = next((mount.source for mount in container.mounts if mount.is_data and is_within(data, mount.target)), "")
+    system, parts = KINDS[store.kind].system, env.get(PARTS, "").split()
+    return Place(source, container.name, data, path, "", True, system, env["image"], env.get(OWNER, ""), parts)

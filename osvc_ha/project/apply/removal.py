@@ -1,0 +1,226 @@
+"""Takes services off all nodes, with their objects and files. Their data is set aside, where no later service of the same name finds it."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from functools import partial
+from typing import Dict, List, NamedTuple, Tuple
+
+from osvc_ha.admin.operations.file_copies import LONGEST
+from osvc_ha.admin.operations.filling import MARKS
+from osvc_ha.admin.operations.folders import way_of
+from osvc_ha.admin.operations.orders import WAITING_AT_ONCE, Orders
+from osvc_ha.agents.service_login import Sec, kept_at
+from osvc_ha.cluster.bindings import bindings_of
+from osvc_ha.cluster.conventions import PURGED, SNAPSHOT_DISK, locate_carried, locate_folder
+from osvc_ha.cluster.imported import PROJECT
+from osvc_ha.cluster.labels import ENABLE, discover
+from osvc_ha.cluster.networks import find_network, has_table
+from osvc_ha.cluster.projects import read_namespace
+from osvc_ha.cluster.types import Cluster, Object, filled, short_name
+from osvc_ha.host import Host
+from osvc_ha.machine import kept_logs
+from osvc_ha.machine.parallel import of_each
+from osvc_ha.planner.errors import HaError, NotConverged, UnsafePlan
+from osvc_ha.project.backup.points import name_point
+from osvc_ha.project.containers import DOCKER, find_store_system, list_containers
+from osvc_ha.project.records import OF_DEPLOYS, load_fields, locate_object, read_value, store_values
+
+from .versions import forget_earlier, name_kept_images
+
+OURS, REMOVED = "/var/lib/osvc_ha/", "/var/lib/osvc_ha/removed"
+OF_REMOVALS, KEY = "osvc-ha-removal", "services"
+CLOSE_SECONDS = 20.0
+# The arguments are pairs of a path and its new one.
+SET_ASIDE = f"""while test $# != 0; do
+    if test -e "$1"; then
+        ! mountpoint -q "$1/{SNAPSHOT_DISK}" || umount "$1/{SNAPSHOT_DISK}" || exit
+        rmdir "$1" 2>/dev/null || {{ install -d -m700 "${{2%/*}}" && mv -T "$1" "$2"; }} || exit
+    fi
+    shift 2
+done"""
+
+
+class Left(NamedTuple):
+    """Describes data that stays on a node."""
+
+    node: str
+    path: str
+    size: int
+
+
+class Traces(NamedTuple):
+    """Names what a purged service leaves: its files and folders on each node, its containers' logs, and its cfg and sec objects."""
+
+    data: Sequence[str]
+    containers: Sequence[str]
+    objects: Sequence[str]
+
+
+def refuse_removal(paths: Sequence[str], cluster: Cluster) -> None:
+    """Raise UnsafePlan if another service needs one of these."""
+    for path, service in cluster.objects.items():
+        needed = {find_network(service), *(binding.store for binding in bindings_of(service)[0]), service.env.get("etcd", "")}
+        for other in sorted(needed & {*paths}) if path not in paths else ():
+            raise UnsafePlan(f"{path} uses {other}; remove {path} first, or its binding")
+
+
+def list_data(service: Object) -> Iterator[str]:
+    """Yield the files and folders of a service that a purge leaves on each node."""
+    name = short_name(service.path)
+    folders = (filled(service.env.get(key, ""), service) for key in ("folder", "directory"))
+    for folder in filter(None, folders):
+        if folder.startswith(OURS) and name in folder:
+            yield folder
+        elif find_store_system(service):
+            # The user has chosen this directory, so only a part of it is ours.
+            yield f"{folder}/{PURGED}"
+    yield from (locate_folder(service.path),) if way_of(service.config) and "folder" not in service.env else ()
+    yield locate_carried(service.path)
+    if (settings := service.env.get("settings", "")).startswith(f"/etc/osvc_ha/{name}."):
+        yield settings
+
+
+def measure_data(paths: Sequence[str], orders: Orders) -> List[Left]:
+    """Return those of these paths that each node has. Of a folder by snapshots, the file with its file system counts."""
+    mounted = [f"--exclude={path}/{SNAPSHOT_DISK}" for path in paths]
+
+    def measure(node: str) -> List[Left]:
+        rows = (line.split("\t") for line in orders.attempt(["du", "-sB1", *mounted, "--", *paths], node, LONGEST).out.splitlines())
+        return [Left(node, path, int(size)) for size, path in rows]
+
+    return [left for several in of_each(measure, orders.read().alive() if paths else ()).values() for left in several]
+
+
+def _locate_note(name: str) -> Tuple[str, str]:
+    """Return the namespace and the name of the sec object with the traces. name: a project, or a service's path."""
+    return read_namespace(name), "-".join((OF_REMOVALS, *name.split("/")[2:]))
+
+
+def find_unfinished(name: str, host: Host) -> Dict[str, Traces]:
+    """Return the services of a removal that was interrupted. The agents may have forgotten them. name: a project, or a service's path."""
+    return {path: load_fields(Traces, fields) for path, fields in (read_value(*_locate_note(name), KEY, host) or {}).items()}
+
+
+def list_traces(name: str, paths: Sequence[str], orders: Orders) -> Dict[str, Traces]:
+    """Return what these services would leave, and what those of an interrupted removal have left."""
+    cluster = orders.read()
+    gone = {path: traces for path, traces in find_unfinished(name, orders.host).items() if path not in cluster.objects}
+    return {**gone, **{path: _describe_traces(cluster.objects[path]) for path in paths if path in cluster.objects}}
+
+
+def _describe_traces(service: Object) -> Traces:
+    objects = [f"{read_namespace(service.path)}/{kind}/{service.name}-compose" for kind in ("cfg", "sec") if PROJECT in service.env]
+    containers = [one.name for one in list_containers(service) if one.engine == DOCKER]
+    return Traces(list(list_data(service)), containers, [kept_at(service.path), *objects])
+
+
+def remove_services(name: str, paths: Sequence[str], orders: Orders) -> str:
+    """Purge services, and return the folder in which each node has their data. name: their project, or the path of the only one."""
+    traces, services = list_traces(name, paths, orders), {path: one for path, one in orders.read().objects.items() if path in paths}
+    store_values(*_locate_note(name), {KEY: {path: one._asdict() for path, one in traces.items()}}, orders)
+    # An application revokes its logins at its store, and leaves its network.
+    for rank in range(3):
+        own = [path for path, service in services.items() if (2 if find_store_system(service) else has_table(service)) == rank]
+        _close_listeners(own, orders)
+        orders.for_each(_purge, own, "removing", WAITING_AT_ONCE)
+    aside = f"{REMOVED}/{short_name(name) if '/' in name else name}-{name_point(orders.host.now())}"
+    of_each(partial(_clean_node, traces, aside, orders), _list_nodes(orders.read()))
+    objects = [path for one in traces.values() for path in one.objects]
+    if "/" in name:
+        forget_earlier(name, orders)
+    else:
+        objects.append(locate_object(name, OF_DEPLOYS))
+    delete_objects(objects, orders)
+    delete_objects([locate_object(*_locate_note(name))], orders)
+    return aside
+
+
+def delete_objects(paths: Sequence[str], orders: Orders) -> None:
+    """Delete cfg and sec objects. Agent 3 does that later, and would take a new object of the same name along."""
+    objects = [Sec(path, orders.host) for path in paths]
+    for one in objects:
+        one.delete()
+    if not orders.host.wait(lambda: not any(one.exists() for one in objects), orders.seconds, 0.2):
+        raise NotConverged(f"the agents have not deleted all of {', '.join(paths)} after {orders.seconds:g} s")
+
+
+def _list_nodes(cluster: Cluster) -> Sequence[str]:
+    for node in sorted(cluster.nodes.keys() - {*cluster.alive()}):
+        raise UnsafePlan(f"{node} is down, and would bring the services back; start it, or take it out of the cluster: docs/runbooks.md")
+    return cluster.alive()
+
+
+@contextmanager
+def _unless_gone(path: str, orders: Orders) -> Iterator[None]:
+    """The agents go on with the purge of an interrupted removal, so a service may disappear at any time."""
+    try:
+        yield
+    except HaError:
+        if path in orders.read().objects:
+            raise
+
+
+def _close_listeners(paths: Sequence[str], orders: Orders) -> None:
+    """HAProxy keeps its last listeners if their services only disappear. Compose may need those ports next."""
+    listeners = discover(orders.read()).listeners
+    own = [listener for listener in listeners if listener.path in paths]
+    ports = {listener.port for listener in own} - {listener.port for listener in listeners if listener.path not in paths}
+
+    def close(path: str) -> None:
+        with _unless_gone(path, orders):
+            orders.set_values(path, {ENABLE: "false"})
+
+    of_each(close, {listener.path for listener in own}, WAITING_AT_ONCE)
+
+    def is_listening(node: str) -> bool:
+        rows = (row.split() for row in orders.attempt(["ss", "-Hltnp"], node).out.splitlines() if '"haproxy"' in row)
+        return any(int(row[3].rpartition(":")[2]) in ports for row in rows)
+
+    if ports and not orders.host.wait(lambda: not any(of_each(is_listening, orders.read().alive()).values()), CLOSE_SECONDS, 0.3):
+        orders.say(f"HAProxy still listens on some of the ports {', '.join(map(str, sorted(ports)))}; `osvc-ha status` says why")
+
+
+def _purge(orders: Orders, path: str) -> None:
+    orders.say(f"{path}: purging")
+    with _unless_gone(path, orders):
+        orders.clear(path)
+
+    def is_gone() -> bool:
+        _list_nodes(cluster := orders.read())
+        return path not in cluster.objects
+
+    # An agent refuses the order while it works on another one.
+    orders.host.wait(lambda: is_gone() or not orders.attempt(["om", path, "purge"]).code, orders.seconds, 2.0)
+    if not orders.host.wait(is_gone, orders.seconds, 0.5):
+        raise NotConverged(f"{path}: is not purged after {orders.seconds:g} s; `om {path} logs` says why")
+
+
+def _clean_node(traces: Mapping[str, Traces], aside: str, orders: Orders, node: str) -> None:
+    moves = {path: f"{aside}/{'.'.join(path.split('/')[-2:])}" for one in traces.values() for path in one.data}
+    lines = [shlex.join(("rm", "-rf", "--", *(str(MARKS / short_name(path)) for path in traces)))]
+    for path, names in ((path, one.containers) for path, one in traces.items() if one.containers):
+        lines += (
+            f'cd "$(docker info --format={{{{.DockerRootDir}}}})/{kept_logs.FOLDER}" && rm -rf -- {shlex.join(names)}',
+            f"docker images --format={{{{.Repository}}}}:{{{{.Tag}}}} {name_kept_images(path)} | xargs -r docker rmi",
+        )
+    orders.attempt(["sh", "-c", "\n".join(lines)], node)
+    remove_volumes([path for path, one in traces.items() if one.containers], orders, node)
+    orders.run(["sh", "-c", SET_ASIDE, "sh", *(word for pair in moves.items() for word in pair)], node, LONGEST)
+
+
+def remove_volumes(paths: Sequence[str], orders: Orders, node: str) -> None:
+    """Remove the volumes of these services from a node. They only lead into the replicated folders."""
+    if not paths:
+        return
+    prefixes = tuple(f"osvc-ha.{short_name(path)}." for path in paths)
+    names = orders.attempt([DOCKER, "volume", "ls", "--quiet"], node).out.split()
+    if own := [name for name in names if name.startswith(prefixes)]:
+        orders.attempt([DOCKER, "volume", "rm", *own], node)
+
+
+def delete_data(paths: Sequence[str], orders: Orders) -> None:
+    """Delete these folders on each node."""
+    of_each(lambda node: orders.run(["rm", "-rf", "--one-file-system", "--", *paths], node, LONGEST), orders.read().alive())

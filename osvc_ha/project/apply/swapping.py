@@ -1,0 +1,231 @@
+"""Replaces the containers of a service on this node by those of its config. The instance is frozen, and its other resources stay up.
+
+The agent starts each container that stays. So an update without a gap needs a twin: a second container of the new version, which serves
+while the agent's own is replaced. The kernel diverts new connections between the two, whichever proxy or peer they come from.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import os
+import shlex
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from ipaddress import IPv4Network
+from typing import Any, Dict, List, Tuple
+
+from osvc_ha.admin.operations.orders import Orders
+from osvc_ha.agents.service_login import Sec
+from osvc_ha.agents.siblings import list_resources
+from osvc_ha.agents.sources.containers import command_of, inspect
+from osvc_ha.cluster.containers import is_on, names_of_resources, ports_bound
+from osvc_ha.cluster.conventions import locate_hosts
+from osvc_ha.cluster.networks import find_network, list_joined, read_table
+from osvc_ha.cluster.our_resources import read_config
+from osvc_ha.cluster.overlap import spell_twin
+from osvc_ha.cluster.projects import read_namespace
+from osvc_ha.machine.joining import adjust_container, write_hosts_file
+from osvc_ha.machine.kept_logs import keep_log
+from osvc_ha.planner.errors import ApplyError
+from osvc_ha.planner.registry import load_system
+from osvc_ha.plugins.terminal.service import evaluate_snapshot
+from osvc_ha.project.containers import DOCKER, Container, list_containers
+
+from .readiness import PROBE, Expectation, await_ready, has_clients, list_ports, read_address
+
+# Traefik ignores this sign in a name, and so takes both containers for servers of one service.
+TWIN = "_"
+# After the name of a member of a project's network: the member whose address its twin gets. No other member has a `_` in its name.
+SPARE = "_next"
+# Traefik applies a change of the containers after two seconds at most, and tells nobody.
+NOTICE_SECONDS = 2.5
+DRAIN_SECONDS, PATIENCE = 3.0, 120.0
+DIVERSION = """table ip {table} {{
+  chain enter {{ type nat hook prerouting priority -120; {rules} }}
+  chain own {{ type nat hook output priority -120; {rules} }}
+}}
+"""
+
+
+class Swap:
+    """Works on one service."""
+
+    def __init__(self, path: str, orders: Orders) -> None:
+        self._orders, self._host, self._cluster = orders, orders.host, orders.read()
+        self._service = service = self._cluster.object(path)
+        self._containers = list_containers(service)
+        self._old = {container.name: self._inspect(container) for container in self._containers}
+        self._own = [rid for rid, system in list_resources(service.config).items() if system == "application"]
+        self._table = f"osvc_ha_{hashlib.sha256(path.encode()).hexdigest()[:8]}"
+
+    def has_containers(self, ids: Sequence[str]) -> bool:
+        """Does each of these containers still run here?"""
+        return bool(ids) and {*ids} <= {old["Id"] for old in self._old.values() if old and old["State"]["Running"]}
+
+    def prepare(self, has_twin: bool) -> None:
+        """Make the files and the network of the config, and remove what a killed update has left. A container that runs keeps its files."""
+        if has_twin and (network := find_network(self._service)):
+            self._await_spare(network)
+        triggers = (self._evaluate(container).get("blocking_pre_start") for container in self._containers)
+        if trigger := next(filter(None, triggers), ""):
+            self._orders.run([word for word in shlex.split(trigger) if not word.startswith(("--healthy=", "--after="))])
+        twins = [twin for twin in map(self._name_twin, self._containers) if self._inspect(twin)]
+        if twins:
+            self._divert(())
+            self._remove(twins)
+
+    def _await_spare(self, network: str) -> None:
+        def is_known() -> bool:
+            self._cluster = self._orders.read()
+            return self._service.name + SPARE in read_table(self._cluster.object(network)).members
+
+        if not self._host.wait(is_known, self._orders.seconds, 0.2):
+            raise ApplyError(f"the agent has not loaded the new config of {network}; repeat this command")
+
+    def replace_in_place(self) -> None:
+        """Stop the old containers, and have the agent start the new ones. ApplyError unless they become healthy."""
+        expected = {container: self._expect(container) for container in self._containers}
+        self._remove(self._containers)
+        rids = ",".join((*(container.rid for container in self._containers), *self._own))
+        self._orders.act(self._service.path, "start_instance", "", "--rid", rids)
+        # The watcher would do this at its next check.
+        joined = {one.name: one.hosts for one in list_joined(self._service, self._cluster.local)}
+        for container in (container for container in self._containers if container.name in joined):
+            self._join_network(container, joined[container.name])
+        for container in self._containers:
+            await_ready(container.engine, container.name, expected[container], self._orders.seconds, self._host, keep_log)
+
+    def replace_beside(self) -> None:
+        """Do the same while a twin serves. The old container is not touched unless the twin becomes healthy."""
+        (container,) = self._containers
+        old = self._old[container.name]
+        twin = self._name_twin(container)
+        if not old or not old["State"]["Running"]:
+            return self.replace_in_place()
+        spare, options = self._choose_address(container, old)
+        published = list(_list_published(old))
+        with self._diverting():
+            # Traefik sends to a container without a health check at once.
+            self._divert([_spell_diversion(spare, read_address(old))])
+            with self._running_twin(container, twin, options, published):
+                self._host.sleep(NOTICE_SECONDS)
+                at_node = "ip daddr != 127.0.0.0/8 fib daddr type local"
+                ports = (f"{at_node} tcp dport {outer} dnat to {spare}:{inner}" for outer, inner in published)
+                self._divert([_spell_diversion(read_address(old), spare), *ports])
+                self._drain(container)
+                self.replace_in_place()
+                self._divert([_spell_diversion(spare, read_address(self._inspect(container)))])
+                self._host.sleep(NOTICE_SECONDS)
+                self._drain(twin)
+        return None
+
+    def _name_twin(self, container: Container) -> Container:
+        """Return a container's twin, with a name that no container of any service has."""
+        taken = names_of_resources(self._cluster)
+        name = container.name + TWIN
+        while name in taken:
+            name += TWIN
+        return container._replace(name=name)
+
+    def _inspect(self, container: Container) -> Any:
+        return inspect(container.engine, "container", container.name, self._host)
+
+    def _evaluate(self, container: Container) -> Mapping[str, str]:
+        return evaluate_snapshot(self._cluster)(self._service.path, container.rid)
+
+    def _expect(self, container: Container) -> Expectation:
+        keys = self._service.config[container.rid]
+        may_end = is_on(self._service, keys, "optional") or not is_on(self._service, keys, "detach", True)
+        # A container that shares another one's network sees that one's ports.
+        expected = Expectation(bool(list_ports(self._old[container.name], self._host)) and not keys.get("netns"), may_end, PATIENCE)
+        if self._own:
+            config = read_config(load_system("application"), self._service)
+            page = config.health.partition("http:")[2] * (container == self._containers[0])
+            return expected._replace(patience=config.start_period, probe=(config.health_port, page))
+        return expected
+
+    def _remove(self, containers: Sequence[Container]) -> None:
+        for container in (container for container in reversed(containers) if self._inspect(container)):
+            engine = command_of(container.engine, self._host)
+            self._orders.run([*engine, "stop", container.name])
+            keep_log(self._inspect(container))
+            self._orders.attempt([*engine, "rm", "--force", "--volumes", container.name])
+
+    def _drain(self, container: Container) -> None:
+        described = self._inspect(container)
+        self._host.wait(lambda: not has_clients(described, self._host), DRAIN_SECONDS, 0.1)
+
+    def _choose_address(self, container: Container, old: Any) -> Tuple[str, List[str]]:
+        """Return the twin's address, and its options for that."""
+        if not (network := find_network(self._service)):
+            own = next(iter(old["NetworkSettings"]["Networks"].values()))
+            # The engine gives addresses from the beginning.
+            spare = str(IPv4Network((own["IPAddress"], own["IPPrefixLen"]), strict=False)[-128])
+            return spare, [f"--ip={spare}"]
+        table, node = read_table(self._cluster.object(network)).with_nodes(self._cluster), self._cluster.local
+        member = table.members[self._service.name + SPARE]
+        spare = table.find_address(member, node)
+        for joined in list_joined(self._service, node):
+            write_hosts_file(
+                joined._replace(hosts=joined.hosts + TWIN, options={**joined.options, "--ip": [spare]}), table, node, self._host
+            )
+        return spare, [f"--ip={spare}", f"--mac-address={table.find_mac(member)}"]
+
+    @contextmanager
+    def _running_twin(self, container: Container, twin: Container, own: List[str], published: List[Tuple[int, int]]) -> Iterator[None]:
+        keys, hosts = self._evaluate(container), locate_hosts(self._service.path, container.name)
+        options, command = spell_twin(keys, {hosts: hosts + TWIN})
+        secrets = self._read_secrets(keys.get("secrets_environment", ""))
+        # Docker's firewall lets other machines reach only published ports.
+        options += (*own, *(f"--publish=127.0.0.1::{inner}" for _, inner in published), *(f"--env={name}" for name in secrets))
+        try:
+            argv = [DOCKER, "run", "--detach", f"--name={twin.name}", *options, *command]
+            if (done := self._host.run(argv, self._orders.seconds, env={**os.environ, **secrets})).code:
+                raise ApplyError(f"the new container does not start: {done.words.splitlines()[0]}")
+            self._join_network(twin, hosts + TWIN)
+            await_ready(DOCKER, twin.name, self._expect(container), self._orders.seconds, self._host, lambda _: None)
+            yield
+        finally:
+            self._remove([twin])
+            self._host.sleep(NOTICE_SECONDS)
+
+    def _join_network(self, container: Container, hosts: str) -> None:
+        if (network := find_network(self._service)) and (described := self._inspect(container)).get("State", {}).get("Running"):
+            resolver = read_table(self._cluster.object(network)).resolver * (self._cluster.agent == "3")
+            try:
+                adjust_container(described, hosts, resolver, self._host)
+            except ApplyError:
+                if self._inspect(container).get("State", {}).get("Running"):
+                    raise
+
+    def _read_secrets(self, entries: str) -> Dict[str, str]:
+        found = {}
+        for name, _, source in (entry.partition("=") for entry in entries.split()):
+            owner, _, key = source.partition("/")
+            found[name] = Sec(f"{read_namespace(self._service.path)}/sec/{owner}", self._host).read(key)
+        return found
+
+    @contextmanager
+    def _diverting(self) -> Iterator[None]:
+        try:
+            yield
+        finally:
+            self._divert(())
+
+    def _divert(self, rules: Sequence[str]) -> None:
+        """Replace the rules in one transaction. A connection keeps the way that it has begun with."""
+        text = f"table ip {self._table}\ndelete table ip {self._table}\n"
+        text += DIVERSION.format(table=self._table, rules="".join(f"{rule}; " for rule in rules)) * bool(rules)
+        if (done := self._host.run(["nft", "-f", "-"], 20.0, text)).code:
+            raise ApplyError(f"nft: {done.words}")
+
+
+def _spell_diversion(address: str, to: str) -> str:
+    return f"meta mark != {PROBE} ip daddr {address} ip saddr != {to} dnat to {to}"
+
+
+def _list_published(described: Any) -> Iterator[Tuple[int, int]]:
+    """Yield each TCP port of the node with the container's port that it leads to."""
+    for inner, bindings in (described["HostConfig"].get("PortBindings") or {}).items():
+        for port in ports_bound({"HostConfig": {"PortBindings": {inner: bindings}}}):
+            yield from [(port["PublicPort"], int(inner.partition("/")[0]))] * (port["Type"] == "tcp")

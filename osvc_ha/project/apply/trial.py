@@ -1,0 +1,97 @@
+"""The trial of an import. It does what the real run needs while the project goes on, and leaves nothing behind."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Dict, List, Set, Tuple
+
+from osvc_ha.admin.operations.filling import links_leaving
+from osvc_ha.admin.operations.obstacles import ask_node, examine_fillings
+from osvc_ha.cluster.types import Sections
+from osvc_ha.machine.parallel import of_each
+from osvc_ha.planner.errors import HaError
+from osvc_ha.project.translate.proxy import API_PORT
+
+from . import carrying, networking
+from .deploying import Deployment, name_of
+from .moving import plan_adoption, plan_cluster, plan_move
+from .proxy_trial import find_refusing_engines
+
+LISTENER_PORT = re.compile(r"osvc\.l4\.port\d+\.(?:target_)?port\Z")
+
+
+def rehearse(deployment: Deployment) -> Tuple[List[str], List[str]]:
+    """Return what a move would do, and its obstacles."""
+    deployment.orders.say("checking the ports, programs, room and ssh of each node")
+    lines, obstacles = list[str](), [*_find_anonymous_data(deployment), *_find_taken_ports(deployment)]
+    obstacles += carrying.find_lacking_room(deployment.result, deployment.orders)
+    if deployment.result.proxy:
+        obstacles += find_refusing_engines(deployment.result.proxy.container.image, deployment.orders)
+    if network := deployment.result.network:
+        obstacles += networking.find_obstacles(network, deployment)
+        lines += networking.list_outsiders(deployment)
+    findings, cluster = examine_fillings(deployment.fillings, deployment.orders), plan_cluster(deployment)
+    obstacles += findings.obstacles
+    # A copy into a store on a full disk would harm that store.
+    for path in () if findings.lacks_room else deployment.stores:
+        try:
+            adopted = deployment.stores[path].adopted
+            copied = (plan_adoption(deployment, path) if adopted else plan_move(deployment, cluster, path, trial=True)).rehearse()
+            lines += (f"{path}: {line}" for line in (f"would get {copied.amount}", *copied.notes))
+        except HaError as error:
+            obstacles.append(f"{path}: {error}")
+    for filling in deployment.fillings:
+        for source in filter(None, filling.sources.values()):
+            lines += (f"{filling.path} would get a copy of {source}", *links_leaving(source))
+    if (proxy := deployment.result.proxy) and deployment.running_proxy():
+        lines.append(f"{proxy.path} would take over the ports {', '.join(map(str, sorted(proxy.ports.values())))}")
+    if stopped := [*deployment.running(False), *deployment.running_proxy(), *deployment.running(True)]:
+        lines.append(f"these containers would be stopped: {', '.join(map(name_of, stopped))}")
+    return lines, obstacles
+
+
+def _find_anonymous_data(deployment: Deployment) -> Iterator[str]:
+    """An image may ask for a volume that the Compose file does not name. Compose keeps such a volume, and the agents do not."""
+    for container in (container for service in deployment.result.services for container in service.group.containers):
+        named = {entry["target"] for entry in container.fields.get("volumes", ()) if entry.get("source") or entry["type"] == "tmpfs"}
+        for old in (old for old in deployment.old.get(container.name, ()) if old["State"]["Running"]):
+            for mount in (mount for mount in old["Mounts"] if re.fullmatch("[0-9a-f]{64}", mount.get("Name", ""))):
+                if mount["Destination"] not in named and deployment.orders.host.names(Path(mount["Source"])):
+                    remedy = f"mount the external volume {mount['Name']} there, or a new one if that data is not needed"
+                    yield f"{container.name} has data in {mount['Destination']}, which would not move; {remedy}"
+
+
+def _find_taken_ports(deployment: Deployment) -> Iterator[str]:
+    """A port may be held by what the import replaces: a container of Compose, or a service of an earlier import."""
+    orders, proxy, home = deployment.orders, deployment.result.proxy, deployment.result.choices.home
+    cluster, wanted = orders.read(), dict[int, str]()
+    for service in deployment.result.services:
+        wanted.update(dict.fromkeys(_list_ports(service.config), service.group.path))
+    for earlier in deployment.earlier.values():
+        wanted = {port: path for port, path in wanted.items() if port not in _list_ports(earlier.config)}
+    of_proxy = dict.fromkeys((*proxy.ports.values(), API_PORT), proxy.path) if proxy else {}
+
+    def find_taken(node: str) -> List[str]:
+        runs = proxy and proxy.path in cluster.objects and node in cluster.objects[proxy.path].placed()
+        ports: Dict[int, str] = {**wanted, **({} if runs else of_proxy)}
+        asked = sorted(ports.keys() - (_list_released(deployment) if node == home else set()))
+        holders = ask_node(node, ("import", "find-holders", *map(str, asked)), orders)["holders"] if asked else {}
+        return [f"{node}: {ports[int(port)]} needs a port, and {said}" for port, said in holders.items() if said]
+
+    return (obstacle for several in of_each(find_taken, cluster.alive()).values() for obstacle in several)
+
+
+def _list_ports(config: Sections) -> Set[int]:
+    return {int(value) for key, value in config.get("env", {}).items() if LISTENER_PORT.match(key)}
+
+
+def _list_released(deployment: Deployment) -> Set[int]:
+    """Return the ports of this node that are free once the replaced containers have stopped."""
+    proxy, found = deployment.result.proxy, set[int]()
+    for old in (*deployment.running(False), *deployment.running_proxy(), *deployment.running_earlier()):
+        found.update(int(bound["HostPort"]) for several in (old["NetworkSettings"]["Ports"] or {}).values() for bound in several or ())
+    if proxy and any(old["HostConfig"]["NetworkMode"] == "host" for old in deployment.running_proxy()):
+        found.update(proxy.ports.values())
+    return found

@@ -1,0 +1,1 @@
+"""Takes a project's restore points, and makes its files from them again."""

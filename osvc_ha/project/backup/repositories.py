@@ -1,0 +1,233 @@
+"""Takes a restore point of a project, and keeps its repositories in order."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable, Iterator, Sequence
+from functools import partial
+from typing import Any, Dict, List, NamedTuple, Tuple, TypeVar, Union
+
+from osvc_ha.admin.operations.images import read_image_id
+from osvc_ha.admin.operations.orders import Orders
+from osvc_ha.agents.service_login import Sec
+from osvc_ha.host import Host
+from osvc_ha.machine.parallel import of_each
+from osvc_ha.planner.errors import ApplyError, ConfigError, HaError, ObserveError
+from osvc_ha.plugins.backups.kinds import SECONDS
+from osvc_ha.project.containers import DOCKER
+from osvc_ha.project.reaching import PART, spell_command
+from osvc_ha.project.records import OF_BACKUPS, Place, Record, encode_value, locate_object, read_value, write_record
+
+from . import points
+from .gathering import find_holder, gather_parts
+from .restic import LOCKED, ON_NODE, OPEN_SECONDS, Missing, Repository, Restic, Snapshot, locate_on_node
+from .settings import Settings
+
+FORMAT = 1
+MANIFEST_FILE = "manifest.json"
+LAST_NUMBER = "last-number"
+SHORT_PAUSE = 1.0
+T = TypeVar("T")
+
+
+class Opened(NamedTuple):
+    """Holds a repository that has answered, with its snapshots."""
+
+    repository: Repository
+    restic: Restic
+    snapshots: Sequence[Snapshot]
+
+    @property
+    def points(self) -> List[points.Point]:
+        """Its restore points, the newest last."""
+        return points.list_points(self.snapshots)
+
+
+class Taken(NamedTuple):
+    """Describes a new restore point. failures: what has gone wrong after it was whole in one repository."""
+
+    size: int
+    paused: float
+    repositories: Sequence[str]
+    notes: Sequence[str]
+    failures: Sequence[str]
+
+
+def open_repositories(repositories: Sequence[Repository], orders: Orders) -> Tuple[List[Opened], List[HaError]]:
+    """Return those that answer, and the errors of the others. One that does not exist yet has no snapshots."""
+    alive = orders.read().alive()
+
+    def open_repository(number: int) -> Union[Opened, HaError]:
+        repository = repositories[number]
+        restic = Restic(repository, orders.local, orders.host)
+        if repository.url.startswith(ON_NODE) and repository.url.removeprefix(ON_NODE) not in alive:
+            return ObserveError(f"{restic.name}: that node is down")
+        try:
+            return Opened(repository, restic, restic.list_snapshots())
+        except Missing:
+            return Opened(repository, restic, ())
+        except HaError as error:
+            return error
+
+    answers = of_each(open_repository, range(len(repositories))).values()
+    opened, errors = [one for one in answers if isinstance(one, Opened)], [one for one in answers if isinstance(one, HaError)]
+    if not opened:
+        raise type(errors[0])("; ".join(map(str, errors)))
+    return opened, errors
+
+
+def begin_repository(opened: Opened) -> None:
+    """Make a repository that does not exist yet."""
+    try:
+        opened.snapshots or opened.restic.list_snapshots()
+    except Missing:
+        opened.restic.run("init", seconds=OPEN_SECONDS)
+
+
+def _despite_dead_locks(work: Callable[[], T], repositories: Sequence[Opened], orders: Orders) -> T:
+    """Each call of restic spends half a second on its key, so the locks are read only when one is in the way."""
+    try:
+        return work()
+    except ApplyError as error:
+        if LOCKED not in str(error):
+            raise
+    for opened in repositories:
+        _remove_dead_locks(opened.restic, orders)
+    return work()
+
+
+def _remove_dead_locks(restic: Restic, orders: Orders) -> None:
+    """restic itself waits half an hour for the lock of another machine. The lock of a machine outside of the cluster stays."""
+    cluster, locks = orders.read(), restic.list_locks()
+    nodes = {node.partition(".")[0].lower(): node for node in cluster.nodes}
+
+    def is_dead(machine: str, pid: int) -> bool:
+        if (node := nodes.get(machine.partition(".")[0].lower())) is None:
+            return False
+        return node not in cluster.alive() or orders.attempt(["grep", "-qs", "^restic", f"/proc/{int(pid)}/comm"], node).code in (1, 2)
+
+    if locks:
+        restic.run("unlock", *["--remove-all"] * all(is_dead(*lock) for lock in locks), seconds=OPEN_SECONDS)
+
+
+def take_point(project: str, name: str, record: Record, settings: Settings, orders: Orders) -> Taken:
+    """Save a project as one restore point."""
+    (first, *others), errors = open_repositories(settings.list_repositories(project), orders)
+    begin_repository(first)
+    holders, lacking = _find_holders(record, orders)
+    saved = {one.host for one in first.snapshots}
+    own = [image for image in record.images if not image.digest]
+    images = dict(_find_images([image.id for image in own if points.name_image(image.id) not in saved], record, orders))
+    lost = [image.name for image in own if image.id and image.id not in images and points.name_image(image.id) not in saved]
+    orders.say(f"{project}: saving {len(holders)} folders and stores, and {len(images)} images, in {first.restic.name}")
+    sink = {"repository": first.repository._asdict(), "point": name}
+    gathered = _despite_dead_locks(partial(gather_parts, project, holders, images, sink, orders), (first,), orders)
+    _refuse_moves(holders, record, orders)
+    manifest = {"format": FORMAT, "record": write_record(record), "parts": gathered.parts, "settings": settings._asdict()}
+    size = sum(part["bytes"] for part in gathered.parts.values())
+    number = reserve_number(project, (first, *others), orders.host)
+    tags = [(points.POINT, name), (points.NUMBER, number), (points.BYTES, size), *[(points.LACKS, len(lacking))] * bool(lacking)]
+    tags += ((points.IMAGE, points.name_image(image.id)) for image in own)
+    options = f"--host={points.MANIFEST}", "--stdin", f"--stdin-filename={MANIFEST_FILE}", *(f"--tag={key}={value}" for key, value in tags)
+    first.restic.run("backup", "--quiet", *options, text=json.dumps(manifest))
+    notes = [*gathered.notes, *(f"{error}, so it lacks this backup" for error in errors)]
+    if gathered.paused > SHORT_PAUSE:
+        notes.append(f"the writers of its folders were paused for {gathered.paused:.1f} s; a folder by snapshots needs a shorter pause")
+    names, failures = _spread_point(first, others, settings.keep, orders)
+    failures += (f"no node has the image {image}, so the backup lacks it; build it, and run `osvc-ha update {project}`" for image in lost)
+    return Taken(size, gathered.paused, names, notes, [*(f"{why}, so the backup lacks it" for why in lacking), *failures])
+
+
+def reserve_number(project: str, opened: Sequence[Opened], host: Host) -> int:
+    """Return the number of a new point. The cluster remembers it, because a repository with later points may be away."""
+    # Without a remembered number, the time is above the numbers of any repository.
+    last: int = read_value(project, OF_BACKUPS, LAST_NUMBER, host) or int(host.now())
+    number = 1 + max([last, *(point.number for one in opened for point in one.points)])
+    Sec(locate_object(project, OF_BACKUPS), host).put(LAST_NUMBER, encode_value(number))
+    return number
+
+
+def _find_holders(record: Record, orders: Orders) -> Tuple[Dict[Place, str], List[str]]:
+    """What stays on a lost node must not keep the rest from being saved."""
+    holders, lacking = {}, []
+    for place in record.places:
+        try:
+            holders[place] = find_holder(place, record, orders)
+        except ApplyError as error:
+            if place.service and not place.node:
+                raise
+            lacking.append(str(error))
+    return holders, lacking
+
+
+def _refuse_moves(holders: Dict[Place, str], record: Record, orders: Orders) -> None:
+    """A node that has lost a service has older files than its stores."""
+    for place, node in holders.items():
+        if place.is_written and not place.system and (now := find_holder(place, record, orders)) != node:
+            raise ApplyError(f"{place.service} has moved from {node} to {now} during the backup; repeat this command")
+
+
+def _find_images(ids: Sequence[str], record: Record, orders: Orders) -> Iterator[Tuple[str, str]]:
+    nodes = sorted(orders.read().alive(), key=lambda node: node != record.home)
+    for identity in dict.fromkeys(ids):
+        if (node := next((node for node in nodes if read_image_id(DOCKER, identity, orders, node)), None)) is not None:
+            yield identity, node
+
+
+def _spread_point(first: Opened, others: Sequence[Opened], keep: int, orders: Orders) -> Tuple[List[str], List[str]]:
+    """Give the other repositories the newest point, and remove the old ones. Return those that have it, and what has failed."""
+    first = first._replace(snapshots=first.restic.list_snapshots())
+    newest, having, failures = list(points.list_own(first.points[-1:], first.snapshots)), [first], []
+    for other in others:
+        try:
+            _despite_dead_locks(partial(_copy_snapshots, first.repository, other.repository, newest, orders), (first, other), orders)
+            having.append(other)
+        except HaError as error:
+            failures.append(str(error))
+
+    def remove_outdated(number: int) -> str:
+        opened = having[number]
+        try:
+            if ids := [one.id for one in points.list_outdated([*opened.snapshots, *newest * (opened is not first)], keep)]:
+                _despite_dead_locks(partial(opened.restic.run, "forget", "--quiet", "--prune", *ids), (opened,), orders)
+        except HaError as error:
+            return str(error)
+        return ""
+
+    failures += filter(None, of_each(remove_outdated, range(len(having))).values())
+    return sorted(opened.restic.name for opened in having), failures
+
+
+def _copy_snapshots(source: Repository, target: Repository, snapshots: Sequence[Snapshot], orders: Orders) -> None:
+    """restic has one set of options for ssh, so the node with the source makes the copy."""
+    argv = spell_command(source.url.removeprefix(ON_NODE), orders.local, (PART, "copy", *(one.id for one in snapshots)))
+    if (done := orders.host.run(argv, SECONDS, write_way(target))).code:
+        raise ApplyError(done.words.splitlines()[-1].removeprefix("osvc-ha: "))
+
+
+def write_way(repository: Repository) -> str:
+    """Return what another node needs to reach a repository. It has the password, so it belongs on a standard input."""
+    return json.dumps(repository._asdict())
+
+
+def receive_copy(target: Repository, ids: Sequence[str], orders: Orders) -> None:
+    """Copy snapshots from this node's repository."""
+    Restic(target, orders.local, orders.host).copy_from(locate_on_node(target.project), ids)
+
+
+def choose_point(opened: Sequence[Opened], name: str, project: str) -> Tuple[Opened, points.Point]:
+    """Return a point by its name, or the newest. ConfigError without it."""
+    found = [(one, point) for one in opened for point in one.points if name in ("", point.name)]
+    if not found:
+        where = " and ".join(one.restic.name for one in opened)
+        remedy = f"`osvc-ha backup {project} --list` shows the backups" if name else f"take one: `osvc-ha backup {project}`"
+        raise ConfigError(f"{where}: no backup{name and f' {name}'} of {project} is there; {remedy}")
+    return max(found, key=lambda pair: pair[1].number)
+
+
+def read_manifest(opened: Opened, point: points.Point) -> Dict[str, Any]:
+    """Return what a point has. ConfigError for one of a later version."""
+    manifest: Dict[str, Any] = json.loads(opened.restic.run("dump", "--no-lock", "--quiet", point.manifest, MANIFEST_FILE))
+    if manifest["format"] > FORMAT:
+        raise ConfigError(f"the backup {point.name} has the format {manifest['format']}; install the osvc_ha that has made it")
+    return manifest

@@ -1,0 +1,158 @@
+"""Reads the logs of services on this node: of the containers that run, of those that ran before, and of a store's servers."""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import subprocess
+import threading
+from calendar import timegm
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import Dict, List, NamedTuple, Tuple
+
+from osvc_ha.agents.sources.containers import command_of, inspect
+from osvc_ha.cluster.our_resources import read_config
+from osvc_ha.cluster.types import Object
+from osvc_ha.host import Host
+from osvc_ha.machine.kept_logs import list_kept_logs
+from osvc_ha.machine.untrusted import open_entry
+from osvc_ha.planner.errors import HaError
+from osvc_ha.planner.registry import load_system
+
+from .containers import DOCKER, Container, find_store_system, list_containers
+
+SECONDS, EVERY = 30.0, 0.5
+# Of a file, so many bytes are read for each line that is asked for.
+LINE_BYTES = 2000
+TIME = re.compile(r"(\d{4})-(\d\d)-(\d\d)T(\d\d):(\d\d):(\d\d)(?:\.(\d{1,9}))?(?:Z|([+-]\d\d):(\d\d))")
+COLOUR = re.compile(r"\x1b\[[0-9;]*m")
+BILLION = 10**9
+
+
+class Line(NamedTuple):
+    """Holds one line. time: in nanoseconds since the epoch. source: a container, or a store's file."""
+
+    time: int
+    source: str
+    text: str
+
+
+def clean_line(text: str) -> str:
+    """Return a container's text without colours, and with every other control character written out."""
+    return "".join(letter if letter.isprintable() or letter == "\t" else ascii(letter)[1:-1] for letter in COLOUR.sub("", text).rstrip())
+
+
+def read_time(text: str) -> int:
+    """Return the time at the beginning of an engine's line; 0 without one."""
+    if not (found := TIME.match(text)):
+        return 0
+    *fields, fraction, hours, minutes = found.groups()
+    offset = 3600 * int(hours) + 60 * int(hours[0] + minutes) if hours else 0
+    return (timegm((*map(int, fields), 0, 0, 0)) - offset) * BILLION + int((fraction or "").ljust(9, "0"))
+
+
+class Reader:
+    """Reads the lines after ``since``, and of those at most ``tail`` for each source."""
+
+    def __init__(self, services: Sequence[Object], tail: int, since: int, host: Host) -> None:
+        self._tail, self._since, self._host = tail, since, host
+        self._containers = [container for service in services for container in list_containers(service)]
+        self._stores = [(service, system) for service in services if (system := find_store_system(service))]
+        # Container -> the time of its last line; file -> how much of it is read.
+        self._last: Dict[str, int] = {}
+        self._sizes: Dict[Path, int] = {}
+
+    def read_past(self) -> Iterator[Line]:
+        """Yield what has been written so far."""
+        root = self._find_docker_root()
+        for container in self._containers:
+            current = inspect(container.engine, "container", container.name, self._host).get("Id")
+            kept = (file for file in (list_kept_logs(Path(root), container.name) if root else ()) if file.name != current)
+            lines = [line for file in kept for line in self._read_kept(file, container.name)]
+            lines += self._ask_engine(container) if current else ()
+            lines = sorted((line for line in lines if line.time > self._since), key=lambda line: line.time)
+            self._last[container.name] = lines[-1].time if lines else self._since
+            yield from lines[max(0, len(lines) - self._tail) :]
+        yield from (line for line in self._read_files() if line.time > self._since)
+
+    def follow(self, emit: Callable[[Line], None], ended: threading.Event) -> None:
+        """Pass on each new line, also of a container that starts here later."""
+        readers: Dict[str, Tuple[object, subprocess.Popen[str]]] = {}
+        try:
+            while not ended.wait(EVERY):
+                for container in self._containers:
+                    started = inspect(container.engine, "container", container.name, self._host).get("State", {}).get("StartedAt")
+                    known, reader = readers.get(container.name, (None, None))
+                    if started and started != known and (reader is None or reader.poll() is not None):
+                        readers[container.name] = started, self._begin_reader(container, emit)
+                for line in self._read_files():
+                    emit(line)
+        finally:
+            for _, reader in readers.values():
+                reader.kill()
+
+    def _find_docker_root(self) -> str:
+        with suppress(HaError):
+            if any(container.engine == DOCKER for container in self._containers):
+                return self._host.run([DOCKER, "info", "--format={{.DockerRootDir}}"], SECONDS).out.strip()
+        return ""
+
+    def _spell_command(self, container: Container, *options: str) -> List[str]:
+        return [*command_of(container.engine, self._host), "logs", "--timestamps", *options, container.name]
+
+    def _ask_engine(self, container: Container) -> List[Line]:
+        done = self._host.run(self._spell_command(container, f"--tail={self._tail or 1}"), SECONDS)
+        if done.code:
+            return [Line(int(self._host.now() * BILLION), container.name, f"(osvc-ha: its log cannot be read: {done.words})")]
+        # A carriage return has become a line feed.
+        lines, time = [], 0
+        for text in filter(None, f"{done.out}\n{done.err}".split("\n")):
+            time = (own := read_time(text)) or time
+            lines.append(Line(time, container.name, text.partition(" ")[2] if own else text))
+        return lines
+
+    def _begin_reader(self, container: Container, emit: Callable[[Line], None]) -> subprocess.Popen[str]:
+        since = self._last[container.name] + 1
+        argv = self._spell_command(container, "--follow", f"--since={since // BILLION}.{since % BILLION:09}")
+        pipe = subprocess.PIPE
+        reader = subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=pipe, stderr=subprocess.STDOUT, encoding="utf-8", errors="replace")
+
+        def pass_on() -> None:
+            for text in reader.stdout or ():
+                self._last[container.name] = (own := read_time(text)) or self._last[container.name]
+                emit(Line(self._last[container.name], container.name, text.partition(" ")[2] if own else text))
+
+        threading.Thread(target=pass_on, daemon=True).start()
+        return reader
+
+    def _read_kept(self, file: Path, name: str) -> Iterator[Line]:
+        for text in self._read_end(file.parent, file.name):
+            # A power cut leaves half a line.
+            with suppress(ValueError, LookupError, TypeError):
+                entry = json.loads(text)
+                yield Line(read_time(entry["time"]), name, entry["log"])
+
+    def _read_files(self) -> Iterator[Line]:
+        """The servers write their own times, in three formats. So all new lines of a file get the file's time."""
+        for service, system in self._stores:
+            directory = Path(read_config(load_system(system), service).directory)
+            for file in sorted((*directory.glob("*.log"), *directory.glob("*/*.log"))):
+                is_new, lines = file not in self._sizes, self._read_end(directory, str(file.relative_to(directory)))
+                with suppress(FileNotFoundError):
+                    time = file.lstat().st_mtime_ns
+                    yield from (
+                        Line(time, f"{service.name}/{file.name}", text) for text in lines[max(0, len(lines) - self._tail) * is_new :]
+                    )
+
+    def _read_end(self, root: Path, name: str) -> List[str]:
+        """Return the whole lines that a file has gained. A container may have put a link in its place."""
+        with suppress(OSError), open_entry(root, name) as descriptor:
+            size, known = os.fstat(descriptor).st_size, self._sizes.get(root / name)
+            start = max(0, size - LINE_BYTES * self._tail) if known is None else known if known <= size else 0
+            *lines, rest = os.pread(descriptor, size - start, start).split(b"\n")
+            self._sizes[root / name] = size - len(rest)
+            return [line.decode(errors="replace") for line in lines[int(known is None and start > 0) :]]
+        return []

@@ -1,0 +1,1 @@
+"""Turns a Compose project into OpenSVC objects, without I/O. Read ``services`` first."""

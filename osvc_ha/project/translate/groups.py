@@ -1,0 +1,272 @@
+"""Decides which containers form one OpenSVC service. Pure."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+from graphlib import CycleError, TopologicalSorter
+from pathlib import PurePath
+from typing import Dict, List, Set, Tuple
+
+from osvc_ha.admin.audit.profiles import STORE_IMAGE
+from osvc_ha.admin.operations.folders import AUTO, WAY, data_of
+from osvc_ha.cluster.stores import KINDS
+from osvc_ha.planner.errors import ConfigError
+
+from . import own_image, stores
+from .containers import COMPLETES, Container, containers_of
+from .project import CHANGED, KEPT, REFUSED, Choices, Entry, Project, allowed, digest
+from .stores import Store
+
+# The name of the service that has the project's networks.
+NETWORK = "network"
+
+
+@dataclass
+class Group:
+    """Holds the containers of one service, in the order of their start.
+
+    folders: each source that they write to -> its name in the replicated folder. way: "" while those are not replicated.
+    chosen: why `auto` has chosen that way. pinned: why the service stays on its node.
+    carried: each source of which every node gets a copy -> the name of that copy. needs: the services without which it does not work.
+    rank: its place in the order of all starts. ties: each container that is tied itself -> the reason.
+    """
+
+    name: str
+    path: str
+    containers: List[Container]
+    stores: List[Store]
+    folders: Dict[str, str] = field(default_factory=dict)
+    way: str = ""
+    chosen: str = ""
+    pinned: str = ""
+    carried: Dict[str, str] = field(default_factory=dict)
+    needs: List[Group] = field(default_factory=list, repr=False, compare=False)
+    rank: int = 0
+    ties: Dict[str, str] = field(default_factory=dict)
+
+    @property
+    def everywhere(self) -> bool:
+        """It runs on every node."""
+        return self.containers[0].everywhere
+
+    @property
+    def moves(self) -> bool:
+        """It runs on one node at a time, and may change that."""
+        return not (self.pinned or self.everywhere)
+
+    def list_needed(self) -> List[Group]:
+        """Return the other groups that it needs, also through others."""
+        found = [self]
+        for group in found:
+            found += (other for other in group.needs if not any(other is one for one in found))
+        return found[1:]
+
+    def find_folder(self, source: str) -> str:
+        """Return the one of its folders that has a mount's source; "" if none has."""
+        return next((outer for outer in enclosing(source) if outer in self.folders), "")
+
+    def locate_copy(self, source: str) -> str:
+        """Return where the replicated folder has a mount's source."""
+        root = self.find_folder(source)
+        return f"{data_of(self.path)}/{self.folders[root]}{source[len(root) :]}"
+
+
+def groups_of(
+    containers: Mapping[str, Container], project: Project, choices: Choices, report: List[Entry], holders: Sequence[Sequence[str]] = ()
+) -> Tuple[List[Group], List[Store]]:
+    """Return the groups, those of earlier imports first, and the stores. ConfigError for a wrong option.
+
+    holders: the name and the containers of each earlier service with a replicated folder.
+    """
+    together = [[name for name in names.split(",") if name in containers] for names in choices.together]
+    for first, *others in (names.split(",") for names in choices.together):
+        if first in containers:
+            containers[first].calls.update(name for name in others if name in containers)
+    names, taken = {}, {NETWORK} if choices.spans else set[str]()
+    for name in sorted(containers, key=lambda name: allowed(name) != name):
+        names[name] = allowed(name, taken)
+        taken.add(names[name])
+    replaced = _replaced(containers, names, project, choices, report)
+    left = {name: container for name, container in containers.items() if name not in replaced}
+    users, ages = _users_of_folders(left), {name: age for age, name in enumerate(choices.services)}
+    ties = [[name, *(container.joins if choices.spans else container.calls)] for name, container in left.items()]
+    if choices.spans:
+        # A replicated folder cannot be split, and it is found by the name of its service.
+        writers = {name for several in users.values() for name in several}
+        ties += together + [[name for name in kept if name in writers or names.get(name) == service] for service, *kept in holders]
+
+    def rate_name(name: str) -> Tuple[object, ...]:
+        """A service keeps its name. A new one is called after the container that its users know."""
+        is_held, is_first = any(names[name] == service for service, *_ in holders), any(tie[:1] == [name] for tie in together)
+        asked = (not is_held, not is_first) if choices.spans else ()
+        return asked, ages.get(names[name], len(ages)), "ports" not in left[name].fields, choices.spans and left[name].may_end, name
+
+    ranks, groups = _rank_containers(left), list[Group]()
+    for members in find_connected(filter(None, ([name for name in tie if name in left] for tie in (*ties, *users.values())))):
+        order = sorted(members, key=ranks.__getitem__) if choices.spans else _rank_containers({name: left[name] for name in members})
+        name = names[min(members, key=rate_name)]
+        called = {other for member in members for other in (left[member].needs if choices.spans else left[member].calls)}
+        bound = [replaced[other] for other in sorted(called) if other in replaced]
+        rank = max(map(ranks.__getitem__, members))
+        groups.append(Group(name, f"{choices.namespace}/svc/{name}", [left[member] for member in order], bound, rank=rank))
+        _refuse_mixed(groups[-1], choices)
+    group_of = {container.name: group for group in groups for container in group.containers}
+    for source, (user, *_) in users.items():
+        short = source.removeprefix(f"{project.directory}/")
+        plain = re.fullmatch(r"\w[\w.-]*", short, re.ASCII) and (short == source or short not in users)
+        group_of[user].folders[source] = short if plain else f"{allowed(PurePath(source).name)}-{digest(short)}"
+    for group in groups if choices.spans else ():
+        needed = {name for one in group.containers for name in one.needs if one.conditions.get(name) != COMPLETES}
+        group.needs = [other for other in groups if other is not group and any(one.name in needed for one in other.containers)]
+    return sorted(groups, key=lambda group: (ages.get(group.name, len(ages)), group.name)), list(replaced.values())
+
+
+def _rank_containers(containers: Mapping[str, Container]) -> Dict[str, int]:
+    """Map each container to its place in the order of their start."""
+    before = {name: sorted({*containers[name].conditions, *containers[name].joins} & containers.keys()) for name in sorted(containers)}
+    try:
+        return {name: rank for rank, name in enumerate(TopologicalSorter(before).static_order())}
+    except CycleError as error:
+        raise ConfigError(f"depends_on: {' and '.join(error.args[1][1:])} wait for each other; remove one of these entries") from None
+
+
+def _refuse_mixed(group: Group, choices: Choices) -> None:
+    for container in (container for container in group.containers if container.everywhere != group.everywhere):
+        one, other = (group.containers[0], container)[:: 1 if group.everywhere else -1]
+        remedy = f"add {choices.advise('everywhere', other.name)}, or part them"
+        raise ConfigError(f"--everywhere {one.name}: it forms one service with {other.name}; {remedy}")
+
+
+def choose_containers(project: Project, choices: Choices, report: List[Entry]) -> Dict[str, Container]:
+    """Return the services of Compose that are imported. ConfigError for a wrong option."""
+    services, ways = dict(project.document["services"]), [way.rpartition("=") for way in choices.replicate]
+    placed = {*choices.everywhere, *choices.movable, *choices.apart}
+    if placed and not choices.spans:
+        raise ConfigError("--everywhere, --movable and --apart need networks that span the nodes; add --networks span")
+    named = (*choices.keep, *choices.without, *",".join(choices.together).split(","), *(name for name, _, _ in ways), *placed - {AUTO})
+    for name in (choices.proxy, *named):
+        if name and name not in services:
+            raise ConfigError(f"{name}: the project has no such service; correct the option, or its line in import.yaml")
+    for way in (way for _, _, way in ways if way not in ("no", AUTO) and not WAY.fullmatch(way)):
+        raise ConfigError(f"--replicate {way}: write auto, copies, snapshots, drbd:SIZE such as drbd:10G, or no")
+    for name, profile in project.inactive.items():
+        report.append(Entry(f"services.{name}", REFUSED, f"its profile is not active; add {choices.advise('profile', profile)}"))
+    for name, fields in list(services.items()):
+        if name in choices.without or 0 in (fields.get("scale"), fields.get("deploy", {}).get("replicas")):
+            report.append(Entry(f"services.{name}", REFUSED, "it has no replica, or --without names it"))
+            del services[name]
+    return containers_of(project, services)
+
+
+def _replaced(
+    containers: Mapping[str, Container], names: Mapping[str, str], project: Project, choices: Choices, report: List[Entry]
+) -> Dict[str, Store]:
+    kinds, adoptable = _find_stores(containers, project, choices)
+    callers: Dict[str, List[Container]] = {name: [] for name in containers}
+    for container in containers.values():
+        for name in container.calls - {container.name}:
+            callers[name].append(container)
+    for name in (name for name in adoptable if not callers[name]):
+        # Some image has this name built in.
+        callers[name] = [other for other in containers.values() if other.reaches(containers[name]) and other.name not in kinds]
+        for caller in callers[name]:
+            caller.calls.add(name)
+            caller.needs.add(name)
+    shared = {source for source, users in _users_of_folders(containers).items() if len(set(users)) > 1}
+    servers, found = {name for name in kinds if callers[name]}, dict[str, Store]()
+    for name, container in containers.items():
+        try:
+            if (
+                name in kinds
+                and (name in adoptable or "build" not in container.fields)
+                and name not in (*choices.keep, *choices.everywhere)
+            ):
+                if any(mount.source in shared and re.match("/data|/var/|/run/|/tmp", mount.target) for mount in container.mounts):
+                    raise stores.Kept("another container mounts its data or its socket")
+                # Only the binding of an application makes a store, so one that only other stores name would vanish.
+                if not choices.spans and all(other.name in servers for other in callers[name]):
+                    raise stores.Kept(f"no container names it; name one with {choices.advise('together', f'SERVICE,{name}')}")
+                clients = [other for other in callers[name] if other.name not in found]
+                if name in adoptable:
+                    found[name] = own_image.adopt(container, KINDS[kinds[name]], names[name], clients)
+                    report += own_image.account_for_keys(found[name], choices)
+                elif choices.spans:
+                    remedy = f"add --networks local, or {choices.advise('keep', name)}"
+                    raise ConfigError(f"{name} would run from the nodes' packages, which networks that span the nodes lack; {remedy}")
+                else:
+                    rivals = {other for other in servers - {name} if kinds[other] == kinds[name]}
+                    found[name] = stores.replace(container, names[name], clients, rivals)
+                    _account(found[name], choices, report)
+        except stores.Kept as why:
+            report.append(Entry(f"services.{name}", KEPT, f"it stays a container, because {why}"))
+        if STORE_IMAGE.match(container.image) and not (callers[name] or container.is_client):
+            # Some image has this name built in.
+            for other in (other for other in containers.values() if other.reaches(container)):
+                container.calls.add(other.name)
+                other.needs.update([name] * (other.name not in kinds))
+    return found
+
+
+def _find_stores(containers: Mapping[str, Container], project: Project, choices: Choices) -> Tuple[Dict[str, str], List[str]]:
+    """Return the kind of each store, and the stores that keep their image."""
+    kinds, adoptable = {}, []
+    for name, container in containers.items():
+        if container.is_client:
+            continue
+        kind, named = own_image.recognise_server(container, project, choices), stores.KINDS.get(container.product)
+        if kind and not own_image.is_translated(container, choices):
+            kinds[name] = kind.name
+            adoptable.append(name)
+        elif named and (kind or named not in choices.own_image):
+            kinds[name] = named
+        elif named:
+            container.is_client = own_image.is_client(container, KINDS[named].signs)
+    return kinds, adoptable
+
+
+def _account(store: Store, choices: Choices, report: List[Entry]) -> None:
+    path, taken = f"{choices.namespace}/svc/{store.name}", ", ".join(store.values) or "none"
+    keep = choices.advise("keep", store.container.name)
+    for caller, name in store.doubtful:
+        how = f"it has the old password of {store.container.name}, but no host; if it is a login there, add {keep}"
+        report.append(Entry(f"services.{caller}.environment.{name}", KEPT, how))
+    special = {
+        "image": (CHANGED, f"the nodes' own server replaces it, as {path}; {keep} keeps the container"),
+        "volumes": (CHANGED, "`osvc-ha import data` copies the data; scripts and settings in them are not used"),
+        "environment": (CHANGED, "each caller gets a login of its own; other variables are not used"),
+        "command": (REFUSED, f"set the server's options in {path}; taken over: {taken}"),
+        "ports": (REFUSED, f"`osvc-ha url {path}` shows the new port"),
+    }
+    for key in (key for key, value in store.container.fields.items() if value is not None):
+        report.append(Entry(f"services.{store.container.name}.{key}", *special.get(key, (CHANGED, f"{path} has its own"))))
+
+
+def enclosing(source: str) -> Tuple[str, ...]:
+    """Return a source and the folders above it, the outermost first."""
+    parts = source.split("/")
+    return tuple(filter(None, ("/".join(parts[: end + 1]) for end in range(len(parts)))))
+
+
+def _users_of_folders(containers: Mapping[str, Container]) -> Dict[str, List[str]]:
+    """A mount inside of another one belongs to the outer one."""
+    mounts = [(name, mount) for name, one in containers.items() for mount in one.mounts if mount.is_data and mount.source not in one.apart]
+    sources = {mount.source for _, mount in mounts}
+    roots = {source: next(outer for outer in enclosing(source) if outer in sources) for source in sources}
+    users: Dict[str, List[str]] = {roots[mount.source]: [] for _, mount in mounts if mount.writable or mount.kind == "volume"}
+    for name, mount in mounts:
+        users.get(roots[mount.source], []).append(name)
+    return users
+
+
+def find_connected(ties: Iterable[Sequence[str]]) -> Iterable[Set[str]]:
+    """Return the sets of names that ties join, also through other names."""
+    sets: Dict[str, Set[str]] = {}
+    for tie in ties:
+        largest = max((sets.setdefault(name, {name}) for name in tie), key=len)
+        for name in tie:
+            for member in () if sets[name] is largest else sets[name]:
+                largest.add(member)
+                sets[member] = largest
+    return {id(members): members for members in sets.values()}.values()

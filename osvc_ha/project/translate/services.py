@@ -1,0 +1,441 @@
+"""A whole import: containers become groups (groups.py), each container a resource (resource.py), and each group a service. Pure."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from copy import deepcopy
+from functools import cache
+from typing import Dict, List, NamedTuple, Optional, Tuple
+
+from osvc_ha.admin.operations.creation import claimed_ports
+from osvc_ha.admin.operations.folders import Folders, data_of, merged, way_of
+from osvc_ha.cluster import bindings
+from osvc_ha.cluster.config_text import text_of
+from osvc_ha.cluster.containers import RESOURCE_PREFIX, arguments, mounts_in, options_in
+from osvc_ha.cluster.databases import SQLITE_WAL
+from osvc_ha.cluster.fencing import STOP_WITHOUT_AGENT
+from osvc_ha.cluster.imported import DIGEST, FOLDERS, ORIGINALS, PROJECT
+from osvc_ha.cluster.labels import list_listeners
+from osvc_ha.cluster.networks import JOINS, MOST_NODES, NEEDS, PORT, Table, find_network, has_table
+from osvc_ha.cluster.spreading import ALL_NODES, Spreader
+from osvc_ha.cluster.stores import BY_CHECK, store_listeners
+from osvc_ha.cluster.types import Cluster, Object, Sections
+from osvc_ha.planner.errors import ConfigError, UnsafePlan
+
+from .containers import SYSTEM, Container, is_within
+from .groups import NETWORK, Group, choose_containers, find_connected, groups_of
+from .network import NODE_PREFIX, Network, choose_subnet, list_tables, plan_network
+from .network import TEMPLATE as NETWORK_TEMPLATE
+from .own_image import DEFAULT, NONE, choose_adopted
+from .placement import find_databases, note_unseen_folders, place
+from .project import CHANGED, KEPT, LOCAL, REFUSED, SPAN, Choices, Entry, Keys, Project, allowed, digest
+from .proxy import TEMPLATE, Proxy, take_over
+from .resource import Draft, Resource
+from .secrets import Secrets, hide_secrets, list_secrets, secrets_among
+from .stores import Kept, Store
+from .ties import sort_out
+
+SCHEDULE = "status_schedule"
+# Between the stores' usual ports.
+NODE_PORTS = range(20000, 26000)
+MIDDLEWARE = re.compile(r"traefik\.http\.middlewares\.([^.]+)\.")
+REPORT = "report.txt"
+HEAD = "# Written by `osvc-ha import compose`. Change the Compose file, and import again.\n"
+
+
+class Service(NamedTuple):
+    """Holds one service. public: its config without secrets. folder: the config of its folder alone. objects: path -> key -> value."""
+
+    group: Group
+    config: Sections
+    public: Sections
+    folder: Sections
+    objects: Mapping[str, Mapping[str, str]]
+
+
+class Import(NamedTuple):
+    """Holds the result. stores: by the path of the new service."""
+
+    project: Project
+    choices: Choices
+    services: Sequence[Service]
+    stores: Mapping[str, Store]
+    report: Sequence[Entry]
+    proxy: Optional[Proxy] = None
+    network: Optional[Network] = None
+
+    @property
+    def groups(self) -> List[Group]:
+        """The containers of each service."""
+        return [service.group for service in self.services]
+
+    @property
+    def configs(self) -> Dict[str, Sections]:
+        """The config of each service but the stores."""
+        shared = {one.path: one.config for one in (self.network, self.proxy) if one}
+        return {**shared, **{service.group.path: service.config for service in self.services}}
+
+    def places(self) -> Iterator[str]:
+        """Yield one sentence for each service."""
+        for path, store in self.stores.items():
+            yield f"{path} ({store.container.name}): replicated {store.kind}" + ", with its own image and logins" * store.adopted
+        if self.proxy:
+            yield f"{self.proxy.path} ({self.proxy.container.name}): runs on every node"
+        for group in self.groups:
+            fate = f"stays on {self.choices.home}, because {group.pinned}" if group.pinned else "fails over"
+            fate = "runs on every node" if group.everywhere else fate
+            if not group.pinned and (staying := ", ".join(other.name for other in group.list_needed() if other.pinned)):
+                fate = f"{'moves' if group.moves else fate}, but does not work without {staying} on {self.choices.home}"
+            files = f", with its files by {group.way}" if group.way else ""
+            files += f", because {group.chosen}" if group.way and group.chosen else ""
+            yield f"{group.path} ({', '.join(container.name for container in group.containers)}): {fate}{files}"
+
+    def files(self) -> Dict[str, str]:
+        """Return the files for git. A sec object has only the names of its keys there."""
+        keys = (f"{entry.verdict:8}{entry.key}{entry.how and ': '}{entry.how}" for entry in self.report)
+        found = {REPORT: "\n".join((*self.places(), "", *keys, ""))}
+        for shared in (one for one in (self.network, self.proxy) if one):
+            found[f"{shared.path.partition('/')[2]}.conf"] = HEAD + text_of(shared.public, self.choices.agent)
+        for service in self.services:
+            found[f"svc/{service.group.name}.conf"] = HEAD + text_of(service.public, self.choices.agent)
+            for path, values in service.objects.items():
+                name, listed = path.partition("/")[2], "".join(f"{key}\n" for key in values)
+                found.update({f"{name}.keys": listed} if "/sec/" in path else {f"{name}/{key}": text for key, text in values.items()})
+        return found
+
+
+def imported(project: Project, choices: Choices, cluster: Cluster, templates: Mapping[str, Sections]) -> Import:
+    """Convert a project. templates: the agent's, by name. ConfigError for what cannot be converted."""
+    report: List[Entry] = []
+    containers = choose_containers(project, choices, report)
+    existing = deployed(project, choices, cluster)
+    running = [name for service in existing.values() for name in _list_containers(service)]
+    choices = choices._replace(adopt=choose_adopted(containers.values(), choices, running))
+    if choices.spans:
+        sort_out(containers, project, choices)
+    proxy = _take_proxy(containers, project, choices, cluster, templates, report)
+    ways = {path: way_of(service.config) for path, service in existing.items() if FOLDERS in service.env}
+    holders = [[existing[path].name, *_list_containers(existing[path])] for path in ways]
+    groups, replaced = groups_of(containers, project, choices, report, holders)
+    kept_proxy = next((name for name, one in containers.items() if one.product == "traefik" and choices.spans and not proxy), "")
+    for group in groups:
+        place(group, project, choices, ways.get(group.path, ""), kept_proxy, report)
+    note_unseen_folders(groups, [one.container for one in (*replaced, proxy) if one], report)
+    network = None
+    if choices.spans:
+        outside = (proxy.container, proxy.path) if proxy else None
+        network = plan_network(groups, replaced, outside, project, choices, cluster, templates[NETWORK_TEMPLATE])
+    _account_for_top(project, choices, report)
+    _share_middlewares(groups, [proxy.container] if proxy else [])
+    published = (str(port.get("published")) for fields in project.document["services"].values() for port in fields.get("ports", ()))
+    used = {*claimed_ports(cluster), *map(int, filter(str.isdecimal, published))}
+    earlier = {key: value for service in existing.values() for key, value in service.env.items()}
+
+    @cache
+    def node_port(port: int) -> int:
+        free = (number for step in NODE_PORTS if (number := NODE_PORTS[(port + step) % len(NODE_PORTS)]) not in used)
+        used.add(number := int(earlier.get(f"osvc.l4.port{port}.target_port") or next(free)))
+        return number
+
+    users: Dict[str, List[str]] = {}
+    for group in groups:
+        for store in group.stores:
+            users.setdefault(store.name, []).append(group.name)
+    services, folders, known = [], Folders(cluster, templates), list_secrets(project)
+    spreader = Spreader(cluster, choices.home, choices.agent, existing)
+    families = _find_families(groups)
+    if network and proxy:
+        _add_needs_of_proxy(groups, proxy.container)
+    for group in groups:
+        draft = Draft(project, choices, group, node_port, network, _join_network(group, network) if network else _bindings(group, users))
+        folder = folders.config(group.path, group.way, choices.home) if group.way else {}
+        nodes = choices.home if group.pinned else folder["env"]["nodes"] if folder else ALL_NODES
+        if network and group.everywhere:
+            nodes = " ".join(node for node in network.table.nodes if node in cluster.nodes)
+        elif nodes == ALL_NODES:
+            family = families[group.path]
+            nodes = spreader.choose_nodes(group.path, any(map(_needs_home, family)), [other.path for other in family])
+        folder = {**folder, "env": {**folder["env"], "nodes": nodes}} if folder else {}
+        app = _adapt_template(templates["app"], nodes, existing.get(group.path))
+        services.append(_service(draft, folder, _run_everywhere(app) if group.everywhere else app, known, report))
+    used_stores = replaced if network else [store for group in groups for store in group.stores]
+    stores = {f"{choices.namespace}/svc/{store.name}": store for store in used_stores}
+    names = tuple(dict.fromkeys((*choices.services, *(group.name for group in groups))))
+    choices = choices._replace(services=names, proxy=proxy.container.name if proxy else "")
+    entries = sorted({entry.key: entry for entry in report}.values())
+    return Import(project, choices, services, stores, entries, proxy, network)
+
+
+def _list_containers(service: Object) -> List[str]:
+    return [keys["name"].partition(".")[2] for rid, keys in service.config.items() if rid.startswith(RESOURCE_PREFIX) and "name" in keys]
+
+
+def _find_families(groups: Sequence[Group]) -> Dict[str, List[Group]]:
+    """Map each service to those that it should run beside, itself included. One that runs on every node is beside all."""
+    by_path = {group.path: group for group in groups}
+    ties = ([group.path, *(other.path for other in group.needs if not (group.everywhere or other.everywhere))] for group in groups)
+    return {path: [by_path[other] for other in sorted(family)] for family in find_connected(ties) for path in family}
+
+
+def _add_needs_of_proxy(groups: Sequence[Group], proxy: Container) -> None:
+    """No route works without what Traefik needs, such as the login service of a middleware. Only one that stays can be lost for long."""
+    staying = [group for group in groups if group.pinned and any(container.name in proxy.needs for container in group.containers)]
+    for group in (group for group in groups if any(container.is_routed for container in group.containers)):
+        group.needs += [other for other in staying if other is not group]
+
+
+def _join_network(group: Group, network: Network) -> Dict[str, str]:
+    needs = sorted({*(other.name for other in group.needs), *(store.name for store in group.stores)})
+    labels = {JOINS: NETWORK, **({NEEDS: " ".join(needs)} if needs else {})}
+    if group.everywhere and any(container.name in network.members for container in group.containers):
+        prefixes = {f"{NODE_PREFIX}@{node}": network.table.find_prefix(node) for node in network.table.nodes}
+        labels.update({NODE_PREFIX: next(iter(prefixes.values())), **prefixes})
+    return labels
+
+
+def _run_everywhere(app: Sections) -> Sections:
+    own = {name: {key: value for key, value in keys.items() if key != "shared"} for name, keys in app.items()}
+    return {**own, "DEFAULT": {**own["DEFAULT"], "topology": "flex", "flex_min": "1", "flex_target": "{#nodes}", "flex_max": "{#nodes}"}}
+
+
+def _adapt_template(app: Sections, nodes: str, existing: Optional[Object]) -> Sections:
+    """A service that an import has finished keeps its own values where the template has got new defaults."""
+    default, env = dict(app["DEFAULT"]), {**app["env"], "nodes": nodes}
+    if existing and DIGEST in existing.env:
+        default[SCHEDULE] = existing.config.get("DEFAULT", {}).get(SCHEDULE, default[SCHEDULE])
+        env[STOP_WITHOUT_AGENT] = existing.env.get(STOP_WITHOUT_AGENT, "")
+    return {**app, "DEFAULT": default, "env": env}
+
+
+def _needs_home(group: Group) -> bool:
+    """Has a container a mount that only the importing node is sure to have?"""
+    mounts = ((container, mount) for container in group.containers for mount in container.mounts)
+    own = (mount for container, mount in mounts if mount.target not in container.files and mount.source not in group.carried)
+    return bool(group.way or group.pinned) or any(mount.kind in ("bind", "volume") and not SYSTEM.match(mount.source) for mount in own)
+
+
+def _take_proxy(
+    containers: Dict[str, Container],
+    project: Project,
+    choices: Choices,
+    cluster: Cluster,
+    templates: Mapping[str, Sections],
+    report: List[Entry],
+) -> Optional[Proxy]:
+    """Take the project's Traefik out of the containers. One that an earlier import has kept stays, until --proxy names it."""
+    found = [name for name, container in containers.items() if container.product == "traefik" and name not in choices.keep]
+    if not (name := choices.proxy or next(iter(found), "")) or name not in containers or name in choices.keep:
+        return None
+    try:
+        others = [container for container in containers.values() if container.name != name]
+        path = f"{choices.namespace}/svc/{allowed(name, {allowed(container.name) for container in others})}"
+        resolver = Table(choose_subnet(project, choices, cluster)).resolver if choices.spans else ""
+        is_kept = any(name in _list_containers(service) for service in deployed(project, choices, cluster).values())
+        if not choices.proxy and (is_kept if choices.spans else choices.services):
+            # The option is advised only where it would work.
+            take_over(containers[name], deepcopy(others), path, project, templates[TEMPLATE], [], resolver)
+            raise Kept(f"an earlier import has kept it; `--proxy {name}` runs it on every node")
+        proxy = take_over(containers[name], others, path, project, templates[TEMPLATE], report, resolver)
+    except Kept as why:
+        if choices.proxy:
+            raise ConfigError(f"{name} cannot run on every node, because {why}; change that, or add --keep {name}") from why
+        report.append(Entry(f"services.{name}", KEPT, f"it stays a container, because {why}"))
+        if choices.spans:
+            # Its helpers stay with it.
+            sort_out(containers, project, choices._replace(keep=(*choices.keep, name)))
+        return None
+    del containers[name]
+    for container in others:
+        container.calls.discard(name)
+    return proxy
+
+
+def _account_for_top(project: Project, choices: Choices, report: List[Entry]) -> None:
+    keys = Keys({key: value for key, value in project.document.items() if key != "services"}, "", report)
+    keys.take("name")
+    sources = "name file content environment"
+    for kind, kept in {"volumes": "name driver driver_opts external", "networks": "name", "configs": sources, "secrets": sources}.items():
+        for member in keys.each(kind):
+            for key in kept.split():
+                member.take(key)
+            if kind == "networks" and choices.spans:
+                _account_for_network(member)
+            elif kind == "networks":
+                member.note("name", CHANGED, "each service has a network of its own")
+                member.refuse_rest("a service's network is a plain bridge with a route to the outside")
+    keys.refuse_rest()
+
+
+def _account_for_network(keys: Keys) -> None:
+    keys.take("internal")
+    keys.take("ipam", "the project gets a subnet of its own; change each setting that names this one")
+    if keys.take("external"):
+        keys.note("external", REFUSED, "the project's containers reach each other there, and no container of another project")
+    if (driver := keys.take("driver")) not in (None, "bridge", "overlay"):
+        keys.note("driver", REFUSED, f"it becomes a bridge that spans the nodes, and no {driver}")
+    keys.refuse_rest("the project's networks share one bridge, with IPv4 alone")
+
+
+def _share_middlewares(groups: Sequence[Group], proxies: Sequence[Container]) -> None:
+    """Traefik knows a middleware only on the node of the container that defines it."""
+    containers, defined = [container for group in groups for container in group.containers], dict[str, Dict[str, str]]()
+    for label, value in (pair for container in (*proxies, *containers) for pair in container.labels.items()):
+        if match := MIDDLEWARE.match(label):
+            defined.setdefault(match[1], {})[label] = value
+    for container in containers:
+        unread = list(container.labels.items())
+        while unread:
+            label, value = unread.pop()
+            for name in value.split(",") if label.endswith(".middlewares") else ():
+                missing = [
+                    pair for pair in defined.get(name.strip().removesuffix("@docker"), {}).items() if pair[0] not in container.labels
+                ]
+                container.labels.update(missing)
+                unread += missing
+
+
+def _bindings(group: Group, users: Mapping[str, List[str]]) -> Dict[str, str]:
+    """The oldest user of a store owns its database."""
+    found = {}
+    for store in group.stores:
+        owner, *others = users[store.name]
+        options, label = (
+            {**store.options, "share": " ".join(others) * (owner == group.name and not store.adopted)},
+            bindings.PREFIX + store.name,
+        )
+        found.update({label: store.name, **{f"{label}.{option}": value for option, value in options.items() if value}})
+    return found
+
+
+def _service(draft: Draft, folder: Sections, app: Sections, known: set[str], report: List[Entry]) -> Service:
+    group, whole, public = draft.group, {}, dict[str, Mapping[str, str]]()
+    neighbours = (*group.containers, *(store.container for store in group.stores))
+    known = {*known, *(secret for container in neighbours for secret in secrets_among(container.variables))}
+    known.update(store.password for store in group.stores if store.password)
+    for container in group.containers:
+        rid, keys = draft.rids[container.name], Keys(container.fields, f"services.{container.name}.", report)
+        text = "\n".join((*_strings(container.fields), *container.labels.values(), *(file.text for file in container.files.values())))
+        own = [secret for secret in known if secret in text]
+        whole[rid], section = Resource(container, keys, Secrets(own, draft.project), draft).sections()
+        public.update(hide_secrets({rid: section}, own, draft.project))
+    ours = {name: keys for name, keys in app.items() if not name.startswith(("container#", "env"))}
+    needed = set(re.findall(r"\{env\.(\w+)\}", " ".join(_strings(ours))))
+    env = {**{key: value for key, value in app["env"].items() if key in needed}, "health": "none", **draft.env, PROJECT: draft.project.name}
+    env.update({FOLDERS: " ".join(group.folders.values())} if group.way and not group.pinned else {})
+    objects = {f"{draft.choices.namespace}/{kind}/{draft.object_name}": values for kind, values in draft.objects.items()}
+    config, shown = (merged({"DEFAULT": {}, **containers, **ours, "env": env}, folder) for containers in (whole, public))
+    files = draft.project.files
+    if originals := [f"{name}:{digest(files[source].text, 16)}" for source, name in group.folders.items() if source in files]:
+        config = {**config, "env": {**config["env"], ORIGINALS: " ".join(originals)}}
+    marked = {**folder, "env": {**folder["env"], PROJECT: draft.project.name}} if folder else {}
+    # It is no part of the digest, because a change of it needs no restart.
+    label = {STOP_WITHOUT_AGENT: value} if (value := app["env"][STOP_WITHOUT_AGENT]) else {}
+    config = {**config, "env": {**config["env"], **label, DIGEST: digest(repr((config, objects)), 16)}}
+    return Service(group, config, {**shown, "env": {**shown["env"], **label}}, marked, objects)
+
+
+def _strings(value: object) -> Iterator[str]:
+    if isinstance(value, (dict, list)):
+        for member in value.values() if isinstance(value, dict) else value:
+            yield from _strings(member)
+    else:
+        yield str(value)
+
+
+def deployed(project: Project, choices: Choices, cluster: Cluster) -> Dict[str, Object]:
+    """Return the services that an earlier import of this project has made."""
+    found = cluster.objects.items()
+    return {
+        path: service for path, service in found if path.startswith(f"{choices.namespace}/") and service.env.get(PROJECT) == project.name
+    }
+
+
+def choose_own_images(project: Project, choices: Choices, cluster: Cluster) -> Tuple[str, ...]:
+    """Return the kinds of store that keep their image. A project keeps the way of its first import, also if that folder is lost."""
+    if choices.own_image or choices.services:
+        return choices.own_image
+    if not (earlier := deployed(project, choices, cluster)):
+        return DEFAULT
+    paths = {binding.store for service in earlier.values() for binding in bindings.bindings_of(service)[0] if not binding.login}
+    kinds = {BY_CHECK[listener.check.name].name for path, listener in store_listeners(list_listeners(cluster)).items() if path in paths}
+    return tuple(sorted(kinds)) or (NONE,)
+
+
+def choose_networks(project: Project, choices: Choices, cluster: Cluster) -> str:
+    """Return the value of --networks. A project keeps the shape of its first import, also if that folder is lost."""
+    if choices.networks not in ("", SPAN, LOCAL):
+        raise ConfigError(f"networks: {choices.networks} is neither {SPAN} nor {LOCAL}; correct that line of import.yaml")
+    if choices.networks or choices.services:
+        return choices.networks or LOCAL
+    if earlier := deployed(project, choices, cluster):
+        return SPAN if any(map(has_table, earlier.values())) else LOCAL
+    # The stores from the nodes' packages need a network for each service.
+    return SPAN if {*choices.own_image} >= {*DEFAULT} else LOCAL
+
+
+def _refuse_network(network: Network, cluster: Cluster) -> None:
+    ports = {outer for member in network.table.members.values() for outer, _ in member.udp}
+    for port in (port for port in sorted(ports) if PORT <= port <= PORT + MOST_NODES):
+        raise UnsafePlan(f"the tunnels between the nodes have the UDP port {port}; publish another port")
+    for path, table in list_tables(cluster).items():
+        running = [other for other, service in cluster.objects.items() if find_network(service) == path and service.placed()]
+        if path == network.path and table.subnet != network.table.subnet and running:
+            raise UnsafePlan(f"{path} has the subnet {table.subnet}, and containers use it; stop {', '.join(running)} first")
+        for port in (outer for member in table.members.values() for outer, _ in member.udp if outer in ports and path != network.path):
+            raise UnsafePlan(f"{path} forwards the UDP port {port} on every node already; publish another port")
+
+
+def _find_returns_to_originals(service: Object, groups: Sequence[Group]) -> Iterator[Tuple[str, str]]:
+    """Yield each container that has written to a replicated folder, and no longer counts as one of its users; with the mount's target."""
+    apart = {one.name: one for group in groups for one in group.containers if one.apart}
+    for keys in service.config.values() if way_of(service.config) else ():
+        if container := apart.get(keys.get("name", "").partition(".")[2]):
+            had = mounts_in(options_in(arguments(keys.get("run_args", ""))))
+            replicated = {
+                mount["target"] for mount in had if is_within(mount.get("device", mount.get("source", "")), data_of(service.path))
+            }
+            written = (mount for mount in container.mounts if mount.writable and mount.source in container.apart)
+            yield from ((container.name, mount.target) for mount in written if mount.target in replicated)
+
+
+def refuse_deploy(result: Import, cluster: Cluster) -> None:
+    """Raise UnsafePlan where a deploy would replace somebody's service, lose commits, or lead a container back to older data."""
+    if cluster.node(result.choices.home) and result.choices.agent != cluster.agent:
+        raise UnsafePlan(f"the import is for agent {result.choices.agent}; add --agent {cluster.agent}")
+    earlier, groups = deployed(result.project, result.choices, cluster), result.groups
+    for path in (path for path in result.configs if path in cluster.objects and path not in earlier):
+        raise UnsafePlan(f"{path} exists, and no import of {result.project.name} has made it; choose another --namespace")
+    if result.network:
+        _refuse_network(result.network, cluster)
+    for group in (group for group in groups if group.path not in earlier or DIGEST not in earlier[group.path].env):
+        for found in (found for found in find_databases(group, result.project) if found.database.product == SQLITE_WAL):
+            raise UnsafePlan(found.loss)
+    for path, store in result.stores.items():
+        if path in cluster.objects and store.adopted != bool(cluster.objects[path].env.get("image")):
+            kinds = ({*result.choices.own_image} ^ {store.kind}) - {NONE}
+            has, options = "the nodes' packages" if store.adopted else "an image of its own", sorted(kinds) or [NONE]
+            remedy = f"add {' '.join(f'--own-image {kind}' for kind in options)}, or purge that store if it has no data"
+            raise UnsafePlan(f"{path} exists, and runs {has}; {remedy}")
+    holders = {name: group for group in groups for name in group.folders.values()}
+    containers = {allowed(container.name) for group in groups for container in group.containers}
+    remedy = "undo that change, or copy the data by hand and purge that service"
+    for path, service in earlier.items():
+        if FOLDERS in service.env and not way_of(service.config):
+            plain = f"{data_of(path)} on {', '.join(service.scope)}"
+            raise UnsafePlan(f"{path} has its current data in the plain folder {plain}; mount that in the Compose file, and purge {path}")
+        for name in service.env.get(FOLDERS, "").split():
+            if name in holders and (holders[name].path, holders[name].way) != (path, way_of(service.config)):
+                raise UnsafePlan(
+                    f"the current data of {name} is in {path}, by {way_of(service.config)}, and would be left behind; {remedy}"
+                )
+        for container, target in _find_returns_to_originals(service, groups):
+            raise UnsafePlan(f"{container} has its current {target} in {path}, and would get the older original; {remedy}")
+        names = {*_list_containers(service)} if way_of(service.config) else set()
+        for name in sorted(names & {store.container.name for store in result.stores.values()}):
+            raise UnsafePlan(f"the current data of {name} is in the folder of {path}, and would be left behind; add --keep {name}")
+        for binding in (binding for binding in bindings.bindings_of(service)[0] if binding.name in containers):
+            raise UnsafePlan(f"{path} has its current data in {binding.store}, which would be a container again; {remedy}")
+    for group in (group for group in groups if group.folders and not group.way and group.path in earlier):
+        if len(scope := earlier[group.path].scope) == 1 and scope[0] != result.choices.home:
+            raise UnsafePlan(f"{group.path} has its folders on {scope[0]}; add --home {scope[0]}")

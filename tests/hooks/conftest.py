@@ -1,5 +1,0 @@
-"""A node for the hooks, and a follower's socket on that node."""
-
-from hooked_node import ear, node
-
-__all__ = ["ear", "node"]

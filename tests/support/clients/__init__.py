@@ -1,0 +1,1 @@
+"""Programs that read and write all the while, and tell what they saw."""

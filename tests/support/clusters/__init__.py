@@ -1,0 +1,1 @@
+"""OpenSVC's agents on those machines, and what a person does and sees there."""

@@ -1,0 +1,1 @@
+"""DNS servers, and the double of Cloudflare's API."""

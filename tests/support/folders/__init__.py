@@ -1,0 +1,1 @@
+"""Replicated folders and shared volumes without an agent."""

@@ -1,0 +1,1 @@
+"""Generated and planted input, and the sources of the releases."""

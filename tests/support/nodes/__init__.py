@@ -1,0 +1,1 @@
+"""Machines: namespaces, nodes that boot, their cables and their container engines. None has an agent."""

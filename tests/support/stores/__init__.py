@@ -1,0 +1,1 @@
+"""Redis, MongoDB and PostgreSQL without an agent."""

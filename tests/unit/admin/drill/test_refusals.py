@@ -1,0 +1,51 @@
+"""When a drill or a rolling restart does not begin."""
+
+import pytest
+
+from osvc_ha.admin.drill.faults import Order, refuse_harmful
+from osvc_ha.admin.drill.loads import of_page
+from osvc_ha.cluster.types import Cluster, Instance, Node, Object
+from osvc_ha.planner.errors import HaError
+from osvc_ha.plugins.rolling import order_nodes
+from osvc_ha.plugins.target import Target
+
+PATH, NODES = "prod/svc/a", ("n1", "n2", "n3")
+
+
+def target_of(topology, kind, *up, quorum=False):
+    instances = {node: Instance(node, "up" if node in up else "down", state="idle") for node in NODES}
+    service = Object(PATH, NODES, instances, topology, "ha", {"app#1": {"type": kind}})
+    cluster = Cluster("id", "lab", "n3", {node: Node(node, True) for node in NODES}, {PATH: service}, quorum_enabled=quorum)
+    return Target(PATH, None, None, lambda: cluster, False, None, None, None)
+
+
+def test_etcd_is_not_restarted_while_a_member_is_down():
+    """It would lose its majority. A web service may well run on two nodes of three."""
+    assert order_nodes(target_of("flex", "simple", "n1", "n2")) == ["n2", "n1"]
+    with pytest.raises(HaError, match="n3 is down"):
+        order_nodes(target_of("flex", "haetcd", "n1", "n2"))
+
+
+@pytest.mark.parametrize(
+    ("kind", "peers", "quorum"), [("daemon", NODES[1:], True), ("partition", NODES[1:], False), ("partition", ["n2"], True)]
+)
+def test_no_fault_lets_a_failover_service_run_twice(kind, peers, quorum):
+    """Only a node that loses its quorum ends its own instance."""
+    refuse_harmful(target_of("failover", "simple", "n1", quorum=True), Order("partition", "n1", NODES[1:], 60))
+    with pytest.raises(HaError, match="a second time"):
+        refuse_harmful(target_of("failover", "simple", "n1", quorum=quorum), Order(kind, "n1", peers, 60))
+
+
+def test_a_cut_link_is_refused_for_a_service_at_its_other_end_too():
+    """The victim would take that node for dead."""
+    target = target_of("flex", "simple", "n1", "n2", quorum=True)
+    target.read().objects["prod/svc/b"] = target_of("failover", "simple", "n2").read().object(PATH)
+    with pytest.raises(HaError, match="prod/svc/b runs on n2"):
+        refuse_harmful(target, Order("partition", "n1", ("n2",), 60))
+
+
+def test_a_password_in_a_url_is_refused_and_not_shown():
+    """Progress, errors and the page would all have it."""
+    with pytest.raises(HaError, match="netrc") as refused:
+        of_page("https://me:hunter2@shop.example.com/")
+    assert "hunter2" not in str(refused.value)
