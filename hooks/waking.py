@@ -125,7 +125,8 @@ def run(argv: list[str], seconds: float, sink: int) -> int:
     import subprocess
 
     # The command may run before Popen returns its process id, so a signal is only noted until then.
-    endings, noted = (signal.SIGTERM, signal.SIGINT, signal.SIGHUP), []
+    endings = (signal.SIGTERM, signal.SIGINT, signal.SIGHUP)
+    noted = []
     for number in endings:
         signal.signal(number, lambda number, _: noted.append(number))
     try:

@@ -230,7 +230,8 @@ class Host:
         except OSError:
             return False
         fields = stat.rpartition(")")[2].split()
-        state, threads = fields[0], int(fields[17])
+        state = fields[0]
+        threads = int(fields[17])
         return state not in "ZX" or threads > 1
 
     def kill(self, pid: int, signal: int) -> None:

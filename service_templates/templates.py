@@ -110,7 +110,9 @@ def template(source: str, tree: str) -> str:
 def rows(source: str) -> str:
     """The rows of the table of values, as the page has them. A keyword is explained once, on the page of its system."""
     known = _Systems(source)
-    found, words, comment = "", "", ""
+    found = ""
+    words = ""
+    comment = ""
     for line in known.values(source.partition("\n[env]\n")[2], "2.1"):
         value = VALUE.match(line)
         if line.startswith("#: "):
@@ -212,7 +214,8 @@ def _declared(paragraph: str) -> Tuple[str, Dict[str, str]]:
 
 
 def _values(system: str, words: list[str]) -> Dict[str, str]:
-    only, given = "only" in words, dict(word.partition("=")[::2] for word in words if word != "only")
+    only = "only" in words
+    given = dict(word.partition("=")[::2] for word in words if word != "only")
     names = [one.name for one in load_system(system).keywords if one.name != "path" and f"-{one.name}" not in given]
     found = {name: given.get(name) or f"{{env.{name}}}" for name in (given if only else names)}
     return dict(sorted(found.items(), key=lambda pair: "{" in pair[1]))

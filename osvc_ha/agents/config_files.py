@@ -51,7 +51,8 @@ def superseding(path: str) -> Iterator[None]:
     from concurrent.futures import ThreadPoolExecutor
     from threading import Event
 
-    old, ended = _content(file), Event()
+    old = _content(file)
+    ended = Event()
     # An agent can bring the old copy back before `om` has ended, so the date is set meanwhile.
     with ThreadPoolExecutor(1) as pool:
         changed = pool.submit(_keep_ahead, file, before, old, ended.wait)

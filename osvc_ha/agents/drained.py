@@ -22,7 +22,9 @@ from osvc_ha.machine.http_client import ask
 from osvc_ha.planner.errors import HaError
 
 JOB = "drain"
-DRAIN_SECONDS, ASK_SECONDS, EVERY = 3600.0, 5.0, 0.3
+DRAIN_SECONDS = 3600.0
+ASK_SECONDS = 5.0
+EVERY = 0.3
 
 
 def begin_telling(host: Host) -> None:
@@ -51,12 +53,15 @@ def _try_telling(feed: Feed) -> bool:
 
 def _tell_agent(feed: Feed) -> bool:
     """Return whether nothing is left to do. An instance has to be down first, or the agent would expect it again."""
-    cluster, waiting = feed.read(), False
+    cluster = feed.read()
+    waiting = False
     instances = at(feed.status, "cluster", "node", cluster.local, "instance")
     for path, service in cluster.objects.items() if cluster.node(cluster.local).frozen else ():
-        instance, expected = service.instances.get(cluster.local), at(instances, short(path), "monitor").get("local_expect")
+        instance = service.instances.get(cluster.local)
+        expected = at(instances, short(path), "monitor").get("local_expect")
         if instance and expected == "started" and service.topology != "flex" and service.orchestrate == "ha":
-            waiting, session = True, str(uuid.uuid4())
+            waiting = True
+            session = str(uuid.uuid4())
             for state in ("shutting", "idle") if not instance.up and instance.state == "idle" else ():
                 body = json.dumps({"state": state, "session_id": session}).encode()
                 ask(str(find_agent().socket), "POST", f"/api/instance/path/{path}/progress", ASK_SECONDS, body)

@@ -72,7 +72,8 @@ class SharedStatus:
     def take(self, agent_socket: AgentSocket) -> Optional[Document]:
         """Return the document that was left a moment ago. It can be taken once."""
         with self._lock:
-            found, self._left = self._left, None
+            found = self._left
+            self._left = None
         if found is None or found[1] != agent_socket or time.monotonic() - found[0] > FRESH:
             return None
         return found[2]
@@ -133,7 +134,8 @@ class Feed:
 
         Lists become words. HaError when it cannot be read.
         """
-        local, agent_socket = local_name(), None
+        local = local_name()
+        agent_socket = None
         try:
             agent_socket = find_agent()
             if agent_socket.agent == "2.1":
@@ -196,7 +198,8 @@ class Feed:
 
     def _read_configs(self, agent_socket: AgentSocket, marks: Mapping[str, str]) -> Dict[str, Tuple[str, Sections]]:
         """Map each path to (mark, config). After a time-out, only configs that were never read are requested: each would take as long."""
-        configs, timed_out = {}, False
+        configs = {}
+        timed_out = False
         for path, mark in marks.items():
             before = self._configs.get(path)
             try:
@@ -264,7 +267,8 @@ def _both(first: HaError, second: HaError) -> HaError:
 
 # Seconds from the daemon's start. Until LEAST, a service that only this node has may be missing without any sign.
 # MOST is longer than both agents' default heartbeat time-out, so a node that is still silent then is dead.
-LEAST, MOST = 3.0, 20.0
+LEAST = 3.0
+MOST = 20.0
 JUST_STARTED = f"OpenSVC's daemon has just started and may not know all nodes and services; that takes {MOST:g} s at most"
 
 

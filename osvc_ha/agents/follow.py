@@ -147,7 +147,8 @@ def follow_polls(host: Host, agent_socket: AgentSocket, detector: ChangeDetector
         if found != seen or began >= backstop or raw.tells_nothing(found):
             if detector.look(agent_socket) and detector.ours:
                 calls.plan(time.monotonic())
-            seen, backstop = found, began + BACKSTOP
+            seen = found
+            backstop = began + BACKSTOP
         calls.make(time.monotonic(), detector.peers)
         if bell.wait(min(pause(min(costs), time.monotonic() < close_until), calls.left(time.monotonic()))):
             close_until = time.monotonic() + CLOSE_FOR
@@ -227,7 +228,8 @@ SHARE = 0.05
 CREDIT = 20.0
 GRACE = 1.0
 # The share of time for the checks without an event.
-BACKSTOP_SHARE, LONGEST_BACKSTOP = 0.002, 30.0
+BACKSTOP_SHARE = 0.002
+LONGEST_BACKSTOP = 30.0
 # For this long after news every event counts, because a busy daemon shows a change in its status long after the event.
 BUSY_SECONDS = 10.0
 # Each evaluation of an instance causes these events on all nodes. Kind -> its part, and the fields of that part which a Cluster has.
@@ -266,7 +268,8 @@ class Events:
         fields = dict(line.partition(b":")[::2] for line in event.split(b"\n") if line and not line.startswith(b":"))
         number = fields.get(b"id", b"").strip()
         if number.isdigit():
-            before, self._id = self._id, int(number)
+            before = self._id
+            self._id = int(number)
             if before is not None and self._id != before + 1:
                 raise ObserveError(f"agent 3 events: events between {before} and {self._id} are missing")
         if not fields:
@@ -285,10 +288,12 @@ class Events:
         part, names = ROUTINE[kind]
         try:
             said = json.loads(data)
-            subject, values = (kind, str(said["path"]), str(said["node"])), [said[part].get(name) for name in names]
+            subject = (kind, str(said["path"]), str(said["node"]))
+            values = [said[part].get(name) for name in names]
         except (ValueError, KeyError, TypeError, AttributeError, RecursionError):
             return False
-        before, self._routine[subject] = self._routine.get(subject), values
+        before = self._routine.get(subject)
+        self._routine[subject] = values
         return before == values
 
 
@@ -331,7 +336,8 @@ def follow_stream(host: Host, agent_socket: AgentSocket, detector: ChangeDetecto
         missed = 0.0
         while not bell.ended:
             rung = bell.wait(pace.at - time.monotonic())
-            heard, now = ear.heard(), time.monotonic()
+            heard = ear.heard()
+            now = time.monotonic()
             if rung:
                 pace.heard(now)
             if missed and heard < missed and now > missed + GRACE:

@@ -30,7 +30,8 @@ def add_certificates(health: Health, system: AnySystem, config: Any, cluster: Cl
     found = () if health.status is Status.DOWN else list_certificates(system, config, cluster, host)
     if not found:
         return health
-    lines, facts = (*health.lines, *warn_of_expiry(found, host.now())), (*health.facts, ("certificate valid until", found[0].date))
+    lines = (*health.lines, *warn_of_expiry(found, host.now()))
+    facts = (*health.facts, ("certificate valid until", found[0].date))
     return replace(health, lines=lines, facts=facts, certificates=found)
 
 

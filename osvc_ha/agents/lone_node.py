@@ -30,7 +30,10 @@ class LoneNode:
     """Acts once, after the loss of a peer. A lone node that a person unfreezes later keeps its services."""
 
     def __init__(self, thaw: Thaw, om: Callable[[], Om], host: Host, say: Callable[[str], None]) -> None:
-        self._thaw, self._om, self._host, self._say = thaw, om, host, say
+        self._thaw = thaw
+        self._om = om
+        self._host = host
+        self._say = say
         self._stopped = False
 
     def give_up_services(self) -> bool:

@@ -111,7 +111,8 @@ class Om:
         return self._read_config("node")
 
     def _read_config(self, owner: str) -> Dict[str, Dict[str, str]]:
-        text, what = self._ask(f"{owner}_config"), f"agent {self.version} {owner} config"
+        text = self._ask(f"{owner}_config")
+        what = f"agent {self.version} {owner} config"
         found = sections_in(text, what) if self.version == "3" else _from_json(text, what)
         return {section: {key: value for key, value in keys.items() if not SECRET.search(key)} for section, keys in found.items()}
 

@@ -41,17 +41,21 @@ class Pulse:
         self.alive_at = host.monotonic()
         self._host = host
         # The daemon that has listened last: its pid, its state, and the CPU that it had taken at the last check.
-        self._pid, self._state = 0, "idle"
+        self._pid = 0
+        self._state = "idle"
         self._work: Tuple[object, ...] = ()
         # Whether it has replaced another and is still beginning, and its last sign of life in that time.
-        self._is_new, self._begun_at = False, -math.inf
+        self._is_new = False
+        self._begun_at = -math.inf
         # A moment before it has told its peers of a restart or a stop, and the daemon that has said so in its events.
-        self._announced_at, self._announcer = -math.inf, 0
+        self._announced_at = -math.inf
+        self._announcer = 0
         self._listener = threading.Thread()
 
     def check(self) -> bool:
         """Return whether the daemon is alive now."""
-        asked, earlier = self._host.monotonic(), self._pid
+        asked = self._host.monotonic()
+        earlier = self._pid
         if not (self._ask_daemon() or self._has_worked() or self._pid != earlier):
             return False
         if self._is_new:
@@ -70,7 +74,8 @@ class Pulse:
         return now - self.alive_at >= allow(False) and now - self._announced_at >= allow(True)
 
     def _has_worked(self) -> bool:
-        before, self._work = self._work, processes.read_ticks(self._pid, self._host)
+        before = self._work
+        self._work = processes.read_ticks(self._pid, self._host)
         return bool(self._work) and self._work[:1] == before[:1] and self._work != before
 
     def _ask_daemon(self) -> bool:
@@ -98,7 +103,8 @@ class Pulse:
 
     def _note_daemon(self, pid: int) -> None:
         if self._pid not in (0, pid):
-            self._is_new, self._state = True, "init"
+            self._is_new = True
+            self._state = "init"
         self._pid = pid
 
     def _note_announcement(self) -> None:
@@ -116,7 +122,8 @@ class Pulse:
         """Agent 3 ends half a second after its announcement, which a question each second would miss."""
         query = urlencode({"filter": f"NodeMonitorUpdated,node={local_name()}"})
         with suppress(HaError):
-            stream, rest_of_line = Stream(str(agent.socket), f"{ROUTE}?{query}", 5 * ASK_SECONDS, "text/event-stream"), b""
+            stream = Stream(str(agent.socket), f"{ROUTE}?{query}", 5 * ASK_SECONDS, "text/event-stream")
+            rest_of_line = b""
             try:
                 for chunk in iter(stream.read, b""):
                     *lines, rest_of_line = (rest_of_line + chunk).split(b"\n")

@@ -30,10 +30,16 @@ from osvc_ha.planner.reconcile import Health
 # It takes 0.1 ms. Asking the agent to evaluate (`om print status --refresh`) costs half a second of CPU and more, so status changes would
 # reach the other nodes late.
 
-UP, DOWN, WARN, NA, UNDEF = "up", "down", "warn", "n/a", "undef"
-STDBY_UP, STDBY_DOWN = "stdby up", "stdby down"
+UP = "up"
+DOWN = "down"
+WARN = "warn"
+NA = "n/a"
+UNDEF = "undef"
+STDBY_UP = "stdby up"
+STDBY_DOWN = "stdby down"
 # Intermediate results: what standby resources become in combination with others is decided at the end.
-UP_MIX, DOWN_MIX = "stdby up with up", "stdby up with down"
+UP_MIX = "stdby up with up"
+DOWN_MIX = "stdby up with down"
 
 # Any other pair of different statuses is a warning.
 PAIRS: Mapping[FrozenSet[str], str] = {
@@ -80,10 +86,12 @@ def recomputed(instance: Mapping[str, Any]) -> Dict[str, Any]:
             overall = merged(overall, WARN)
     if avail == UP_MIX and optional == STDBY_UP:
         optional = UP
-    avail, optional = _agent_word(avail), _agent_word(optional)
+    avail = _agent_word(avail)
+    optional = _agent_word(optional)
     overall = merged(merged(overall, avail), optional)
     for nested in _nested(instance):
-        overall, avail = merged(overall, str(nested.get("overall", NA))), merged(avail, str(nested.get("avail", NA)))
+        overall = merged(overall, str(nested.get("overall", NA)))
+        avail = merged(avail, str(nested.get("avail", NA)))
     reported = {name: _agent_word(word) for name, word in groups.items()}
     return {"status_group": reported, "avail": avail, "optional": optional, "overall": _agent_word(overall)}
 
@@ -112,9 +120,11 @@ def _agent_word(word: str) -> str:
 
 
 LOG = logging.getLogger("osvc_ha.push")
-OM_SECONDS, POLL_SECONDS = 20.0, 0.2
+OM_SECONDS = 20.0
+POLL_SECONDS = 0.2
 # Seconds from a report to agent 2.1 until its evaluation is requested, and the minimum between two of these requests.
-EVALUATE_AFTER, EVALUATE_EVERY = 2.0, 30.0
+EVALUATE_AFTER = 2.0
+EVALUATE_EVERY = 30.0
 Resources = Mapping[str, Health]
 Push = Callable[[str, Resources], None]
 
@@ -252,7 +262,8 @@ class _Pusher:
                 self._ready.wait_for(lambda: self._waiting or self._ended, self._left())
                 if self._ended:
                     return
-                todo, self._waiting = self._waiting, {}
+                todo = self._waiting
+                self._waiting = {}
             for path, (resources, seen_at) in todo.items():
                 self._push(path, resources, seen_at)
             for path in [path for path, due in self._due.items() if time.monotonic() >= due]:

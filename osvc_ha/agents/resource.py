@@ -72,7 +72,8 @@ class LastStart(NamedTuple):
 
 
 # How long another node may take to report that it has an order, and to stop its instance.
-ORDER_SECONDS, PEER_STOP_SECONDS = 5.0, 120.0
+ORDER_SECONDS = 5.0
+PEER_STOP_SECONDS = 120.0
 
 
 @dataclass(frozen=True)
@@ -171,7 +172,9 @@ class Resource:
 
         The nodes begin a purge at their own pace. So the first one may have refused to leave members that only seemed to stay.
         """
-        cluster, begun, patience = before, self.host.monotonic(), ORDER_SECONDS
+        cluster = before
+        begun = self.host.monotonic()
+        patience = ORDER_SECONDS
         while not cluster.is_last(self.path):
             if any(instance.leaving for instance in cluster.other_instances(self.path)):
                 patience = PEER_STOP_SECONDS
@@ -268,7 +271,8 @@ class Resource:
 
         Agent 3 asks five times between a boot and the start, and a dead node would cost its time-out each time.
         """
-        system, service = self.system, cluster.objects.get(self.path)
+        system = self.system
+        service = cluster.objects.get(self.path)
         dead = {name: replace(node, silent=True) for name, node in cluster.nodes.items() if not node.alive and name != cluster.local}
         instance = service.instances.get(cluster.local) if service else None
         if not (dead and system.reporting.group and system.failover.servers) or (instance and instance.up):

@@ -135,10 +135,12 @@ def list_secs(namespace: str, host: Host) -> List[str]:
 
 SECRETS = "/etc/osvc_ha/secrets"
 PROXY = "/etc/osvc_ha/credentials"
-PASSWORD, KEYFILE = "password", "keyfile"
+PASSWORD = "password"
+KEYFILE = "keyfile"
 # The Sentinels have a separate password: a running server can change its password, a Sentinel cannot.
 SENTINEL = "sentinel"
-FOLDER, FILE = 0o700, 0o600
+FOLDER = 0o700
+FILE = 0o600
 # After its creation, an object takes a moment to reach every node's agent.
 SETTLE_SECONDS = 30.0
 OPEN = "password_file is empty, so everybody who reaches the server may read and write; name a file, or set allow_no_password=true"
@@ -153,7 +155,8 @@ def kept_at(service: str) -> str:
 def files_of(service: str) -> Dict[str, Tuple[str, str]]:
     """Map each file to (the key of its content, the text before it in the file)."""
     namespace, _, name = full_path(service).split("/")
-    own, proxy = f"{SECRETS}/{namespace}.{name}", f"{PROXY}/{namespace}.{name}"
+    own = f"{SECRETS}/{namespace}.{name}"
+    proxy = f"{PROXY}/{namespace}.{name}"
     return {
         f"{own}/{PASSWORD}": (PASSWORD, ""),
         f"{own}/{KEYFILE}": (KEYFILE, ""),

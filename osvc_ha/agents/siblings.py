@@ -36,7 +36,8 @@ def read_keywords(system: System[Any, Any, Any], section: Mapping[str, str]) -> 
         given, unknown = keywords_from(_split_variables(section["environment"]), system)
     else:
         names = {keyword.name for keyword in system.keywords}
-        given, unknown = {key: value for key, value in section.items() if key in names}, ()
+        given = {key: value for key, value in section.items() if key in names}
+        unknown = ()
     return {key: value for key, value in given.items() if value != ""}, unknown
 
 

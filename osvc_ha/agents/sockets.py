@@ -36,7 +36,8 @@ def find_agent() -> AgentSocket:
     the one without a listener is ignored.
     """
     directory = _directory()
-    http, raw = directory / "http.sock", directory / "lsnr.sock"
+    http = directory / "http.sock"
+    raw = directory / "lsnr.sock"
     if http.is_socket() and not (raw.is_socket() and not _listens(http)):
         return _allowed(AgentSocket("3", http))
     if raw.is_socket():

@@ -33,7 +33,8 @@ from osvc_ha.planner.errors import HaError
 
 POLL = 0.3
 # A hook may run before its daemon answers, and the daemon reports a thaw a moment after `om` has ended.
-SILENT_SECONDS, REPORT_SECONDS = 60.0, 4.0
+SILENT_SECONDS = 60.0
+REPORT_SECONDS = 4.0
 # A peer may never thaw: its hook may be missing.
 TURN_SECONDS = 30.0
 JOINING = ("", "init", "rejoin")
@@ -72,7 +73,9 @@ class Thaw:
     """
 
     def __init__(self, agent: Callable[[], Agent], host: Host, say: Callable[[str], None]) -> None:
-        self._agent, self._host, self._say = cache(agent), host, say
+        self._agent = cache(agent)
+        self._host = host
+        self._say = say
         self._feed = Feed(host)
         self._steady: Tuple[Tuple[str, ...], float] = ((), 0.0)
         # The peer that thaws first, and since when this node waits for nothing else.
@@ -85,7 +88,8 @@ class Thaw:
         """Raise HaError when the agent does not answer."""
         cluster = self._feed.read()
         reports = reports_in(cluster.agent, self._feed.status, cluster.local)
-        here, node = reports.get(cluster.local, Report()), cluster.node(cluster.local)
+        here = reports.get(cluster.local, Report())
+        node = cluster.node(cluster.local)
         # The files count: agent 3 calls its node frozen until it has looked, and reports a change late.
         times = {key: _frozen_at(key) for key in (NODE, *cluster.objects_here())}
         reports[node.name] = here._replace(flags={key: Flag(at, here.flags.get(key, Flag(at)).ordered) for key, at in times.items() if at})
@@ -95,7 +99,9 @@ class Thaw:
     def run(self, seconds: float) -> str:
         """Run until the rejoin is over and no such freeze is left. Returns why one is left after these seconds, else ""."""
         host = self._host
-        give_up, heard, joined = host.monotonic() + seconds, host.monotonic(), host.monotonic()
+        give_up = host.monotonic() + seconds
+        heard = host.monotonic()
+        joined = host.monotonic()
         has_agent = False
         while True:
             try:
@@ -134,7 +140,8 @@ class Thaw:
         return (why or "a person has frozen the same on all other living nodes") if look.own and not due else ""
 
     def _why_wait(self, look: Look) -> str:
-        cluster, now = look.cluster, self._host.monotonic()
+        cluster = look.cluster
+        now = self._host.monotonic()
         why = hindrance(cluster, look.reports)
         if look.own and not why:
             why = hindrance(
@@ -185,7 +192,8 @@ class Thaw:
         """Record which freezes a thaw may undo."""
         if label == look.cluster.node(look.cluster.local).labels.get(LABEL, ""):
             return
-        om, self._label = self._agent().om, {LABEL: label}
+        om = self._agent().om
+        self._label = {LABEL: label}
         with contextlib.suppress(HaError):
             om.set_node({f"labels.{LABEL}": label}) if label else om.unset_node(f"labels.{LABEL}")
             self._host.run(["sync", "--file-system", "/etc"])

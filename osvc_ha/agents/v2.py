@@ -64,7 +64,8 @@ def run_program(system: str, word: str, request: Mapping[str, Any]) -> Generator
     """Run the installed program, and yield its events as they happen. The last event is a result or an error."""
     # The agent's search path would hide the program's own packages.
     env = {name: value for name, value in os.environ.items() if not name.startswith("PYTHON")}
-    pipe, last_line = subprocess.PIPE, b"no output"
+    pipe = subprocess.PIPE
+    last_line = b"no output"
     try:
         child = subprocess.Popen(
             (PROGRAM, "resource", system, word, "--driver"), stdin=pipe, stdout=pipe, stderr=subprocess.STDOUT, env=env

@@ -81,7 +81,9 @@ def upgrade(target: Target, here: bool, meant_for: str, seconds: Optional[int], 
 
 def _act(target: Target, given: Mapping[str, Any], here: bool, meant_for: str, seconds: int, yes: bool) -> Result:
     refuse_wrong_node(target, meant_for)
-    command, cluster, say = click.get_current_context().command, target.read(), shape.progress()
+    command = click.get_current_context().command
+    cluster = target.read()
+    say = shape.progress()
     actions: Dict[str, Action] = offering(str(command.name))
     if not target.system or target.system.name not in actions:
         raise ConfigError(f"{target.path}: is no service of {' or '.join(actions)}; `osvc-ha {command.name} --help` says what each takes")

@@ -47,10 +47,12 @@ def command(to: Optional[str], ping: Optional[str], off: bool, test: bool, yes: 
     host = Host()
     if to == ping == "-":
         raise ConfigError("--to - and --ping -: there is only one standard input; name a file for one of them")
-    urls, ping_url = to is not None and _read_urls(to, host), ping is not None and _read_ping(ping, host)
+    urls = to is not None and _read_urls(to, host)
+    ping_url = ping is not None and _read_ping(ping, host)
     cluster = Source(None, "", host).read()
     before = Settings() if off else parse_settings(Sec(SETTINGS, host).read_plain(KEY))
-    settings, is_change = Settings(urls or before.urls, ping_url or before.ping), bool(off or urls or ping_url)
+    settings = Settings(urls or before.urls, ping_url or before.ping)
+    is_change = bool(off or urls or ping_url)
     if test and settings == Settings():
         raise ConfigError("--test: no URL is set; name a file of them with --to FILE")
     if is_change and yes:
@@ -60,7 +62,8 @@ def command(to: Optional[str], ping: Optional[str], off: bool, test: bool, yes: 
     if test and not click.get_current_context().params["dry_run"]:
         document["test"] = _send_tests(settings, cluster, host)
         lines += [f"test of {result['url']}: {result['error'] or 'sent'}" for result in document["test"]]
-    lines += [shape.UNCONFIRMED] * (is_change and not yes)
+    if is_change and not yes:
+        lines.append(shape.UNCONFIRMED)
     if failed := [result["url"] for result in document.get("test", ()) if result["error"]]:
         if form == "text":
             shape.show(form, document, lines)
@@ -132,9 +135,10 @@ def _describe_settings(settings: Settings, ledger: Ledger) -> Dict[str, Any]:
 
 
 def _list_lines(document: Mapping[str, Any], is_shown_only: bool) -> list[str]:
-    would, lines = "would " * is_shown_only, []
+    would = "would " if is_shown_only else ""
+    lines = []
     for target in document["to"]:
-        unsent = f"; events that it has not taken yet: {target['unsent']}. `osvc-ha alerts --test` shows why" * bool(target["unsent"])
+        unsent = f"; events that it has not taken yet: {target['unsent']}. `osvc-ha alerts --test` shows why" if target["unsent"] else ""
         lines.append(f"messages {would}go to {target['url']}{unsent}")
     lines = lines or [f"messages {would}go to nobody; `osvc-ha alerts --to FILE` names Apprise URLs"]
     return [*lines, f"pings {would}go to {document['ping'] or 'nobody; `osvc-ha alerts --ping FILE` names a URL'}"]

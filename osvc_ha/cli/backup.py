@@ -92,7 +92,8 @@ def command(target: Target, lists: bool, verify: bool, cold: bool, here: bool, f
     elif cold:
         asked = _asked(target)
         file = take_cold(asked.system, asked.config, asked.cluster, _storage(asked, request).folder, asked.host)
-        found, lines = {"node": asked.cluster.local, "backup": str(file)}, [f"{file} on {asked.cluster.local} is complete"]
+        found = {"node": asked.cluster.local, "backup": str(file)}
+        lines = [f"{file} on {asked.cluster.local} is complete"]
     else:
         found = _take_here(target, request) if here else _take(target, request)
         lines = [
@@ -103,7 +104,8 @@ def command(target: Target, lists: bool, verify: bool, cold: bool, here: bool, f
 
 def _take(target: Target, request: Request) -> Document:
     """Any node of the service knows whose turn it is."""
-    nodes, troubles = target.living(), []
+    nodes = target.living()
+    troubles = []
     for node in nodes:
         try:
             found = _ask(target, node, (), request, _take_here)
@@ -174,12 +176,14 @@ def _list_here(target: Target, request: Request) -> Document:
 def _verify_here(target: Target, request: Request) -> Document:
     """Without a name: the last backup, if this node took it."""
     asked = _asked(target)
-    last, holds = history.read(asked.config, BACKUP, asked.host), None
+    last = history.read(asked.config, BACKUP, asked.host)
+    holds = None
     name = request.name or (last.name if last.node == asked.cluster.local and last.ended > last.passed else None)
 
     def work() -> Optional[str]:
         nonlocal holds
-        parent, prefix = request.scratch or scratch.PARENT, f"osvc-ha-verify.{short_name(target.path)}@"
+        parent = request.scratch or scratch.PARENT
+        prefix = f"osvc-ha-verify.{short_name(target.path)}@"
         # No other verification of this service runs, so these are from one that was killed.
         for left in parent.glob(f"{prefix}*"):
             with suppress(ApplyError):
@@ -203,9 +207,11 @@ def _asked(target: Target) -> options.Asked:
 
 def _storage(asked: options.Asked, request: Request) -> Storage:
     """By the options, else by the service's [env]."""
-    path, usual = asked.config.path, Storage()
+    path = asked.config.path
+    usual = Storage()
     env = evaluate_snapshot(asked.cluster)(path, "env") if asked.cluster.object(path).env else {}
-    folder, keep = request.to or Path(env.get("backup_dir") or usual.folder), str(request.keep or env.get("backup_keep") or usual.keep)
+    folder = request.to or Path(env.get("backup_dir") or usual.folder)
+    keep = str(request.keep or env.get("backup_keep") or usual.keep)
     if not (keep.isascii() and keep.isdecimal() and int(keep)):
         raise ConfigError(f"service {path}: backup_keep={keep} is no number above 0; set one, such as {usual.keep}")
     if not folder.is_absolute():

@@ -62,7 +62,9 @@ def command(
     """
     if not all("=" in pair and "\n" not in pair for pair in pairs):
         raise ConfigError("--env: write NAME=VALUE, on one line")
-    host, path, say = Host(), full_path(service), shape.progress()
+    host = Host()
+    path = full_path(service)
+    say = shape.progress()
     reader = options.Source(None, "", host)
     cluster = reader.read_joined()
     folder = f"{find_places().share}/service_templates/{cluster.agent}"
@@ -99,7 +101,8 @@ def _fix_image(system: str, values: Mapping[str, str], yes: bool, is_adopted: bo
 
     is_adopted: the adoption finds the server's program later, wherever the image has it.
     """
-    image, engine = values["image"], values.get("engine", ENGINES[0])
+    image = values["image"]
+    engine = values.get("engine", ENGINES[0])
     if yes:
         images.pull_missing_image(engine, image, orders)
     if (found := images.read_image_id(engine, image, orders)) and not is_adopted:
@@ -110,7 +113,8 @@ def _fix_image(system: str, values: Mapping[str, str], yes: bool, is_adopted: bo
 
 def _supply_image(creation: Creation, cluster: Cluster, orders: Orders) -> None:
     """The members of a store run one image, and a tag may mean another one on each node."""
-    image, engine = creation.values.get("image"), creation.values.get("engine", ENGINES[0])
+    image = creation.values.get("image")
+    engine = creation.values.get("engine", ENGINES[0])
     if image and not creation.exists and creation.kind.system in BY_SYSTEM:
         images.pull_missing_image(engine, image, orders)
         images.copy_image(engine, image, cluster.nodes.keys() - {cluster.local}, orders, is_for_store=True)
@@ -118,7 +122,8 @@ def _supply_image(creation: Creation, cluster: Cluster, orders: Orders) -> None:
 
 def _examine_here(planned: Cluster, host: Host) -> Dict[str, Any]:
     """Raises ConfigError for a wrong value, or for nodes that cannot be members."""
-    evaluated, refusals = evaluate_snapshot(planned), list[str]()
+    evaluated = evaluate_snapshot(planned)
+    refusals = list[str]()
     for path, service in planned.objects.items():
         for rid, name in list_resources(service.config).items():
             system = load_system(name)
@@ -147,7 +152,8 @@ def _check_engine(engine: str, host: Host) -> List[str]:
 
 def _examine_all(planned: Cluster, words: Sequence[str], via: str, seconds: int, say: Say, host: Host) -> Set[int]:
     """Return the ports in use. UnsafePlan when a node is not ready."""
-    nodes, command_on = sorted(planned.nodes) if planned.objects else [], targets.make_route(via)
+    nodes = sorted(planned.nodes) if planned.objects else []
+    command_on = targets.make_route(via)
     if nodes:
         refuse_unready(planned)
         say(f"checking {', '.join(nodes)}")

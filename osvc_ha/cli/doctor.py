@@ -51,7 +51,8 @@ def fix_all(read: Callable[[], Facts], yes: bool, here: bool, only: Collection[s
     facts = read()
     if facts.agent is None:
         raise ObserveError(f"{facts.silence}; start the agent first: om daemon start")
-    local, members = facts.agent.local, facts.agent.members
+    local = facts.agent.local
+    members = facts.agent.members
 
     def choose(findings: Findings) -> List[Fix]:
         return [fix for fix in fixes_in(findings, not here) if fix.check in only or not only]
@@ -72,7 +73,8 @@ def _made(fixes: List[Fix], read: Callable[[], Facts], choose: Callable[[Finding
     What is left gets a second try, because one change may call for another.
     """
     made: Dict[str, Fix] = {}
-    left, findings = fixes, {}
+    left = fixes
+    findings = {}
     for _ in range(TRIES):
         if not left:
             break
@@ -102,7 +104,7 @@ def _await_effects(fixes: List[Fix], read: Callable[[], Facts], host: Host) -> D
 
 def _of_peer(node: str, yes: bool, only: Collection[str], host: Host) -> List[Row]:
     click.echo(f"asking {node}", err=True)
-    words = ("doctor", "--fix", "--here", "--format=json", *["--yes"] * yes, *(f"--only={check}" for check in only))
+    words = ("doctor", "--fix", "--here", "--format=json", *(["--yes"] if yes else []), *(f"--only={check}" for check in only))
     try:
         done = host.run([*ssh_to(node), PROGRAM, *words], NODE_SECONDS)
         document = options.find_document(done.out)
@@ -198,7 +200,8 @@ def examine_planned(templates: Sequence[str], host: Host) -> Findings:
 
 def _planned(templates: Sequence[str], host: Host) -> Used:
     """Return the resources that services from these templates would have here."""
-    local, names = local_name(), {f"root/svc/planned{number}": name for number, name in enumerate(templates)}
+    local = local_name()
+    names = {f"root/svc/planned{number}": name for number, name in enumerate(templates)}
     objects = {path: Object(path, (local,), {}, config=template_of(name, host)) for path, name in names.items()}
     cluster = Cluster("", "", local, {local: Node(local, True)}, objects)
     return used_here(cluster, evaluate_snapshot(cluster), {})

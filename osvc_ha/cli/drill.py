@@ -55,7 +55,8 @@ def command(target: Target, fault: str, on: str, peers: Tuple[str, ...], seconds
         for line in loads.serve(more["mount"], sys.stdin):
             send_answer(line)
         return
-    cluster, leader = target.read(), "" if holds else target.leader()
+    cluster = target.read()
+    leader = "" if holds else target.leader()
     victim = on or leader
     order = Order(fault, victim, peers or tuple(node for node in cluster.nodes if node != victim), seconds)
     load = _named_load(target, victim, more.pop("listener"), more.pop("mount"), more.pop("url"))

@@ -63,7 +63,8 @@ def run(
     overrides: Callable[[], Mapping[str, str]] = dict,
 ) -> int:
     """Run one verb, and return the exit code. overrides: returns the keywords that win over those of the environment."""
-    seconds, printer = within or WITHIN[word], Printer()
+    seconds = within or WITHIN[word]
+    printer = Printer()
     try:
         with alarm(seconds + GRACE, _word_time_out(system_name, word, seconds), v3.EXIT[Status.UNDEF]):
             host = TimedHost(seconds)
@@ -128,7 +129,8 @@ def serve_agent_2(system_name: str, word: str) -> int:
         raise KeyboardInterrupt
 
     signal.signal(signal.SIGINT, interrupt)
-    request, host = json.load(sys.stdin), Host()
+    request = json.load(sys.stdin)
+    host = Host()
     if word != "status":
         v2_program.pass_log_on(emit)
     late = f"{system_name} {word}: timed out after {QUESTION_SECONDS:g} s"
@@ -181,7 +183,8 @@ def _report_undef(words: str, environ: Mapping[str, str], printer: Printing) -> 
 
 
 def _report_status(resource: Resource, warnings: tuple[str, ...], printer: Printing) -> int:
-    health, environ = v3.health(resource), resource.host.environ
+    health = v3.health(resource)
+    environ = resource.host.environ
     for name, value in health.facts:
         printer.print_out(v3.line(f"{name}: {value}", environ))
     for sentence in (*warnings, *health.lines):

@@ -38,12 +38,14 @@ def command(user: str, node: str, service: str, words: Tuple[str, ...]) -> None:
     The exit code is the command's.
     """
     orders = Orders(SECONDS, shape.progress(), Host())
-    cluster, name = orders.read(), ""
+    cluster = orders.read()
+    name = ""
     paths = select_services(service, cluster)
     if is_project(service, cluster):
         paths, name = _find_container(service, "".join(words[:1]), paths, cluster)
         words = words[1:]
-    found, argv = cluster.object(paths[0]), list(words[words[:1] == ("--",) :] or ("sh",))
+    found = cluster.object(paths[0])
+    argv = list(words[words[:1] == ("--",) :] or ("sh",))
     containers = {container.name: container.engine for container in list_containers(found)}
     if is_store := bool(find_store_system(found)):
         node = node or targets.find_target(found.path, "", None, None, "", "backup").state()[0]
@@ -57,8 +59,9 @@ def command(user: str, node: str, service: str, words: Tuple[str, ...]) -> None:
             raise ObserveError(f"{name or found.path}: no container runs{node and f' on {node}'}; see `osvc-ha status {found.path}`")
         # A store's server comes after its Sentinel, and an application after what it depends on.
         chosen = max(reversed(running), key=lambda row: row.node == cluster.local)
-        node, engine = chosen.node, containers.get(chosen.container) or found.env.get("engine", DOCKER)
-        argv = [engine, "exec", "-it" if has_terminal else "-i", *[f"--user={user}"] * bool(user), chosen.container, *argv]
+        node = chosen.node
+        engine = containers.get(chosen.container) or found.env.get("engine", DOCKER)
+        argv = [engine, "exec", "-it" if has_terminal else "-i", *([f"--user={user}"] if user else []), chosen.container, *argv]
     if cluster.node(node).name != cluster.local:
         argv = [*ssh_to(node, *("-qt",) * has_terminal), shlex.join(argv)]
     os.execvp(argv[0], argv)  # noqa: S606
@@ -66,7 +69,8 @@ def command(user: str, node: str, service: str, words: Tuple[str, ...]) -> None:
 
 def _tell_of_port(store: Object) -> None:
     """A member is in its node's network, where the usual port may lead to another store. Only psql is told of its own."""
-    kind, port = BY_SYSTEM.get(find_store_system(store)), filled(store.env.get("osvc.l4.port", ""), store)
+    kind = BY_SYSTEM.get(find_store_system(store))
+    port = filled(store.env.get("osvc.l4.port", ""), store)
     if kind and kind.system != "patroni" and port not in ("", str(kind.clients.port)):
         click.echo(f"! {store.path} has the port {port}; a client that takes the usual one may reach another store", err=True)
 

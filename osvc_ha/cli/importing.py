@@ -115,7 +115,7 @@ def compose(
         imported, result.project, cluster=cluster or _make_up_cluster(result.choices.home), templates=_templates(result.choices.agent, host)
     )
     has_drbd = not cluster and any(group.way not in ("", *folders.SENT) for group in result.groups)
-    lines = [f"{SECOND_NODE} stands for DRBD's second node; an import on the cluster chooses it"] * has_drbd
+    lines = [f"{SECOND_NODE} stands for DRBD's second node; an import on the cluster chooses it"] if has_drbd else []
     lines += summarise(result, convert, "nothing was written" if dry_run else f"{folder / REPORT} has each")
     document: Dict[str, Any] = {"services": list(result.places()), "keys": [entry._asdict() for entry in result.report]}
     document.update(difference=difference, containers=count_fates(result))
@@ -189,13 +189,17 @@ def one_folder(source: str, service: str, way: str, seconds: int, yes: bool, for
 
     A missing SERVICE is created. Any other one is stopped meanwhile, and its config then names the copy. Repeat this after a failure.
     """
-    host, path, name = Host(), full_path(service), allowed(Path(source).name)
+    host = Host()
+    path = full_path(service)
+    name = allowed(Path(source).name)
     if not (way == folders.AUTO or folders.WAY.fullmatch(way)) or not PATH.match(path):
         raise ConfigError(f"{path}, --replicate {way}: write NAMESPACE/svc/NAME, and auto, copies, snapshots or a size such as drbd:10G")
     if not Mount("bind", source, "", True).is_data:
         raise ConfigError(f"{source}: belongs to the system; name the folder of an application")
-    orders, saved = make_orders(seconds, host), filling.Mark(path, "config.json", host)
-    cluster, target = orders.read(), f"{folders.data_of(path)}/{name}"
+    orders = make_orders(seconds, host)
+    saved = filling.Mark(path, "config.json", host)
+    cluster = orders.read()
+    target = f"{folders.data_of(path)}/{name}"
     found = cluster.objects.get(path)
     way, warnings = choose_way(way, found.config if found else {}, source)
     before = json.loads(saved.read() or "null") or {section: dict(keys) for section, keys in (found.config if found else {}).items()}
@@ -231,7 +235,8 @@ def choose_way(asked: str, config: Sections, source: str) -> Tuple[str, List[str
 
 
 def _replicate(copy: Filling, before: Sections, after: Sections, orders: Orders, undoing: Undoing) -> None:
-    path, found = copy.path, orders.read().objects.get(copy.path)
+    path = copy.path
+    found = orders.read().objects.get(copy.path)
     copy.copy_ahead()
     with undoing:
         if before and found:
@@ -300,7 +305,8 @@ def _templates(agent: str, host: Host) -> Dict[str, Sections]:
 
 def convert_project(choices: Choices, folder: Path, cluster: Optional[Cluster], host: Host) -> Import:
     """Read a project, and return the services that it becomes."""
-    agent, home = choices.agent or (cluster.agent if cluster else ""), choices.home or (cluster.local if cluster else local_name())
+    agent = choices.agent or (cluster.agent if cluster else "")
+    home = choices.home or (cluster.local if cluster else local_name())
     if agent not in AGENTS:
         raise ConfigError("no agent answers here; add --agent 2.1 or --agent 3")
     if choices.namespace and allowed(choices.namespace) != choices.namespace:
@@ -348,13 +354,15 @@ def _prepared(result: Import, folder: Path, seconds: int, host: Host) -> Tuple[D
 
 def _create(kind: str, path: str, values: Mapping[str, str], seconds: int, stopped: bool = False) -> None:
     with redirect_stdout(sys.stderr):
-        pairs, context = tuple(map("=".join, values.items())), click.get_current_context()
+        pairs = tuple(map("=".join, values.items()))
+        context = click.get_current_context()
         context.invoke(create.command, kind=kind, service=path, pairs=pairs, stopped=stopped, seconds=seconds, yes=True)
 
 
 def _prepare_adopted(path: str, store: Store, deployment: Deployment, seconds: int) -> None:
     """Create a store without starting it, or bring one that serves to the project's image and limits."""
-    orders, values = deployment.orders, adopting.choose_values(path, store, deployment)
+    orders = deployment.orders
+    values = adopting.choose_values(path, store, deployment)
     exists = path in orders.read().objects
     _create(store.kind, path, {} if exists else values, seconds, stopped=True)
     if os.path.exists(values["settings"]):
@@ -407,7 +415,7 @@ def _cut_over(
         deployment = Deployment(result, orders)
         lines = Cutover(deployment, undoing, versions).run()
         recording.record_deploy(deployment, folder, bool(versions))
-    lines += [f"`osvc-ha rollback {result.choices.namespace} --yes` takes this back; {MIGRATIONS}"] * bool(versions)
+    lines += [f"`osvc-ha rollback {result.choices.namespace} --yes` takes this back; {MIGRATIONS}"] if versions else []
     # Somebody may have chosen other timers since the first import.
     applications = (
         service for path, service in deployment.earlier.items() if path not in (one.path for one in (result.proxy, result.network) if one)

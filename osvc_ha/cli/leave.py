@@ -50,7 +50,8 @@ def command(project: str, here: bool, seconds: int, yes: bool, form: str) -> Non
     cluster = orders.read()
     if paths := () if is_project(project, cluster) else select_services(project, cluster):
         raise ConfigError(f"{project}: is one service, and Compose takes a whole project; name {read_namespace(paths[0])}")
-    record, members = read_record(project, orders.host), list_members(project, cluster)
+    record = read_record(project, orders.host)
+    members = list_members(project, cluster)
     if record.refusal:
         raise UnsafePlan(f"{record.refusal}; dump that store and load it into the container, and run `osvc-ha remove {project}`")
     removal.refuse_removal(members, cluster)

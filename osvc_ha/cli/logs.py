@@ -21,7 +21,8 @@ from osvc_ha.project.containers import find_store_system, list_containers
 from osvc_ha.project.logs import BILLION, Line, clean_line
 from osvc_ha.project.reaching import PART, spell_command
 
-ASK_SECONDS, AGAIN_SECONDS = 120.0, 2.0
+ASK_SECONDS = 120.0
+AGAIN_SECONDS = 2.0
 # For the time in which a node could not be asked.
 MOST_MISSED = 10_000
 
@@ -48,7 +49,8 @@ def command(service: str, follow: bool, tail: int, timestamps: bool, form: str) 
     if not services:
         raise ConfigError(f"{service}: has no container and no store; `om {paths[0]} logs` shows what the agent has done")
     nodes = sorted({node for found in services for node in found.scope})
-    lock, began = threading.Lock(), int(host.now() * BILLION)
+    lock = threading.Lock()
+    began = int(host.now() * BILLION)
 
     def spell(node: str, *more: str) -> List[str]:
         return spell_command(node, cluster.local, (PART, "logs", *(found.path for found in services), *more))
@@ -90,7 +92,8 @@ def _keep_last(lines: List[tuple[str, Line]], tail: int) -> List[tuple[str, Line
     for node, line in reversed(sorted(lines, key=lambda pair: pair[1].time)):  # noqa: C413
         key = (node, line.source) if "/" in line.source else line.source
         counts[key] = counts.get(key, 0) + 1
-        kept += [(node, line)] * (counts[key] <= tail)
+        if counts[key] <= tail:
+            kept.append((node, line))
     return kept[::-1]
 
 
@@ -119,5 +122,5 @@ def _describe(node: str, line: Line) -> Dict[str, Any]:
 
 
 def _spell_line(node: str, line: Line, timestamps: bool) -> str:
-    time = f"{datetime.fromtimestamp(line.time / BILLION, timezone.utc):%Y-%m-%d %H:%M:%S}Z " * timestamps
+    time = f"{datetime.fromtimestamp(line.time / BILLION, timezone.utc):%Y-%m-%d %H:%M:%S}Z " if timestamps else ""
     return f"{time}{clean_line(line.source)} {node} | {clean_line(line.text)}"

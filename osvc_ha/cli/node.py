@@ -76,7 +76,8 @@ def _run_job(snapshot: Optional[Path], job: Job, hosting: Hosting) -> None:
 def _run_follower(job: Job, hosting: Hosting, snapshot: Optional[Path]) -> None:
     """The job has the command line of `osvc-ha watch`, so a follower does the same here as in a process of its own."""
     given = watch.command.make_context("watch", list(job.order["argv"][2:])).params
-    order, feed = watch.read_order(given, hosting.host), hosting.feed
+    order = watch.read_order(given, hosting.host)
+    feed = hosting.feed
 
     @contextlib.contextmanager
     def waking(loop: Watch) -> Iterator[Wake]:
@@ -85,7 +86,8 @@ def _run_follower(job: Job, hosting: Hosting, snapshot: Optional[Path]) -> None:
 
     # A takeover must not wait behind a reading that waits for the container engine.
     read_apart = feed.read if snapshot else SettledFeed(hosting.host).read
-    sight, fields = Sight(feed.read_settled, read_apart, feed.evaluated, waking, alone=False), Fields(order.service)
+    sight = Sight(feed.read_settled, read_apart, feed.evaluated, waking, alone=False)
+    fields = Fields(order.service)
     with open_log(Path(job.log)) as sink, logging_to(make_handlers(given["log_format"] or "text", fields, sink), sharing=True):
         follower = Follower(order, sight, fields, hosting.host)
         hosting.ended.then(follower.watch.stop)

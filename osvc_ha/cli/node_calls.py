@@ -70,7 +70,9 @@ def _plan_resource(call: Call, feed: NodeFeed, turns: Locks) -> Optional[Task]:
     given = _parse_options(resource.command, call)
     if given is None:
         return None
-    system, word, path = given["system_name"], given["word"], given["path"]
+    system = given["system_name"]
+    word = given["word"]
+    path = given["path"]
     seconds = given["within"] or driver.WITHIN[word]
 
     def run(host: CallHost, output: Output) -> int:
@@ -117,7 +119,8 @@ def _plan_for_agent_2(call: Call, feed: NodeFeed, turns: Locks) -> Task:
         def emit(event: Mapping[str, object]) -> None:
             send_event(event, output)
 
-        request, handler = json.loads(call.text), v2_program.LogEvents(emit)
+        request = json.loads(call.text)
+        handler = v2_program.LogEvents(emit)
         handler.setLevel(logging.WARNING)
         with logging_to([] if word == "status" else [handler]), _taking_turn(word, request["path"], turns, host):
             v2_program.serve(system, word, request, _choose_reader(word, request["path"], feed, host), host, emit)

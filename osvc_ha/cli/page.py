@@ -209,7 +209,8 @@ def _losses(document: dict[str, Any]) -> list[str]:
     state = "not heard here" if any(node in pair for pair in document["broken_links"] for node in gone) else "down"
     who = f"{' '.join(gone)} {'is' if len(gone) == 1 else 'are'} {state}: " if gone else ""
     every = len(document["nodes"])
-    left, needed = every - len(gone), every // 2 + 1
+    left = every - len(gone)
+    needed = every // 2 + 1
     if not document["majority"]:
         return [
             f"! NO MAJORITY: {who}{left} of {every} nodes are up, {needed} are needed",

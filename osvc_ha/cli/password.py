@@ -35,7 +35,8 @@ def command(service: str, task: str, allowed: bool, forwarded: Optional[int], vi
     The agents store it encrypted, as prod/sec/redis-osvc-ha. The templates call --write and --forget to manage
     the files of each node: docs/templates.md.
     """
-    path, host = full_path(service), Host()
+    path = full_path(service)
+    host = Host()
     if path.count("/") != 2 or path.split("/")[1] != "svc":
         raise ConfigError(f"{service}: not a service; write it as namespace/svc/name")
     if task == "write":

@@ -31,7 +31,8 @@ from osvc_ha.planner.types import Verb
 from osvc_ha.plugins.logins import find_silence, read_login, try_login
 from osvc_ha.plugins.terminal import options
 
-EVERY, LOADING_SECONDS = 0.3, 20.0
+EVERY = 0.3
+LOADING_SECONDS = 20.0
 
 
 @click.command(hidden=True)
@@ -64,7 +65,8 @@ def prepare_container(needs: Needs, read: Callable[[], Cluster], poll: Callable[
         return
     cluster, system = read(), load_system("application")
     service = cluster.object(needs.service)
-    config, network = read_config(system, service), find_network(service)
+    config = read_config(system, service)
+    network = find_network(service)
     if network and not _has_members(cluster, service):
         # An import has just added them, and a busy daemon loads that config seconds later.
         host.wait(lambda: _has_members(poll(), service), LOADING_SECONDS, EVERY)

@@ -73,7 +73,8 @@ def change_settings(
 def back_up(project: str, lists: bool, verify: bool, keep: Optional[int], here: bool, turn: bool, form: str, **given: Any) -> None:
     """Do what the options ask for."""
     orders = Orders(STEP_SECONDS, shape.progress(), Host())
-    cluster, stored = orders.read(), find_settings(project, orders.host)
+    cluster = orders.read()
+    stored = find_settings(project, orders.host)
     if lists and verify:
         raise ConfigError("--list and --verify: give only one of them")
     settings = change_settings(stored or make_settings(), given["repository"], given["credentials"], given["password_file"], orders.host)
@@ -140,7 +141,8 @@ def _refuse_unreached(opened: repositories.Opened, orders: Orders) -> None:
 
 
 def _take(project: str, settings: Settings, is_first: bool, orders: Orders) -> Dict[str, Any]:
-    record, name = read_record(project, orders.host), points.name_point(orders.host.now())
+    record = read_record(project, orders.host)
+    name = points.name_point(orders.host.now())
     if record.refusal:
         raise UnsafePlan(f"{record.refusal}; back up each store by `osvc-ha backup SERVICE`")
     if (chosen := choose_nodes(settings, record.home, orders.read())) != settings or is_first:
@@ -152,7 +154,7 @@ def _take(project: str, settings: Settings, is_first: bool, orders: Orders) -> D
             raise ApplyError(f"{name} is saved in {' and '.join(taken.repositories)}, but {'; '.join(taken.failures)}")
     lines = [
         f"{name} is complete, with {spell_size(taken.size)}, in {' and '.join(taken.repositories)}",
-        *[_tell_of_password(project)] * is_first,
+        *([_tell_of_password(project)] if is_first else []),
     ]
     return {
         "node": orders.local,
@@ -172,7 +174,7 @@ def _list(project: str, settings: Settings, orders: Orders, form: str) -> None:
         rows.setdefault(point.name, row)["repositories"].append(name)
     lines: List[str] = [
         f"{page.written(row['time'])}  {row['backup']}  {spell_size(row['bytes'])}  {', '.join(row['repositories'])}"
-        + "  (lacks the folders of a node that was down)" * (not row["whole"])
+        + ("  (lacks the folders of a node that was down)" if not row["whole"] else "")
         for row in rows.values()
     ]
     notes = list(map(str, errors))
@@ -189,7 +191,8 @@ def _verify(project: str, settings: Settings, parent: Optional[Path], orders: Or
             for one in (one for one in opened if one.snapshots):
                 orders.say(f"reading all of {one.restic.name}")
                 one.restic.run("check", "--read-data", "--no-lock", "--quiet")
-            manifest, parent = repositories.read_manifest(chosen, point), Path(os.path.realpath(parent or scratches.PARENT))
+            manifest = repositories.read_manifest(chosen, point)
+            parent = Path(os.path.realpath(parent or scratches.PARENT))
             for left in parent.glob(f"{(prefix := f'osvc-ha-verify.{project}@')}*"):
                 orders.host.remove_tree(left)
             with scratches.folder(orders.host, parent, prefix) as folder:

@@ -46,7 +46,9 @@ def _send(message: object) -> None:
 @click.option("--follow", is_flag=True)
 def logs(paths: Tuple[str, ...], tail: int, since: int, follow: bool) -> None:
     """Print each line as JSON. --follow ends with the standard input."""
-    host, lock, ended = Host(), threading.Lock(), threading.Event()
+    host = Host()
+    lock = threading.Lock()
+    ended = threading.Event()
     cluster = options.Source(None, "", host).read()
     reader = Reader([cluster.object(path) for path in paths], tail, since, host)
 
@@ -94,8 +96,10 @@ def swap(path: str, checksum: str, beside: bool, unless: Tuple[str, ...], second
 @click.argument("project")
 def save(project: str) -> None:
     """Save folders and stores. The standard input has the order, and then a line for each step."""
-    host, lines = InterruptibleHost(), queue.SimpleQueue[Any]()
-    orders, order = Orders(LONGEST, lambda line: None, host), json.loads(sys.stdin.readline())
+    host = InterruptibleHost()
+    lines = queue.SimpleQueue[Any]()
+    orders = Orders(LONGEST, lambda line: None, host)
+    order = json.loads(sys.stdin.readline())
 
     def listen() -> None:
         """The end of the input also ends a copy that runs."""

@@ -51,8 +51,10 @@ def restore(
     project: str, point: str, name: str, directory: Optional[str], here: bool, seconds: int, yes: bool, form: str, **way: Any
 ) -> None:
     """Bring a restore point back."""
-    orders, name = importing.make_orders(min(max(seconds, 20), STEP_SECONDS), Host()), name or project
-    cluster, stored = orders.read(), find_settings(project, orders.host)
+    orders = importing.make_orders(min(max(seconds, 20), STEP_SECONDS), Host())
+    name = name or project
+    cluster = orders.read()
+    stored = find_settings(project, orders.host)
     if name != allowed(name) or (name != project and name in list_projects(cluster)):
         raise UnsafePlan(f"--as {name}: is taken, or is no name of lower-case letters, digits and -; choose another")
     if not (stored or way["password_file"]):
@@ -72,13 +74,13 @@ def restore(
     removal.refuse_removal(replaced, cluster)
     lines = [f"{name} {'has' if yes else 'would get'} the data and the version of {page.written(found.time)}, {spell_size(found.size)}"]
     lines += [f"its Compose files are in {record.directory} on {orders.local}"]
-    lines += [f"it has no published port and no route, because {project} has these; see {renaming.OVERRIDE}"] * is_beside
+    lines += [f"it has no published port and no route, because {project} has these; see {renaming.OVERRIDE}"] if is_beside else []
     lines += (
         f"! the backup lacks {one.title}, which stays as it is" for one in record.places if points.name_place(one) not in manifest["parts"]
     )
     lines += (f"! {error}" for error in errors)
     if not yes:
-        lines += [f"{', '.join(replaced)} would be removed first, and their data kept in {removal.REMOVED}"] * bool(replaced)
+        lines += [f"{', '.join(replaced)} would be removed first, and their data kept in {removal.REMOVED}"] if replaced else []
         return shape.show(form, {"backup": found.name, "messages": lines, "done": False}, [*lines, shape.UNCONFIRMED])
     root = Path(os.path.realpath(staging.STAGING), name)
     with take_lock(project, orders.host):
@@ -104,13 +106,16 @@ def _adapt_record(original: Record, name: str, directory: Optional[str], is_besi
     record = returning.move_record(
         original, directory or (os.path.join(os.path.dirname(original.directory), name) if name else original.directory)
     )
-    files, settings, override = dict(record.files), f"{record.folder}/{output.SETTINGS}", f"{record.directory}/{renaming.OVERRIDE}"
+    files = dict(record.files)
+    settings = f"{record.folder}/{output.SETTINGS}"
+    override = f"{record.directory}/{renaming.OVERRIDE}"
     if name or directory:
         # Compose would call the project after its new directory.
         text, mode, owner = files.get(variables := f"{record.directory}/.env", ("", 0o600, "0:0"))
         files[variables] = renaming.name_project(text, name or original.name), mode, owner
     if name:
-        old, new = f"{original.name}_", f"{name}_"
+        old = f"{original.name}_"
+        new = f"{name}_"
         places = [one._replace(source=new + one.source.removeprefix(old)) if one.source.startswith(old) else one for one in record.places]
         record = record._replace(name=name, places=places)
     options = yaml.safe_load(files[settings][0])
@@ -121,12 +126,15 @@ def _adapt_record(original: Record, name: str, directory: Optional[str], is_besi
         files[override] = renaming.write_override(record.containers), 0o644, "0:0"
         places = [place for place in record.places if place.container in kept]
         record = record._replace(compose_files=[*record.compose_files, override], containers=kept, places=places)
-    options = renaming.adapt_options(options, home, name or options["namespace"], os.path.relpath(override, record.folder) * is_beside)
+    options = renaming.adapt_options(
+        options, home, name or options["namespace"], (os.path.relpath(override, record.folder) if is_beside else "")
+    )
     return record._replace(home=home, files={**files, settings: (output.HEAD + yaml.safe_dump(options, sort_keys=False), 0o644, "0:0")})
 
 
 def _replace_project(name: str, record: Record, staged: staging.Staged, replaced: List[str], orders: Orders) -> List[str]:
-    lines, work = list[str](), returning.Returning(record, orders)
+    lines = list[str]()
+    work = returning.Returning(record, orders)
     try:
         if replaced or removal.find_unfinished(name, orders.host):
             aside = removal.remove_services(name, replaced, orders)
@@ -149,7 +157,9 @@ def _replace_project(name: str, record: Record, staged: staging.Staged, replaced
 
 def _import_project(record: Record, has_data: bool, orders: Orders) -> None:
     os.chdir(record.directory)
-    ctx, folder, seconds = click.get_current_context(), Path(record.folder), int(orders.seconds)
+    ctx = click.get_current_context()
+    folder = Path(record.folder)
+    seconds = int(orders.seconds)
     choices = output.read_choices(folder, orders.host)
     deployment = Deployment(importing.convert_project(choices, folder, orders.read(), orders.host), orders)
     for store in deployment.result.stores.values():

@@ -43,7 +43,8 @@ def or_of_project(handler: Command, own: Sequence[str], shared: Sequence[str]) -
         @functools.wraps(function)
         def command(service: str, **given: Any) -> Any:
             project = "" if given["snapshot"] else _find_project(service, bool(given.get("repository")))
-            ctx, taken = click.get_current_context(), {*own, *shared, "form", "dry_run"} if project else given.keys() - {*own}
+            ctx = click.get_current_context()
+            taken = {*own, *shared, "form", "dry_run"} if project else given.keys() - {*own}
             for parameter in (one for one in ctx.command.params if one.name in given and one.name not in taken):
                 if ctx.get_parameter_source(str(parameter.name)) is click.core.ParameterSource.COMMANDLINE:
                     raise ConfigError(

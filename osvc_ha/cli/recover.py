@@ -41,7 +41,8 @@ def command(target: Target, seconds: int, yes: bool, here: bool, form: str) -> N
     """
     if target.system is None:
         raise ConfigError(f"{target.path}: has no resource of {', '.join(find_systems(PART))}; name another service")
-    recovery, cluster = recovery_of(target.system.name), target.read()
+    recovery = recovery_of(target.system.name)
+    cluster = target.read()
     if here:
         return shape.show("json", recovery.holding(target.config, cluster, target.host)._asdict(), [])
     lost = [node for node in cluster.nodes if not cluster.node(node).alive]

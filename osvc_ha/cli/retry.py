@@ -17,7 +17,9 @@ from osvc_ha.machine.parallel import of_each
 from osvc_ha.planner.errors import ApplyError, ConfigError, UnsafePlan
 from osvc_ha.plugins.terminal import options, shape
 
-OM_SECONDS, ACCEPT_SECONDS, START_SECONDS = 60.0, 60.0, 900.0
+OM_SECONDS = 60.0
+ACCEPT_SECONDS = 60.0
+START_SECONDS = 900.0
 
 
 @click.command()
@@ -51,7 +53,8 @@ def _provision_standbys(path: str, form: str, host: Host) -> None:
     orders = Orders(START_SECONDS, shape.progress(), host)
     orders.start(path)
     cluster = orders.read()
-    placed, standbys = ", ".join(cluster.object(path).placed()), ", ".join(cluster.standbys(path)) or "none"
+    placed = ", ".join(cluster.object(path).placed())
+    standbys = ", ".join(cluster.standbys(path)) or "none"
     shape.show(form, {"commands": orders.given}, [f"{path} runs on {placed}; standbys: {standbys}"])
 
 

@@ -49,7 +49,8 @@ def judge(
     broken_links: Sequence[Tuple[str, str]] = (),
 ) -> Tuple[Dict[str, str], List[Reason]]:
     """Map each service to its state, and the reasons. closed: as ``stores.listeners_here`` has them."""
-    states, reasons = {}, list(of_nodes(cluster, reports))
+    states = {}
+    reasons = list(of_nodes(cluster, reports))
     for path in sorted(paths):
         state = state_of(cluster.object(path), cluster, reports)
         reasons += of_instances(cluster.object(path), cluster, reports)
@@ -121,7 +122,8 @@ def _of_clients(path: str, answers: Sequence[Answer]) -> Iterator[Tuple[str, Rea
     own = [answer for answer in answers if answer.question.path == path]
     served = {answer.question.what for answer in own if not answer.refusal or answer.unreached}
     for answer in (answer for answer in own if answer.refusal):
-        what, node = answer.question.what, answer.question.node
+        what = answer.question.what
+        node = answer.question.node
         if answer.unreached:
             yield SERVING, Reason(path, node, f"{what} was not checked there: {answer.refusal}; open that port between the nodes")
         else:
@@ -255,7 +257,8 @@ def _url(path: str, listeners: Sequence[Listener], cluster: Cluster) -> str:
 
 def listeners_here(cluster: Cluster, evaluated: Evaluated, host: Host) -> Dict[str, str]:
     """Map listener to why this node's HAProxy refuses its clients, in the words of the metric listener_closed; "" for an open one."""
-    system, found = load_system("haproxy"), {}
+    system = load_system("haproxy")
+    found = {}
     for path, rid in find_resources(system.name, cluster):
         # The resource's own status says what cannot be read.
         with suppress(HaError):

@@ -83,9 +83,11 @@ def command(
     host = Host()
     if here:
         return _describe_node(names, options.Source(snapshot, node, host), host)
-    system_names, services = [name for name in names if name in options.SYSTEMS], [name for name in names if name not in options.SYSTEMS]
+    system_names = [name for name in names if name in options.SYSTEMS]
+    services = [name for name in names if name not in options.SYSTEMS]
     if path and not system_names:
-        services, path = [*services, path], ""
+        services = [*services, path]
+        path = ""
     wanted = options.Wanted(system_names, settings, pairs, path, host, snapshot is not None)
     logins = options.Wanted(("haproxy",), settings, (), "", host, snapshot is not None)
     reader = options.Source(snapshot, node, host)

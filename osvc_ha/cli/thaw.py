@@ -22,7 +22,8 @@ from osvc_ha.cluster.timers import parse_seconds
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError, ConfigError, NotConverged, ObserveError
 
-GRACE, DEFAULT_GRACE = "maintenance_grace_period", 60.0
+GRACE = "maintenance_grace_period"
+DEFAULT_GRACE = 60.0
 
 
 @click.command()

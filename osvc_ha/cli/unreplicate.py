@@ -45,10 +45,10 @@ def command(service: str, seconds: int, yes: bool, form: str) -> None:
     if (node := found.placed()[0]) != orders.local:
         orders.say(f"{found.path} runs on {node}, which goes on")
         orders.seconds = LONGEST
-        lines = ask_node(node, ("unreplicate", found.path, f"--within={seconds}", *["--yes"] * yes), orders)["messages"]
+        lines = ask_node(node, ("unreplicate", found.path, f"--within={seconds}", *(["--yes"] if yes else [])), orders)["messages"]
     else:
         lines = _unreplicate(found.path, yes, orders)
-    shape.show(form, {"messages": lines, "done": yes}, [*lines, *[shape.UNCONFIRMED] * (not yes)])
+    shape.show(form, {"messages": lines, "done": yes}, [*lines, *([shape.UNCONFIRMED] if not yes else [])])
 
 
 def _unreplicate(path: str, yes: bool, orders: Orders) -> list[str]:

@@ -72,7 +72,7 @@ def command(service: str, pull: bool, image: str, backup: bool, here: bool, seco
         reading.run_compose(importing.list_files(choices, folder), choices.profile, ("pull", "--ignore-buildable"), LONGEST, orders.host)
     lines = _describe_changes(Deployment(importing.convert_project(choices, folder, cluster, orders.host), orders), paths, service)
     if not yes:
-        lines += ["--pull is not done yet, and may change more"] * pull
+        lines += ["--pull is not done yet, and may change more"] if pull else []
         return _show_preview(lines or [f"no container of {service} has changed"], project, backup, form)
     _back_up(project, backup, orders)
     click.get_current_context().invoke(importing.compose, folder=folder, deploy=True, seconds=seconds, form=form)
@@ -81,7 +81,9 @@ def command(service: str, pull: bool, image: str, backup: bool, here: bool, seco
 
 def _describe_changes(deployment: Deployment, paths: Sequence[str], name: str) -> List[str]:
     """UnsafePlan if one service is named, and others would change too."""
-    changed, earlier, result = deployment.find_changed_configs(), deployment.earlier, deployment.result
+    changed = deployment.find_changed_configs()
+    earlier = deployment.earlier
+    result = deployment.result
     lines = {path: describe_update(earlier[path], config) if path in earlier else "it is new" for path, config in changed.items()}
     lines.update(dict.fromkeys(earlier.keys() - result.configs.keys(), "it is no longer in the project, and is stopped"))
     for path, store in result.stores.items():
@@ -117,7 +119,8 @@ def _update_image(service: Object, image: str, pull: bool, backup: bool, yes: bo
     if not any(keys.get("image") == "{env.image}" for keys in service.config.values()) or "app#1application" not in service.config:
         raise ConfigError(f"{path}: is no application with env.image; a store takes `osvc-ha upgrade {path}`")
     _refuse_backup(service, backup)
-    image, engine = image or service.env["image"], find_engine(service.config)
+    image = image or service.env["image"]
+    engine = find_engine(service.config)
     config = {**service.config, "env": {**service.env, "image": image}}
     if not yes:
         return _show_preview([f"{path} gets {image}: {describe_update(service, config)}"], "", False, form)
@@ -154,7 +157,8 @@ def rollback(service: str, backup: bool, seconds: int, yes: bool, form: str) -> 
     orders = Orders(seconds, shape.progress(), Host())
     cluster = orders.read()
     paths = select_services(service, cluster)
-    project, first = read_namespace(paths[0]), cluster.object(paths[0])
+    project = read_namespace(paths[0])
+    first = cluster.object(paths[0])
     _refuse_backup(first, backup)
     versions = _find_last_update(paths, orders)
     if not versions:
@@ -174,7 +178,7 @@ def rollback(service: str, backup: bool, seconds: int, yes: bool, form: str) -> 
         store_values(project, OF_DEPLOYS, {DEPLOYED: before, BEFORE: read_value(project, OF_DEPLOYS, DEPLOYED, orders.host)}, orders)
     lines += [
         MIGRATIONS,
-        *["the Compose files still describe the newer version, and the next update deploys them"] * (PROJECT in first.env),
+        *(["the Compose files still describe the newer version, and the next update deploys them"] if PROJECT in first.env else []),
     ]
     return shape.show(form, {"messages": lines, "done": True}, lines)
 

@@ -50,7 +50,8 @@ def command(service: str, name: str, revealed: bool, form: str) -> None:
 
 def urls_of(path: str, cluster: Cluster, revealed: bool, host: Host) -> Iterator[Tuple[str, str]]:
     """Yield the name and the URL of each listener and binding. A store's hidden password is a command that a shell replaces."""
-    service, listeners = cluster.object(path), discover(cluster).listeners
+    service = cluster.object(path)
+    listeners = discover(cluster).listeners
     stores = store_listeners(listeners)
     for listener in (listener for listener in listeners if listener.path == service.path):
         at = reached_at(listener, cluster, cluster.local)

@@ -76,7 +76,8 @@ def restart(target: Target, held: str, seconds: int, yes: bool, form: str) -> No
 
 def restart_instances(target: Target, seconds: int, yes: bool) -> Result:
     """Restart one instance at a time, the leader last."""
-    nodes, say = rolling.order_nodes(target), shape.progress()
+    nodes = rolling.order_nodes(target)
+    say = shape.progress()
     for node in nodes if yes else ():
         say(f"restarting the instance on {node}")
         rolling.restart_instances(target, node, seconds)

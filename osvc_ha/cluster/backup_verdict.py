@@ -10,12 +10,14 @@ from osvc_ha.cluster.types import Object, filled
 from osvc_ha.planner.measures import Measure, Measures, spoken
 from osvc_ha.planner.types import Facts
 
-BACKUP, VERIFICATION = "backup", "verification"
+BACKUP = "backup"
+VERIFICATION = "verification"
 MAX_AGE = "backup_max_age"
 HOUR = 3600.0
 # A schedule that is only a time of the day, or a window of it.
 DAILY = re.compile(r"\d\d?:\d\d(-\d\d?:\d\d)?( \*( 1-53)?)?\Z")
-DAILY_HOURS, OTHER_HOURS = 48, 192
+DAILY_HOURS = 48
+OTHER_HOURS = 192
 # A task hangs when it takes so many times as long as the last good one, and at least an hour.
 SLOWER = 3
 

@@ -115,7 +115,8 @@ class Access(NamedTuple):
 
     def taken(self, owner: str) -> ConfigError:
         """Return the refusal of a database that is somebody else's. owner: "" where no binding has made it."""
-        what, label = f"the database {self.database} of {self.store.path}" if self.database else self.store.path, self.binding.label
+        what = f"the database {self.database} of {self.store.path}" if self.database else self.store.path
+        label = self.binding.label
         other = "give each application its own number with" if self.store.kind.grants.numbered else "choose another name with"
         option = "databases" if self.database in self.binding.databases else "database"
         if not owner:
@@ -140,7 +141,8 @@ def bindings_of(service: Object) -> Tuple[Tuple[Binding, ...], Tuple[str, ...]]:
             written.setdefault(name, {})[option] = value
     if len(written) > MOST:
         return (), (f"{service.path} has {len(written)} bindings; {MOST} are the most",)
-    found, mistakes = [], []
+    found = []
+    mistakes = []
     for name, options in sorted(written.items()):
         try:
             found.append(_binding(service.path, name, options))
@@ -150,7 +152,8 @@ def bindings_of(service: Object) -> Tuple[Tuple[Binding, ...], Tuple[str, ...]]:
 
 
 def _binding(path: str, name: str, options: Mapping[str, str]) -> Binding:
-    label, values = PREFIX + shown(name), {}
+    label = PREFIX + shown(name)
+    values = {}
     if not NAME.match(name):
         raise ConfigError(f"{label}: the name becomes a host name; use at most 30 lower-case letters, digits and -")
     if "" not in options:
@@ -204,7 +207,8 @@ def others_of(binding: Binding, store: Store, cluster: Cluster) -> Iterator[Bind
 
 def forbidden(binding: Binding, cluster: Cluster) -> Iterator[str]:
     """Yield what a store in another namespace does not allow."""
-    namespace, env = binding.path.partition("/")[0], cluster.object(binding.store).env
+    namespace = binding.path.partition("/")[0]
+    env = cluster.object(binding.store).env
     if binding.store.startswith(f"{namespace}/"):
         return
     for key, word in ((ALLOW, namespace), *((ALLOW_RIGHTS, right) for right in binding.rights)):

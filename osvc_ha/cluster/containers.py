@@ -18,7 +18,8 @@ from osvc_ha.planner.values import is_whole, truth
 
 RESOURCE_PREFIX = "container#"
 # In [env], before the index of an optional container: how often it is restarted after an exit code other than 0.
-ON_FAILURE, UNLIMITED = "osvc.on_failure.", "unlimited"
+ON_FAILURE = "osvc.on_failure."
+UNLIMITED = "unlimited"
 # The time of shlex grows with the square of a word's length.
 LONGEST_ARGS = 65536
 
@@ -46,7 +47,8 @@ def container_of(entry: object) -> Optional[Container]:
     """Return a Container from one entry of the list; None when the entry has another shape."""
     if not isinstance(entry, Mapping):
         return None
-    names, labels = entry.get("Names"), entry.get("Labels")
+    names = entry.get("Names")
+    labels = entry.get("Labels")
     if not isinstance(names, (list, tuple)) or not names or not isinstance(labels or {}, Mapping):
         return None
     return Container(
@@ -162,10 +164,12 @@ def list_images(service: Object, node: str) -> Tuple[str, ...]:
 
 def find_retried_containers(service: Object) -> Tuple[Dict[str, Tuple[str, Optional[int]]], Tuple[str, ...]]:
     """Map each resource with the label ON_FAILURE to its container's name and its most restarts. Also return the wrong labels."""
-    found, mistakes = {}, []
+    found = {}
+    mistakes = []
     rids = {rid.lower(): rid for rid in service.config}
     for index, value in settings_of(service, ON_FAILURE).items():
-        label, rid = f"{ON_FAILURE}{shown(index)}={shown(value)}", rids.get(RESOURCE_PREFIX + index, "")
+        label = f"{ON_FAILURE}{shown(index)}={shown(value)}"
+        rid = rids.get(RESOURCE_PREFIX + index, "")
         if not is_on(service, service.config.get(rid, {}), "optional"):
             mistakes.append(f"{label} is ignored; it needs a {RESOURCE_PREFIX}{shown(index)} with optional=true")
         elif value != UNLIMITED and not is_whole(value):

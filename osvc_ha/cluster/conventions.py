@@ -12,12 +12,15 @@ from osvc_ha.cluster.types import short_name
 # In an application's directory: the files from cfg and sec objects.
 GIVEN_FILES = "files"
 # There too: the hosts file of each container on a project's network, and the mark of a start that has come past the containers.
-HOSTS_FILES, STARTED_FILE = "names", "started"
+HOSTS_FILES = "names"
+STARTED_FILE = "started"
 LOCALHOST = "127.0.0.1 localhost\n::1 localhost ip6-localhost ip6-loopback\n"
 # The mode of the directory around a replicated folder, while the application may enter it.
 OPEN_FOLDER = 0o711
 # The methods of a replicated folder, and where the second mounts its file system in that directory.
-COPIES, SNAPSHOTS, SNAPSHOT_DISK = "copies", "snapshots", "btrfs"
+COPIES = "copies"
+SNAPSHOTS = "snapshots"
+SNAPSHOT_DISK = "btrfs"
 # The kernel shrinks no btrfs below so many bytes.
 SMALLEST_IMAGE = 256 * 2**20
 OLDEST_TRAEFIK = (2, 11)

@@ -6,7 +6,8 @@ import re
 from collections.abc import Sequence
 from typing import NamedTuple, Optional
 
-SQLITE, SQLITE_WAL = "SQLite", "SQLite with a write-ahead log"
+SQLITE = "SQLite"
+SQLITE_WAL = "SQLite with a write-ahead log"
 # Product -> patterns, each of which matches a name in one and the same directory.
 SERVERS = {
     "PostgreSQL": "PG_VERSION",

@@ -52,7 +52,8 @@ def _asked(source: Labelled, problems: List[Problem]) -> List[Asked]:
     values: Dict[str, Any] = {}
     before = len(problems)
     for label in sorted(source.labels):
-        option, text = label[len(PREFIX) :], unquoted(source.labels[label])
+        option = label[len(PREFIX) :]
+        text = unquoted(source.labels[label])
         try:
             if option not in OPTIONS:
                 raise ConfigError(f"is not an option ({', '.join(OPTIONS)})")

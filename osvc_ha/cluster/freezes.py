@@ -16,9 +16,11 @@ LABEL = "osvc_ha_rejoin_freeze"
 # The key of the node's own flag, beside the paths of services.
 NODE = ""
 # Seconds by which a flag may be older and younger than the end of the rejoin.
-BEFORE, AFTER = 0.5, 1.0
+BEFORE = 0.5
+AFTER = 1.0
 # The event of agent 2.1 at which a node without a majority stops its failover services, and the seconds that this may take.
-PEER_LOST, STOP_SECONDS = "forget_peer", 60.0
+PEER_LOST = "forget_peer"
+STOP_SECONDS = 60.0
 
 
 class Flag(NamedTuple):
@@ -61,7 +63,8 @@ Reports = Mapping[str, Report]
 
 def by_the_agent(cluster: Cluster, reports: Reports, node: str) -> FrozenSet[str]:
     """Return the flags of a node that its agent has made at a rejoin, and that no order has confirmed since."""
-    report, marks = reports.get(node, Report()), cluster.node(node).labels.get(LABEL, "").split("_")
+    report = reports.get(node, Report())
+    marks = cluster.node(node).labels.get(LABEL, "").split("_")
 
     def is_own(flag: Flag) -> bool:
         just_made = report.state == "idle" and -BEFORE <= flag.at - report.since <= AFTER

@@ -32,7 +32,8 @@ def placeholder(binding: str, key: str) -> str:
 
 def given_files_of(service: Object) -> Tuple[Dict[str, GivenFile], Tuple[str, ...]]:
     """Return a service's files by name, and a sentence for each one that is written wrongly."""
-    found, mistakes = {}, []
+    found = {}
+    mistakes = []
     for name, value in settings_of(service, PREFIX).items():
         if match := LABEL.fullmatch(f"{name}={value}"):
             source, key, mode, user, group = match.groups("")

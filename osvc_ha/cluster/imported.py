@@ -2,11 +2,17 @@
 
 # ORIGINALS has NAME:CHECKSUM for each text file that is mounted without :ro.
 # It and DIGEST cover secrets, so only the deployed config has them.
-PROJECT, FOLDERS, DIGEST, ORIGINALS = "compose_project", "compose_folders", "compose_digest", "compose_originals"
+PROJECT = "compose_project"
+FOLDERS = "compose_folders"
+DIGEST = "compose_digest"
+ORIGINALS = "compose_originals"
 # In an adopted store: the old server's data directory in its container, the owner of that directory, and the only entries that count.
-DATA, OWNER, PARTS = "compose_data", "compose_owner", "compose_parts"
+DATA = "compose_data"
+OWNER = "compose_owner"
+PARTS = "compose_parts"
 # In an application: STOP_FIRST keeps two versions from running at once.
-UPDATE, STOP_FIRST = "osvc.update", "stop-first"
+UPDATE = "osvc.update"
+STOP_FIRST = "stop-first"
 # In the service of a project's scheduled backups: whether they leave the cluster.
 OFF_SITE = "backup_off_site"
 MARKS = PROJECT, FOLDERS, DIGEST, ORIGINALS, DATA, OWNER, PARTS, OFF_SITE

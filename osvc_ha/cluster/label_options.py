@@ -165,8 +165,10 @@ NO_NAMES = frozenset(OPTIONS) - LATER
 SHARED = frozenset({"group", "sentinel_port", "auth", "check_cert"})
 
 DNS_PREFIX = "osvc.dns."
-INSTANCE, INGRESS = "instance", "ingress"
-SHORTEST_TTL, LONGEST_TTL = 5, 86400
+INSTANCE = "instance"
+INGRESS = "ingress"
+SHORTEST_TTL = 5
+LONGEST_TTL = 86400
 
 
 def names(text: str) -> Tuple[str, ...]:

@@ -51,7 +51,8 @@ def meant(key: str, prefix: str, options: Tuple[str, ...]) -> str:
         return prefix + (_option(bare[len(prefix) :], options) or bare[len(prefix) :])
     family = _squashed(prefix)
     for cut in range(min(len(bare), LONGEST_FAMILY), len(OURS) - 1, -1):
-        front, rest = _squashed(bare[:cut]), bare[cut:]
+        front = _squashed(bare[:cut])
+        rest = bare[cut:]
         apart = not (bare[cut - 1] + rest[:1]).isalnum() or rest in options
         if apart and is_near(front, family) and front not in OTHERS and _option(rest, options):
             return prefix + _option(rest, options)
@@ -221,10 +222,12 @@ def _source(owner: Object, source: str, found: Mapping[str, str], family: Family
         return
     path = shown(owner.path)
     if source == "env":
-        who, listener = f"service {path}", MAIN
+        who = f"service {path}"
+        listener = MAIN
     else:
         # Named after the resource: two containers of one service may each have a listener without a name.
-        who, listener = f"service {path}, {shown(source)}", listener_of(source)
+        who = f"service {path}, {shown(source)}"
+        listener = listener_of(source)
     values = {label: filled(value, owner) if "{" in value else value for label, value in labels.items()}
     yield Labelled(owner.path, who, source, listener, owner.name, values, misspelt)
 

@@ -82,7 +82,8 @@ def _clash(cluster: Cluster, listener: Listener, published: Tuple[Published, ...
     seen = listener.source == "container"
     who, name = ("container", listener.path.rpartition("/")[2]) if seen else ("service", listener.path)
     options = PREFIX if listener.name in (MAIN, listener_of(listener.source)) else f"{PREFIX}{listener.name}."
-    where, ports = " ".join(nodes), sorted({port for _, port in published})
+    where = " ".join(nodes)
+    ports = sorted({port for _, port in published})
     if ports and listener.port not in ports:
         why = f"is also the target port, and no container publishes that port on {where}; "
         why += f"set {options}target_port to what the {who} publishes: {' '.join(map(str, ports))}"

@@ -20,18 +20,25 @@ from osvc_ha.cluster.conventions import locate_hosts
 from osvc_ha.cluster.types import Cluster, Object, filled, settings_of
 from osvc_ha.planner.errors import ConfigError
 
-PREFIX, MEMBER = "osvc.net.", "member."
+PREFIX = "osvc.net."
+MEMBER = "member."
 # In an application's [env]: its network service, and the services without which it does not work.
-JOINS, NEEDS = "osvc.network", "osvc.needs"
+JOINS = "osvc.network"
+NEEDS = "osvc.needs"
 # The kinds of member. ONE: a container that runs on one node. NODE: a program in the network of each node.
-ONE, EVERYWHERE, STORE, NODE = "one", "everywhere", "store", "node"
+ONE = "one"
+EVERYWHERE = "everywhere"
+STORE = "store"
+NODE = "node"
 # Kind -> the last numbers of its addresses.
 NUMBERS = {ONE: range(2, 255), EVERYWHERE: range(2, 128), STORE: range(128, 192), NODE: range(1, 2)}
-PREFIX_LENGTH, MOST_NODES = 20, 15
+PREFIX_LENGTH = 20
+MOST_NODES = 15
 # The UDP port of the tunnels. A node passes on what it gets at one of the next MOST_NODES ports.
 PORT = 1240
 NAME = r"\w[\w.-]{0,252}"
-BYTE, NUMBER = r"(?:25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)", r"(?:6553[0-5]|655[0-2]\d|65[0-4]\d\d|6[0-4]\d{3}|[1-5]?\d{1,4})"
+BYTE = r"(?:25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)"
+NUMBER = r"(?:6553[0-5]|655[0-2]\d|65[0-4]\d\d|6[0-4]\d{3}|[1-5]?\d{1,4})"
 # The words of a member's label -> their values. The values go into the files of nft, dnsmasq and HAProxy.
 WORDS = {
     "kind": "|".join(NUMBERS),
@@ -178,7 +185,8 @@ def read_table(service: Object) -> Table:
     except ConfigError as error:
         raise ConfigError(f"{PREFIX}subnet: {error}") from None
     nodes, internal = (tuple(labels.pop(key, "").split()) for key in ("nodes", "internal"))
-    members, owners = {}, dict[Tuple[bool, int], str]()
+    members = {}
+    owners = dict[Tuple[bool, int], str]()
     for key, text in labels.items():
         if not key.startswith(MEMBER):
             raise ConfigError(f"{PREFIX}{shown(key)}: no such label; there are subnet, nodes, internal and {MEMBER}NAME")
@@ -199,7 +207,8 @@ def _parse_member(label: str, text: str) -> Member:
     def read_one(name: str) -> str:
         return words.get(name, [[""]])[-1][0]
 
-    kind, number = read_one("kind") or ONE, int(read_one("number") or 0)
+    kind = read_one("kind") or ONE
+    number = int(read_one("number") or 0)
     if number not in NUMBERS[kind]:
         raise ConfigError(f"{label}: write number={NUMBERS[kind][0]} to number={NUMBERS[kind][-1]}")
     return Member(
@@ -223,11 +232,15 @@ def write_table(table: Table) -> Dict[str, str]:
 
 
 def _list_words(member: Member) -> Iterator[str]:
-    yield from [f"kind={member.kind}"] * (member.kind != ONE)
+    if member.kind != ONE:
+        yield f"kind={member.kind}"
     yield f"number={member.number} service={member.service}"
-    yield from [f"names={','.join(member.names)}"] * bool(member.names)
+    if member.names:
+        yield f"names={','.join(member.names)}"
     yield from (f"in={','.join((network, *aliases))}" for network, aliases in member.networks.items())
     yield from (f"fixed={network},{address}" for network, address in member.fixed.items())
     yield from (f"udp={outer},{inner}" for outer, inner in member.udp)
-    yield from [f"mac={member.mac}"] * bool(member.mac)
-    yield from ["dns=own"] * member.own_dns
+    if member.mac:
+        yield f"mac={member.mac}"
+    if member.own_dns:
+        yield "dns=own"

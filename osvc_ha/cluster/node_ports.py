@@ -22,7 +22,9 @@ from osvc_ha.planner.errors import ConfigError, Unfit
 NODES_ONLY = "osvc.nodes_only"
 ALLOW = f"{NODES_ONLY}.allow"
 # With BOUND, a container on a node does not count as that node.
-CONTAINERS, ALL, BOUND = f"{NODES_ONLY}.containers", "all", "bound"
+CONTAINERS = f"{NODES_ONLY}.containers"
+ALL = "all"
+BOUND = "bound"
 # The value by which a person says that the ports are open on purpose.
 OPEN = "none"
 # It stands between the service and the system in the path of a restriction of members.

@@ -18,8 +18,11 @@ SHOWN: Mapping[str, Tuple[str, ...]] = MappingProxyType(
     {"haproxy": ("bind",), "redis": ("port", "down_after"), "traefikd": ("bind", "port", "http_port")}
 )
 # Their defaults. The systems take them from here, because the core imports no system.
-REDIS_PORT, HTTPS_PORT, HTTP_PORT = 6379, 443, 80
-DOWN_AFTER, LONGEST_DOWN_AFTER = 5000, 3_600_000
+REDIS_PORT = 6379
+HTTPS_PORT = 443
+HTTP_PORT = 80
+DOWN_AFTER = 5000
+LONGEST_DOWN_AFTER = 3_600_000
 EVERYWHERE = ("*",)
 # A value with spaces has its quotes around the whole assignment, or after the equals sign.
 SET = r'"OSVC_HA_{0}=([^"]*)"|\bOSVC_HA_{0}=(?:"([^"]*)"|(\S*))'

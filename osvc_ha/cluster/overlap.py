@@ -14,7 +14,8 @@ from osvc_ha.planner.errors import Unfit
 from osvc_ha.planner.values import truth
 
 # The keywords of both agents that become an option of `docker run`, with a value and without one.
-WITH_VALUE, SWITCHES = {"hostname": "hostname", "user": "user", "userns": "userns"}, ("interactive", "tty")
+WITH_VALUE = {"hostname": "hostname", "user": "user", "userns": "userns"}
+SWITCHES = ("interactive", "tty")
 # Those that are translated otherwise, or that only the agent needs.
 OTHERS = "comment type image name command run_args volume_mounts secrets_environment rm shared restart optional start_timeout stop_timeout"
 KNOWN = {*WITH_VALUE, *SWITCHES, *OTHERS.split(), "blocking_pre_start", "blocking_pre_provision"}
@@ -55,13 +56,13 @@ def find_hindrance(old: Object, new: Object) -> str:
         return "it has a writable folder"
     if keys.get("type") != "docker" or not is_on(new, keys, "detach", True):
         return "it is no server in Docker"
-    if unknown := sorted(key for key in keys.keys() - KNOWN if keys[key]) or ["secrets_environment"] * (
-        "*" in keys.get("secrets_environment", "")
+    if unknown := sorted(key for key in keys.keys() - KNOWN if keys[key]) or (
+        ["secrets_environment"] if "*" in keys.get("secrets_environment", "") else []
     ):
         return f"it has the keyword {unknown[0]}"
     if not _read_options(new, rid).get("--net", [""])[0].startswith("osvc-ha."):
         return "it has no network of osvc_ha"
-    return "its ports or its labels for the proxies change" * (_list_outer_facts(old, rid) != _list_outer_facts(new, rid))
+    return "its ports or its labels for the proxies change" if _list_outer_facts(old, rid) != _list_outer_facts(new, rid) else ""
 
 
 def spell_twin(keys: Mapping[str, str], replaced: Mapping[str, str]) -> Tuple[List[str], List[str]]:
@@ -77,7 +78,8 @@ def spell_twin(keys: Mapping[str, str], replaced: Mapping[str, str]) -> Tuple[Li
             value = value if equals else next(words, "")
             for source, own in replaced.items() if name == "--mount" else ():
                 value = value.replace(source, own)
-            options += [f"--{name.lstrip('-')}={value}".replace("--l=", "--label=")] * (name not in OWN and not value.startswith("osvc."))
+            if name not in OWN and not value.startswith("osvc."):
+                options.append(f"--{name.lstrip('-')}={value}".replace("--l=", "--label="))
         else:
             options.append(word)
     options += (f"--volume={volume}" for volume in keys.get("volume_mounts", "").split())

@@ -14,7 +14,9 @@ ACTORS = frozenset({"svc", "vol"})
 # Bytes of a snapshot or status file. This is enough for 100,000 services on three nodes.
 LARGEST = 100_000_000
 # Bytes of memory that parsing may take, and what it takes for each object or list and for each further value.
-HEAVIEST, PER_CONTAINER, PER_VALUE = 600_000_000, 200, 70
+HEAVIEST = 600_000_000
+PER_CONTAINER = 200
+PER_VALUE = 70
 
 Known = Dict[Tuple[Any, ...], Instance]
 
@@ -160,7 +162,8 @@ def instance_of(
     if found is None:
         if not isinstance(avail, str):
             raise ObserveError(f"{_at(where, 'avail')} should be a string, not {kind_of(avail)}")
-        removing, ordered = order in ("purged", "unprovisioned"), bool(order)
+        removing = order in ("purged", "unprovisioned")
+        ordered = bool(order)
         found = Instance(node, avail, str(overall or ""), frozen, is_provisioned(provisioned), str(state or ""), removing, ordered)
         known[key] = found
     return found

@@ -13,7 +13,10 @@ from osvc_ha.cluster.imported import PROJECT
 from osvc_ha.cluster.networks import has_table
 from osvc_ha.cluster.types import Cluster, Instance, Object, Sections
 
-SERVING, DEGRADED, DOWN, STOPPED = "serving", "degraded", "down", "stopped"
+SERVING = "serving"
+DEGRADED = "degraded"
+DOWN = "down"
+STOPPED = "stopped"
 RESTING = ("down", "stdby up", "stdby down")
 NODE_DOWN = "the node is down, or cut off"
 JUST_STARTED = "its agent has just started, and waits for the other nodes"
@@ -110,8 +113,10 @@ def of_instances(service: Object, cluster: Cluster, reports: Reports) -> Iterato
 
 
 def _why(service: Object, node: str, instance: Optional[Instance], cluster: Cluster, reports: Reports) -> Tuple[str, str]:
-    path, report = service.path, reports.get(node, Report())
-    om, look = f"om {path.removeprefix('root/')}", _on(node, spelled(cluster.agent, "instance_status", path=path))
+    path = service.path
+    report = reports.get(node, Report())
+    om = f"om {path.removeprefix('root/')}"
+    look = _on(node, spelled(cluster.agent, "instance_status", path=path))
     lines = report.lines.get(path, ())
     warnings = "; ".join(text for level, text in lines if level != "info")
     error = next((text.partition(": ")[2] for _, text in lines if text.startswith(FAILED_START)), "")

@@ -36,7 +36,8 @@ def expanded(value: str, look_up: Callable[[str], Optional[str]], deepest: int =
 
     look_up: what stands between the braces -> its text; None leaves the reference.
     """
-    written, added = value, 0
+    written = value
+    added = 0
 
     def fill(match: re.Match[str]) -> str:
         nonlocal added
@@ -55,7 +56,8 @@ def expanded(value: str, look_up: Callable[[str], Optional[str]], deepest: int =
 
 def referable(config: Mapping[str, Mapping[str, str]]) -> Mapping[str, str]:
     """Return the [env] section for filling in references; empty if they would add more than MOST_ADDED_IN_ALL to this config."""
-    env, left = config.get("env", _NO_WORDS), MOST_ADDED_IN_ALL
+    env = config.get("env", _NO_WORDS)
+    left = MOST_ADDED_IN_ALL
     values = [value for keys in config.values() for value in keys.values() if "{env." in value]
     # An upper bound first. It is quicker, and nearly every service is far below the limit.
     widest = max((value.count("{env.") for value in env.values()), default=0)

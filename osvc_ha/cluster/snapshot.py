@@ -132,11 +132,14 @@ def _object(path: str, report: Mapping[str, Any], known: Known) -> Object:
 
 
 def _instance(node: str, instances: Mapping[str, Any], where: str, known: Known) -> Instance:
-    report, where = section(instances, where, node), f"{where}.{node}"
+    report = section(instances, where, node)
+    where = f"{where}.{node}"
     # null is an instance of which only some resources are provisioned.
     provisioned = "mixed" if report.get("provisioned", True) is None else report.get("provisioned", True)
-    avail, frozen = text_at(report, where, "avail"), report.get("frozen") is True
-    state, order = report.get("state", "idle"), "purged" if report.get("removing") is True else ""
+    avail = text_at(report, where, "avail")
+    frozen = report.get("frozen") is True
+    state = report.get("state", "idle")
+    order = "purged" if report.get("removing") is True else ""
     return instance_of(known, where, node, avail, report.get("overall"), frozen, provisioned, state, order)
 
 

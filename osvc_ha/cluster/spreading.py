@@ -20,7 +20,10 @@ class Spreader:
 
     def __init__(self, cluster: Cluster, home: str, agent: str, earlier: Mapping[str, Object]) -> None:
         # A cluster without an id is made up, for an import on a machine without an agent.
-        self._nodes, self._home, self._agent, self._earlier = tuple(cluster.nodes) if cluster.id else (), home, agent, earlier
+        self._nodes = tuple(cluster.nodes) if cluster.id else ()
+        self._home = home
+        self._agent = agent
+        self._earlier = earlier
         self._firsts: Counter[str] = Counter()
         self._pairs: Counter[Tuple[str, ...]] = Counter()
         self._orders = {path: service.scope for path, service in earlier.items()}

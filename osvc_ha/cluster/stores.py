@@ -75,8 +75,10 @@ def store_of(path: str, cluster: Cluster, listeners: Mapping[str, Listener]) -> 
         wrong = f"has no listener for {name_kinds(KINDS.values())}" if path in cluster.objects else "does not exist"
         others = f", or name one of {', '.join(sorted(listeners))}" if listeners else ""
         raise ConfigError(f"{path} {wrong}; make a store with `osvc-ha create`{others}")
-    listener, service = listeners[path], cluster.object(path)
-    kind, system = BY_CHECK[listener.check.name], listener.check.name.partition("-")[0]
+    listener = listeners[path]
+    service = cluster.object(path)
+    kind = BY_CHECK[listener.check.name]
+    system = listener.check.name.partition("-")[0]
 
     def keyword(name: str) -> str:
         return name and next(values_of(service, system, name, cluster.local), "")

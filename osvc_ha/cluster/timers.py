@@ -12,7 +12,8 @@ from osvc_ha.cluster.types import Sections
 DURATION = re.compile(r"(\d+(?:\.\d+)?)(ms|[smhdw]?)")
 UNITS = {"ms": 0.001, "": 1.0, "s": 1.0, "m": 60.0, "h": 3600.0, "d": 86400.0, "w": 604800.0}
 # The defaults of both agents.
-READY_SECONDS, MAINTENANCE_SECONDS = 5.0, 60.0
+READY_SECONDS = 5.0
+MAINTENANCE_SECONDS = 60.0
 
 
 @dataclass(frozen=True)

@@ -202,5 +202,7 @@ def _declared(config: Sections) -> Tuple[str, str]:
 
 def _instance(node: str, report: Mapping[str, Any], where: str, known: Known) -> Instance:
     monitor = some(report, where, "monitor")
-    frozen, provisioned, state = bool(report.get("frozen")), report.get("provisioned", True), monitor.get("status", "")
+    frozen = bool(report.get("frozen"))
+    provisioned = report.get("provisioned", True)
+    state = monitor.get("status", "")
     return instance_of(known, where, node, report["avail"], report.get("overall"), frozen, provisioned, state, read_order(monitor))

@@ -136,7 +136,9 @@ def _instance(node: str, entry: Mapping[str, Any], where: str, known: Known) -> 
     status = section(entry, where, "status")
     avail = text_at(status, f"{where}.status", "avail")
     monitor = some(entry, where, "monitor")
-    frozen, provisioned, state = _is_set(status.get("frozen_at")), status.get("provisioned", True), monitor.get("state", "")
+    frozen = _is_set(status.get("frozen_at"))
+    provisioned = status.get("provisioned", True)
+    state = monitor.get("state", "")
     return instance_of(known, where, node, avail, status.get("overall"), frozen, provisioned, state, read_order(monitor))
 
 

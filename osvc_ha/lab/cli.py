@@ -125,7 +125,8 @@ def _play_processes(show: Show) -> None:
     acts = _acts()
     if all(act.missing for act in acts):
         raise ApplyError(f"the demo cannot run: {'; '.join(dict.fromkeys(act.missing for act in acts))}")
-    show.of, first = sum(len(act.scenes) for act in acts), 1
+    show.of = sum(len(act.scenes) for act in acts)
+    first = 1
     _refuse_others(show)
     for act in acts:
         chosen = show.chosen(act.scenes, first)

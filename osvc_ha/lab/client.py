@@ -32,7 +32,8 @@ class _Load(RedisList):
 
     def __init__(self, peer: Peer, seconds: float, key: str, flags: Sequence[str]) -> None:
         super().__init__(peer, seconds, key)
-        self._flags, self.role = flags, ""
+        self._flags = flags
+        self.role = ""
 
     def write(self, number: int) -> None:
         self.role = ""

@@ -18,7 +18,8 @@ from .report import SceneResult
 from .uml.drbd import DrbdLab
 
 # The size of a number shows its scene and the node that wrote it.
-SCENE_NUMBERS, SIDE_NUMBERS = 1_000_000, 500_000
+SCENE_NUMBERS = 1_000_000
+SIDE_NUMBERS = 500_000
 PROMOTION_SECONDS = 60.0
 RESYNC_SECONDS = 60.0
 MOVED = "Primary/Secondary"

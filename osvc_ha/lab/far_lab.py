@@ -25,8 +25,10 @@ from .processes import Reserved, Run, wait_until
 from .redis_lab import Lab
 
 NODES = ("n1", "n2", "n3")
-NETWORK, MTU = "10.0.0", 1280
-NEAR_MS, FAR_MS = 2, 150
+NETWORK = "10.0.0"
+MTU = 1280
+NEAR_MS = 2
+FAR_MS = 150
 PATIENCE = 120.0
 # The other labs shorten these.
 SHORTENED = ("down_after", "failover_timeout", "check_interval", "check_timeout", "election_timeout")

@@ -28,13 +28,17 @@ class Visitor:
     """Asks one node for one name by HTTPS, and keeps the connections that are free. For several threads."""
 
     def __init__(self, address: str, port: int, name: str, ca: str, method: str = "POST", path: str = "/") -> None:
-        self._where, self._name, self._method, self._path = (address, port), name, method, path
+        self._where = (address, port)
+        self._name = name
+        self._method = method
+        self._path = path
         self._context = client_context(ca)
         self._free: List[HTTPConnection] = []
 
     def operate(self, number: int) -> Op:
         """Return one request, with the number as its query. The time includes connecting."""
-        at, began = time.time(), time.perf_counter()
+        at = time.time()
+        began = time.perf_counter()
         try:
             status = self._ask(number)
             refused = Outcome.UNAVAILABLE if status == HTTPStatus.SERVICE_UNAVAILABLE else Outcome.ERROR

@@ -30,7 +30,8 @@ STOPPING_SECONDS = 0.5
 class HttpLab(Lab):
     """Nodes n1..n3. Visitors come to ``write_port`` of any of them."""
 
-    path, system = "demo/svc/shop", "traefik"
+    path = "demo/svc/shop"
+    system = "traefik"
 
     def __init__(self, *given: Any) -> None:
         self.servers: Dict[str, Process] = {}
@@ -43,7 +44,8 @@ class HttpLab(Lab):
         return {"container#1": {"type": "docker", "run_args": f'-l "traefik.http.routers.shop.rule={RULE}"'}}
 
     def _settings(self, node: str, redis: Mapping[str, str], haproxy: Mapping[str, str]) -> dict[str, dict[str, str]]:
-        here, certificate = self.directory(node), str(self.run.directory / "cert.pem")
+        here = self.directory(node)
+        certificate = str(self.run.directory / "cert.pem")
         both = {"domain": DOMAIN, "port": str(self.write_port), "api": f"{self.addresses[node]}:{self.read_port}"}
         server = {"traefik": find_traefik(), "directory": str(here), "bind": self.addresses[node], "http_port": "0", "engine": "none"}
         return {
@@ -78,7 +80,8 @@ class HttpLab(Lab):
         self._set(nodes, avail="up", state="idle")
 
     def _serve(self, node: str) -> None:
-        address, port = self.addresses[node], self.spare_ports[0]
+        address = self.addresses[node]
+        port = self.spare_ports[0]
         self._ran += 1
         argv = [*self.inside(node), sys.executable, "-m", "osvc_ha.lab.http_server", address, str(port), str(self._journal)]
         self.servers[node] = self.run.start(f"{self._ran}-{node}-shop", argv).await_ready(lambda: listening(address, port), PATIENCE)

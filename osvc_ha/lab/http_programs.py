@@ -26,7 +26,8 @@ def why_no_traefik() -> str:
 def make_certificate(folder: Path, domain: str = DOMAIN) -> Tuple[Path, Path]:
     """Write cert.pem and key.pem for every name of the domain and of its nodes n1 to n3. The certificate is its own CA."""
     folder.mkdir(parents=True, exist_ok=True)
-    certificate, key = folder / "cert.pem", folder / "key.pem"
+    certificate = folder / "cert.pem"
+    key = folder / "key.pem"
     texts = self_signed("lab", (f"*.{node}{domain}" for node in ("", "n1.", "n2.", "n3.")))
     for file, text, mode in zip((certificate, key), texts, (0o644, 0o600)):
         Host().replace(file, text, mode)

@@ -22,7 +22,8 @@ STATUS_SECONDS = 2.0
 class MongoLab(Lab):
     """Nodes n1..n3 with a mongod each."""
 
-    path, system = "demo/svc/mongo", "mongo"
+    path = "demo/svc/mongo"
+    system = "mongo"
 
     @property
     def port(self) -> int:

@@ -31,7 +31,8 @@ SECONDS = 60.0
 class PatroniLab(Lab):
     """Nodes n1..n3, each with etcd, Patroni, PostgreSQL and HAProxy, and the templates' defaults."""
 
-    path, system = "demo/svc/pg", "patroni"
+    path = "demo/svc/pg"
+    system = "patroni"
 
     @property
     def ports(self) -> Mapping[str, int]:
@@ -56,7 +57,8 @@ class PatroniLab(Lab):
         return found
 
     def _settings(self, node: str, redis: Mapping[str, str], haproxy: Mapping[str, str]) -> dict[str, dict[str, str]]:
-        here, ports = self.directory(node), self.ports
+        here = self.directory(node)
+        ports = self.ports
         own: Mapping[str, Mapping[str, object]] = {
             "etcd": {"path": ETCD, "port": ports["etcd"], "peer_port": ports["peer"], "directory": here / "etcd"},
             "pgbouncer": {"port": ports["pooler"], "server_port": self.write_port, "directory": here / "pooler"},
@@ -83,7 +85,8 @@ class PatroniLab(Lab):
         """
         self.run.directory.chmod(0o755)
         self.host.replace(self.password_file, secrets.token_hex(20), 0o600)
-        ended, libc = threading.Event(), ctypes.CDLL(None)
+        ended = threading.Event()
+        libc = ctypes.CDLL(None)
         reaper = threading.Thread(target=self._reap, args=(ended,), name="reaper")
         libc.prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
         reaper.start()

@@ -31,7 +31,8 @@ def server_account() -> str:
 
 def why_no_postgres(given: Mapping[str, str]) -> str:
     """Return why it cannot run here with these keywords; "" if it can."""
-    programs, user = Path(given.get("programs", str(find_programs()))), given.get("user", server_account())
+    programs = Path(given.get("programs", str(find_programs())))
+    user = given.get("user", server_account())
     if not (programs / "postgres").exists():
         return f"there is no {programs}/postgres; install PostgreSQL (Debian: apt-get install postgresql), or --set programs=<directory>"
     try:
@@ -43,7 +44,8 @@ def why_no_postgres(given: Mapping[str, str]) -> str:
 
 def why_no_patroni(given: Mapping[str, str]) -> str:
     """Return the same for Patroni with its etcd."""
-    program, user = given.get("patroni", "patroni"), given.get("user", server_account())
+    program = given.get("patroni", "patroni")
+    user = given.get("user", server_account())
     why = why_no_postgres(given) or next(filter(None, map(why_missing, (program, "etcd", "etcdctl"))), "")
     for path in () if why else (find_program(program), sys.executable, tempfile.gettempdir()):
         if Host().run([*run_as(user), "test", "-x", path]).code:

@@ -192,7 +192,8 @@ def residents(directory: Path) -> List[int]:
 
 def kill_residents(directory: Path, seconds: float = 10.0) -> List[int]:
     """Send SIGKILL to the processes of a directory, and wait until their ports and files are free. Returns the survivors."""
-    host, left = Host(), residents(directory)
+    host = Host()
+    left = residents(directory)
     # The deadline starts after the first search, which may take as long on a busy machine.
     give_up = time.monotonic() + seconds
     while left and time.monotonic() < give_up:

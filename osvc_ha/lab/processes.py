@@ -26,7 +26,8 @@ from .process import Process, kill_residents
 END_SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 # Below the kernel's ephemeral range (32768-60999): a client's own port cannot take a server's.
 GUARD_PORT = 20999
-FIRST_PORT, LAST_PORT = 21000, 32000
+FIRST_PORT = 21000
+LAST_PORT = 32000
 # Loopback networks tried, in order, after the preferred one.
 NETWORKS = tuple(f"127.0.{third}" for third in range(100, 200))
 # Each network looks for its ports from another one on, so that the first block is usually free.
@@ -35,7 +36,8 @@ PORTS_APART = 48
 PORTS_A_GUARD = 8
 END_SECONDS = 2.0
 # A wait rests so many times as long as its condition has used the CPU, up to so many seconds.
-REST, LONGEST_REST = 4, 1.0
+REST = 4
+LONGEST_REST = 1.0
 
 
 class Reserved:
@@ -224,7 +226,8 @@ def wait_until(what: str, condition: Callable[[], bool], seconds: float = 10.0, 
 
     A costly condition is asked less often than ``every``, because the servers need the CPU to make it true.
     """
-    began, used = time.monotonic(), _cpu_seconds()
+    began = time.monotonic()
+    used = _cpu_seconds()
     while not condition():
         if time.monotonic() - began >= seconds:
             raise ApplyError(f"timed out after {seconds:g} s: {what}")

@@ -37,7 +37,8 @@ class Lab:
     ports: redis, Sentinel, write port, read port. addresses: by node. scope: the service's nodes, where those are not all.
     """
 
-    path, system = PATH, "redis"
+    path = PATH
+    system = "redis"
 
     def __init__(
         self, run: Run, reserved: Reserved, redis: Optional[Mapping[str, str]] = None, haproxy: Optional[Mapping[str, str]] = None

@@ -21,7 +21,8 @@ from osvc_ha.planner.errors import ConfigError
 WIDTH = 80
 # Number, scene, and the cells of ``SceneResult``.
 ROW = "{:>2}  {:<38}  {:>6}  {:>6}  {:>6}  {:>4}  {}"
-NAME_WIDTH, INDENT = 38, " " * 4
+NAME_WIDTH = 38
+INDENT = " " * 4
 LEGEND = (
     "outage: a writer's longest wait, in seconds. errors: failed writes of the worst writer. "
     "acked: acknowledged writes. lost: acknowledged writes that are gone."
@@ -47,7 +48,8 @@ class SceneResult:
     @property
     def cells(self) -> Tuple[str, ...]:
         """Outage, failed writes, acknowledged writes, lost writes and verdict, as text."""
-        seen, verdict = self.seen, "pass" if self.passed else "FAIL"
+        seen = self.seen
+        verdict = "pass" if self.passed else "FAIL"
         return (f"{seen.outage:.2f}", str(seen.failed), str(seen.acked), "-" if seen.lost is None else str(seen.lost), verdict)
 
 

@@ -110,7 +110,8 @@ def _clients(lab: Lab, number: int) -> Iterator[Client]:
 def judge(name: str, limits: Limits, writers: Summary, readers: Optional[Summary] = None, found: Optional[Findings] = None) -> SceneResult:
     """A scene fails for a lost write, and for the faults that were found. Figures above the limits are remarks."""
     found = found or Findings()
-    faults, remarks = list(found.faults), list(found.remarks)
+    faults = list(found.faults)
+    remarks = list(found.remarks)
     if writers.lost:
         faults.insert(0, f"{writers.lost} acknowledged writes are lost")
     stalled = writers.stall >= STALL_SECONDS or Outcome.TIMEOUT.value in writers.outcomes

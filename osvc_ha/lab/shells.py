@@ -17,7 +17,8 @@ def via(lab: Lab) -> str:
             if node in followers and not (home / "logs" / name).exists():
                 (home / "logs" / name).mkdir(parents=True)
                 (home / "logs" / name / "watch.log").symlink_to(str(followers[node].log))
-        here, line = shlex.quote(str(home)), f'{shlex.join(lab.program(node))} "$@" {shlex.join(lab.source(node))}'
+        here = shlex.quote(str(home))
+        line = f'{shlex.join(lab.program(node))} "$@" {shlex.join(lab.source(node))}'
         scripts = {
             "osvc-ha": f"export PATH={here}:\"$PATH\" OSVC_HA_FOLLOWER_LOGS={here}'/logs/*/watch.log'\nexec {line}",
             "om": f'test "$2" = thaw || exec osvc-ha apply {lab.system} "$2"',

@@ -81,7 +81,8 @@ class FakeHost(Host):
         """Write it."""
         if str(path) in self.broken:
             raise ApplyError(f"{path}: cannot be written: it is broken; the old file is untouched")
-        self.files[str(path)], self.modes[str(path)] = text, mode
+        self.files[str(path)] = text
+        self.modes[str(path)] = mode
 
     def names(self, path: Path) -> Tuple[str, ...]:
         """Return the first parts of the paths below."""

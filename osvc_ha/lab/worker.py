@@ -34,8 +34,10 @@ class Worker:
 
     def operate(self, number: int) -> Op:
         """Do one operation. Its time includes connecting."""
-        at, began = time.time(), time.perf_counter()
-        outcome, unknown = Outcome.OK, False
+        at = time.time()
+        began = time.perf_counter()
+        outcome = Outcome.OK
+        unknown = False
         try:
             self._store = self._store or self.connect()
             self._store.write(number)
@@ -76,7 +78,8 @@ def work(worker: Operates, rate: float, records: str) -> None:
 
 def ticks(rate: float, stop: int) -> Iterator[int]:
     """Yield rising numbers from 1, each when it is due."""
-    due, number = time.monotonic(), 0
+    due = time.monotonic()
+    number = 0
     while not select.select([stop], [], [], max(0.0, due - time.monotonic()))[0]:
         number += 1
         yield number

@@ -12,7 +12,9 @@ from typing import Set
 
 from osvc_ha.planner.errors import ApplyError
 
-ARP, REQUEST, REPLY = 0x0806, 1, 2
+ARP = 0x0806
+REQUEST = 1
+REPLY = 2
 EVERYBODY, NO_ADDRESS = b"\xff" * 6, "0.0.0.0"  # noqa: S104
 # Ethernet: target, source, type. ARP: two types, two lengths, the operation, and both addresses of the sender and of the target.
 FRAME = struct.Struct("!6s6sH HHBBH 6s4s6s4s")

@@ -76,9 +76,11 @@ def verdict(system: AnySystem, config: Any, cluster: Cluster, actual: Any, host:
     if not has_backups(system.name):
         return None
     path = full_path(config.path)
-    backup, oldest = read(config, BACKUP, host), max_age(cluster.objects.get(path))
+    backup = read(config, BACKUP, host)
+    oldest = max_age(cluster.objects.get(path))
     servers = system.failover.servers(actual) if system.failover.servers and actual is not None and oldest else ()
-    now, age = host.now(), max((age_of(pid, host) for pid in servers if pid), default=0.0)
+    now = host.now()
+    age = max((age_of(pid, host) for pid in servers if pid), default=0.0)
     return Verdict(path, backup, read(config, VERIFICATION, host), oldest, now - age, now)
 
 

@@ -23,8 +23,11 @@ from osvc_ha.planner.values import Tls
 
 PEM = re.compile(r"-----BEGIN (?:TRUSTED )?CERTIFICATE-----([^-]+)-----END")
 # Tags and object identifiers of RFC 5280.
-VERSION, UTC_TIME, HOST_NAME = 0xA0, 0x17, 0x82
-COMMON_NAME, ALT_NAMES = bytes.fromhex("0603550403"), bytes.fromhex("0603551d11")
+VERSION = 0xA0
+UTC_TIME = 0x17
+HOST_NAME = 0x82
+COMMON_NAME = bytes.fromhex("0603550403")
+ALT_NAMES = bytes.fromhex("0603551d11")
 # A file with more CAs is a collection such as the system's, which always has some that expire.
 MOST_OWN_CAS = 10
 SECONDS = 0.5
@@ -55,7 +58,8 @@ def read_files(chain: str, ca: str, host: Host, remedy: str = REPLACE) -> List[C
 def _select_authorities(chain: Sequence[Certificate], authorities: Sequence[Certificate]) -> List[Certificate]:
     """Return the signers of a chain, or all CAs if those are unknown. A CA that was extended counts with its latest end."""
     by_subject = {ca.subject: ca for ca in sorted(authorities, key=lambda ca: ca.ends)}
-    signers, wanted = [], [certificate.issuer for certificate in chain]
+    signers = []
+    wanted = [certificate.issuer for certificate in chain]
     while wanted:
         if signer := by_subject.pop(wanted.pop(), None):
             signers.append(signer)
@@ -67,8 +71,10 @@ def fetch_served(server: str, at: Tuple[str, int], files: Optional[Tls] = None, 
     """Return the certificate that a server on this node shows, also an expired one. files: ours as a client. name: for SNI."""
     import ssl
 
-    client, found = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT), []
-    client.check_hostname, client.verify_mode = False, ssl.CERT_NONE
+    client = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    found = []
+    client.check_hostname = False
+    client.verify_mode = ssl.CERT_NONE
     if files:
         with suppress(OSError, ObserveError), readable(files.cert) as chain, readable(files.key) as key:
             client.load_cert_chain(chain, key, password="")
@@ -120,7 +126,9 @@ def _split_der(der: bytes) -> Iterator[Tuple[int, bytes]]:
     """Yield the tag and the content of each element."""
     place = 0
     while place < len(der):
-        tag, length, start = der[place], der[place + 1], place + 2
+        tag = der[place]
+        length = der[place + 1]
+        start = place + 2
         if length & 0x80:
             start += length & 0x7F
             length = int.from_bytes(der[place + 2 : start], "big")

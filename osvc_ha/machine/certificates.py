@@ -28,7 +28,8 @@ if TYPE_CHECKING:
 CERTIFICATE = re.compile(r"-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----")
 # OpenSSL's X509_V_FLAG_PARTIAL_CHAIN, which Python names from 3.10 on: the chain is trusted without its CA.
 PARTIAL_CHAIN = 0x80000
-ROUND_TRIPS, SECONDS = 3, 1.0
+ROUND_TRIPS = 3
+SECONDS = 1.0
 
 
 def refuse_unfit(chain: str, key: str, name: str, ca: str = "") -> None:
@@ -59,7 +60,8 @@ def for_clients(pem: str) -> bool:
     """May a client show this certificate? Public CAs issue them for servers only. True for a text that its loader will refuse anyway."""
     from cryptography import x509
 
-    usages, kinds = _extension(pem, x509.ExtendedKeyUsage), x509.oid.ExtendedKeyUsageOID
+    usages = _extension(pem, x509.ExtendedKeyUsage)
+    kinds = x509.oid.ExtendedKeyUsageOID
     return usages is None or kinds.CLIENT_AUTH in usages or kinds.ANY_EXTENDED_KEY_USAGE in usages
 
 
@@ -128,7 +130,8 @@ def _names(chain: str, key: str, name: str, ca: str, mutual: bool) -> set[str]:
     """Return the names that a client sees in it, by a handshake in memory."""
     import ssl
 
-    server, client = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER), ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    server = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    client = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     client.check_hostname = bool(name)
     server.verify_mode = ssl.CERT_REQUIRED if mutual else ssl.CERT_NONE
     for context in (server, client):
@@ -137,14 +140,16 @@ def _names(chain: str, key: str, name: str, ca: str, mutual: bool) -> set[str]:
         except Unfit:
             _refuse_disorder(chain, key)
             raise
-    up, down = ssl.MemoryBIO(), ssl.MemoryBIO()
+    up = ssl.MemoryBIO()
+    down = ssl.MemoryBIO()
     sides = client.wrap_bio(down, up, server_hostname=name or None), server.wrap_bio(up, down, server_side=True)
     try:
         for side in sides * ROUND_TRIPS:
             with suppress(ssl.SSLWantReadError):
                 side.do_handshake()
     except ssl.SSLError as error:
-        why, who = getattr(error, "verify_message", str(error)).rstrip("."), "the other members" if side.server_side else "a client"
+        why = getattr(error, "verify_message", str(error)).rstrip(".")
+        who = "the other members" if side.server_side else "a client"
         raise Unfit(f"would be refused by {who} ({why}); get one that is valid for {name or 'this use'}") from error
     return _names_in(sides[0].getpeercert())
 

@@ -10,7 +10,8 @@ from __future__ import annotations
 from typing import Tuple
 
 # Where a program sees the folder that it reads, and the one that it writes. Outside of its namespace both are empty.
-SOURCE, TARGET = "/run/osvc_ha-views/source", "/run/osvc_ha-views/target"
+SOURCE = "/run/osvc_ha-views/source"
+TARGET = "/run/osvc_ha-views/target"
 # The exit code of rsync when a container has removed a file during the copy.
 VANISHED = 24
 # The working directory holds on to the folder between the check and the mount. Linux before 5.10 ignores nosymfollow, so it is read back.

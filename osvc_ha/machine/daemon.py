@@ -38,16 +38,21 @@ class Start:
     """One start of a server: its process, and what its logs say about it."""
 
     def __init__(self, program: str, host: Host, logs: Logs) -> None:
-        self.pid, self.logs = 0, logs
-        self._program, self._host, self._watched = program, host, False
+        self.pid = 0
+        self.logs = logs
+        self._program = program
+        self._host = host
+        self._watched = False
 
     def launch(self, argv: Sequence[str], log: Path, env: Optional[Mapping[str, str]] = None, user: str = "") -> None:
         """Start the process, as ``Host.launch`` does."""
-        self.pid, self._watched = self._host.launch(argv, log, env, user), True
+        self.pid = self._host.launch(argv, log, env, user)
+        self._watched = True
 
     def watch(self, pid: int) -> None:
         """Wait for a process that another program has just started; 0 for one that has ended."""
-        self.pid, self._watched = pid, True
+        self.pid = pid
+        self._watched = True
 
     def adopt(self, pid: int) -> None:
         """Wait for a process that runs already; 0 for one that has just ended."""
@@ -137,7 +142,8 @@ class Idle:
 
     def __init__(self, host: Host, every: float = 0.0) -> None:
         """every: seconds between two checks, since each reads /proc."""
-        self._host, self._every = host, every
+        self._host = host
+        self._every = every
         self._since = self._looked = host.monotonic()
         self._done: object = None
         self.looks = 0

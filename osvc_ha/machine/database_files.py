@@ -16,14 +16,17 @@ from osvc_ha.cluster.databases import SQLITE, SQLITE_WAL, Database, recognise_da
 from osvc_ha.machine.untrusted import open_entry, read_start, read_type
 
 ROOT = Path("/")
-MOST_DIRECTORIES, MOST_ENTRIES = 20_000, 5000
-SQLITE_HEADER, WAL_VERSIONS = b"SQLite format 3\0", b"\2\2"
+MOST_DIRECTORIES = 20_000
+MOST_ENTRIES = 5000
+SQLITE_HEADER = b"SQLite format 3\0"
+WAL_VERSIONS = b"\2\2"
 SQLITE_NAME = re.compile(r"\.(db3?|sqlite3?)\Z")
 
 
 def walk_folder(folder: str) -> Iterator[Tuple[str, List[os.DirEntry[str]]]]:
     """Yield each directory with its entries. The upper ones come first, so that a tree of uploads hides no database beside it."""
-    waiting, left = deque([folder]), MOST_DIRECTORIES
+    waiting = deque([folder])
+    left = MOST_DIRECTORIES
     while waiting:
         directory = waiting.popleft()
         with suppress(OSError), open_entry(ROOT, directory, stat.S_IFDIR) as descriptor, os.scandir(descriptor) as listing:

@@ -120,7 +120,8 @@ class Deaths:
         another one. It is not watched before a later check names it, too.
         """
         named = {(owner, pid) for pid in pids if pid > 0}
-        ended, doubted = set(), False
+        ended = set()
+        doubted = False
         with self._lock:
             self._ended -= {process for process in self._ended if process[0] == owner and process not in named}
             unknown = named - set(self._watched)
@@ -136,7 +137,8 @@ class Deaths:
                     os.close(handle)
                 doubted = doubted or bool(was)
                 ended |= set() if was else {item}
-            new, self._ended = ended - self._ended, (self._ended | ended) - set(self._watched)
+            new = ended - self._ended
+            self._ended = (self._ended | ended) - set(self._watched)
         if unknown:
             os.write(self._waker, b"w")
         for _, pid in new:

@@ -76,7 +76,9 @@ def surveyed(hosts: Iterable[str]) -> bool:
     sure = [min(found) for host in hosts if len(found := _samples.get(host, ())) == SAMPLES]
     if not sure:
         return False
-    step, before, now = step_for(max(sure)), planned(0), time.monotonic()
+    step = step_for(max(sure))
+    before = planned(0)
+    now = time.monotonic()
     _needed[step] = _needed.get(step, (now,))[0], now
     return step > before
 
@@ -86,6 +88,7 @@ def planned(noted: int) -> int:
 
     noted: those in its file, which stay without a survey.
     """
-    now, known = time.monotonic(), dict(_needed)
+    now = time.monotonic()
+    known = dict(_needed)
     recent = [step for step, (_, last) in known.items() if now - last < HOLD_SECONDS]
     return steady(noted, max(recent), now - min(first for first, _ in known.values())) if recent else noted

@@ -74,7 +74,8 @@ class Keys:
     """The keys below a prefix, at whichever member answers."""
 
     def __init__(self, members: Iterable[Api], prefix: str) -> None:
-        self.members, self._prefix = list(members), prefix
+        self.members = list(members)
+        self._prefix = prefix
 
     def read(self) -> Dict[str, str]:
         """Return all of them, without the prefix, as a majority has them."""
@@ -113,7 +114,8 @@ class Keys:
 
     def admit_user(self, login: Login) -> None:
         """Make a user who may read and write these keys, and no others. Other nodes may do the same meanwhile."""
-        name, secret = login.user, {"name": login.user, "password": login.password}
+        name = login.user
+        secret = {"name": login.user, "password": login.password}
         self._call_unless("already exists", "auth/role/add", name=name)
         self._call("auth/role/grant", name=name, perm={"permType": "READWRITE", **self._all()})
         if not self._call_unless("already exists", "auth/user/add", **secret):

@@ -16,7 +16,8 @@ from osvc_ha.host import Host
 from osvc_ha.machine.processes import text_of
 from osvc_ha.planner.errors import ApplyError
 
-LONGEST_PAUSE, FREEZE_SECONDS = 10, 1.0
+LONGEST_PAUSE = 10
+FREEZE_SECONDS = 1.0
 # A process of its own ends the pause if ours dies or hangs.
 GUARD = ("bash", "--norc", "-pc", f'read -t {LONGEST_PAUSE} || for file; do echo 0 >"$file"; done', "osvc-ha")
 LOCK = Path("/run/osvc_ha/pause.lock")

@@ -72,7 +72,8 @@ class _Peer(socket.socket):
         self.settimeout(seconds)
         self.path = path
         self.most: float = LARGEST_ANSWER
-        self._seconds, self._size = seconds, 0
+        self._seconds = seconds
+        self._size = 0
 
     def recv_into(self, buffer: Any, nbytes: int = 0, flags: int = 0) -> int:
         """http.client reads everything through this method."""

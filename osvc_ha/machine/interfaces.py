@@ -13,10 +13,14 @@ from osvc_ha.machine.ports import ERROR, HEADER, LARGEST
 from osvc_ha.planner.errors import ObserveError
 
 SECONDS = 5.0
-GET_LINK, REQUEST = 18, 1
+GET_LINK = 18
+REQUEST = 1
 # ifinfomsg, of which all fields may be 0; and rtattr: length, type.
-LINK_BYTES, ATTRIBUTE = 16, struct.Struct("=HH")
-NAME, MASTER, ALIAS = 3, 10, 20
+LINK_BYTES = 16
+ATTRIBUTE = struct.Struct("=HH")
+NAME = 3
+MASTER = 10
+ALIAS = 20
 
 
 class Interface(NamedTuple):
@@ -49,7 +53,8 @@ def _ask_kernel(name: str) -> Dict[int, bytes]:
     if kind == ERROR:
         number = -struct.unpack_from("=i", packet, HEADER.size)[0]
         raise OSError(number, os.strerror(number))
-    fields, start = {}, HEADER.size + LINK_BYTES
+    fields = {}
+    start = HEADER.size + LINK_BYTES
     while start < end:
         length, kind = ATTRIBUTE.unpack_from(packet, start)
         fields[kind] = packet[start + ATTRIBUTE.size : start + length]

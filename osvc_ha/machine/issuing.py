@@ -15,7 +15,8 @@ from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from osvc_ha.cluster.addresses import is_address
 
-BEGIN, END = datetime(2020, 1, 1, tzinfo=timezone.utc), datetime(9999, 12, 31, 23, 59, 59, tzinfo=timezone.utc)
+BEGIN = datetime(2020, 1, 1, tzinfo=timezone.utc)
+END = datetime(9999, 12, 31, 23, 59, 59, tzinfo=timezone.utc)
 IS_CA = x509.BasicConstraints(ca=True, path_length=None)
 SIGNS_CERTIFICATES = x509.KeyUsage(
     False, False, False, False, False, key_cert_sign=True, crl_sign=False, encipher_only=False, decipher_only=False
@@ -26,7 +27,8 @@ class Authority:
     """A CA that depends only on its name and a seed of 32 bytes, because Ed25519 signs without randomness."""
 
     def __init__(self, name: str, seed: bytes) -> None:
-        self._name, self._key = _name(name), ed25519.Ed25519PrivateKey.from_private_bytes(seed)
+        self._name = _name(name)
+        self._key = ed25519.Ed25519PrivateKey.from_private_bytes(seed)
 
     def certificate(self) -> str:
         """Return the CA's own certificate, in PEM."""

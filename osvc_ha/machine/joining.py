@@ -44,7 +44,8 @@ def write_hosts_file(container: Joined, table: Table, node: str, host: Host) -> 
 
 def adjust_container(container: Any, hosts: str, resolver: str, host: Host) -> None:
     """Set up a running container that the engine has described. resolver: "" leaves the questions to Docker's."""
-    name, inside = container["Config"]["Hostname"], ["nsenter", "--net", f"--target={container['State']['Pid']}"]
+    name = container["Config"]["Hostname"]
+    inside = ["nsenter", "--net", f"--target={container['State']['Pid']}"]
     own = container["NetworkSettings"]["Networks"][container["HostConfig"]["NetworkMode"]]
     address = IPv4Interface(f"{own['IPAddress']}/{own['IPPrefixLen']}")
     _run([*inside, *f"ip route replace {address.network} dev eth0 proto kernel src {address.ip} mtu {PEER_MTU}".split()], host)

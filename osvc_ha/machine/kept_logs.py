@@ -17,7 +17,8 @@ def keep_log(container: Any) -> None:
     with suppress(OSError, LookupError):
         if (log := Path(container["LogPath"])).name != f"{container['Id']}-json.log":
             return
-        root, name = log.parents[2], container["Name"].lstrip("/")
+        root = log.parents[2]
+        name = container["Name"].lstrip("/")
         link = root / FOLDER / name / container["Id"]
         if log.exists() and not (link.exists() and link.samefile(log)):
             (root / FOLDER).mkdir(0o700, exist_ok=True)

@@ -13,7 +13,9 @@ from osvc_ha.host import Host
 from osvc_ha.machine.output import clean
 from osvc_ha.planner.errors import ApplyError
 
-MOST_LINES, MOST_LETTERS, MOST_BYTES = 4, 1500, 65536
+MOST_LINES = 4
+MOST_LETTERS = 1500
+MOST_BYTES = 65536
 LONG = 16 * 1024 * 1024
 Matters = Callable[[str], Optional[str]]
 """A line of a log -> what to quote of it. "": quote the line only where no other matters. None: never."""
@@ -24,7 +26,9 @@ class Logs:
 
     def __init__(self, host: Host, *files: Path, matters: Matters = lambda line: "", port: int = 0) -> None:
         """port: when the server says that it is in use, the sentence says by whom."""
-        self.host, self._matters, self._port = host, matters, port
+        self.host = host
+        self._matters = matters
+        self._port = port
         self._sizes: Dict[Path, int] = {file: _size_of(file) for file in files}
         self._earlier = False
 

@@ -95,7 +95,8 @@ def filter_log() -> None:
         # A wrong format is for the handler to report.
         with contextlib.suppress(TypeError, ValueError, KeyError):
             if _noted and (cleaned := clean(record.getMessage())) != record.getMessage():
-                record.msg, record.args = cleaned, ()
+                record.msg = cleaned
+                record.args = ()
             if _noted and record.exc_info:
                 record.exc_text = clean(logging.Formatter().formatException(record.exc_info))
         return record

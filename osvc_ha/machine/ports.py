@@ -21,7 +21,8 @@ Listening = Tuple[str, int]
 NETLINK_SOCK_DIAG = 4
 SOCK_DIAG_BY_FAMILY = 20
 REQUEST_DUMP = 0x301
-ERROR, DONE = 2, 3
+ERROR = 2
+DONE = 3
 TCP_LISTEN = 10
 HEADER = struct.Struct("=IHHII")  # nlmsghdr: length, type, flags, sequence, port
 QUESTION = struct.Struct("=BBBxI48x")  # inet_diag_req_v2: family, protocol, extensions, states, any socket

@@ -26,7 +26,8 @@ RESET = struct.pack("ii", 1, 0)
 ANSWERS = (0, errno.EISCONN, errno.ECONNREFUSED, errno.ECONNRESET)
 WAITING = (errno.EINPROGRESS, errno.EALREADY)
 # Older requests are given up: before the kernel repeats them, and after the longest round trip.
-MOST, OLDEST_SECONDS = 32, 0.9
+MOST = 32
+OLDEST_SECONDS = 0.9
 
 
 def request(address: Address) -> socket.socket:

@@ -21,10 +21,15 @@ if TYPE_CHECKING:
 ValueT = TypeVar("ValueT")
 PROC = Path("/proc")
 # In /proc/<pid>/stat, counted from the state on: proc_pid_stat(5).
-STATE, FLAGS, USER_TICKS, KERNEL_TICKS, BEGUN = 0, 6, 11, 12, 19
+STATE = 0
+FLAGS = 6
+USER_TICKS = 11
+KERNEL_TICKS = 12
+BEGUN = 19
 # Among the flags: PF_EXITING, PF_KTHREAD.
 WITHOUT_PROGRAM = 0x4 | 0x200000
-EXEC_SECONDS, EXEC_POLL = 1.0, 0.001
+EXEC_SECONDS = 1.0
+EXEC_POLL = 0.001
 
 
 class Process(NamedTuple):
@@ -68,7 +73,8 @@ def command_line(pid: int, host: Host) -> Tuple[str, ...]:
 
     The kernel shows none during an exec, which is waited for. HAProxy's master makes one after each start and reload.
     """
-    text, give_up = text_of(pid, "cmdline", host), host.monotonic() + EXEC_SECONDS
+    text = text_of(pid, "cmdline", host)
+    give_up = host.monotonic() + EXEC_SECONDS
     while not text and _has_program(pid, host) and host.monotonic() < give_up:
         host.sleep(EXEC_POLL)
         text = text_of(pid, "cmdline", host)
@@ -82,7 +88,8 @@ def _has_program(pid: int, host: Host) -> bool:
 
 def age_of(pid: int, host: Host) -> float:
     """Return the seconds since the process was started, independent of the clock's setting; 0 when it has ended."""
-    fields, up = _stat(pid, host), (host.read(PROC / "uptime", lossy=True) or "").split()
+    fields = _stat(pid, host)
+    up = (host.read(PROC / "uptime", lossy=True) or "").split()
     return max(0.0, float(up[0]) - int(fields[BEGUN]) / os.sysconf("SC_CLK_TCK")) if fields and up else 0.0
 
 

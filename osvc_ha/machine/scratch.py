@@ -18,7 +18,8 @@ from osvc_ha.planner.errors import ApplyError
 
 # /tmp is often in memory.
 PARENT = Path("/var/tmp")
-SECONDS, END_SECONDS = 86400.0, 10.0
+SECONDS = 86400.0
+END_SECONDS = 10.0
 
 
 @contextmanager

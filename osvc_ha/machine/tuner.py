@@ -20,10 +20,12 @@ FILE = "osvc_ha-settings.json"
 class Tuner:
     """One server. prefix: of its keys in [env]. reserved: a pattern for the names that osvc_ha sets itself."""
 
-    prefix, reserved = "", ""
+    prefix = ""
+    reserved = ""
 
     def __init__(self, folder: Path, host: Host) -> None:
-        self._file, self._host = folder / FILE, host
+        self._file = folder / FILE
+        self._host = host
         # Settings that keywords give. The same setting in [env] wins.
         self.by_keywords: Dict[str, str] = {}
 
@@ -49,7 +51,9 @@ class Tuner:
 
     def apply(self, step: Step) -> None:
         """Do one of its steps."""
-        key, name, tried = step.on, step.on.removeprefix(self.prefix), self._tried()
+        key = step.on
+        name = step.on.removeprefix(self.prefix)
+        tried = self._tried()
         now = self.read([name])[1]
         before = tried.pop(key).before if key in tried else now.get(name, "")
         if step.do == "tune":

@@ -29,7 +29,8 @@ def _locate_entry(root: Path, name: str, make: bool = False) -> Iterator[int]:
                 if make:
                     with suppress(FileExistsError):
                         os.mkdir(part, 0o700, dir_fd=entry)
-                above, entry = entry, os.open(part, os.O_PATH | os.O_NOFOLLOW, dir_fd=entry)
+                above = entry
+                entry = os.open(part, os.O_PATH | os.O_NOFOLLOW, dir_fd=entry)
                 os.close(above)
         except OSError as error:
             raise OSError(errno.ENOENT if error.errno in MISSING else error.errno, error.strerror, f"{root}/{name}") from error

@@ -58,12 +58,14 @@ class NodeFeed:
     def __init__(self, snapshot: Optional[Path], host: Host) -> None:
         self.engine = EngineEvents(host, lambda: self._engine_changed.set())
         self.last_settled: Optional[Cluster] = None
-        self._snapshot, self._host = snapshot, host
+        self._snapshot = snapshot
+        self._host = host
         self._source = Source(snapshot, "", host, engines=Engines(host, recall=self.engine.recall))
         self._reading = Reading(-math.inf, -math.inf)
         self._lock = threading.Lock()
         self._changed_at = 0.0
-        self._changed, self._engine_changed = threading.Event(), threading.Event()
+        self._changed = threading.Event()
+        self._engine_changed = threading.Event()
         self._subscribers: List[Subscriber] = []
         self._ring: Wake = lambda: None
 

@@ -37,7 +37,9 @@ class CallHost(_Inheriting, TimedHost):
 
     def __init__(self, seconds: float, environ: Mapping[str, str], parent: int) -> None:
         super().__init__(seconds)
-        self.environ, self._parent, self._is_abandoned = environ, parent, False
+        self.environ = environ
+        self._parent = parent
+        self._is_abandoned = False
 
     def abandon(self) -> None:
         """Note that nobody waits for the result any more."""

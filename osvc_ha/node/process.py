@@ -35,7 +35,8 @@ LOG = logging.getLogger("osvc_ha.node")
 WATCHDOG_EVERY = 5.0
 LAST_SECONDS = 5.0
 FIREWALL_RETRY = 3.0
-NEIGHBOURS_PAUSE, NEIGHBOURS_RESYNC = 0.5, 60.0
+NEIGHBOURS_PAUSE = 0.5
+NEIGHBOURS_RESYNC = 60.0
 # A thread that acts on a death waits this long for each other thread that computes. Python's default is five times as long.
 SWITCH_SECONDS = 0.001
 # Each reading of the cluster makes thousands of objects, and frees them without the collector.

@@ -49,7 +49,8 @@ class Output:
 
     def __init__(self, peer: socket.socket) -> None:
         self.is_lost = False
-        self._peer, self._lock = peer, threading.Lock()
+        self._peer = peer
+        self._lock = threading.Lock()
 
     def print_out(self, text: str) -> None:
         """Send text for the caller's standard output."""
@@ -110,7 +111,8 @@ class Server:
         task = self._plan_task(call)
         if task is None:
             return
-        host, until = CallHost(task.seconds, call.environ, call.parent), time.monotonic() + task.seconds + task.grace
+        host = CallHost(task.seconds, call.environ, call.parent)
+        until = time.monotonic() + task.seconds + task.grace
         worker = threading.Thread(target=_run_task, args=(task, host, output), name=" ".join(call.words[:3]), daemon=True)
         worker.start()
         worker.join(ALIVE_EVERY)
@@ -139,7 +141,8 @@ def parse_call(request: bytes) -> Optional[Call]:
     """Return the call in a request; None for anything else, such as the empty request of somebody who only wanted the greeting."""
     try:
         parent, text, count, *rest = os.fsdecode(request).split("\0")
-        words, variables = rest[: int(count)], rest[int(count) :]
+        words = rest[: int(count)]
+        variables = rest[int(count) :]
         pairs = (variable.partition("=") for variable in variables)
         # The search path of agent 2.1 would hide the packages of the programs that a driver runs.
         environ = {name: value for name, _, value in pairs if not name.startswith("PYTHON")}

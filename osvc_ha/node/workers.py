@@ -20,7 +20,8 @@ from osvc_ha.planner.errors import HaError
 
 LOG = logging.getLogger("osvc_ha.node.workers")
 END_SECONDS = 15.0
-FIRST_BACK_OFF, LONGEST_BACK_OFF = 1.0, 30.0
+FIRST_BACK_OFF = 1.0
+LONGEST_BACK_OFF = 30.0
 Work = Callable[[Hosting], None]
 
 
@@ -40,7 +41,9 @@ class Worker:
 
     def __init__(self, name: str, work: Work, feed: Feed, turns: Locks, job: Optional[Job] = None) -> None:
         self.job = job
-        self._name, self._work, self._host = name, work, JobHost(job.environ if job else None)
+        self._name = name
+        self._work = work
+        self._host = JobHost(job.environ if job else None)
         self._hosting = Hosting(feed, self._host, Ended(), turns.find_lock)
         self._thread = threading.Thread(target=self._run, name=name, daemon=True)
         self._thread.start()
@@ -80,7 +83,9 @@ class Workers:
 
     def __init__(self, run_job: Callable[[Job, Hosting], None], feed: Feed, host: Host) -> None:
         self.turns = Locks()
-        self._run_job, self._feed, self._host = run_job, feed, host
+        self._run_job = run_job
+        self._feed = feed
+        self._host = host
         self._workers: Dict[str, Worker] = {}
         self._syncing = Locks()
 
@@ -96,7 +101,8 @@ class Workers:
     def sync_job(self, name: str) -> bool:
         """Begin, replace or end a job, as its file says. False if the earlier job does not end."""
         with self._syncing.find_lock(name):
-            job, worker = read_job(name, self._host), self._workers.get(name)
+            job = read_job(name, self._host)
+            worker = self._workers.get(name)
             if worker and worker.job == job:
                 return True
             if worker:
@@ -111,7 +117,8 @@ class Workers:
 
     def end_all(self, seconds: float) -> None:
         """End all workers side by side. The files of the jobs stay."""
-        workers, until = tuple(self._workers.values()), time.monotonic() + seconds
+        workers = tuple(self._workers.values())
+        until = time.monotonic() + seconds
         for worker in workers:
             worker.end()
         for worker in workers:

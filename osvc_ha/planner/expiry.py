@@ -8,7 +8,8 @@ from typing import Dict, NamedTuple, Tuple
 from .measures import Measure
 
 # ACME clients renew when a third of the lifetime is left. So a warning means that renewals have failed for a while.
-WARNING_SECONDS, WARNING_SHARE = 21 * 86400, 0.25
+WARNING_SECONDS = 21 * 86400
+WARNING_SHARE = 0.25
 # RFC 5280 gives this year to a certificate that does not expire.
 NEVER = "9999"
 REPLACE = "put a new one into that file"

@@ -17,7 +17,8 @@ if TYPE_CHECKING:
     from .expiry import Certificate
 
 Report = Callable[[Step], None]
-AGAIN_SECONDS, LONGEST_REST = 0.25, 1.0
+AGAIN_SECONDS = 0.25
+LONGEST_REST = 1.0
 
 
 @dataclass(frozen=True)
@@ -104,7 +105,8 @@ def _step_by_step(system: System[Any, Any, Any], config: Any, cluster: Cluster, 
     while True:
         began = host.monotonic()
         left = look(system, config, cluster, verb, host)
-        steps, looked = _ours(left.steps), host.monotonic() - began
+        steps = _ours(left.steps)
+        looked = host.monotonic() - began
         if not steps:
             break
         again = [step for step in steps if (step.do, step.on) in begun]

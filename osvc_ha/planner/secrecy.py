@@ -93,7 +93,8 @@ class Filter:
         return text
 
     def _json_string(self, found: re.Match[str]) -> str:
-        value, colon = json.loads(found[1]), found[2] or ""
+        value = json.loads(found[1])
+        colon = found[2] or ""
         cleaned = value if colon and len(value) < LONG else self._plain(value)
         return found[0] if cleaned == value else json.dumps(cleaned) + colon
 

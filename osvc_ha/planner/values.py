@@ -112,10 +112,12 @@ def endpoint(text: str, port: int = 0) -> Tuple[str, int]:
     """
     word = text.strip()
     if word.count(":") > 1 and not word.startswith("["):
-        name, number = word, ""
+        name = word
+        number = ""
     elif word.startswith("["):
         name, _, number = word.partition("]")
-        name, number = f"{name}]", number[1:] if number.startswith(":") else number
+        name = f"{name}]"
+        number = number[1:] if number.startswith(":") else number
     else:
         name, _, number = word.partition(":")
     if not number and not port:

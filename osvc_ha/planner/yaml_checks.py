@@ -24,7 +24,8 @@ def refuse_unfit(text: str, compose: Callable[[str], Any]) -> None:
     if len(text) > LONGEST:
         raise Unfit(f"has more than {LONGEST} characters; check that it is the right file")
     root = compose(text)
-    waiting, size = [(root, 0)] if root else [], 0
+    waiting = [(root, 0)] if root else []
+    size = 0
     while waiting:
         node, depth = waiting.pop()
         size += len(node.value) or 1

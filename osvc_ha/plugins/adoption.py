@@ -17,7 +17,8 @@ from osvc_ha.planner.registry import load_part
 from .containers import read_version
 
 # Our login in an adopted store, and the folder of its copy in a member's directory.
-LOGIN, COPY = "osvc_ha", "adopting"
+LOGIN = "osvc_ha"
+COPY = "adopting"
 SYNC_SECONDS = 86400.0
 
 

@@ -98,11 +98,15 @@ class ContainerStart(Start):
 
     def __init__(self, config: InImage, part: str, program: str, host: Host, logs: Logs, printed: Path) -> None:
         super().__init__(program, host, logs)
-        self._config, self._name, self._note, self._printed = config, name_container(config, part), _locate_note(config, part), printed
+        self._config = config
+        self._name = name_container(config, part)
+        self._note = _locate_note(config, part)
+        self._printed = printed
 
     def run(self, argv: Sequence[str], options: Sequence[str]) -> None:
         """Start the container. Refused if this node cannot have the image that the other members have."""
-        config, host = self._config, self._host
+        config = self._config
+        host = self._host
         if trouble := find_image_trouble(config, host):
             raise Refused(trouble)
         host.replace(self._note, config.image, 0o644)
@@ -112,7 +116,8 @@ class ContainerStart(Start):
 
     def ended(self) -> Ended:
         """Return the error with what the container has printed."""
-        engine, host = self._config.engine, self._host
+        engine = self._config.engine
+        host = self._host
         code = host.run([engine, "wait", self._name], SECONDS).out.strip()
         done = host.run([engine, "logs", "--tail=50", self._name], SECONDS)
         host.replace(self._printed, done.out + done.err, 0o600)
@@ -122,7 +127,8 @@ class ContainerStart(Start):
 
 def find_image_trouble(config: InImage, host: Host) -> str:
     """Return why a member cannot be started with its image, or ""."""
-    engine, image = config.engine, config.image
+    engine = config.engine
+    image = config.image
     found = find_image(engine, image, host)
     if not found and (done := host.run([engine, "version"], SECONDS)).code:
         return f"engine={engine} does not answer: {done.words.splitlines()[-1]}; start it"
@@ -168,7 +174,8 @@ def run_scratch_server(
     config: InImage, argv: Sequence[str], home: Path, ready: Callable[[], bool], host: Host, matters: Matters, *folders: Path
 ) -> Iterator[None]:
     """Do what ``scratch.server`` does, in the image and without a network. folders: what it may write beside its home."""
-    name, mounts = name_container(config, f"scratch-{os.urandom(4).hex()}"), (f"--volume={folder}:{folder}" for folder in (home, *folders))
+    name = name_container(config, f"scratch-{os.urandom(4).hex()}")
+    mounts = (f"--volume={folder}:{folder}" for folder in (home, *folders))
     scratch.lend_folder(home, config.user, True, host)
     options = "--rm", f"--name={name}", "--network=none", "--oom-score-adj=1000", *confine_account(config), *mounts, f"--workdir={home}"
     inside = config.engine, "run", *options, "--entrypoint=", translate_reference(config.engine, config.image, host)

@@ -12,7 +12,8 @@ from osvc_ha.planner.registry import load_part
 # The key, database or table that a drill writes to, and removes.
 SCRATCH = "osvc_ha_drill"
 # For one operation of the load, and for everything else.
-SHORT, LONG = 1.0, 10.0
+SHORT = 1.0
+LONG = 10.0
 # The time, the stage and the text of an event. A system without a leader yields them from `list_entries` in its timeline.py.
 Entry = Tuple[float, str, str]
 STARTED = "started"

@@ -35,7 +35,8 @@ class Remote:
     """The caller's side. words: the command of that process."""
 
     def __init__(self, target: Target, node: str, words: Sequence[str]) -> None:
-        argv, pipe = target.command(node, words), subprocess.PIPE
+        argv = target.command(node, words)
+        pipe = subprocess.PIPE
         self._node = node
         self._child = subprocess.Popen(argv, 0, stdin=pipe, stdout=pipe, stderr=subprocess.STDOUT, start_new_session=True)
 
@@ -44,7 +45,8 @@ class Remote:
         assert self._child.stdin and self._child.stdout
         with suppress(BrokenPipeError):
             self._child.stdin.write(f"{line}\n".encode())
-        said, out = b"\n", self._child.stdout.fileno()
+        said = b"\n"
+        out = self._child.stdout.fileno()
         while select.select([out], [], [], seconds)[0] and (more := os.read(out, 1 << 20)):
             said += more
             text, whole, _ = said.partition(b"\n" + MARK)[2].partition(b"\n")

@@ -16,7 +16,8 @@ def read_sections(keyword: str, file: str, form: str, host: Host) -> Dict[str, A
     # Not at the top, because most status checks need no YAML.
     import yaml
 
-    who, text = f"{keyword}={file}", host.read(Path(file))
+    who = f"{keyword}={file}"
+    text = host.read(Path(file))
     if text is None:
         raise ConfigError(f"{who}: no such file; put it on every node")
     try:

@@ -23,7 +23,8 @@ class Table:
     """The Store for PostgreSQL. client: tells the rows of several writers apart. options: as psycopg takes them."""
 
     def __init__(self, name: str = SCRATCH, client: str = "", **options: Any) -> None:
-        self._name, self._client = name, client
+        self._name = name
+        self._client = client
         # No prepared statements: a pooler changes the server under them.
         self._session = psycopg.connect(autocommit=True, prepare_threshold=None, **options)
 

@@ -120,7 +120,8 @@ class Target:
 
     def listener(self, node: str) -> Endpoint:
         """Return the listener for writers, on that node."""
-        cluster, group = self.read(), self.system and self.system.failover.neighbours
+        cluster = self.read()
+        group = self.system and self.system.failover.neighbours
         for listener in discover(cluster).listeners:
             if listener.path == self.path and (listener.check.single_writer or not group) and not listener.check.replicas:
                 return reached_at(listener, cluster, node)

@@ -24,7 +24,8 @@ from osvc_ha.planner.registry import load_system
 
 from .containers import DOCKER, Container, find_store_system, list_containers
 
-SECONDS, EVERY = 30.0, 0.5
+SECONDS = 30.0
+EVERY = 0.5
 # Of a file, so many bytes are read for each line that is asked for.
 LINE_BYTES = 2000
 TIME = re.compile(r"(\d{4})-(\d\d)-(\d\d)T(\d\d):(\d\d):(\d\d)(?:\.(\d{1,9}))?(?:Z|([+-]\d\d):(\d\d))")
@@ -58,7 +59,9 @@ class Reader:
     """Reads the lines after ``since``, and of those at most ``tail`` for each source."""
 
     def __init__(self, services: Sequence[Object], tail: int, since: int, host: Host) -> None:
-        self._tail, self._since, self._host = tail, since, host
+        self._tail = tail
+        self._since = since
+        self._host = host
         self._containers = [container for service in services for container in list_containers(service)]
         self._stores = [(service, system) for service in services if (system := find_store_system(service))]
         # Container -> the time of its last line; file -> how much of it is read.
@@ -108,7 +111,8 @@ class Reader:
         if done.code:
             return [Line(int(self._host.now() * BILLION), container.name, f"(osvc-ha: its log cannot be read: {done.words})")]
         # A carriage return has become a line feed.
-        lines, time = [], 0
+        lines = []
+        time = 0
         for text in filter(None, f"{done.out}\n{done.err}".split("\n")):
             time = (own := read_time(text)) or time
             lines.append(Line(time, container.name, text.partition(" ")[2] if own else text))
@@ -140,7 +144,8 @@ class Reader:
         for service, system in self._stores:
             directory = Path(read_config(load_system(system), service).directory)
             for file in sorted((*directory.glob("*.log"), *directory.glob("*/*.log"))):
-                is_new, lines = file not in self._sizes, self._read_end(directory, str(file.relative_to(directory)))
+                is_new = file not in self._sizes
+                lines = self._read_end(directory, str(file.relative_to(directory)))
                 with suppress(FileNotFoundError):
                     time = file.lstat().st_mtime_ns
                     yield from (
@@ -150,7 +155,8 @@ class Reader:
     def _read_end(self, root: Path, name: str) -> List[str]:
         """Return the whole lines that a file has gained. A container may have put a link in its place."""
         with suppress(OSError), open_entry(root, name) as descriptor:
-            size, known = os.fstat(descriptor).st_size, self._sizes.get(root / name)
+            size = os.fstat(descriptor).st_size
+            known = self._sizes.get(root / name)
             start = max(0, size - LINE_BYTES * self._tail) if known is None else known if known <= size else 0
             *lines, rest = os.pread(descriptor, size - start, start).split(b"\n")
             self._sizes[root / name] = size - len(rest)

@@ -14,8 +14,10 @@ from osvc_ha.host import Host
 from osvc_ha.planner.errors import ConfigError, ObserveError
 
 # The agents copy an object as a whole, so a deploy and a backup on two nodes would overwrite each other in one.
-OF_DEPLOYS, OF_BACKUPS = "osvc-ha-project", "osvc-ha-backup"
-DEPLOYED, BEFORE = "deployed", "deployed-before"
+OF_DEPLOYS = "osvc-ha-project"
+OF_BACKUPS = "osvc-ha-backup"
+DEPLOYED = "deployed"
+BEFORE = "deployed-before"
 
 
 class Place(NamedTuple):

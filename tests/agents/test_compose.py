@@ -89,7 +89,7 @@ def move_in(lab):
             fail_a_copy(lab, line)
         assert_serves(lab, "n1", f"before{number}")
         # The journey has the other way. This import remembers the option.
-        print(printed := typed(lab, line + " --own-image none" * (number == 0)))
+        print(printed := typed(lab, line + (" --own-image none" if number == 0 else "")))
     assert "none of 6 services would stop" in printed
 
 

@@ -24,7 +24,8 @@ from .profiles import Names
 
 LINK = "a link"
 # A weakness that one fault alone does not turn into an outage; and what the audit could not check.
-RISK, UNCHECKED = "risk", "unchecked"
+RISK = "risk"
+UNCHECKED = "unchecked"
 MOST_NAMED = 5
 LAST_SECONDS = "so a power cut loses its last seconds"
 TO_DRBD = "use DRBD, if that is too much: docs/folders.md"
@@ -162,7 +163,8 @@ def _of_memory(forecast: Forecast, faults: Names) -> Iterator[Finding]:
 
 def _of_present(forecast: Forecast, path: str, without: str) -> Iterator[Finding]:
     """A node that refuses clients may be stopped all the same."""
-    now, status = forecast.effect(path, ""), f"osvc-ha status {path}"
+    now = forecast.effect(path, "")
+    status = f"osvc-ha status {path}"
     if not now.serves:
         yield Finding(DOWN, (path,), (), f"already now, {now.cause}" if now.cause else "it does not serve now", now.remedy or status)
     elif nodes := [node for node in forecast.known.refusing.get(path, ()) if node != without]:
@@ -201,16 +203,17 @@ def _merged(findings: List[Finding]) -> Iterator[Finding]:
     for finding in findings:
         same.setdefault((finding.outcome, finding.cause, finding.remedy), []).append(finding)
     for group in same.values():
-        services, faults = (
-            (path for finding in group for path in finding.services),
-            (fault for finding in group for fault in finding.faults),
-        )
+        services = (path for finding in group for path in finding.services)
+        faults = (fault for finding in group for fault in finding.faults)
         yield group[0]._replace(services=tuple(dict.fromkeys(services)), faults=tuple(dict.fromkeys(faults)))
 
 
 def _risks(forecast: Forecast, path: str) -> Iterator[Tuple[str, str]]:
-    known, cluster = forecast.known, forecast.cluster
-    profile, service, (bindings, mistakes) = known.profiles[path], cluster.objects[path], forecast.bindings[path]
+    known = forecast.known
+    cluster = forecast.cluster
+    profile = known.profiles[path]
+    service = cluster.objects[path]
+    (bindings, mistakes) = forecast.bindings[path]
     if (now := forecast.effect(path, "")).cause and now.serves:
         yield f"already now, {now.cause}", now.remedy
     yield from _of_traits(forecast, path)
@@ -268,7 +271,8 @@ def _of_traits(forecast: Forecast, path: str) -> Iterator[Tuple[str, str]]:
 
 def _of_variables(forecast: Forecast, path: str) -> Iterator[Tuple[str, str]]:
     """An empty object gives no variable either, so its keys count too. A start writes the objects of the bindings."""
-    known, agent = forecast.known, forecast.cluster.agent
+    known = forecast.known
+    agent = forecast.cluster.agent
     if known.objects is None:
         return
     profile = known.profiles[path]
@@ -307,7 +311,8 @@ def _of_projects(cluster: Cluster) -> Iterator[Finding]:
 
 
 def _of_cluster(forecast: Forecast) -> Iterator[Finding]:
-    cluster, known = forecast.cluster, forecast.known
+    cluster = forecast.cluster
+    known = forecast.known
     yield from _of_projects(cluster)
     for problem in (*forecast.discovery.problems, *clashes(cluster, forecast.discovery.listeners)):
         yield Finding(RISK, (problem.path,), (), problem.message, forecast.edit(problem.path, "correct the label or the published port"))
@@ -330,7 +335,8 @@ def _of_cluster(forecast: Forecast) -> Iterator[Finding]:
 
 
 def _unchecked(forecast: Forecast, without: str) -> Iterator[Finding]:
-    cluster, known = forecast.cluster, forecast.known
+    cluster = forecast.cluster
+    known = forecast.known
     if not known.whole:
         yield Finding(UNCHECKED, (), (), "this snapshot has only a part of each config", "osvc-ha snapshot  # with this version, on a node")
     if unread := tuple(

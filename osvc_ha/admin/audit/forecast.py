@@ -15,7 +15,11 @@ from osvc_ha.cluster.types import Cluster, Object, filled
 from .knowledge import Knowledge, node_in, nodes_by_host
 from .profiles import GROUPS, Names, is_silence_off
 
-GOES_ON, MOVES, STOPS, LOSES, DOWN = "goes on", "moves", "stops", "loses data", "is down"
+GOES_ON = "goes on"
+MOVES = "moves"
+STOPS = "stops"
+LOSES = "loses data"
+DOWN = "is down"
 # From the mildest.
 OUTCOMES = (DOWN, GOES_ON, MOVES, STOPS, LOSES)
 START_SECONDS = 8
@@ -58,13 +62,16 @@ class Forecast:
     """Predicts the loss of a node, on top of the nodes that are down now. planned: the node is drained, and not cut off."""
 
     def __init__(self, cluster: Cluster, known: Knowledge, planned: bool = False) -> None:
-        self.cluster, self.known, self._planned = cluster, known, planned
+        self.cluster = cluster
+        self.known = known
+        self._planned = planned
         self.discovery = discover(cluster)
         self.bindings = {path: bindings_of(service) for path, service in cluster.objects.items()}
         self.listening = {listener.path for listener in self.discovery.listeners}
         self.ingresses = self._with("haproxy")
         self._traefiks = self._with("traefik")
-        self._alive, self._hosts = frozenset(cluster.alive()), nodes_by_host(cluster)
+        self._alive = frozenset(cluster.alive())
+        self._hosts = nodes_by_host(cluster)
         self._mounts = tuple(f"{mount.rstrip('/')}/" for profile in known.profiles.values() for mount in profile.mounts)
         self.definers = {name: path for path, profile in known.profiles.items() for name in profile.defines}
         self._named = {name: path for path, profile in known.profiles.items() for name in profile.names}
@@ -150,13 +157,15 @@ class Forecast:
         return path in self.known.down or (path in self.known.refusing and asked <= {*self.known.refusing[path]})
 
     def _quorum(self, lost: str) -> Optional[Effect]:
-        left, votes = len(self._alive) - 1 + self.known.arbitrators, len(self.cluster.nodes) + self.known.arbitrators
+        left = len(self._alive) - 1 + self.known.arbitrators
+        votes = len(self.cluster.nodes) + self.known.arbitrators
         if self.cluster.quorum_enabled and lost in self._alive and 2 * left <= votes:
             return _stops(f"only {left} of the cluster's {votes} votes are left, so the other nodes stop themselves", "osvc-ha doctor")
         return None
 
     def _own(self, service: Object, lost: str) -> Effect:
-        path, running = service.path, self.running[service.path]
+        path = service.path
+        running = self.running[service.path]
         if lost not in running:
             return Effect(GOES_ON, running)
         left = tuple(node for node in running if node != lost)
@@ -173,7 +182,9 @@ class Forecast:
         return Effect(GOES_ON, left) if left else self._failover(service, lost)
 
     def _group(self, service: Object, system: str, left: Names, lost: str) -> Effect:
-        path, profile, size = service.path, self.known.profiles[service.path], len(service.scope)
+        path = service.path
+        profile = self.known.profiles[service.path]
+        size = len(service.scope)
         # An unknown leader may be on any node.
         leader = self.known.leaders.get(path, lost)
         ready = [node for node in left if service.instances[node].avail == "up" and not service.instances[node].leaving]
@@ -196,7 +207,8 @@ class Forecast:
         return Effect(MOVES, left, seconds)
 
     def _failover(self, service: Object, lost: str) -> Effect:
-        path, profile = service.path, self.known.profiles[service.path]
+        path = service.path
+        profile = self.known.profiles[service.path]
         if service.orchestrate != "ha":
             return _stops(
                 f"with orchestrate={service.orchestrate or 'no'}, OpenSVC starts it nowhere else", self.set(path, "orchestrate=ha")
@@ -233,14 +245,16 @@ class Forecast:
         # The agents forget a service whose nodes are all lost, and do not wait for a parent that they do not know.
         if path not in self.cluster.objects or not (node or left & set(self.cluster.objects[path].scope)):
             return True
-        service, nodes = self.cluster.objects[path], self.effect(path, lost).nodes
+        service = self.cluster.objects[path]
+        nodes = self.effect(path, lost).nodes
         if node:
             return node.replace("{nodename}", heir) in nodes
         least = filled(service.config.get("DEFAULT", {}).get("flex_min", "1"), service) if service.topology == "flex" else "1"
         return len(nodes) >= (int(least) if least.isdecimal() else len(service.scope))
 
     def _dependencies(self, path: str, nodes: Names, lost: str) -> Iterator[Effect]:
-        profile, bindings = self.known.profiles[path], self.bindings[path][0]
+        profile = self.known.profiles[path]
+        bindings = self.bindings[path][0]
         # A network serves its other members without a store.
         bindings = () if "network" in profile.systems else bindings
         needed = [*(binding.store for binding in bindings), *list_needs(self.cluster.objects[path])]
@@ -269,12 +283,14 @@ class Forecast:
 
     def _needing(self, other: str, lost: str) -> Effect:
         theirs = self.effect(other, lost)
-        cause, remedy = f"it needs {other}, which {theirs.outcome}", theirs.remedy or f"osvc-ha status {other}"
+        cause = f"it needs {other}, which {theirs.outcome}"
+        remedy = theirs.remedy or f"osvc-ha status {other}"
         return theirs._replace(cause=cause) if theirs.serves else _stops(cause, remedy)
 
     def of_link(self, path: str) -> Effect:
         """Return the worst that one broken link between two living nodes does to a service."""
-        now, service = self.effect(path, ""), self.cluster.objects[path]
+        now = self.effect(path, "")
+        service = self.cluster.objects[path]
         if not now.serves:
             return Effect(DOWN)
         if len(self.cluster.nodes) == 2 and (split := self._quorum(self.cluster.local)):

@@ -51,7 +51,8 @@ def gather(snapshot: Optional[Path], node: str, host: Host, at_once: bool = Fals
     cluster = reader.read() if at_once else reader.read_joined()
     reports = {name: report for name, report in reports_in(cluster.agent, reader.status, cluster.local).items() if name in cluster.alive()}
     paths = map(full_path, (*at(reader.status, "monitor", "services"), *at(reader.status, "cluster", "object")))
-    known, objects = from_configs(cluster), tuple(path for path in paths if path.split("/")[1] in ("sec", "cfg"))
+    known = from_configs(cluster)
+    objects = tuple(path for path in paths if path.split("/")[1] in ("sec", "cfg"))
     return cluster, known._replace(
         arbitrators=reports[cluster.local].votes[0] if cluster.local in reports else 0,
         leaders=_leaders(cluster, reports),

@@ -32,6 +32,7 @@ def find_shortages(cluster: Cluster, memory: Memory) -> Iterator[Shortage]:
             if service.topology != "flex" and service.orchestrate == "ha" and (standbys := cluster.standbys(path)):
                 moving.setdefault(standbys[0], []).append(path)
         for heir, paths in sorted(moving.items()):
-            needed, available = sum(used[path] for path in paths), memory.get(heir, {}).get(AVAILABLE)
+            needed = sum(used[path] for path in paths)
+            available = memory.get(heir, {}).get(AVAILABLE)
             if available is not None and needed > available:
                 yield Shortage(lost, heir, tuple(paths), needed, available)

@@ -57,7 +57,7 @@ def _picture(report: Report) -> Iterator[str]:
         yield f'<div class="node"><h3>{escape(node)}</h3>'
         for path, effect in touched[:MOST_DRAWN]:
             to = f" → {escape(effect.nodes[0])}" if report.running[path] == (node,) and effect.nodes else ""
-            elsewhere = " elsewhere" * (node not in report.running[path])
+            elsewhere = " elsewhere" if node not in report.running[path] else ""
             yield f'<p class="{_class(effect.outcome)}{elsewhere}"><span>{escape(path)}</span><span>{effect}{to}</span></p>'
         yield f"<p>and {len(touched) - MOST_DRAWN} more</p></div>" if len(touched) > MOST_DRAWN else "</div>"
     yield "</div>"

@@ -179,7 +179,9 @@ def _container(service: Object, rid: str, keys: Mapping[str, str], watched: bool
     except ValueError:
         yield "unreadable", rid
         return
-    options, engine, image = options_in(words), "podman" if keys.get("type") == "podman" else "docker", keys.get("image", "")
+    options = options_in(words)
+    engine = "podman" if keys.get("type") == "podman" else "docker"
+    image = keys.get("image", "")
     network = keys.get("netns") or next(iter(options.get("--net", ())), "")
     flags = {
         "stores": STORE_IMAGE.match(image) and not _runs_no_server(keys, options),

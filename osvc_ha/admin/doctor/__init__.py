@@ -62,7 +62,8 @@ LAST: Tuple[Check, ...] = (
     Check("kernel", machine.kernel),
 )
 
-FAILED, WARNED = 1, 6
+FAILED = 1
+WARNED = 6
 
 
 def find_checks() -> Tuple[Check, ...]:

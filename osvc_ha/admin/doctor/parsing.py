@@ -77,7 +77,8 @@ def _other_flex_min(service: Object) -> int:
     if has_table(service) or find_network(service):
         # Each instance serves its own node, and no service names these in `parents`.
         return 0
-    keys, majority = service.config.get("DEFAULT", {}), len(service.scope) // 2 + 1
+    keys = service.config.get("DEFAULT", {})
+    majority = len(service.scope) // 2 + 1
     least = keys.get("flex_min", "")
     if keys.get("flex_target", least) != "{#nodes}" or len(service.scope) < 3 or not any(_systems_in(service.config)):
         return 0
@@ -183,7 +184,8 @@ def _resources(services: Mapping[str, Mapping[str, Any]], local: str) -> Dict[st
 def _instances(services: Mapping[str, Any], node: str) -> Iterator[Tuple[str, Mapping[str, Any], Mapping[str, Any]]]:
     """(full path, the node's information about the config, the status)."""
     where = f"agent 2.1 status: monitor.nodes.{node}.services"
-    configs, statuses = some(services, where, "config"), some(services, where, "status")
+    configs = some(services, where, "config")
+    statuses = some(services, where, "status")
     for short in statuses:
         if actor_path(short) and short in configs:
             yield actor_path(short), some(configs, f"{where}.config", short), some(statuses, f"{where}.status", short)
@@ -209,8 +211,10 @@ def from_v3(facts: AgentFacts, status: Mapping[str, Any], config: Sections) -> A
 
 
 def _node_of_v3(node: NodeFacts, entry: Mapping[str, Any], where: str) -> NodeFacts:
-    config, status = some(entry, where, "config"), some(entry, where, "status")
-    ready, grace = config.get("ready_period"), config.get("rejoin_grace_period")
+    config = some(entry, where, "config")
+    status = some(entry, where, "status")
+    ready = config.get("ready_period")
+    grace = config.get("rejoin_grace_period")
     return replace(
         node,
         version=str(status.get("agent", "")),

@@ -28,8 +28,10 @@ class Traffic:
     def __init__(self, load: Load, rate: float) -> None:
         self.writes: List[Op] = []
         self.reads: List[Op] = []
-        self.stale, self.last_error = 0, ""
-        self._load, self._pause = load, 1 / rate
+        self.stale = 0
+        self.last_error = ""
+        self._load = load
+        self._pause = 1 / rate
         self._acknowledged = 0
         self._ended = threading.Event()
         self._jobs = [(self._read, self.reads), *([(self._write, self.writes)] if load.writes else [])]
@@ -91,15 +93,19 @@ def run(target: Target, order: Order, load: Load, rate: float, say: Say) -> Verd
                 raise ApplyError(f"the clients are not served, so no fault is made: {traffic.last_error}")
             # Again, for the question may have waited long for its answer.
             leader = target.leader()
-            zero, epoch = time.monotonic(), host.now()
+            zero = time.monotonic()
+            epoch = host.now()
             served = _suffer(target, order, traffic, go_on, say)
-        writer, reader = Ledger.of("writer", traffic.writes), Ledger.of("reader", traffic.reads, writes=False)
+        writer = Ledger.of("writer", traffic.writes)
+        reader = Ledger.of("reader", traffic.reads, writes=False)
         lost = _lost(load, writer)
         # The holder does that too, unless its node has lost its power.
         load.tidy()
-    (events, notes), (successor, lacks) = all_events(target), target.state()
+    (events, notes) = all_events(target)
+    (successor, lacks) = target.state()
     if abs(jump := host.now() - epoch - (time.monotonic() - zero)) > SKEW:
-        events, notes = [], [f"this node's clock jumped by {jump:+.0f} s, so the stages are left out"]
+        events = []
+        notes = [f"this node's clock jumped by {jump:+.0f} s, so the stages are left out"]
     clients = (writer, reader) if load.writes else (reader,)
     return Verdict(
         target.path,
@@ -118,7 +124,9 @@ def run(target: Target, order: Order, load: Load, rate: float, say: Say) -> Verd
 
 def _suffer(target: Target, order: Order, traffic: Traffic, go_on: Callable[[], object], say: Say) -> bool:
     """Are the clients served in the end?"""
-    host, fault, seconds = target.host, FAULTS[order.kind], order.seconds
+    host = target.host
+    fault = FAULTS[order.kind]
+    seconds = order.seconds
     say(str(order))
     go_on()
     host.sleep(fault.lasts)

@@ -20,7 +20,8 @@ from typing import Dict, List, Tuple
 
 DEVICE = "/dev/net/tun"
 # linux/if_tun.h: TUNSETIFF, and IFF_TUN | IFF_NO_PI.
-SET_INTERFACE, FLAGS = 0x400454CA, 0x1001
+SET_INTERFACE = 0x400454CA
+FLAGS = 0x1001
 OBSERVER = 254
 # Of the delay.
 JITTER = 0.05

@@ -32,9 +32,11 @@ from osvc_ha.plugins.target import Resource, Target
 # routing rule leads them into a TUN device, and a thread sends them on later. The device goes with its process, and so does its route.
 
 DELAY = 0.2
-TABLE, DEVICE = "inet osvc_ha_drill", "osvc-ha-drill"
+TABLE = "inet osvc_ha_drill"
+DEVICE = "osvc-ha-drill"
 # The marks of a packet before and after its delay. The first is also the number of the routing table.
-HELD, FREED = 1216, 1217
+HELD = 1216
+FREED = 1217
 # The addresses expire.
 RULES = """
 table {table} {{
@@ -145,7 +147,8 @@ class Fault(NamedTuple):
 
 def refuse_harmful(target: Target, order: Order) -> None:
     """Raise HaError for a fault that is not what the drill's user can have meant."""
-    cluster, fault = target.read(), FAULTS[order.kind]
+    cluster = target.read()
+    fault = FAULTS[order.kind]
     if order.node not in cluster.object(target.path).placed():
         raise ConfigError(f"--on {order.node}: {target.path} does not run there; name a node where it does")
     for peer in set(order.peers) - (cluster.nodes.keys() - {order.node}):
@@ -208,7 +211,8 @@ def _daemon(target: Target, order: Order, undo: ExitStack) -> None:
 
 
 def _network(make: Callable[[Host, Collection[str], int, ExitStack], None], target: Target, order: Order, undo: ExitStack) -> None:
-    cluster, addresses = target.read(), set[str]()
+    cluster = target.read()
+    addresses = set[str]()
     # Heartbeats go to a node's name, and the servers' traffic to its address.
     for name in (*order.peers, *(address_of(cluster.node(peer), cluster.resolved) for peer in order.peers)):
         with suppress(OSError):

@@ -127,7 +127,8 @@ class Ledger:
     @property
     def outage(self) -> float:
         """Seconds of the longest interval without a success; the edges of the window count as its ends."""
-        longest, last = 0.0, self.since
+        longest = 0.0
+        last = self.since
         for op in self.ops:
             if op.ok:
                 longest = max(longest, op.end - last)

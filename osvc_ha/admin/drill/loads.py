@@ -79,7 +79,9 @@ class _Page:
     def __init__(self, url: str, seconds: float) -> None:
         import requests
 
-        self._session, self._url, self._seconds = requests.Session(), url, seconds
+        self._session = requests.Session()
+        self._url = url
+        self._seconds = seconds
 
     def prepare(self) -> None:
         """Nothing is written."""

@@ -22,10 +22,12 @@ from .application import list_entries
 
 FOLLOWERS = "/run/osvc_ha/*/watch.log"
 # A failover's events lie within so many seconds of its promotion, and none is older than this many after the promotion before it.
-AROUND, AFTERMATH = 60.0, 2.0
+AROUND = 60.0
+AFTERMATH = 2.0
 # A smaller difference between two clocks cannot be told from the time that an answer takes.
 SKEW = 2.0
-MOST, NODE_SECONDS = 2000, 30.0
+MOST = 2000
+NODE_SECONDS = 30.0
 PLACED = re.compile("haproxy: set |traefik: write ")
 TOOK = re.compile(r"(.*?); (.*) \((\d+\.\d+) s\)\Z")
 
@@ -45,14 +47,16 @@ class Event(NamedTuple):
 def own_events(target: Target, node: str, followers: str) -> List[Event]:
     """Read the events from this node's logs. followers: a pattern for theirs."""
     found = list(_of_server(load_drill(target.system.name), target.config, node)) if target.system else []
-    service, logs = target.read().object(target.path), list(map(Path, glob.glob(followers)))
+    service = target.read().object(target.path)
+    logs = list(map(Path, glob.glob(followers)))
     if not target.system and service.topology != "flex":
         found += (Event(at, node, stage, text) for at, stage, text in list_entries(service, logs, target.host))
     # HAProxy's names have colons for slashes. Those of Traefik have an underscore before the router.
     routers = re.escape(target.path.replace("/svc/", "_"))
     named = re.compile(re.escape(target.path).replace("/", "[/:]") + rf"(?![\w.-])|[( ]{routers}_")
     for log in logs:
-        lines, own = last_lines(log), log.parent.name == short_name(target.path)
+        lines = last_lines(log)
+        own = log.parent.name == short_name(target.path)
         for line in lines if own else filter(named.search, lines):
             with suppress(ValueError):
                 found.extend(event for event in _of_follower(node, *parse_line(line), not target.system) if own or event.stage)

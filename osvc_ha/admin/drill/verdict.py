@@ -95,8 +95,10 @@ def _table(rows: Sequence[Sequence[str]]) -> str:
 def _chart(series: Mapping[str, Points], marks: Mapping[str, float]) -> str:
     """Only the curves are stretched, so the words keep their size on a phone. Each mark has a line of its own."""
     times = [*marks.values(), *(at for points in series.values() for at, _ in points)]
-    first, width = min(times), max(times) - min(times) or 1
-    most, top = max([1, *(rate for points in series.values() for _, rate in points)]), 16 * len(marks) + 20
+    first = min(times)
+    width = max(times) - min(times) or 1
+    most = max([1, *(rate for points in series.values() for _, rate in points)])
+    top = 16 * len(marks) + 20
     parts = [f'<svg y="{top}" width="100%" height="160" viewBox="{first} {-most} {width} {most}" preserveAspectRatio="none">']
     parts += [f'<polyline class="{name}" points="{" ".join(f"{at},{-rate}" for at, rate in series[name])}"/>' for name in series]
     parts += [f'</svg><text x="100%" y="{top - 4}" text-anchor="end">{most:g}/s</text><line x2="100%" y1="{top + 160}" y2="{top + 160}"/>']

@@ -132,7 +132,8 @@ def _answer(node: Node, wanted: Desired, actual: Actual, steps: Plan) -> Answer:
 
 def links_to_make(node: Node) -> Tuple[str, ...]:
     """Return the missing or wrong links, one sentence each. The agent is not asked. May raise ObserveError."""
-    wanted, actual = _wanted(node, False), client.observe(node.places, None, node.host)
+    wanted = _wanted(node, False)
+    actual = client.observe(node.places, None, node.host)
     return (*(f"{step.on}: {step.why}" for step in plan(actual, wanted, node.places)), *foreign(actual, wanted, node.places))
 
 

@@ -20,7 +20,8 @@ NAME = "the node process"
 def plan_steps(gone: bool, host: Host) -> Iterator[Step]:
     """Yield the steps. gone: for an uninstall, which leaves the process to the services that still run."""
     # The job of a drain belongs to no running service, and its file stays after its end.
-    stamp, has_jobs = read_running_stamp(), any(name != drained.JOB for name in list_jobs(host))
+    stamp = read_running_stamp()
+    has_jobs = any(name != drained.JOB for name in list_jobs(host))
     if gone:
         if stamp is not None and not has_jobs:
             yield Step("end", NAME, "osvc_ha is removed from this node")

@@ -21,12 +21,14 @@ from .questions import list_listener_questions
 
 PART = "questions"
 AT_ONCE = 64
-CONNECT_SECONDS, ANSWER_SECONDS = 2.0, 5.0
+CONNECT_SECONDS = 2.0
+ANSWER_SECONDS = 5.0
 # A proxy without a server closes the connection within this time.
 CLOSE_SECONDS = 0.3
 STATUS = re.compile(rb"HTTP/1\.[01] (\d{3})")
 # Traefik's own answers for a name that it has no way to.
-NO_ROUTE, MISDIRECTED = b"\r\n\r\n404 page not found\n", (418, 421)
+NO_ROUTE = b"\r\n\r\n404 page not found\n"
+MISDIRECTED = (418, 421)
 
 
 class Answer(NamedTuple):
@@ -71,7 +73,8 @@ def ask(question: Question) -> Answer:
             line.settimeout(distance.allow(ANSWER_SECONDS, 6, question.address))
             if question.tls is not None:
                 context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-                context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+                context.check_hostname = False
+                context.verify_mode = ssl.CERT_NONE
                 line = secure = opened.enter_context(context.wrap_socket(line, server_hostname=question.tls or None))
                 certificate = secure.getpeercert(True) or b""
             return Answer(question, _talk(line, question), certificate=certificate)
@@ -104,5 +107,5 @@ def _talk(line: socket.socket, question: Question) -> str:
     return (
         "Traefik has no route"
         if status == 404 and answer.endswith(NO_ROUTE)
-        else f"status {status}" * (status >= 500 or status in MISDIRECTED)
+        else (f"status {status}" if status >= 500 or status in MISDIRECTED else "")
     )

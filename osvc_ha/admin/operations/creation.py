@@ -120,7 +120,8 @@ def creations(name: str, path: str, values: Mapping[str, str], cluster: Cluster,
 
 def _choose_etcd(path: str, values: Mapping[str, str], cluster: Cluster) -> str:
     """Return the service of etcd that has to be made for a store; "" for one that its user has named."""
-    given, own = cluster.objects[path].env if path in cluster.objects else values, beside(path, "etcd")
+    given = cluster.objects[path].env if path in cluster.objects else values
+    own = beside(path, "etcd")
     if named := given.get("etcd") or given.get("etcd_hosts"):
         return SHARED_ETCD if named == SHARED_ETCD else ""
     return SHARED_ETCD if given.get("image") and not cluster.objects.keys() & {path, own} else own
@@ -165,7 +166,8 @@ def _refuse_shared_address(new: Object, cluster: Cluster) -> None:
     """Each ingress has every listener. On an address of another ingress, the new one would start and find all ports taken."""
     for other in (service for service in cluster.objects.values() if _has(service, "haproxy")):
         for node in (node for node in new.scope if node in other.scope):
-            theirs, ours = front_of(other, node), front_of(new, node)
+            theirs = front_of(other, node)
+            ours = front_of(new, node)
             if any(covers(one, two) or covers(two, one) for one in theirs for two in ours):
                 raise ConfigError(
                     f"{other.path} has bind={','.join(sorted(theirs))} on {node}, which overlaps bind={','.join(sorted(ours))}; "
@@ -184,9 +186,11 @@ def _has(service: Object, system: str) -> bool:
 
 def with_ports(wanted: List[Creation], cluster: Cluster, templates: Mapping[str, Sections], open_ports: Set[int]) -> Iterator[Creation]:
     """Give each new service the template's ports, or the next free ones. open_ports: those in use on any node."""
-    used, etcd_port = open_ports | set(claimed_ports(cluster)), ""
+    used = open_ports | set(claimed_ports(cluster))
+    etcd_port = ""
     for creation in wanted:
-        env, values = templates[creation.kind.template]["env"], dict(creation.values)
+        env = templates[creation.kind.template]["env"]
+        values = dict(creation.values)
         if not creation.exists:
             values.update(_free(creation, env, used))
         if creation.kind.system == "etcd":

@@ -17,12 +17,18 @@ from osvc_ha.machine.ssh import ssh_to
 from osvc_ha.planner.errors import HaError
 
 # The conditions of `depends_on`.
-STARTED, HEALTHY, COMPLETED = "started", "healthy", "completed"
-EVERY, ASK_SECONDS = 0.5, 5.0
+STARTED = "started"
+HEALTHY = "healthy"
+COMPLETED = "completed"
+EVERY = 0.5
+ASK_SECONDS = 5.0
 # The container's own retries usually end the wait sooner.
 HEALTH_SECONDS = 600.0
 # The states of a wait. BUSY: the container runs, and is on its way.
-MET, BUSY, ABSENT, HOPELESS = "is ready", "is not ready yet", "does not run", "cannot run now"
+MET = "is ready"
+BUSY = "is not ready yet"
+ABSENT = "does not run"
+HOPELESS = "cannot run now"
 
 
 class Dependency(NamedTuple):

@@ -27,7 +27,8 @@ def run_rsync(source: str, root: str, name: str, node: str, orders: Orders, *opt
     source: a path without symbolic links. root: a directory that no container can replace.
     """
     folder, file = (source, "") if os.path.isdir(source) else os.path.split(source)
-    reading, writing = confine_folder(SOURCE, "/", folder.lstrip("/")), confine_folder(TARGET, root)
+    reading = confine_folder(SOURCE, "/", folder.lstrip("/"))
+    writing = confine_folder(TARGET, root)
     if node == orders.local:
         argv = [*reading, *writing, *RSYNC, *options, f"{SOURCE}/{file}", f"{TARGET}/{name}"]
     else:

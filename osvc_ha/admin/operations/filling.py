@@ -34,7 +34,8 @@ class Mark:
     """Says on this node that a target holds nothing but an unfinished import, which the next run may replace."""
 
     def __init__(self, path: str, part: str, host: Host) -> None:
-        self._file, self._host = MARKS / short_name(path) / part, host
+        self._file = MARKS / short_name(path) / part
+        self._host = host
 
     def read(self) -> str:
         """Return the mark's text; "" without the mark."""
@@ -72,7 +73,10 @@ class Filling:
     """Fills one service's folder. folder: its config. sources: name in the folder -> original, or "" for none."""
 
     def __init__(self, path: str, folder: Sections, sources: Mapping[str, str], orders: Orders) -> None:
-        self.path, self.folder, self.sources, self._orders = path, folder, sources, orders
+        self.path = path
+        self.folder = folder
+        self.sources = sources
+        self._orders = orders
         self.marks = {name: Mark(path, f"folder.{name}", orders.host) for name in sources}
         # Resolved once, so that a link which takes the place of one later is refused.
         self._originals = {name: source and os.path.realpath(source) for name, source in sources.items()}
@@ -138,7 +142,9 @@ class Filling:
         self._filled = orders.host.monotonic()
 
     def _copy_to(self, node: str) -> None:
-        orders, since, begun = self._orders, self._begun.get(node), time.time() - DATE_SLACK
+        orders = self._orders
+        since = self._begun.get(node)
+        begun = time.time() - DATE_SLACK
         data = data_of(self.path)
 
         def copy_folder(name: str) -> None:
@@ -160,7 +166,8 @@ class Filling:
 
     def _show_progress(self, work: Callable[[], object], nodes: Sequence[str]) -> None:
         with ThreadPoolExecutor(1) as pool:
-            result, whole = pool.submit(work), 0
+            result = pool.submit(work)
+            whole = 0
             while wait([result], PROGRESS_SECONDS).not_done:
                 whole = whole or self.measure_originals()
                 sizes = (f"{node} has {min(whole, self._measure_copy(node)) >> 20}" for node in nodes)
@@ -169,7 +176,8 @@ class Filling:
 
     def await_standbys(self) -> None:
         """Wait until the other nodes have the files. ApplyError as soon as a sender fails for good."""
-        orders, service = self._orders, self._orders.read().object(self.path)
+        orders = self._orders
+        service = self._orders.read().object(self.path)
         active = next(iter(service.placed()), "")
         lacking = [node for node in service.scope if node != active]
 

@@ -12,7 +12,8 @@ from osvc_ha.planner.errors import ConfigError
 
 WAY = re.compile(f"{COPIES}|{SNAPSHOTS}|drbd:[1-9][0-9]{{0,5}}[MGT]")
 # The ways in which the active node sends its changes. AUTO lets an import choose between them.
-SENT, AUTO = (COPIES, SNAPSHOTS), "auto"
+SENT = (COPIES, SNAPSHOTS)
+AUTO = "auto"
 TEMPLATES = ("folder-copies", "folder-snapshots", "folder-drbd")
 DRIVERS = "app#0drivers"
 
@@ -24,7 +25,8 @@ def data_of(path: str) -> str:
 
 def way_of(config: Sections) -> str:
     """Return how a service's folder is replicated; "" without one."""
-    env, keys = config.get("env", {}), config.get("fs#0folder")
+    env = config.get("env", {})
+    keys = config.get("fs#0folder")
     if keys is None:
         return ""
     if keys.get("method") == SNAPSHOTS or f"method={SNAPSHOTS}" in keys.get("blocking_pre_start", ""):
@@ -36,13 +38,16 @@ class Folders:
     """Makes the configs of folders, each DRBD device with its own number and port."""
 
     def __init__(self, cluster: Cluster, templates: Mapping[str, Sections]) -> None:
-        self._cluster, self._templates, ports = cluster, templates, set(claimed_ports(cluster))
+        self._cluster = cluster
+        self._templates = templates
+        ports = set(claimed_ports(cluster))
         self._minors = (str(minor) for minor in range(100, 1000) if 7000 + minor not in ports)
 
     def config(self, path: str, way: str, home: str) -> Sections:
         """Return a service with nothing but the folder. Values that the folder has already stay."""
         kind, _, size = way.partition(":")
-        template, earlier = self._templates[f"folder-{kind}"], self._cluster.objects.get(path)
+        template = self._templates[f"folder-{kind}"]
+        earlier = self._cluster.objects.get(path)
         env = dict(template["env"])
         if earlier and way_of(earlier.config) == way:
             if earlier.env.get("folder") != env["folder"]:

@@ -66,15 +66,19 @@ def find_obstacles(fillings: Sequence[Filling], orders: Orders) -> List[str]:
 
 def examine_fillings(fillings: Sequence[Filling], orders: Orders) -> Findings:
     """Try on each node what these fillings need."""
-    cluster, found = orders.read(), []
+    cluster = orders.read()
+    found = []
     needed = dict.fromkeys(cluster.alive(), 0.0)
     users: Dict[str, List[Filling]] = {node: [] for node in cluster.alive()}
     for filling in fillings:
-        path, size, room = filling.path, way_of(filling.folder).partition(":")[2], ROOM * filling.measure_originals()
+        path = filling.path
+        size = way_of(filling.folder).partition(":")[2]
+        room = ROOM * filling.measure_originals()
         if way_of(filling.folder) == SNAPSHOTS:
             room = max(room, SMALLEST_IMAGE)
         if size:
-            found += [f"{path}: its files need {room / 2**20:.0f}M, and the size is {size}; choose a larger one"] * (room > bytes_of(size))
+            if room > bytes_of(size):
+                found.append(f"{path}: its files need {room / 2**20:.0f}M, and the size is {size}; choose a larger one")
             room = 0 if path in cluster.objects and way_of(cluster.objects[path].config) else bytes_of(size)
         for node in filling.folder["env"]["nodes"].split() if size else cluster.alive():
             needed[node] += room
@@ -98,6 +102,6 @@ def _examine_node(node: str, fillings: Sequence[Filling], needed: float, orders:
     for way in sorted(ways & {*SENT}):
         peers = (f"--to={peer}" for peer in orders.read().alive() if peer != node)
         # Earlier versions know only copies, and not the option.
-        errors = ask_node(node, ("import", "try-senders", *peers, *["--snapshots"] * (way == SNAPSHOTS)), orders)["errors"]
+        errors = ask_node(node, ("import", "try-senders", *peers, *(["--snapshots"] if way == SNAPSHOTS else [])), orders)["errors"]
         found += (f"{node} could not send files to {peer}: {why}" for peer, why in errors.items() if why)
     return Findings(found, needed > free)

@@ -35,7 +35,8 @@ WAITING_AT_ONCE = 12
 # An agent refuses an order while it works on the one before.
 BUSY_SECONDS = 60.0
 # After its effect, an order lasts until each node has heard of that.
-ENDING_SECONDS, NUDGE_SECONDS = 15.0, 4.0
+ENDING_SECONDS = 15.0
+NUDGE_SECONDS = 4.0
 RESTING = {"down", "stdby up", "stdby down", "n/a"}
 
 
@@ -60,10 +61,15 @@ class Orders:
     """Runs `om` on this node. seconds: the time limit for each step. say: shows progress. given: the commands of ``act`` and ``give``."""
 
     def __init__(self, seconds: float, say: Callable[[str], None], host: Host) -> None:
-        self._reader, self._shown = SharedSource(Source(None, "", host), host), ""
-        self.read, self.seconds, self.say, self.host = self._reader.read, seconds, say, host
+        self._reader = SharedSource(Source(None, "", host), host)
+        self._shown = ""
+        self.read = self._reader.read
+        self.seconds = seconds
+        self.say = say
+        self.host = host
         cluster = self._reader.source.read_joined()
-        self.local, self.agent = cluster.local, cluster.agent
+        self.local = cluster.local
+        self.agent = cluster.agent
         self.given: list[str] = []
 
     def for_each(self, order: Callable[[Orders, str], None], paths: Iterable[str], what: str = "working", at_once: int = AT_ONCE) -> None:
@@ -71,7 +77,9 @@ class Orders:
 
         what: for more than a few services, one line with this word and a count stands for all their steps.
         """
-        todo, ended, counting = tuple(paths), count(1), threading.Lock()
+        todo = tuple(paths)
+        ended = count(1)
+        counting = threading.Lock()
         is_many = len(todo) > AT_ONCE
 
         def give(path: str) -> None:
@@ -91,7 +99,8 @@ class Orders:
     def quietly(self) -> Orders:
         """Return orders that show no progress."""
         own = copy(self)
-        own.given, own.say = [], lambda line: None
+        own.given = []
+        own.say = lambda line: None
         return own
 
     def patiently(self) -> Orders:
@@ -279,7 +288,7 @@ class Orders:
     def extend(self, path: str, config: Sections) -> None:
         """Replace the config of a service that may run. The new one has to keep the resources that are up."""
         config = {**config, "DEFAULT": {**config["DEFAULT"], "id": identity_of(self.read().object(path))}}
-        self._create(path, config, "--restore", *["--force"] * (self.agent == "3"))
+        self._create(path, config, "--restore", *(["--force"] if self.agent == "3" else []))
 
     def _create(self, path: str, config: Sections, *more: str) -> None:
         """The config may have secrets, so it travels in a file."""

@@ -31,7 +31,8 @@ def list_listener_questions(cluster: Cluster, paths: Collection[str]) -> Iterato
 
 def _ask_listener(listener: Listener, cluster: Cluster, nodes: Collection[str]) -> Iterator[Question]:
     """A listener for replicas closes when none is left, and the service still serves."""
-    own, check = find_address("", cluster.local, cluster), listener.check
+    own = find_address("", cluster.local, cluster)
+    check = listener.check
     allowed = not listener.allow or _is_among(own, listener.allow)
     if check.replicas or not allowed or _is_among(own, listener.accept_proxy) or not any(map(_has_haproxy, cluster.objects.values())):
         return

@@ -98,7 +98,9 @@ def _await_stored(target: Target, password: str, seconds: int) -> None:
 def step_here(target: Target, step: str, own: Mapping[str, Step], password: str) -> None:
     """Run one step on this node."""
     assert target.system
-    cluster, host, file = target.read(), target.host, target.config.password_file
+    cluster = target.read()
+    host = target.host
+    file = target.config.password_file
     instance = cluster.object(target.path).instances.get(cluster.local)
     if step == "check" and (instance is None or instance.avail == "down"):
         raise UnsafePlan("its instance is down, and would keep the old password; start it")

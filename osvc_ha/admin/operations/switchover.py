@@ -39,7 +39,8 @@ def leader_of(target: Target, to: str) -> str:
 
 def plan(target: Target, leader: str, to: str) -> Plan:
     """Return the steps. A system's plan is made on the leader's node. UnsafePlan when nobody can take over."""
-    system, cluster = target.system, target.read()
+    system = target.system
+    cluster = target.read()
     planner = system and operations_of(system.name).switchover
     if not (system and planner):
         if target.living() == [leader]:
@@ -69,7 +70,8 @@ def carry_out(target: Target, steps: Plan, leader: str, to: str, seconds: int, s
 
 def switch(target: Target, to: str, seconds: int) -> None:
     """Have OpenSVC move a failover service."""
-    before, give_up = target.read().object(target.path).placed(), target.host.monotonic() + seconds
+    before = target.read().object(target.path).placed()
+    give_up = target.host.monotonic() + seconds
     while True:
         try:
             return target.om("switch", *(("--to", to) if to else ()), "--wait", "--time", f"{seconds}s", seconds=seconds + OM_SECONDS)

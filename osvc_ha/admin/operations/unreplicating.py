@@ -30,8 +30,11 @@ def refuse_without_room(directory: str, orders: Orders) -> None:
 
 def make_plain(path: str, directory: str, after: Sections, orders: Orders, undoing: Undoing) -> None:
     """Copy most files while the service runs, and the rest after its stop. After an error it runs on its snapshots again."""
-    data, before, since = Path(directory, "data"), orders.read().object(path).config, time.time() - DATE_SLACK
-    live, plain = os.path.realpath(data), data.with_name(PLAIN)
+    data = Path(directory, "data")
+    before = orders.read().object(path).config
+    since = time.time() - DATE_SLACK
+    live = os.path.realpath(data)
+    plain = data.with_name(PLAIN)
     with undoing:
         undoing.note(lambda orders: orders.run(["rm", "-rf", "--one-file-system", str(plain)], seconds=LONGEST))
         orders.say(f"{path}: copying its files to {plain}")

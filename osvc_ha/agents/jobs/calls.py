@@ -20,7 +20,10 @@ if TYPE_CHECKING:
 DIRECTORY = "/run/osvc_ha/node"
 SOCKET = f"{DIRECTORY}/node.sock"
 PROTOCOL = "osvc-ha-node-1"
-OUTPUT, ERROR, ALIVE, EXIT = "1", "2", ".", "="
+OUTPUT = "1"
+ERROR = "2"
+ALIVE = "."
+EXIT = "="
 # The node process sends a line each second while it works. After this long without one, it hangs.
 SILENCE_SECONDS = 10.0
 # A check that waits longer for the greeting has saved nothing.
@@ -92,7 +95,8 @@ class Connection:
             try:
                 return self._socket.recv(65536)
             except _socket.timeout:
-                before, work = work, _read_work(self.read_pid())
+                before = work
+                work = _read_work(self.read_pid())
                 if work is None or work == before:
                     raise
         return self._socket.recv(65536)

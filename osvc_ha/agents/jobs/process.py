@@ -19,7 +19,8 @@ from osvc_ha.machine.logs import Logs
 from osvc_ha.planner.errors import ApplyError
 
 DIRECTORY = Path(calls.DIRECTORY)
-PID_FILE, LOG_FILE = DIRECTORY / "node.pid", DIRECTORY / "node.log"
+PID_FILE = DIRECTORY / "node.pid"
+LOG_FILE = DIRECTORY / "node.log"
 UNIT = "osvc-ha-node.service"
 SYSTEMD = Path("/run/systemd/system")
 WATCHDOG_SECONDS = 30
@@ -39,7 +40,8 @@ PROPERTIES = (
     "WatchdogSignal=SIGKILL",
     f"StandardError=append:{LOG_FILE}",
 )
-START_SECONDS, END_SECONDS = 30.0, 10.0
+START_SECONDS = 30.0
+END_SECONDS = 10.0
 # Another start may have to wait for a process that hangs, end it, and start the next one.
 TURN_SECONDS = 90.0
 

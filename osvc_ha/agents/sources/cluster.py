@@ -110,7 +110,8 @@ class Source:
         names = tuple(sorted(name for name, node in cluster.nodes.items() if not node.address))
         if names != self._resolved_for or time.monotonic() >= self._resolve_at:
             found = surroundings.resolve_addresses(names, self._host)
-            self._resolved, self._resolved_for = addresses_recalled(cluster, found, names, self._host), names
+            self._resolved = addresses_recalled(cluster, found, names, self._host)
+            self._resolved_for = names
             self._resolve_at = time.monotonic() + RESOLVE_AGAIN
         return self._resolved
 

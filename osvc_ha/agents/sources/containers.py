@@ -26,7 +26,8 @@ DOCKER_SOCKET = "/var/run/docker.sock"
 SOCKETS = (DOCKER_SOCKET, "/run/podman/podman.sock")
 # Agent -> the default of its keyword cni.config.
 NETWORKS = {"2.1": "/opt/cni/net.d", "3": "/var/lib/opensvc/cni/net.d"}
-SECONDS, COMMAND_SECONDS = 2.0, 15.0
+SECONDS = 2.0
+COMMAND_SECONDS = 15.0
 # The API version of Docker 20.10, which Podman 3 and later support too. Docker 29 requires a newer one, and names it.
 USUAL = (1, 41)
 REFUSED = frozenset({400, 404})
@@ -123,7 +124,8 @@ class Engines:
             reported = parse_json(body, _named(socket)) if status == 200 else {}
         except ObserveError:
             return ""
-        newest, oldest = _numbers(reported.get("ApiVersion")), _numbers(reported.get("MinAPIVersion"))
+        newest = _numbers(reported.get("ApiVersion"))
+        oldest = _numbers(reported.get("MinAPIVersion"))
         return _text(max(min(USUAL, newest), oldest or (0, 0))) if newest else ""
 
     def _get(self, socket: str, route: str) -> Tuple[int, str]:

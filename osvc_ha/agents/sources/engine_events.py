@@ -31,7 +31,8 @@ class EngineEvents:
 
     def __init__(self, host: Host, changed: Callable[[], None]) -> None:
         self.losses = 0
-        self._host, self._changed = host, changed
+        self._host = host
+        self._changed = changed
         self._stream: Optional[Stream] = None
         self._ended = threading.Event()
         self._lock = threading.Lock()
@@ -102,7 +103,9 @@ class EngineEvents:
             event = json.loads(line)
             kind, name, action = event["Type"], event["Actor"]["Attributes"]["name"], event["Action"]
         except (ValueError, KeyError, TypeError):
-            kind, name, action = "", "", "rename"
+            kind = ""
+            name = ""
+            action = "rename"
         with self._lock:
             if action == "rename":
                 self._answers.clear()

@@ -11,7 +11,8 @@ from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 
 # Between two readings the agent gets this many times as long as the last one took, up to LONGEST_REST seconds.
-REST, LONGEST_REST = 3.0, 1.0
+REST = 3.0
+LONGEST_REST = 1.0
 # A quicker reading is no load.
 NOTICEABLE_SECONDS = 0.02
 
@@ -20,7 +21,8 @@ class SharedSource:
     """Answers all questions that come during a pause with one reading."""
 
     def __init__(self, source: Source, host: Host) -> None:
-        self.source, self._host = source, host
+        self.source = source
+        self._host = host
         self._lock = threading.Lock()
         self._last: Optional[Cluster] = None
         self._began = self._rested_at = -math.inf

@@ -95,15 +95,21 @@ def conform(
 def tried(bench: Bench, case: Case, report: Report) -> Verdict:
     """Run one case on a clean bench, and report its verdict."""
     began = time.monotonic()
-    result, expected, seen, why = PASS, "", "", ""
+    result = PASS
+    expected = ""
+    seen = ""
+    why = ""
     try:
         _refuse(bench, name_of(case))
         bench.clear()
         case(bench)
     except NotTried as reason:
-        result, why = reason.result, reason.why
+        result = reason.result
+        why = reason.why
     except Failed as failure:
-        result, expected, seen = FAIL, failure.expected, failure.seen
+        result = FAIL
+        expected = failure.expected
+        seen = failure.seen
     except HaError as error:
         result, expected, seen = FAIL, "the case can run", str(error)
     verdict = Verdict(name_of(case), text_of(case), result, time.monotonic() - began, expected, seen, why)

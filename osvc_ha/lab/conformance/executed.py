@@ -21,7 +21,8 @@ WORDS = {code: status.value for status, code in v3.EXIT.items()}
 DRIVER = (sys.executable, "-m", "osvc_ha.cli", "resource")
 # As in docs/cli.md. Not 1: Python ends with 1 after an unexpected exception.
 CODES = {0, 2, 3, 4, 5, 6}
-CANNOT_TELL, NOT_CONVERGED = 3, 6
+CANNOT_TELL = 3
+NOT_CONVERGED = 6
 
 
 class Executed:

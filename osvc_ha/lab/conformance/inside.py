@@ -127,7 +127,8 @@ class Inside:
         self._purge()
         self._om("create", "--config", str(file))
         self._created = True
-        source, change = Source(None, "", Host()), self._dialect.change({"type": options["type"]})
+        source = Source(None, "", Host())
+        change = self._dialect.change({"type": options["type"]})
         give_up = time.monotonic() + KNOWN_SECONDS
         while not self._knows(source, change):
             if time.monotonic() >= give_up:

@@ -4,7 +4,10 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-PASS, FAIL, SKIP, NEVER = "pass", "fail", "skip", "n/a"
+PASS = "pass"
+FAIL = "fail"
+SKIP = "skip"
+NEVER = "n/a"
 
 
 @dataclass(frozen=True)

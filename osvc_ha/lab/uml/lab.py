@@ -33,7 +33,8 @@ PROGRAMS = {
 MODULES = Path("/usr/lib/uml/modules")
 MEMORY = Path("/dev/shm")
 NODES = ("n1", "n2", "n3")
-NODE_MB, DISK_MB = 160, 64
+NODE_MB = 160
+DISK_MB = 64
 LEAST_BYTES = 3 * (NODE_MB + DISK_MB) * 1024 * 1024
 SNAPSHOT = "/run/osvc_ha/cluster.json"
 
@@ -68,7 +69,8 @@ class Lab:
     """
 
     # Of one node, in MB.
-    memory, disk = NODE_MB, DISK_MB
+    memory = NODE_MB
+    disk = DISK_MB
     # Between two questions of ``until``. Each question starts programs on a node, which costs much CPU there.
     poll_seconds = 0.05
 
@@ -213,7 +215,8 @@ class Lab:
 
     def until(self, what: str, ask: Callable[[], object], fits: Callable[[object], bool], seconds: float) -> float:
         """Ask until the answer fits; the seconds it took. ApplyError with the last answer when the time passes first."""
-        began, found = time.monotonic(), ask()
+        began = time.monotonic()
+        found = ask()
         while not fits(found):
             if time.monotonic() - began > seconds:
                 raise ApplyError(f"{what}: not within {seconds:g} s, but {found!r}")

@@ -21,9 +21,11 @@ class Call(socketserver.StreamRequestHandler):
         command = self.rfile.readline().decode()
         try:
             done = subprocess.run(["sh", "-c", command], capture_output=True, text=True, timeout=SECONDS, check=False)
-            reported, code = done.stdout + done.stderr, done.returncode
+            reported = done.stdout + done.stderr
+            code = done.returncode
         except subprocess.TimeoutExpired:
-            reported, code = "no end\n", 124
+            reported = "no end\n"
+            code = 124
         answer = "".join(f".{line}\n" for line in reported.splitlines())
         self.wfile.write(f"{answer}CODE {code}\n".encode())
 

@@ -18,7 +18,8 @@ from collections.abc import Sequence
 from typing import Dict, FrozenSet, Set, Tuple
 
 LARGEST_FRAME = 70_000
-IPV4, TCP = b"\x08\x00", 6
+IPV4 = b"\x08\x00"
+TCP = 6
 READY = "ready"
 
 

@@ -18,7 +18,8 @@ MOUNTS = Path("/proc/self/mounts")
 # A network's file system may hang, and every node would tell of it.
 LOCAL = ("ext2", "ext3", "ext4", "xfs", "btrfs", "zfs", "f2fs")
 # Percent. With one limit, a disk near it would send a message at each crossing.
-FULL, ROOMY = 90, 85
+FULL = 90
+ROOMY = 85
 
 
 def measure_disks(host: Host) -> Dict[str, int]:
@@ -35,7 +36,8 @@ def measure_disks(host: Host) -> Dict[str, int]:
         with suppress(OSError):
             found = os.statvfs(point)
             used = found.f_blocks - found.f_bfree
-            blocks, inodes = used / (used + found.f_bavail or 1), (found.f_files - found.f_ffree) / (found.f_files or 1)
+            blocks = used / (used + found.f_bavail or 1)
+            inodes = (found.f_files - found.f_ffree) / (found.f_files or 1)
             shares[point] = math.ceil(100 * max(blocks, inodes))
     return shares
 

@@ -15,9 +15,20 @@ from osvc_ha.cluster.reasons import DOWN, of_instances, state_of, waits_for_impo
 from osvc_ha.cluster.types import Cluster, Object
 
 # The kinds of findings. A key is its kind, a space, and what it is about.
-LOST, SERVICE, MOVED, COPY, BACKUP, CERTIFICATE, DISK = "node", "service", "moved", "copy", "backup", "certificate", "disk"
+LOST = "node"
+SERVICE = "service"
+MOVED = "moved"
+COPY = "copy"
+BACKUP = "backup"
+CERTIFICATE = "certificate"
+DISK = "disk"
 # The seconds for which something has to last before it is told. The heartbeat's time-out has passed before a node counts as lost.
-LOST_SECONDS, BACK_SECONDS, MOVED_SECONDS, DOWN_SECONDS, WARNING_SECONDS, COPY_SECONDS = 2.0, 10.0, 10.0, 60.0, 30.0, 300.0
+LOST_SECONDS = 2.0
+BACK_SECONDS = 10.0
+MOVED_SECONDS = 10.0
+DOWN_SECONDS = 60.0
+WARNING_SECONDS = 30.0
+COPY_SECONDS = 300.0
 # For a node that has announced its end, and a service on which the agents still work.
 PATIENT_SECONDS = 600.0
 # An application's watcher moves it by an order, as a person does. Only the failures within this time before tell the two apart.
@@ -82,7 +93,8 @@ class Observer:
         for service in cluster.objects.values():
             if f"{SERVICE} {service.path}" in told:
                 # The end of its outage says where it runs, so a move needs no message.
-                self._pasts[service.path].failed_at, self._pasts[service.path].nodes = None, ()
+                self._pasts[service.path].failed_at = None
+                self._pasts[service.path].nodes = ()
             self._follow_service(service, cluster, now)
         self._moves = {key: move for key, move in self._moves.items() if now - move[0] < MOVE_KEPT_SECONDS}
         found = {f"{LOST} {name}": self._describe_loss(name, cluster) for name, node in cluster.nodes.items() if not node.alive}
@@ -107,7 +119,8 @@ class Observer:
                 self._announced.discard(name)
 
     def _follow_service(self, service: Object, cluster: Cluster, now: float) -> None:
-        past, alive = self._pasts[service.path], cluster.alive()
+        past = self._pasts[service.path]
+        alive = cluster.alive()
         nodes = tuple(node for node in alive if (one := service.instances.get(node)) and one.avail == "up" and not one.leaving)
         left = [node for node in past.nodes if node not in nodes]
         # What has run on a lost node is named in the message about that node.
@@ -123,7 +136,8 @@ class Observer:
                 text = f"{service.path} has failed on {left[0]}, and now runs on {nodes[0]}; see `osvc-ha status {service.path}`"
                 self._moves[f"{MOVED} {service.path} {left[0]} {nodes[0]}"] = now, Finding(text, MOVED_SECONDS)
             past.failed_at = None
-        past.nodes, past.planned = nodes, False
+        past.nodes = nodes
+        past.planned = False
 
     def _describe_loss(self, name: str, cluster: Cluster) -> Finding:
         if name in self._announced:
@@ -140,7 +154,8 @@ class Observer:
         return Finding(" ".join((*parts, "Start it again, and see `osvc-ha status`")), LOST_SECONDS)
 
     def _find_outage(self, service: Object, cluster: Cluster, reports: Reports) -> Optional[Finding]:
-        past, alive = self._pasts[service.path], cluster.alive()
+        past = self._pasts[service.path]
+        alive = cluster.alive()
         instances = [instance for node, instance in service.instances.items() if node in alive]
         has_failed = any(instance.state.endswith("failed") for instance in instances)
         is_down = state_of(service, cluster, reports) == DOWN
@@ -176,7 +191,8 @@ def find_ending(key: str, node: str, cluster: Cluster, reports: Reports, clients
         return None if name == cluster.local else Ending(text, BACK_SECONDS)
     if kind == SERVICE and name in cluster.objects:
         service = cluster.objects[name]
-        state, nodes = state_of(service, cluster, reports), [node for node in service.placed() if node in cluster.alive()]
+        state = state_of(service, cluster, reports)
+        nodes = [node for node in service.placed() if node in cluster.alive()]
         if state == DOWN or (nodes and name not in clients):
             return None
         return Ending(f"{name} serves again, on {', '.join(nodes)}", WARNING_SECONDS) if nodes else Ending()

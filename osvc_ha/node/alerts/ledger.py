@@ -20,7 +20,8 @@ TURN_SECONDS = 45.0
 GAP_SECONDS = 60.0
 # Where only one link is cut, a third node still hears the lost one. It leaves the word "back" to the node that has told the loss.
 WITNESS_SECONDS = 3600.0
-UNSENT_SECONDS, MOST_UNSENT = 86400.0, 50
+UNSENT_SECONDS = 86400.0
+MOST_UNSENT = 50
 
 
 class Event(NamedTuple):
@@ -107,7 +108,8 @@ class Timers:
         self._begun_at = min(self._begun_at, now)
         if ledger.serial != self._serial:
             self._written_at = -math.inf if self._serial is None else now
-            self._serial, self._tried_at = ledger.serial, -math.inf
+            self._serial = ledger.serial
+            self._tried_at = -math.inf
         self._since = {(change.key, change.begins): self._since.get((change.key, change.begins), now) for change in changes}
 
         def find_moment(change: Change) -> float:

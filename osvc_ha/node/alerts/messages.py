@@ -11,7 +11,9 @@ from osvc_ha.node.alerts.ledger import Event
 from osvc_ha.planner.measures import spoken
 from osvc_ha.planner.secrecy import HIDDEN
 
-LONGEST_LINE, LONGEST_TITLE, LONGEST_BODY = 600, 80, 1800
+LONGEST_LINE = 600
+LONGEST_TITLE = 80
+LONGEST_BODY = 1800
 # The end of a line has the next command.
 KEPT_END = 200
 LATE_SECONDS = 30.0

@@ -21,10 +21,13 @@ from osvc_ha.host import Host
 from osvc_ha.machine.output import note
 from osvc_ha.planner.errors import ConfigError
 
-SETTINGS, LEDGER, KEY = "osvc-ha/sec/alerts", "osvc-ha/sec/alerts-told", "value"
+SETTINGS = "osvc-ha/sec/alerts"
+LEDGER = "osvc-ha/sec/alerts-told"
+KEY = "value"
 DISK_LEDGER = Path("/var/lib/osvc_ha/alerts/disks.json")
 # An agent may answer with the old value just after its file has changed.
-REREAD_SECONDS, CHANGING_SECONDS = 300.0, 10.0
+REREAD_SECONDS = 300.0
+CHANGING_SECONDS = 10.0
 
 
 class Settings(NamedTuple):
@@ -68,7 +71,8 @@ class SharedStore:
     """A text in a sec object, for all nodes. The agent is asked when the object's file changes, and never while there is none."""
 
     def __init__(self, path: str, host: Host) -> None:
-        self._path, self._host = path, host
+        self._path = path
+        self._host = host
         self._text = ""
         self._date: Optional[int] = None
         self._read_at = self._changed_at = -math.inf
@@ -81,9 +85,11 @@ class SharedStore:
         except OSError:
             return ""
         if date != self._date:
-            self._date, self._changed_at = date, now
+            self._date = date
+            self._changed_at = now
         if fresh or self._read_at < self._changed_at + CHANGING_SECONDS or now - self._read_at > REREAD_SECONDS:
-            self._text, self._read_at = Sec(self._path, self._host).read_plain(KEY), now
+            self._text = Sec(self._path, self._host).read_plain(KEY)
+            self._read_at = now
         return self._text
 
     def write_text(self, text: str) -> None:
@@ -95,7 +101,8 @@ class LocalStore:
     """A text in a file of this node."""
 
     def __init__(self, file: Path, host: Host) -> None:
-        self._file, self._host = file, host
+        self._file = file
+        self._host = host
 
     def read_text(self, fresh: bool = False) -> str:
         """Return the text; "" without one."""

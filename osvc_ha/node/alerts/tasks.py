@@ -28,9 +28,13 @@ from osvc_ha.planner.errors import HaError
 
 LOG = logging.getLogger("osvc_ha.alerts")
 # The seconds between two checks: at least, while something is pending, at rest, and for the chores.
-PAUSE, PENDING_SECONDS, RESTING_SECONDS, CHORE_SECONDS = 0.5, 1.0, 10.0, 60.0
+PAUSE = 0.5
+PENDING_SECONDS = 1.0
+RESTING_SECONDS = 10.0
+CHORE_SECONDS = 60.0
 # The seconds between two rounds of a client's questions: at rest, and while a service does not serve.
-ASK_SECONDS, ASK_AGAIN_SECONDS = 30.0, 10.0
+ASK_SECONDS = 30.0
+ASK_AGAIN_SECONDS = 10.0
 # A node that has been away sends nothing for this long, while its agent fetches the ledger.
 SETTLE_SECONDS = 20.0
 # After so long without a reading, this node may have been away.
@@ -47,15 +51,18 @@ class Teller:
 
     def __init__(self, store: Store, host: Host) -> None:
         self.is_pending = False
-        self._store, self._host = store, host
-        self._ledger, self._timers = Ledger(), Timers()
+        self._store = store
+        self._host = host
+        self._ledger = Ledger()
+        self._timers = Timers()
         self._write_at = math.inf
 
     def read_ledger(self, fresh: bool = False) -> Ledger:
         """Return the stored ledger, or our own while that could not be stored."""
         found = parse_ledger(self._store.read_text(fresh))
         if found.serial >= self._ledger.serial:
-            self._ledger, self._write_at = found, math.inf
+            self._ledger = found
+            self._write_at = math.inf
         return self._ledger
 
     def forget_times(self) -> None:
@@ -72,8 +79,10 @@ class Teller:
         not_before: float = -math.inf,
     ) -> None:
         """Send what is due at this node's turn. not_before: by the monotonic clock."""
-        ledger, now = self.read_ledger(), self._host.monotonic()
-        changes, turn = list_changes(ledger, findings, end, set(cluster.alive()) - {cluster.local}), turn_in(ledger)
+        ledger = self.read_ledger()
+        now = self._host.monotonic()
+        changes = list_changes(ledger, findings, end, set(cluster.alive()) - {cluster.local})
+        turn = turn_in(ledger)
         due = self._timers.select_due(changes, ledger, turn, now, not_before)
         self.is_pending = bool(changes or ledger.unsent)
         if (due or self._timers.is_retry_due(ledger, turn, now)) and self.read_ledger(fresh=True) == ledger:
@@ -83,7 +92,8 @@ class Teller:
                 add_changes(ledger, defused, settings.mark_urls(), cluster.local, self._host.now()), cluster, settings
             )
             if after != ledger:
-                self._ledger, self._write_at = after._replace(serial=ledger.serial + 1, sender=cluster.local), now
+                self._ledger = after._replace(serial=ledger.serial + 1, sender=cluster.local)
+                self._write_at = now
         if now >= self._write_at:
             self._write_ledger()
 
@@ -117,9 +127,12 @@ class Alerts:
         open_store: Optional[Callable[[str], Store]] = None,
     ) -> None:
         open_store = open_store or partial(stored.SharedStore, host=host)
-        self._read, self._list_warnings, self._host = read, list_warnings, host
+        self._read = read
+        self._list_warnings = list_warnings
+        self._host = host
         self._settings = open_store(stored.SETTINGS)
-        self._events, self._disks = Teller(open_store(stored.LEDGER), host), Teller(stored.LocalStore(stored.DISK_LEDGER, host), host)
+        self._events = Teller(open_store(stored.LEDGER), host)
+        self._disks = Teller(stored.LocalStore(stored.DISK_LEDGER, host), host)
         self._observer = Observer()
         self._projects: Mapping[str, Sequence[str]] = {}
         self._ask_clients = ask_clients
@@ -165,14 +178,17 @@ class Alerts:
 
     def check_events(self) -> None:
         """Read the cluster, and tell what is new, if it is this node's turn. HaError when the agent does not answer."""
-        settings, (cluster, status), now = self._read_settings(), self._read(), self._host.monotonic()
+        settings = self._read_settings()
+        (cluster, status) = self._read()
+        now = self._host.monotonic()
         reports = reports_in(cluster.agent, status, cluster.local)
         if not cluster.has_majority() or reports.get(cluster.local, Report()).joining:
             self._read_at = -math.inf
             return
         if now - self._read_at > BLIND_SECONDS:
             # What it remembers is from before its absence, and the others have told what has happened since.
-            self._observer, self._settled_at = Observer(), now + SETTLE_SECONDS
+            self._observer = Observer()
+            self._settled_at = now + SETTLE_SECONDS
             self._events.forget_times()
         self._read_at = now
         clients = self._clients

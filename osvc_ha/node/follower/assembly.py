@@ -59,7 +59,8 @@ class Follower:
     """Holds the parts of one follower. watch: its loop, which the caller stops."""
 
     def __init__(self, order: Order, sight: Sight, fields: Fields, host: Host) -> None:
-        self._order, self._sight = order, sight
+        self._order = order
+        self._sight = sight
         self._teller = Teller(order.runtime_dir, order.service, host, sight.alone) if order.runtime_dir else None
         self._companions = Companions(host, self._wake, sight.alone)
         self._meter = Meter(order.service, order.metrics_port, order.metrics_dir, host)

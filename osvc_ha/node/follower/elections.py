@@ -39,7 +39,8 @@ class Elections:
 
     def look(self, resource: Followed, cluster: Cluster, actual: Any, began: float) -> None:
         """Take over what the follower's check was made with, and begin to wait."""
-        name, neighbours = resource.system.name, resource.system.failover.neighbours
+        name = resource.system.name
+        neighbours = resource.system.failover.neighbours
         if neighbours is None or neighbours.elections is None:
             return
         known = name in self._seen

@@ -37,7 +37,8 @@ def heard(service: str) -> Iterator[None]:
 
 def main() -> None:
     """The service is the first argument. The follower's log has the reason when the agent cannot be told."""
-    service, host = sys.argv[1], Host()
+    service = sys.argv[1]
+    host = Host()
     try:
         config = Feed(host).read().object(service).config
         dead = Health(Status.DOWN, ("the follower has died",))

@@ -191,7 +191,9 @@ class Watch:
         name = resource.system.name
         if self._stopping:
             return False
-        actual, trouble, began = None, "", time.monotonic()
+        actual = None
+        trouble = ""
+        began = time.monotonic()
         try:
             outcome = reconcile(resource.system, resource.config, cluster, Verb.FOLLOW, self._host, _log_step(name))
             self._say(name, *outcome.notes)
@@ -209,7 +211,8 @@ class Watch:
 
     def _judge(self, resource: Followed, cluster: Cluster, actual: Any, trouble: str, began: float) -> Health:
         """Return the system's health: from the reconcile's last check, or from a new one if there was none. Adds why it is not followed."""
-        system, config = resource.system, resource.config
+        system = resource.system
+        config = resource.config
         try:
             if actual is None:
                 began, actual = time.monotonic(), system.observe(config, cluster, self._host)
@@ -241,7 +244,8 @@ class Watch:
 
     def _say(self, what: str, *words: str) -> None:
         """Log each new problem once, and one line when all are solved."""
-        before, self._said[what] = self._said.get(what, ()), words
+        before = self._said.get(what, ())
+        self._said[what] = words
         for sentence in words:
             if sentence not in before:
                 LOG.warning("%s: %s", what, _one_line(sentence))

@@ -38,7 +38,10 @@ class Meter:
     """
 
     def __init__(self, service: str, port: int, directory: Optional[Path], host: Host) -> None:
-        self._service, self._port, self._directory, self._host = service, port, directory, host
+        self._service = service
+        self._port = port
+        self._directory = directory
+        self._host = host
         self._looks: Dict[str, Tuple[Followed, Cluster, Any]] = {}
         self._counts: Dict[str, Mapping[str, float]] = {}
         self._certificates: Dict[str, Tuple[Certificate, ...]] = {}
@@ -106,7 +109,8 @@ class Meter:
             if self._port:
                 _serve(self._port, self._choose_page, stack)
             if self._directory:
-                ended, name = threading.Event(), short_name(self._service or "watch")
+                ended = threading.Event()
+                name = short_name(self._service or "watch")
                 thread = Thread(target=self._write, args=(self._directory / f"osvc_ha.{name}.prom", ended), name="metrics file")
                 thread.start()
                 stack.callback(thread.join)
@@ -115,12 +119,14 @@ class Meter:
 
     def _write(self, file: Path, ended: threading.Event) -> None:
         """A follower that is stopped removes its file. One that dies leaves it, and its age raises an alert."""
-        written, said = None, ""
+        written = None
+        said = ""
         while not ended.wait(WRITE_EVERY):
             if (counts := self._counts.copy()) != written:
                 try:
                     self._host.replace(file, self.page(), 0o644)
-                    written, said = counts, ""
+                    written = counts
+                    said = ""
                 except HaError as error:
                     if str(error) != said:
                         LOG.warning("metrics: %s", said := str(error))

@@ -59,7 +59,8 @@ def probe(places: Places, count: int) -> Dict[str, List[float]]:
                     sent = stack.enter_context(request(address))
                     waiting[sent.fileno()] = node, sent, time.monotonic()
                     watch.register(sent, select.POLLOUT)
-        began, unanswered = time.monotonic(), 0.0
+        began = time.monotonic()
+        unanswered = 0.0
         while waiting and (now := time.monotonic()) - began < FARTHEST:
             for number, _ in watch.poll(1000 * max(TICK, (now - began) / 20)):
                 watch.unregister(number)

@@ -70,7 +70,11 @@ class _Node:
     """Another node of a group. cluster: of the follower's last check."""
 
     def __init__(self, resource: Followed, neighbours: Neighbours[Any, Any], name: str, place: Tuple[str, int], cluster: Cluster) -> None:
-        self.one, self.neighbours, self.name, self.place, self.cluster = resource, neighbours, name, place, cluster
+        self.one = resource
+        self.neighbours = neighbours
+        self.name = name
+        self.place = place
+        self.cluster = cluster
         self.patience: float = resource.config.node_silence
         self.hearing = Hearing()
         # Until it is heard again.
@@ -110,7 +114,9 @@ class _Node:
     def beat(self, now: float) -> None:
         """Hear what it has answered, and ask the next question."""
         answered = self._probe.answered()
-        before, self.hearing, self._missed = self.hearing, hear(self.hearing, answered, now), answered is None
+        before = self.hearing
+        self.hearing = hear(self.hearing, answered, now)
+        self._missed = answered is None
         if self.hearing.known and not before.known:
             LOG.info("%s: %s answers; it counts as lost when it is silent for %g s", self.one.system.name, self.name, self.patience)
         self.replacing = self.replacing and self.hearing.silence > 0
@@ -158,7 +164,8 @@ class Listener:
         """Reads the cluster, and says which nodes are silent for a majority: no check waits for their answers."""
 
         def marked() -> Cluster:
-            cluster, silent = read(), [node.name for node in self._nodes.values() if node.is_lost and node.shared]
+            cluster = read()
+            silent = [node.name for node in self._nodes.values() if node.is_lost and node.shared]
             if not silent:
                 return cluster
             return replace(cluster, nodes={**cluster.nodes, **{name: replace(cluster.node(name), silent=True) for name in silent}})
@@ -167,7 +174,8 @@ class Listener:
 
     def look(self, resource: Followed, cluster: Cluster, actual: Any, began: float) -> None:
         """Take over from the follower's check who has the role now. Where nobody is seen to have it, who had it may have fallen silent."""
-        neighbours, name = resource.system.failover.neighbours, resource.system.name
+        neighbours = resource.system.failover.neighbours
+        name = resource.system.name
         if neighbours is None or not resource.config.node_silence:
             return
         head = neighbours.head(resource.config, cluster, actual)
@@ -189,7 +197,8 @@ class Listener:
 
     def _node(self, resource: Followed, neighbours: Neighbours[Any, Any], name: str, cluster: Cluster) -> _Node:
         """Return the one that is listened to already, if it is still the same."""
-        known, place = self._nodes.get((resource.system.name, name)), neighbours.place(resource.config, cluster, name)
+        known = self._nodes.get((resource.system.name, name))
+        place = neighbours.place(resource.config, cluster, name)
         if known is None or (known.one, known.place) != (resource, place) or known.is_over:
             return _Node(resource, neighbours, name, place, cluster)
         known.cluster = cluster
@@ -205,7 +214,8 @@ class Listener:
             self._needed.clear()
             if self._ended.is_set():
                 return
-            before, nodes = nodes, tuple(self._nodes.values())
+            before = nodes
+            nodes = tuple(self._nodes.values())
             for node in before:
                 if node not in nodes:
                     node.close()
@@ -223,9 +233,12 @@ class Listener:
 
     def _replace(self, node: _Node) -> None:
         """Ask the members that are left until a majority shares the silence. Then, in this node's turn, have a leader replaced."""
-        resource, name, due = node.one, node.one.system.name, time.monotonic() + TURN_SECONDS * node.turn
+        resource = node.one
+        name = node.one.system.name
+        due = time.monotonic() + TURN_SECONDS * node.turn
         while node.is_lost and not self._ended.is_set():
-            silence, acts = node.hearing.silence, self._heads[name] == node.name and time.monotonic() >= due
+            silence = node.hearing.silence
+            acts = self._heads[name] == node.name and time.monotonic() >= due
             try:
                 asks = acts or not node.shared
                 shared = asks and is_shared(*node.neighbours.unheard(resource.config, node.cluster, node.name, self._host))

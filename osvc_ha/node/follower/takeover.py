@@ -67,9 +67,11 @@ class Takeovers:
 
     def look(self, resource: Followed, cluster: Cluster, actual: Any, began: float) -> None:
         """Take over what the loop has seen of a system. began: when it began to check (time.monotonic)."""
-        name, system = resource.system.name, resource.system
+        name = resource.system.name
+        system = resource.system
         first = name not in self._followed
-        self._cluster, self._followed[name] = cluster, resource
+        self._cluster = cluster
+        self._followed[name] = resource
         if system.failover.servers is None:
             return
         pids = system.failover.servers(actual)
@@ -87,7 +89,9 @@ class Takeovers:
         """
         steps: List[Step] = []
         reasons: Tuple[str, ...] = ()
-        trouble, before, group = "", self._seen.get(resource.system.name), resource.system.failover.neighbours
+        trouble = ""
+        before = self._seen.get(resource.system.name)
+        group = resource.system.failover.neighbours
         with self._running:
             began = time.monotonic()
             try:
@@ -113,7 +117,9 @@ class Takeovers:
         soon = threading.Timer(WAKE_AFTER, self._wake)
         soon.start()
         try:
-            name, now, pause = resource.system.name, time.monotonic(), resource.system.failover.takeover_pause(resource.config)
+            name = resource.system.name
+            now = time.monotonic()
+            pause = resource.system.failover.takeover_pause(resource.config)
             if not resource.system.failover.takes_over:
                 LOG.info("%s: %s", name, why)
             elif now - self._asked.get(name, -math.inf) < pause:

@@ -48,7 +48,9 @@ def in_files(
 
     def take(config: Any, cluster: Cluster, storage: Storage, host: Host) -> str:
         note(*embedded(storage.command))
-        wanted, name, to = system.desired(config, cluster, Verb.START), short_name(config.path), storage.folder
+        wanted = system.desired(config, cluster, Verb.START)
+        name = short_name(config.path)
+        to = storage.folder
         durable.make_folders(to, 0o700)
         with host.lock(to / f".{name}.lock", 1.0):
             older = _numbered(to, name, suffix, host)
@@ -70,7 +72,8 @@ def in_files(
 
 def take_cold(system: System[Any, Any, Any], config: Any, cluster: Cluster, to: Path, host: Host) -> Path:
     """Return the keyword `directory` of a stopped instance, as a tar file. It is not among the numbered backups, and is never removed."""
-    folder, name = Path(config.directory), short_name(config.path)
+    folder = Path(config.directory)
+    name = short_name(config.path)
     if system.failover.servers and any(system.failover.servers(system.observe(config, cluster, host))):
         stop = spelled(cluster.agent, "stop_instance", path=config.path)
         raise UnsafePlan(f"{config.path} runs on {cluster.local}, so its files are changing; stop it first: {stop}")

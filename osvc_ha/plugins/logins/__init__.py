@@ -19,7 +19,8 @@ from osvc_ha.planner.errors import ApplyError, ObserveError
 
 # The key of a binding's sec object that has its Login.
 RECORD = "osvc_ha"
-AGAIN_SECONDS, ANSWER_SECONDS = 0.5, 3.0
+AGAIN_SECONDS = 0.5
+ANSWER_SECONDS = 3.0
 
 
 class Dialect(Protocol):

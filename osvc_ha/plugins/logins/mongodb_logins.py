@@ -16,7 +16,8 @@ from osvc_ha.machine import distance
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.planner.values import joined
 
-CHECK_SECONDS, SECONDS = 3.0, 15.0
+CHECK_SECONDS = 3.0
+SECONDS = 15.0
 MARK = f"{OURS}owner"
 AUTHENTICATION_FAILED = 18
 MAJORITY = {"w": "majority"}
@@ -67,7 +68,9 @@ def _read_maker(database: Any, user: str) -> Optional[str]:
 def grant_login(access: Access, user: str, password: str, admin: str, host: Host) -> None:
     """Check everything, then mark the databases, and make the user in the main one."""
     with _open_database(access, admin) as database:
-        client, maker, roles = database.client, _read_maker(database, user), list(_list_roles(access))
+        client = database.client
+        maker = _read_maker(database, user)
+        roles = list(_list_roles(access))
         owners = {part.database: _read_owner(client[part.database]) for part in access.parts}
         for part in access.parts:
             if (owner := owners[part.database]) != part.owner and (owner or client[part.database].list_collection_names()):

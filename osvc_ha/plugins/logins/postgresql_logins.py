@@ -75,8 +75,11 @@ def _is_granted(store: Store, user: str, password: str, database: str, host: Hos
 
 class _Admin:
     def __init__(self, access: Access, password: str, host: Host) -> None:
-        self._access, self._password, self._host = access, password, host
-        self.writer, self.reader = OURS + access.database, f"{OURS}{access.database}.read"
+        self._access = access
+        self._password = password
+        self._host = host
+        self.writer = OURS + access.database
+        self.reader = f"{OURS}{access.database}.read"
         self.acts_as = self.reader if access.binding.read_only else self.writer
 
     def ask(self, statement: str, database: str = "postgres", node: str = "") -> str:
@@ -97,13 +100,15 @@ class _Admin:
 
 def grant_login(access: Access, user: str, password: str, admin: str, host: Host) -> None:
     """Check everything, then make the roles, the databases and their extensions."""
-    session, sessions = _Admin(access, admin, host), {part.database: _Admin(part, admin, host) for part in access.parts}
+    session = _Admin(access, admin, host)
+    sessions = {part.database: _Admin(part, admin, host) for part in access.parts}
     databases = "".join(_draft_database(part, sessions[part.database]) for part in access.parts)
     maker = session.maker_of(user)
     if maker not in (None, access.binding.key):
         raise access.foreign(user)
     _refuse_lacking(access, session)
-    rights, roles = access.binding.rights, [each.acts_as for each in sessions.values()]
+    rights = access.binding.rights
+    roles = [each.acts_as for each in sessions.values()]
     for right in rights:
         if right not in ATTRIBUTES and session.maker_of(right) is None:
             raise access.refuse_rights(f"there is no role {right}")
@@ -132,7 +137,8 @@ def _draft_role(role: str, maker: str) -> str:
 
 def _draft_database(access: Access, session: _Admin) -> str:
     """Return the statements that make one database and its roles. ConfigError if it is somebody else's."""
-    database, owner = access.database, session.database_owner()
+    database = access.database
+    owner = session.database_owner()
     if owner not in ("", session.writer):
         raise access.taken("")
     makers = {role: session.maker_of(role) for role in (session.writer, session.reader)}
@@ -180,7 +186,9 @@ def _read_logins(session: _Admin) -> Dict[str, Set[str]]:
 
 def _prepare_database(access: Access, session: _Admin) -> None:
     """Make the extensions, and set the rights within one database."""
-    database, writer, reader = access.database, session.writer, session.reader
+    database = access.database
+    writer = session.writer
+    reader = session.reader
     extensions = "".join(f'CREATE EXTENSION IF NOT EXISTS "{name}" CASCADE;' for name in access.binding.extensions)
     readable = (("USAGE", "SCHEMAS"), ("SELECT", "TABLES"), ("SELECT", "SEQUENCES"))
     defaults = "".join(f'ALTER DEFAULT PRIVILEGES FOR ROLE "{writer}" GRANT {right} ON {what} TO "{reader}";' for right, what in readable)
@@ -205,7 +213,8 @@ def _hash_password(password: str, salt: bytes = b"") -> str:
     """Hash a password as RFC 5802 says, so that no log of statements has the password."""
     salt = salt or os.urandom(16)
     salted = hashlib.pbkdf2_hmac("sha256", password.encode(), salt, ROUNDS)
-    stored, server = hashlib.sha256(hmac.digest(salted, b"Client Key", "sha256")).digest(), hmac.digest(salted, b"Server Key", "sha256")
+    stored = hashlib.sha256(hmac.digest(salted, b"Client Key", "sha256")).digest()
+    server = hmac.digest(salted, b"Server Key", "sha256")
     return "SCRAM-SHA-256${}:{}${}:{}".format(ROUNDS, *(b64encode(part).decode() for part in (salt, stored, server)))
 
 

@@ -22,7 +22,8 @@ from osvc_ha.plugins.sentinel.blocking import Failure, Session, call, change_use
 from osvc_ha.plugins.sentinel.connections import Command, Peer
 
 SECONDS = 3.0
-MARK, TRIAL = f"{OURS}owner:", f"{OURS}trial"
+MARK = f"{OURS}owner:"
+TRIAL = f"{OURS}trial"
 # Redis calls these dangerous because they are slow or tell about the server. Sidekiq, Celery and Django need them.
 USUAL = "+info +keys +sort +flushdb +client|setname +client|getname +client|id"
 # The Sentinels believe what is published on __sentinel__:hello, and all applications share the functions.

@@ -198,7 +198,8 @@ class Link:
         """Return the replies to the commands. When the login was refused, that is the reply to each."""
         if self._silence is not None:
             return self._silence
-        login, replies = self._replies[: self._skip], self._replies[self._skip :]
+        login = self._replies[: self._skip]
+        replies = self._replies[self._skip :]
         if login and isinstance(login[0], Refusal) and login[0].code in ("WRONGPASS", "NOPERM"):
             self.denied = True
             return [login[0]] * len(replies)

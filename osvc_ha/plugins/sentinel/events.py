@@ -90,7 +90,8 @@ class Subscription:
         if not chunk:
             self._drop(RETRY)
             return []
-        self._heard_at, self._answer_by = time.monotonic(), 0.0
+        self._heard_at = time.monotonic()
+        self._answer_by = 0.0
         self._incoming += chunk
         return self._events()
 
@@ -163,13 +164,17 @@ class Subscription:
         if not isinstance(reply, list) or len(reply) < 2:
             return []
         if reply[0] == "subscribe":
-            self.confirmed, self.trouble = True, ""
+            self.confirmed = True
+            self.trouble = ""
         return [str(reply[2])] if reply[0] == "message" and len(reply) == 3 else []
 
     def _drop(self, retry: float) -> None:
         if self._socket is not None:
             self._socket.close()
-        self._socket, self._tls, self._connected, self.confirmed = None, None, False, False
+        self._socket = None
+        self._tls = None
+        self._connected = False
+        self.confirmed = False
         self._incoming.clear()
         self._answer_by = 0.0
         self._retry_at = time.monotonic() + retry

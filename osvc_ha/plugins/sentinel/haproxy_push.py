@@ -16,7 +16,8 @@ from osvc_ha.planner.errors import ApplyError, ObserveError
 from osvc_ha.plugins.sentinel.listeners import make_group_id
 
 SOCKET_SECONDS = 0.5
-GRANTED, REVOKED = 1, 2
+GRANTED = 1
+REVOKED = 2
 # The manual names this module, so its names stay.
 group_id = make_group_id
 

@@ -38,7 +38,8 @@ def collect_groups(listeners: Iterable[Listener], addresses: Mapping[str, str]) 
     for listener in listeners:
         if not listener.check.has_sentinels:
             continue
-        group, backend = name_group(listener), name_backend(listener)
+        group = name_group(listener)
+        backend = name_backend(listener)
         servers = tuple((node, addresses[node], listener.target_port) for node in listener.scope if node in addresses)
         before = found.get(group) or RedisGroup(
             group, listener.group, servers, listener.sentinel_port, listener.auth, (), listener.check_tls, listener.check_cert

@@ -114,7 +114,8 @@ class Attendant(Thread):
             if subscription.is_open:
                 by_number[subscription.fileno()] = sentinel
                 poller.register(subscription, select.POLLOUT if subscription.wants_to_write else select.POLLIN)
-        before, began = self.listening, time.monotonic()
+        before = self.listening
+        began = time.monotonic()
         ready = [by_number[number] for number, _ in poller.poll(1000 * min(TICK, muted if muted > 0 else TICK)) if number in by_number]
         stalled = time.monotonic() - began > TICK + STALL_SECONDS
         speakers = [sentinel for sentinel in ready if self._has_news(self._subscriptions[sentinel])]
@@ -157,7 +158,8 @@ class Attendant(Thread):
 
     def say(self, what: str, words: str) -> None:
         """Log a trouble once, and not at each attempt. Without words it is over."""
-        before, self._said[what] = self._said.get(what, ""), words
+        before = self._said.get(what, "")
+        self._said[what] = words
         if words and words != before:
             self._log.warning("%s: %s: %s", self.group.id, what, words)
 

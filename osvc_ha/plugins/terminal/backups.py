@@ -66,7 +66,9 @@ def describe_turn(node: str, path: str) -> str:
 
 def take_here(asked: options.Asked, take: Callable[[], str], seconds: int = SECONDS) -> Tuple[str, Optional[str]]:
     """Return the node whose turn it is, and the name of the backup if that is this node."""
-    config, host, node = asked.config, asked.host, ""
+    config = asked.config
+    host = asked.host
+    node = ""
 
     def work() -> Optional[str]:
         nonlocal node
@@ -84,7 +86,8 @@ def take_here(asked: options.Asked, take: Callable[[], str], seconds: int = SECO
 
 def record_task(asked: options.Asked, word: str, work: Callable[[], Optional[str]], seconds: int) -> Optional[str]:
     """Do a task, and note how it ends. work: returns the name of the backup, or None when there was nothing to do."""
-    host, began = asked.host, asked.host.now()
+    host = asked.host
+    began = asked.host.now()
     if running := history.read(asked.config, word, host).pid:
         raise ApplyError(f"{asked.config.path}: process {running} still runs the last {word}; wait for it, or end it: `kill {running}`")
     _write(asked, word, began=began, pid=os.getpid(), identity=identity(os.getpid(), host))
@@ -105,7 +108,9 @@ def describe_error(error: BaseException) -> str:
 
 
 def _write(asked: options.Asked, word: str, **changes: Any) -> None:
-    system, config, host = asked.system, asked.config, asked.host
+    system = asked.system
+    config = asked.config
+    host = asked.host
     history.write(config, word, history.read(config, word, host)._replace(**changes), host)
     path = full_path(config.path)
     folder = asked.cluster.object(path).env.get("metrics_dir", "")

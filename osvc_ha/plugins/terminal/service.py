@@ -62,7 +62,8 @@ def evaluate_snapshot(cluster: Cluster) -> Evaluated:
         if not has_keywords(cluster, path, rid):
             raise ConfigError(f"{rid} of {path}: the snapshot does not contain its keywords; omit --service and use --set")
         section = owner.config.get(rid, {})
-        found, left = {}, MOST_ADDED_IN_ALL
+        found = {}
+        left = MOST_ADDED_IN_ALL
         for key in (name for name in section if "@" not in name):
             found[key], added = _fill_references(section, key, owner, cluster.local)
             if added > min(MOST_ADDED, left):

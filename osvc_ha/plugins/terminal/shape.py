@@ -101,11 +101,13 @@ def progress() -> Callable[[str], None]:
     A line that ends with a carriage return is a count on its way. On a terminal the next line replaces it; a log gets it only now and then.
     """
     began = printed_at = time.monotonic()
-    is_terminal, count = sys.stderr is not None and sys.stderr.isatty(), ""
+    is_terminal = sys.stderr is not None and sys.stderr.isatty()
+    count = ""
 
     def say(line: str) -> None:
         nonlocal printed_at, count
-        now, is_count = time.monotonic(), line.endswith("\r")
+        now = time.monotonic()
+        is_count = line.endswith("\r")
         text = f"{now - began:5.1f} s  {line}".removesuffix("\r")
         if is_terminal:
             click.echo(text.ljust(len(count)) + ("\r" if is_count else "\n"), err=True, nl=False)

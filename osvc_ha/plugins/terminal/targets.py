@@ -171,7 +171,8 @@ def examine_node(node: str, argv: Sequence[str], seconds: float, host: Host) -> 
 
 def find_target(path: str, via: str, settings: Optional[Path], snapshot: Optional[Path], node: str, part: str) -> Target:
     """Find a service, and its system among those with this part."""
-    host, known = Host(), find_systems(part)
+    host = Host()
+    known = find_systems(part)
     command_on = make_route(via)
     reader = options.Source(snapshot, node, host)
     cluster = reader.read()

@@ -48,12 +48,19 @@ class StoreAdoption:
     """Moves the data of one store. server: what the engine knows of its old container, which runs."""
 
     def __init__(self, path: str, store: Store, server: Any, orders: Orders) -> None:
-        self.path, self.server, self._orders, self._store, self._name = path, server, orders, store, store.container.name
-        self._adoption, self._config = load_adoption(KINDS[store.kind].system), read_store_config(path, store, orders)
-        self._mark, self._begun = Mark(path, "store", orders.host), 0.0
+        self.path = path
+        self.server = server
+        self._orders = orders
+        self._store = store
+        self._name = store.container.name
+        self._adoption = load_adoption(KINDS[store.kind].system)
+        self._config = read_store_config(path, store, orders)
+        self._mark = Mark(path, "store", orders.host)
+        self._begun = 0.0
         note(store.password)
         words = (server["Path"], *server["Args"], *(server["Config"]["Env"] or ()))
-        inside, at = (DOCKER, "exec", "-i", server["Id"]), _locate_server(server, store)
+        inside = (DOCKER, "exec", "-i", server["Id"])
+        at = _locate_server(server, store)
         self._old = OldServer(inside, store.user, store.password, list(_list_networks(server)), at, words)
         other = f"Or add `--keep {self._name}`, which keeps the container"
         try:
@@ -67,7 +74,9 @@ class StoreAdoption:
 
     def rehearse(self) -> Copied:
         """Check what the move needs. Nothing is copied."""
-        orders, size, folder = self._orders, self._survey.size, self._config.directory
+        orders = self._orders
+        size = self._survey.size
+        folder = self._config.directory
         self._refuse_other_data()
         for node, free in of_each(lambda node: read_free_bytes(folder, node, orders), self._list_nodes()).items():
             if free < size:
@@ -79,7 +88,8 @@ class StoreAdoption:
         return self._orders.read().object(self.path).scope
 
     def _refuse_other_data(self) -> None:
-        orders, folders = self._orders, list(map(str, self._adoption.list_folders(self._config)))
+        orders = self._orders
+        folders = list(map(str, self._adoption.list_folders(self._config)))
 
         def has_files(node: str) -> bool:
             return bool(folders and orders.run(["sh", "-c", LIST_FILES, "sh", *folders], node).strip())
@@ -119,7 +129,8 @@ class StoreAdoption:
         """Copy while the old server runs. A copy that a power cut has interrupted cannot be trusted, so ``clear`` has deleted it."""
         if not self._source:
             return
-        orders, (place, owner) = self._orders, self._adoption.make_place(self._config, self._orders.host)
+        orders = self._orders
+        (place, owner) = self._adoption.make_place(self._config, self._orders.host)
         orders.say(f"{self.path}: copying the data of {self._name}, while it serves")
         self._adoption.flush(self._old, orders.host)
         self._begun = time.time() - DATE_SLACK
@@ -134,7 +145,8 @@ class StoreAdoption:
 
     def copy(self) -> None:
         """Copy the rest, after the old server has stopped. The engine also reads files that are in no volume."""
-        orders, (place, owner) = self._orders, self._adoption.make_place(self._config, self._orders.host)
+        orders = self._orders
+        (place, owner) = self._adoption.make_place(self._config, self._orders.host)
         orders.say(f"{self.path}: copying the rest of the data of {self._name}")
         self._refuse_running()
         if self._source:
@@ -167,7 +179,8 @@ def _locate_server(server: Any, store: Store) -> Tuple[str, int]:
 
 def _locate_data(server: Any, inside: str) -> str:
     """Return where this node has a directory of a container. ConfigError unless one mount has all of it."""
-    data, mounts = PurePath(os.path.normpath(inside)), {PurePath(mount["Destination"]): mount["Source"] for mount in server["Mounts"]}
+    data = PurePath(os.path.normpath(inside))
+    mounts = {PurePath(mount["Destination"]): mount["Source"] for mount in server["Mounts"]}
     holder = next((folder for folder in (data, *data.parents) if mounts.get(folder)), None)
     if holder is None:
         raise ConfigError(f"its data in {data} is in no volume; mount one there")
@@ -228,7 +241,8 @@ def choose_values(path: str, store: Store, deployment: Deployment) -> Dict[str, 
 
 def initialise_server(store: Store, files: Sequence[Path], deployment: Deployment) -> None:
     """Let the image's own entrypoint make the data of a new project. Its init scripts run on a server that no other container reaches."""
-    orders, name = deployment.orders, store.container.name
+    orders = deployment.orders
+    name = store.container.name
     orders.say(f"starting {name} under Compose, so that it makes or opens its data")
     reading.run_compose(files, deployment.result.choices.profile, ("up", "--detach", "--no-deps", name), orders.seconds, orders.host)
     started = Deployment(deployment.result, orders).server_of(store.container)["Id"]
@@ -247,7 +261,8 @@ def initialise_server(store: Store, files: Sequence[Path], deployment: Deploymen
 
 def update_store(path: str, store: Store, image: str, orders: Orders) -> bool:
     """Give an existing store the project's image and limits, and return whether it had others. UnsafePlan for an unfit image."""
-    config, adoption = read_store_config(path, store, orders), load_adoption(KINDS[store.kind].system)
+    config = read_store_config(path, store, orders)
+    adoption = load_adoption(KINDS[store.kind].system)
     if config.image != image and (refusal := adoption.judge_image(config, image, orders.read(), orders.host)):
         first = spelled(orders.agent, "service_set", f"env.image={image}", path=path)
         raise UnsafePlan(f"{path} keeps its image, because {store.container.image} needs more than a restart. Run `{first}`. {refusal}")
@@ -294,7 +309,9 @@ def start_members(path: str, store: Store, orders: Orders, beside: Executor) -> 
 
 
 def _takes_writes(path: str, store: Store, orders: Orders) -> bool:
-    system, config, cluster = load_system(KINDS[store.kind].system), read_store_config(path, store, orders), orders.read()
+    system = load_system(KINDS[store.kind].system)
+    config = read_store_config(path, store, orders)
+    cluster = orders.read()
     assert system.reporting.group
     with suppress(HaError):
         group = system.reporting.group(system.observe(config, cluster, orders.host), system.desired(config, cluster, Verb.FOLLOW))
@@ -319,6 +336,7 @@ def list_resting(deployment: Deployment) -> Iterator[str]:
     """Yield the adopted stores that an earlier run has left with too few members to serve."""
     orders = deployment.orders
     for path in list_unfinished(deployment):
-        placed, needed = orders.read().object(path).placed(), _list_first_nodes(path, deployment.result.stores[path], orders)
+        placed = orders.read().object(path).placed()
+        needed = _list_first_nodes(path, deployment.result.stores[path], orders)
         if set(placed) < set(needed) and set(placed) <= {orders.local}:
             yield path

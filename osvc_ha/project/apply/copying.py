@@ -51,7 +51,7 @@ class Mover(Protocol):
 def refuse(obstacles: Iterable[str]) -> None:
     """Raise ApplyError with the obstacles, if there are any."""
     if found := list(dict.fromkeys(obstacles)):
-        raise ApplyError("; ".join(found[:MOST_NAMED]) + f"; and {len(found) - MOST_NAMED} more" * (len(found) > MOST_NAMED))
+        raise ApplyError("; ".join(found[:MOST_NAMED]) + (f"; and {len(found) - MOST_NAMED} more" if len(found) > MOST_NAMED else ""))
 
 
 def other_databases(names: Iterable[str], copying: Copying) -> List[str]:

@@ -48,8 +48,11 @@ class Cutover:
     """Does one run. Its deployment has an InterruptibleHost. versions: what has run of the services that change."""
 
     def __init__(self, deployment: Deployment, undoing: Undoing, versions: Sequence[Version] = ()) -> None:
-        self._deployment, self._orders, self._undoing = deployment, deployment.orders, undoing
-        self._proxy, self._services = deployment.result.proxy, {service.group.path: service for service in deployment.result.services}
+        self._deployment = deployment
+        self._orders = deployment.orders
+        self._undoing = undoing
+        self._proxy = deployment.result.proxy
+        self._services = {service.group.path: service for service in deployment.result.services}
         self._network = deployment.result.network
         self._host_names = choose_host_names(deployment.result, deployment.earlier.values(), deployment.old)
         self._changed = {path: add_host_names(config, self._host_names) for path, config in deployment.find_changed_configs().items()}
@@ -73,7 +76,8 @@ class Cutover:
 
     def run(self) -> List[str]:
         """Return what is left for a person."""
-        deployment, orders = self._deployment, self._orders
+        deployment = self._deployment
+        orders = self._orders
         with self._undoing, ExitStack() as last:
             # The last note is worked off first, so each service that starts again has its own image and files.
             last.callback(self._undoing.note, self._restore_inputs)
@@ -108,7 +112,8 @@ class Cutover:
             restore_inputs(version, orders)
 
     def _prepare(self) -> None:
-        deployment, orders = self._deployment, self._orders
+        deployment = self._deployment
+        orders = self._orders
         for filling in deployment.fillings:
             self._changed.setdefault(filling.path, add_host_names(deployment.result.configs[filling.path], self._host_names))
         new = [path for path in self._changed if path in self._services and not self._has_containers(path)]
@@ -154,7 +159,8 @@ class Cutover:
 
     def _write_waiting_config(self, path: str) -> Sections:
         """Return a service with its folder and nothing else. Its values tell the next run which stores and folders are in use."""
-        service, earlier = self._services[path], self._deployment.earlier.get(path)
+        service = self._services[path]
+        earlier = self._deployment.earlier.get(path)
         own = {key: service.config["env"][key] for key in ("nodes", PROJECT)}
         config = service.folder or {"DEFAULT": service.config["DEFAULT"], "env": own}
         in_use = {key: value for key, value in (earlier.env if earlier else {}).items() if key.startswith(PREFIX) or key == FOLDERS}
@@ -173,7 +179,8 @@ class Cutover:
 
     def _hold(self, orders: Orders, path: str) -> None:
         """Bring a service's folder up. The agents start nothing of a frozen service, whatever its config gains."""
-        service, found = self._services[path], orders.read().objects.get(path)
+        service = self._services[path]
+        found = orders.read().objects.get(path)
         if not found or has_containers(found.config) or way_of(found.config) != service.group.way or not service.folder:
             orders.install(path, self._write_waiting_config(path))
         if service.folder:
@@ -184,7 +191,8 @@ class Cutover:
     def _prepare_proxy(self) -> None:
         if not (proxy := self._proxy):
             return
-        deployment, orders = self._deployment, self._orders
+        deployment = self._deployment
+        orders = self._orders
         handover.supply_files(proxy, deployment)
         self._served = handover.ask_old_proxy(proxy, deployment)
         if self._new_proxy:
@@ -209,7 +217,8 @@ class Cutover:
         self._orders.for_each(Orders.stop, paths, "stopping")
 
     def _move_data(self, members: Executor) -> None:
-        deployment, orders = self._deployment, self._orders
+        deployment = self._deployment
+        orders = self._orders
         self._stop_containers(deployment.running(False))
         waiting = [filling.path for filling in deployment.fillings if filling.path not in self._held]
         orders.for_each(self._hold, waiting, "creating")
@@ -261,13 +270,14 @@ class Cutover:
         for old in self._deployment.list_replaced():
             name, count = (old["HostConfig"]["RestartPolicy"][key] for key in ("Name", "MaximumRetryCount"))
             if name not in ("", "no"):
-                policies.setdefault(name + f":{count}" * bool(count), []).append(old["Id"])
+                policies.setdefault(name + (f":{count}" if count else ""), []).append(old["Id"])
         for policy, ids in policies.items():
             self._undoing.note(partial(Orders.run, argv=[DOCKER, "update", f"--restart={policy}", *ids]))
             self._orders.finish([DOCKER, "update", "--restart=no", *ids])
 
     def _start_services(self) -> None:
-        deployment, orders = self._deployment, self._orders
+        deployment = self._deployment
+        orders = self._orders
         self._undoing.note(partial(mark_begun, list(self._list_marks())))
         for path in (*self._services, *deployment.result.stores):
             Mark.remove_all(path, orders.host)
@@ -323,7 +333,8 @@ class Cutover:
 
     def _await_serving(self) -> None:
         """Wait until the new containers are as well as the old ones were, and until this node serves the same routes."""
-        orders, shown = self._orders, [""]
+        orders = self._orders
+        shown = [""]
 
         def serves() -> bool:
             lacks = [lack for path, node in self._launched.items() for lack in self._find_unwell(path, node)]

@@ -35,7 +35,9 @@ class Deployment:
     """
 
     def __init__(self, result: Import, orders: Orders) -> None:
-        self.result, self.orders, self._host = result, orders, orders.host
+        self.result = result
+        self.orders = orders
+        self._host = orders.host
         self.earlier = deployed(result.project, result.choices, orders.read())
         self.old = self._old_containers()
         self.folders = {service.group.path: found for service in result.services if (found := dict(self._new_folders(service)))}
@@ -128,7 +130,8 @@ class Deployment:
             self._supply(self.result.proxy.container, others)
 
     def _supply(self, container: Container, nodes: List[str], is_for_store: bool = False) -> None:
-        image, orders = container.image, self.orders
+        image = container.image
+        orders = self.orders
         if "build" in container.fields and not images.read_image_id(DOCKER, image, orders):
             raise ConfigError(f"services.{container.name}: its image {image} is not built; run `docker compose build`")
         images.pull_missing_image(DOCKER, image, orders)
@@ -140,7 +143,8 @@ class Deployment:
 
     def read_versions(self) -> List[Version]:
         """Return what runs of each service that is about to change. Call this before ``store_objects``."""
-        objects, now = {service.group.path: service.objects for service in self.result.services}, self._host.now()
+        objects = {service.group.path: service.objects for service in self.result.services}
+        now = self._host.now()
         paths = [path for path in self.find_changed_configs() if path in self.earlier and DIGEST in self.earlier[path].env]
         return list(
             of_each(lambda path: read_version(self.earlier[path], objects.get(path, {}), now, self.orders), paths, AT_ONCE).values()
@@ -153,7 +157,8 @@ class Deployment:
 
     def find_changed_configs(self) -> Dict[str, Sections]:
         """Return the configs of the services with containers that are new or have changed."""
-        objects, proxy = self.orders.read().objects, self.result.proxy
+        objects = self.orders.read().objects
+        proxy = self.result.proxy
         containers = {service.group.path: service.group.containers for service in self.result.services}
         containers.update({proxy.path: [proxy.container]} if proxy else {})
         configs = {path: self._with_images(config, containers[path]) for path, config in self.result.configs.items() if path in containers}

@@ -33,9 +33,11 @@ def describe_edits(result: Import, since: float) -> List[str]:
 
 def _list_sources(service: Service, result: Import) -> Iterator[Tuple[str, str]]:
     """Yield each mount with the way in which an edit takes effect."""
-    group, project = service.group, result.project
+    group = service.group
+    project = result.project
     for mount in (mount for container in group.containers for mount in container.mounts if mount.kind == "bind" and mount.is_data):
-        source, root = mount.source, group.find_folder(mount.source)
+        source = mount.source
+        root = group.find_folder(mount.source)
         if (source in project.files and root in ("", source)) or source in group.carried:
             yield source, CARRIED
         elif root and group.way:
@@ -54,7 +56,8 @@ def _has_changed(source: str, since: float) -> bool:
 def carry_edits(result: Import, earlier: Mapping[str, Object], orders: Orders) -> None:
     """Replace the replicated copy of each edited file that is mounted without :ro. What the application has written there stays."""
     for service in (service for service in result.services if service.group.way and service.group.path in earlier):
-        group, deployed = service.group, earlier[service.group.path]
+        group = service.group
+        deployed = earlier[service.group.path]
         before, now = (dict(pair.split(":") for pair in env.get(ORIGINALS, "").split()) for env in (deployed.env, service.config["env"]))
         for source, name in group.folders.items():
             if name not in now or name not in deployed.env.get(FOLDERS, "").split() or before.get(name) == now[name]:

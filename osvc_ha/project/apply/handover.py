@@ -29,7 +29,8 @@ LOAD_SECONDS = 15.0
 
 def supply_files(proxy: Proxy, deployment: Deployment) -> None:
     """Give each node the files of the container, and the certificate by which the nodes know each other."""
-    orders, directory = deployment.orders, Path(proxy.directory)
+    orders = deployment.orders
+    directory = Path(proxy.directory)
     orders.say(f"{proxy.path}: copying its files to each node")
     pair = [orders.host.read(directory / name) or "" for name in (CERTIFICATE, KEY)]
     certificate, key = pair if all(pair) else self_signed("osvc_ha", [f"*.{DOMAIN}"])
@@ -70,7 +71,8 @@ def _resolve_original(source: str, proxy: Proxy, deployment: Deployment) -> str:
 
 def ask_old_proxy(proxy: Proxy, deployment: Deployment) -> List[Answer]:
     """Return the answers for the project's routes that this node serves now."""
-    cluster, configs = deployment.orders.read(), deployment.result.configs
+    cluster = deployment.orders.read()
+    configs = deployment.result.configs
     planned = replace(cluster, objects={path: Object(path, cluster.alive(), {}, config=config) for path, config in configs.items()})
     questions = list_questions(planned, configs, {proxy.path: proxy.ports}, deployment.orders.host)
     return [answer for answer in ask_all(question for question in questions if question.node == cluster.local) if not answer.refusal]

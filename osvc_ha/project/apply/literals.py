@@ -42,7 +42,8 @@ def _refuse_deep_nesting(text: str) -> None:
 
 def read_with_includes(files: Iterable[Path]) -> List[Any]:
     """Return the documents of these files, and of those that they include or extend. A remote one is left out."""
-    waiting, found = list(files), dict[Path, List[Any]]()
+    waiting = list(files)
+    found = dict[Path, List[Any]]()
     while waiting:
         if (file := waiting.pop().resolve()) not in found and file.is_file():
             with suppress(OSError, ValueError, AttributeError, ConfigError):

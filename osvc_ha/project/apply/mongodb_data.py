@@ -53,7 +53,8 @@ def has_data(copying: Copying) -> bool:
 
 def copy(copying: Copying, user: str, password: str) -> Copied:
     """Copy and compare each collection and view, with its options and indexes."""
-    store, name = copying.access.store, copying.access.database
+    store = copying.access.store
+    name = copying.access.database
     source = open_client(
         store._replace(at=(copying.address, store.kind.clients.port)), copying.old.user, copying.old.password, "admin", SECONDS
     )
@@ -65,7 +66,9 @@ def copy(copying: Copying, user: str, password: str) -> Copied:
 
 
 def _copy_database(databases: Databases, copying: Copying) -> Copied:
-    client, collections, total = databases.old.client, _list_collections(databases.old), 0
+    client = databases.old.client
+    collections = _list_collections(databases.old)
+    total = 0
     others = (name for name in client.list_database_names() if name not in ("config", "local", databases.old.name))
     obstacles = other_databases((name for name in others if _list_collections(client[name])), copying)
     for name, options in collections.items():
@@ -121,11 +124,13 @@ def _sum_checksums(documents: List[RawBSONDocument]) -> int:
 
 def _copy_documents(databases: Databases, name: str, options: Document, indexes: Mapping[str, Document], copying: Copying) -> int:
     """Copy and compare the documents, and return their number. A trial compares the copy with what it has read, byte for byte."""
-    old, new = databases.old[name], databases.new[name]
+    old = databases.old[name]
+    new = databases.new[name]
     count = checksum = 0
     for documents in _read_batches(old, copying):
         databases.admin[name].insert_many(documents, bypass_document_validation=True)
-        count, checksum = count + len(documents), checksum + _sum_checksums(documents)
+        count = count + len(documents)
+        checksum = checksum + _sum_checksums(documents)
     if "expireAfterSeconds" in options or (copying.trial and options.get("capped")):
         # The new server may have deleted some already.
         return count
@@ -158,13 +163,15 @@ def _copy_indexes(new: Any, options: Document, indexes: Mapping[str, Document]) 
 
 
 def _note_changes(databases: Databases, copying: Copying) -> Iterator[str]:
-    old, new = databases.old.client.admin, databases.admin.client.admin
+    old = databases.old.client.admin
+    new = databases.admin.client.admin
     with suppress(OperationFailure):
         users = old.command("usersInfo", {"forAllDBs": True})["users"]
         yield from note_users({user["user"] for user in users} - {copying.old.user})
     try:
         if chosen := old.command("getCmdLineOpts")["parsed"].get("setParameter"):
-            before, after = old.command("getParameter", "*"), new.command("getParameter", "*")
+            before = old.command("getParameter", "*")
+            after = new.command("getParameter", "*")
             yield from (describe_change(name, before.get(name), after.get(name)) for name in chosen if before.get(name) != after.get(name))
     except OperationFailure:
         yield "the settings were not compared, because a server does not show them"

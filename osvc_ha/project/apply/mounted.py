@@ -22,7 +22,8 @@ def resolve_source(source: str, writable: Collection[str], links: int = 0) -> st
         raise ConfigError(f"{source!r}: its links form a circle; remove one")
     path = "/"
     for part in Path(source).absolute().parts:
-        directory, path = Path(path), os.path.normpath(os.path.join(path, part))
+        directory = Path(path)
+        path = os.path.normpath(os.path.join(path, part))
         if os.path.islink(link := path):
             path = resolve_source(str(directory / os.readlink(link)), writable, links + 1)
             if any(directory.is_relative_to(folder) and not Path(path).is_relative_to(folder) for folder in writable):
@@ -33,7 +34,8 @@ def resolve_source(source: str, writable: Collection[str], links: int = 0) -> st
 def read_small_file(path: str) -> Optional[File]:
     """Return a text file that the agents can carry; None for any other entry. path: without links."""
     with suppress(UnicodeDecodeError, FileNotFoundError), open_entry(Path("/"), path) as file:
-        facts, content = os.fstat(file), os.read(file, LARGEST + 1)
+        facts = os.fstat(file)
+        content = os.read(file, LARGEST + 1)
         if len(content) <= LARGEST and b"\0" not in content:
             return File(content.decode(), facts.st_mode & 0o777, f"{facts.st_uid}:{facts.st_gid}")
     return None

@@ -33,8 +33,11 @@ class StoreMove:
 
     def __init__(self, copying: Copying, bindings: Sequence[Binding], orders: Orders) -> None:
         store = copying.access.store
-        self._copying, self._bindings, self._orders = copying, bindings, orders
-        self._mark, self._dialect = Mark(store.path, "store", copying.host), logins.load_dialect(store)
+        self._copying = copying
+        self._bindings = bindings
+        self._orders = orders
+        self._mark = Mark(store.path, "store", copying.host)
+        self._dialect = logins.load_dialect(store)
         self._mover = cast(Mover, importlib.import_module(f"{__package__}.{store.kind.clients.scheme}_data"))
 
     def clear(self) -> None:
@@ -51,7 +54,8 @@ class StoreMove:
 
     def copy(self) -> Copied:
         """Copy and compare the data, after ``clear``."""
-        copying, name = self._copying, self._copying.old.container.name
+        copying = self._copying
+        name = self._copying.old.container.name
         self._orders.say(f"{copying.access.store.path}: {'trying to copy' if copying.trial else 'copying'} the data of {name}")
         user, password = self._supply_login()
         try:
@@ -79,13 +83,16 @@ class StoreMove:
         access = self._copying.access
         if (login := self._read_login(access.binding)) and login.granted == access.digest:
             return access.binding.user(login.generation), login.password
-        user, password = access.binding.user(0), secrets.token_hex(20)
+        user = access.binding.user(0)
+        password = secrets.token_hex(20)
         note(password)
         self._dialect.grant_login(access, user, password, self._copying.admin, self._copying.host)
         return user, password
 
     def _discard(self) -> None:
-        access, admin, host = self._copying.access, self._copying.admin, self._copying.host
+        access = self._copying.access
+        admin = self._copying.admin
+        host = self._copying.host
         # In this order the administrator never enters a database that a dump has filled.
         self._dialect.drop_database(access, admin, host)
         self._dialect.revoke_login(access, access.binding.user(0), admin, host)
@@ -105,7 +112,8 @@ def plan_adoption(deployment: Deployment, path: str) -> StoreAdoption:
 
 def _find_old_server(deployment: Deployment, path: str) -> Any:
     container = deployment.stores[path].container
-    name, server = container.name, deployment.server_of(container)
+    name = container.name
+    server = deployment.server_of(container)
     if "com.opensvc.path" in server.get("Config", {}).get("Labels", {}):
         owner = server["Config"]["Labels"]["com.opensvc.path"]
         raise UnsafePlan(f"{owner} still writes to the old server; stop that service, and run `docker compose up -d {name}`")
@@ -116,7 +124,8 @@ def _find_old_server(deployment: Deployment, path: str) -> Any:
 
 def plan_move(deployment: Deployment, cluster: Cluster, path: str, trial: bool) -> StoreMove:
     """Find the old server and the new store. cluster: from ``plan_cluster``."""
-    store, host = deployment.stores[path], deployment.orders.host
+    store = deployment.stores[path]
+    host = deployment.orders.host
     server = _find_old_server(deployment, path)
     address = next(iter(server["NetworkSettings"]["Networks"].values()))["IPAddress"]
     services = (cluster.objects[service.group.path] for service in deployment.result.services)
@@ -132,7 +141,8 @@ def plan_move(deployment: Deployment, cluster: Cluster, path: str, trial: bool) 
 
 def plan_cluster(deployment: Deployment) -> Cluster:
     """Return the cluster with the import's services. One that exists keeps its id, from which its first password is computed."""
-    cluster, planned = deployment.orders.read(), {}
+    cluster = deployment.orders.read()
+    planned = {}
     for path, config in ((service.group.path, service.config) for service in deployment.result.services):
         found = cluster.objects.get(path, Object(path, (), {}))
         planned[path] = replace(found, config={**config, "DEFAULT": {**found.config.get("DEFAULT", {}), **config["DEFAULT"]}})
@@ -141,7 +151,8 @@ def plan_cluster(deployment: Deployment) -> Cluster:
 
 def make_logins(deployment: Deployment, paths: Sequence[str]) -> None:
     """Do now what each service's first start would do while its clients wait: make its logins, its network and its files."""
-    cluster, application = plan_cluster(deployment), load_system("application")
+    cluster = plan_cluster(deployment)
+    application = load_system("application")
 
     def provision(orders: Orders, path: str) -> None:
         orders.say(f"{path}: making its logins and its network")

@@ -14,7 +14,8 @@ from osvc_ha.planner.errors import ConfigError
 from osvc_ha.project.translate.project import Choices, digest
 from osvc_ha.project.translate.services import REPORT, Import
 
-SETTINGS, WRITTEN = "import.yaml", ".written"
+SETTINGS = "import.yaml"
+WRITTEN = ".written"
 HEAD = "# The options of `osvc-ha import compose`. The next import repeats those that it is not given.\n"
 GITIGNORE = ".gitignore"
 # By name, because the folder may be the project's own directory.
@@ -30,7 +31,8 @@ IGNORED = f"""# The import makes these files anew from the Compose project. They
 
 def read_choices(folder: Path, host: Host) -> Choices:
     """Return the options of the last import."""
-    file, defaults = folder / SETTINGS, Choices()._asdict()
+    file = folder / SETTINGS
+    defaults = Choices()._asdict()
     try:
         found = yaml.load(host.read(file) or "", yaml.BaseLoader) or {}  # noqa: S506
     except yaml.YAMLError:
@@ -53,7 +55,8 @@ def read_time(folder: Path) -> float:
 
 def write(result: Import, choices: Choices, folder: Path, dry_run: bool, host: Host) -> List[str]:
     """Write the folder, and return the difference from an earlier import. ConfigError over a file that a person has changed."""
-    sums, new = _read_sums(folder, host), result.files()
+    sums = _read_sums(folder, host)
+    new = result.files()
     old = {name: (folder / name).read_bytes().decode(errors="replace") for name in {*sums, *new} if (folder / name).exists()}
     changed = sorted(name for name in {*old, *new} if old.get(name) != new.get(name))
     for name in (name for name in changed if name in old and _sum(old[name]) != sums.get(name)):
@@ -74,7 +77,8 @@ def write(result: Import, choices: Choices, folder: Path, dry_run: bool, host: H
 
 def has_changed(result: Import, folder: Path, host: Host) -> bool:
     """Do the services differ from the last import? The report does not count, because it also describes data that is being written."""
-    sums, new = _read_sums(folder, host), {name: _sum(text) for name, text in result.files().items()}
+    sums = _read_sums(folder, host)
+    new = {name: _sum(text) for name, text in result.files().items()}
     return bool(sums) and any(name != REPORT for name, _ in sums.items() ^ new.items())
 
 

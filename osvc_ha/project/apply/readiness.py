@@ -14,15 +14,18 @@ from osvc_ha.machine.processes import text_of
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.project.logs import clean_line
 
-EVERY, SECONDS = 0.1, 30.0
+EVERY = 0.1
+SECONDS = 30.0
 # A container without a health check has to run for so long.
 STEADY_SECONDS = 3.0
-LISTEN, ESTABLISHED = "0A", "01"
+LISTEN = "0A"
+ESTABLISHED = "01"
 # Docker's resolver listens in each container, at 127.0.0.11.
 RESOLVER = "0B00007F"
 LAST_LINES = 5
 # The mark of our questions, which no diversion applies to.
-PROBE, PROBE_SECONDS = 0x10000000, 5.0
+PROBE = 0x10000000
+PROBE_SECONDS = 5.0
 
 
 class Expectation(NamedTuple):
@@ -94,7 +97,7 @@ def _find_lack(described: Any, expected: Expectation, age: float, host: Host) ->
         return "takes no connection", age >= expected.patience
     if expected.probe[1] and (miss := _probe(described, *expected.probe)):
         return f"fails its check: {miss}", age >= expected.patience
-    return "has just started" * (age < STEADY_SECONDS), False
+    return ("has just started" if age < STEADY_SECONDS else ""), False
 
 
 def _probe(described: Any, port: int, page: str) -> str:

@@ -50,7 +50,8 @@ def usual_files() -> List[str]:
 
 def read_project(files: Sequence[Path], profiles: Sequence[str], host: Host) -> Project:
     """Read Compose files, or one that ends in .json, from `docker compose config --format json`."""
-    texts, directory = {file: _text(file, host) for file in files}, files[0].absolute().parent.resolve()
+    texts = {file: _text(file, host) for file in files}
+    directory = files[0].absolute().parent.resolve()
     if [file.suffix for file in files] == [".json"]:
         return _project(texts[files[0]], str(files[0]), directory)
     written = [_parsed(file, text) for file, text in texts.items()]

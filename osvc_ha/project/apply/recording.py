@@ -31,7 +31,8 @@ from .output import SETTINGS
 
 def record_deploy(deployment: Deployment, folder: Path, is_update: bool) -> None:
     """Store the record. After an update the last one stays too, for a rollback."""
-    project, orders = deployment.result.choices.namespace, deployment.orders
+    project = deployment.result.choices.namespace
+    orders = deployment.orders
     last = find_record(project, orders.host) if is_update else None
     values = {DEPLOYED: write_record(_describe_deploy(deployment, folder.resolve())), **({BEFORE: write_record(last)} if last else {})}
     store_values(project, OF_DEPLOYS, values, orders)
@@ -39,7 +40,8 @@ def record_deploy(deployment: Deployment, folder: Path, is_update: bool) -> None
 
 def _describe_deploy(deployment: Deployment, folder: Path) -> Record:
     result = deployment.result
-    project, choices = result.project, result.choices
+    project = result.project
+    choices = result.choices
     compose_files = [os.path.normpath(folder / file) for file in choices.files]
     services: List[Tuple[Container, str]] = [(container, group.path) for group in result.groups for container in group.containers]
     services += [(result.proxy.container, result.proxy.path)] if result.proxy else []
@@ -88,7 +90,8 @@ def _describe_image(name: str, reference: str, service: str, deployment: Deploym
 
 def _read_named_files(first: List[str], directory: str) -> Mapping[str, File]:
     """Return these files, their .env, and each small text file in the directory that a YAML file among them names."""
-    waiting, found = list(first), dict[str, File]()
+    waiting = list(first)
+    found = dict[str, File]()
     while waiting:
         if (path := os.path.normpath(waiting.pop())) in found or not (file := read_small_file(os.path.realpath(path))):
             continue
@@ -125,7 +128,8 @@ def _is_copied(place: Place, deployment: Deployment) -> bool:
 def _list_folders(group: Group, deployment: Deployment) -> Iterator[Place]:
     project = deployment.result.project
     for container, mount in ((one, own) for one in group.containers for own in one.mounts if own.is_data):
-        source, where = mount.source, (container.name, mount.target)
+        source = mount.source
+        where = (container.name, mount.target)
         if source in group.folders and group.way and source not in container.apart:
             yield Place(source, *where, group.path, group.locate_copy(source))
         elif source in project.files and not mount.writable:
@@ -139,11 +143,14 @@ def _list_folders(group: Group, deployment: Deployment) -> Iterator[Place]:
 
 
 def _describe_store(path: str, store: Store, deployment: Deployment) -> Place:
-    env, container, signs = deployment.orders.read().object(path).env, store.container, KINDS[store.kind].signs
+    env = deployment.orders.read().object(path).env
+    container = store.container
+    signs = KINDS[store.kind].signs
     described = inspect(DOCKER, "image", read_image_id(DOCKER, env["image"], deployment.orders) or env["image"], deployment.orders.host)
     variables: Dict[str, str] = dict(pair.partition("=")[::2] for pair in described.get("Config", {}).get("Env") or ())
     # An earlier release has not noted the directory.
     data = env.get(DATA) or {**variables, **container.variables}.get(signs.data_variable) or signs.folders[0]
     source = next((mount.source for mount in container.mounts if mount.is_data and is_within(data, mount.target)), "")
-    system, parts = KINDS[store.kind].system, env.get(PARTS, "").split()
+    system = KINDS[store.kind].system
+    parts = env.get(PARTS, "").split()
     return Place(source, container.name, data, path, "", True, system, env["image"], env.get(OWNER, ""), parts)

@@ -78,7 +78,8 @@ def copy(copying: Copying, user: str, password: str) -> Copied:
             with _connect_old(copying, number) as source, _connect(copying.access.store.at, user, password, number) as new:
                 fields_expire = bool(sizes.get("subexpiry") or sizes.get("keys_with_volatile_items"))
                 obstacles += _copy_database(source, new, fields_expire, counts_entries, copying)
-        before, after = old.info("keyspace"), admin.info("keyspace")
+        before = old.info("keyspace")
+        after = admin.info("keyspace")
         if evicted := admin.info("stats")["evicted_keys"] - empty["evicted_keys"]:
             obstacles.insert(0, f"the new server has evicted {evicted} keys; raise redis.maxmemory in its [env]")
     refuse(obstacles)

@@ -68,7 +68,8 @@ def list_writes(value: Value, counts_entries: bool) -> Iterator[Command]:
 
 
 def _list_stream_writes(key: bytes, stream: Dict[bytes, Any], counts_entries: bool) -> Iterator[Command]:
-    entries, groups = dict(stream[b"entries"]), list(map(pair_up, stream[b"groups"]))
+    entries = dict(stream[b"entries"])
+    groups = list(map(pair_up, stream[b"groups"]))
     # A deleted entry may still be pending, and only one that exists can be claimed.
     deleted = {pending[0] for group in groups for pending in group[b"pending"]} - entries.keys()
     # Nothing else makes an empty stream.
@@ -77,7 +78,8 @@ def _list_stream_writes(key: bytes, stream: Dict[bytes, Any], counts_entries: bo
     for entry in sorted((*entries, *deleted), key=lambda entry: tuple(map(int, entry.split(b"-")))):
         yield "XADD", key, entry, *entries.get(entry, ("", ""))
     for group in groups:
-        name, read = group[b"name"], group.get(b"entries-read")
+        name = group[b"name"]
+        read = group.get(b"entries-read")
         yield "XGROUP", "CREATE", key, name, group[b"last-delivered-id"], *(("ENTRIESREAD", read) if counts_entries and read else ())
         yield from (("XGROUP", "CREATECONSUMER", key, name, pair_up(consumer)[b"name"]) for consumer in group[b"consumers"])
         for entry, consumer, time, count, *_ in group[b"pending"]:

@@ -30,8 +30,10 @@ from osvc_ha.project.records import OF_DEPLOYS, load_fields, locate_object, read
 
 from .versions import forget_earlier, name_kept_images
 
-OURS, REMOVED = "/var/lib/osvc_ha/", "/var/lib/osvc_ha/removed"
-OF_REMOVALS, KEY = "osvc-ha-removal", "services"
+OURS = "/var/lib/osvc_ha/"
+REMOVED = "/var/lib/osvc_ha/removed"
+OF_REMOVALS = "osvc-ha-removal"
+KEY = "services"
 CLOSE_SECONDS = 20.0
 # The arguments are pairs of a path and its new one.
 SET_ASIDE = f"""while test $# != 0; do
@@ -119,7 +121,8 @@ def _describe_traces(service: Object) -> Traces:
 
 def remove_services(name: str, paths: Sequence[str], orders: Orders) -> str:
     """Purge services, and return the folder in which each node has their data. name: their project, or the path of the only one."""
-    traces, services = list_traces(name, paths, orders), {path: one for path, one in orders.read().objects.items() if path in paths}
+    traces = list_traces(name, paths, orders)
+    services = {path: one for path, one in orders.read().objects.items() if path in paths}
     store_values(*_locate_note(name), {KEY: {path: one._asdict() for path, one in traces.items()}}, orders)
     # An application revokes its logins at its store, and leaves its network.
     for rank in range(3):

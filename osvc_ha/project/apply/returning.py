@@ -60,7 +60,8 @@ class Placing:
 
     def _fill_mount(self, staged: Path, mount: Path) -> None:
         """The top of a file system cannot be renamed."""
-        names, aside = [name for name in os.listdir(mount) if name != "lost+found"], mount / self._suffix
+        names = [name for name in os.listdir(mount) if name != "lost+found"]
+        aside = mount / self._suffix
         aside.mkdir(0o700)
         self.kept.append(str(aside))
         for name in names:

@@ -39,7 +39,8 @@ TWIN = "_"
 SPARE = "_next"
 # Traefik applies a change of the containers after two seconds at most, and tells nobody.
 NOTICE_SECONDS = 2.5
-DRAIN_SECONDS, PATIENCE = 3.0, 120.0
+DRAIN_SECONDS = 3.0
+PATIENCE = 120.0
 DIVERSION = """table ip {table} {{
   chain enter {{ type nat hook prerouting priority -120; {rules} }}
   chain own {{ type nat hook output priority -120; {rules} }}
@@ -51,7 +52,9 @@ class Swap:
     """Works on one service."""
 
     def __init__(self, path: str, orders: Orders) -> None:
-        self._orders, self._host, self._cluster = orders, orders.host, orders.read()
+        self._orders = orders
+        self._host = orders.host
+        self._cluster = orders.read()
         self._service = service = self._cluster.object(path)
         self._containers = list_containers(service)
         self._old = {container.name: self._inspect(container) for container in self._containers}
@@ -162,7 +165,8 @@ class Swap:
             # The engine gives addresses from the beginning.
             spare = str(IPv4Network((own["IPAddress"], own["IPPrefixLen"]), strict=False)[-128])
             return spare, [f"--ip={spare}"]
-        table, node = read_table(self._cluster.object(network)).with_nodes(self._cluster), self._cluster.local
+        table = read_table(self._cluster.object(network)).with_nodes(self._cluster)
+        node = self._cluster.local
         member = table.members[self._service.name + SPARE]
         spare = table.find_address(member, node)
         for joined in list_joined(self._service, node):
@@ -173,7 +177,8 @@ class Swap:
 
     @contextmanager
     def _running_twin(self, container: Container, twin: Container, own: List[str], published: List[Tuple[int, int]]) -> Iterator[None]:
-        keys, hosts = self._evaluate(container), locate_hosts(self._service.path, container.name)
+        keys = self._evaluate(container)
+        hosts = locate_hosts(self._service.path, container.name)
         options, command = spell_twin(keys, {hosts: hosts + TWIN})
         secrets = self._read_secrets(keys.get("secrets_environment", ""))
         # Docker's firewall lets other machines reach only published ports.
@@ -215,7 +220,7 @@ class Swap:
     def _divert(self, rules: Sequence[str]) -> None:
         """Replace the rules in one transaction. A connection keeps the way that it has begun with."""
         text = f"table ip {self._table}\ndelete table ip {self._table}\n"
-        text += DIVERSION.format(table=self._table, rules="".join(f"{rule}; " for rule in rules)) * bool(rules)
+        text += DIVERSION.format(table=self._table, rules="".join(f"{rule}; " for rule in rules)) if rules else ""
         if (done := self._host.run(["nft", "-f", "-"], 20.0, text)).code:
             raise ApplyError(f"nft: {done.words}")
 
@@ -228,4 +233,5 @@ def _list_published(described: Any) -> Iterator[Tuple[int, int]]:
     """Yield each TCP port of the node with the container's port that it leads to."""
     for inner, bindings in (described["HostConfig"].get("PortBindings") or {}).items():
         for port in ports_bound({"HostConfig": {"PortBindings": {inner: bindings}}}):
-            yield from [(port["PublicPort"], int(inner.partition("/")[0]))] * (port["Type"] == "tcp")
+            if port["Type"] == "tcp":
+                yield (port["PublicPort"], int(inner.partition("/")[0]))

@@ -25,14 +25,16 @@ LISTENER_PORT = re.compile(r"osvc\.l4\.port\d+\.(?:target_)?port\Z")
 def rehearse(deployment: Deployment) -> Tuple[List[str], List[str]]:
     """Return what a move would do, and its obstacles."""
     deployment.orders.say("checking the ports, programs, room and ssh of each node")
-    lines, obstacles = list[str](), [*_find_anonymous_data(deployment), *_find_taken_ports(deployment)]
+    lines = list[str]()
+    obstacles = [*_find_anonymous_data(deployment), *_find_taken_ports(deployment)]
     obstacles += carrying.find_lacking_room(deployment.result, deployment.orders)
     if deployment.result.proxy:
         obstacles += find_refusing_engines(deployment.result.proxy.container.image, deployment.orders)
     if network := deployment.result.network:
         obstacles += networking.find_obstacles(network, deployment)
         lines += networking.list_outsiders(deployment)
-    findings, cluster = examine_fillings(deployment.fillings, deployment.orders), plan_cluster(deployment)
+    findings = examine_fillings(deployment.fillings, deployment.orders)
+    cluster = plan_cluster(deployment)
     obstacles += findings.obstacles
     # A copy into a store on a full disk would harm that store.
     for path in () if findings.lacks_room else deployment.stores:
@@ -65,8 +67,11 @@ def _find_anonymous_data(deployment: Deployment) -> Iterator[str]:
 
 def _find_taken_ports(deployment: Deployment) -> Iterator[str]:
     """A port may be held by what the import replaces: a container of Compose, or a service of an earlier import."""
-    orders, proxy, home = deployment.orders, deployment.result.proxy, deployment.result.choices.home
-    cluster, wanted = orders.read(), dict[int, str]()
+    orders = deployment.orders
+    proxy = deployment.result.proxy
+    home = deployment.result.choices.home
+    cluster = orders.read()
+    wanted = dict[int, str]()
     for service in deployment.result.services:
         wanted.update(dict.fromkeys(_list_ports(service.config), service.group.path))
     for earlier in deployment.earlier.values():
@@ -89,7 +94,8 @@ def _list_ports(config: Sections) -> Set[int]:
 
 def _list_released(deployment: Deployment) -> Set[int]:
     """Return the ports of this node that are free once the replaced containers have stopped."""
-    proxy, found = deployment.result.proxy, set[int]()
+    proxy = deployment.result.proxy
+    found = set[int]()
     for old in (*deployment.running(False), *deployment.running_proxy(), *deployment.running_earlier()):
         found.update(int(bound["HostPort"]) for several in (old["NetworkSettings"]["Ports"] or {}).values() for bound in several or ())
     if proxy and any(old["HostConfig"]["NetworkMode"] == "host" for old in deployment.running_proxy()):

@@ -66,7 +66,8 @@ def replace_version(path: str, config: Sections, orders: Orders, unless: Mapping
     if not can_swap(service, config):
         orders.install(path, config)
         return orders.start(path)
-    new, nodes = replace(service, config=config), list_nodes(service, orders.read())
+    new = replace(service, config=config)
+    nodes = list_nodes(service, orders.read())
     is_beside = not find_hindrance(service, new)
     thawed = [node for node in nodes if not service.instances[node].frozen]
     # The other nodes stay free to start the service, if this one is lost meanwhile.
@@ -78,14 +79,15 @@ def replace_version(path: str, config: Sections, orders: Orders, unless: Mapping
     for node in nodes:
         if not unless:
             orders.say(f"{path} on {node}: {describe_update(service, config)}")
-        _swap(path, node, ["--beside"] * is_beside + [f"--unless={identity}" for identity in unless.get(node, ())], orders)
+        _swap(path, node, (["--beside"] if is_beside else []) + [f"--unless={identity}" for identity in unless.get(node, ())], orders)
     for node in thawed:
         orders.quietly().act(path, "thaw_instance", node)
     return None
 
 
 def _install(service: Object, config: Sections, running: Sequence[str], orders: Orders) -> None:
-    path, quiet = service.path, orders.quietly()
+    path = service.path
+    quiet = orders.quietly()
     if sum_config(service.config) == sum_config(config):
         return
     quiet.extend(path, config)

@@ -127,7 +127,8 @@ def restore_inputs(version: Version, orders: Orders) -> None:
     for path, values in version.objects.items():
         if values:
             orders.store(path, values)
-    engine, cluster = find_engine(version.config), orders.read()
+    engine = find_engine(version.config)
+    cluster = orders.read()
     nodes = [node for node in cluster.object(version.path).scope if node in cluster.alive()]
     for name, image_id in version.images.items():
         earlier = images.locate_image(engine, image_id, orders)

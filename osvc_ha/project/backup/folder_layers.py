@@ -25,7 +25,8 @@ from osvc_ha.plugins.backups.kinds import SECONDS
 from osvc_ha.plugins.saving import Facts, Saver
 
 # The names of facts: the list of all entries, and the one file of a mount that is no folder.
-LISTING, FILE = "listing", "file"
+LISTING = "listing"
+FILE = "file"
 ON_SNAPSHOTS = re.compile(rf"(/var/lib/osvc_ha/folders/[^/]+/{SNAPSHOT_DISK})/live/(.+)")
 # A write within one tick of the kernel's clock leaves a file's times as they are.
 TICK = 0.02
@@ -90,7 +91,9 @@ class _Changes:
     """Copies the entries that differ from the last listing."""
 
     def __init__(self, folder: Path, scratch: Path, host: Host) -> None:
-        self.layer, self._names, self._host = scratch / "changes", scratch / "names", host
+        self.layer = scratch / "changes"
+        self._names = scratch / "names"
+        self._host = host
         self._view = confine_folder(SOURCE, "/", str(folder).lstrip("/"))
         self.layer.mkdir()
         self._known = self._list_entries()

@@ -67,7 +67,12 @@ class _Part:
     """Is the Saver of one folder or store."""
 
     def __init__(self, name: str, scratch: Path, trusted: str, work: Work) -> None:
-        self.scratch, self.size, self._layers, self._name, self._trusted, self._work = scratch, 0, 0, name, trusted, work
+        self.scratch = scratch
+        self.size = 0
+        self._layers = 0
+        self._name = name
+        self._trusted = trusted
+        self._work = work
 
     def add(self, folder: Path, excluded: Sequence[str] = ()) -> None:
         """Only the path above a store's directory may have links."""
@@ -92,11 +97,17 @@ class Work:
     """Saves the parts of this node. pauses: false while nothing runs that could write."""
 
     def __init__(self, project: str, sink: Sink, pauses: bool, orders: Orders) -> None:
-        self._sink, self._pauses, self._orders, self._host = sink, pauses, orders, orders.host
+        self._sink = sink
+        self._pauses = pauses
+        self._orders = orders
+        self._host = orders.host
         self._scratch = Path(os.path.realpath(SCRATCH), project)
-        self._turn, self._changed = threading.Semaphore(AT_ONCE), threading.Condition()
+        self._turn = threading.Semaphore(AT_ONCE)
+        self._changed = threading.Condition()
         # The last step that the coordinator has opened, and the step at which each part waits.
-        self._step, self._is_ended, self._waiting = 0, False, dict[object, int]()
+        self._step = 0
+        self._is_ended = False
+        self._waiting = dict[object, int]()
 
     def take_layer(self, folder: Path, name: str, excluded: Sequence[str]) -> int:
         """Give a layer to the sink, a few at a time."""
@@ -165,11 +176,16 @@ class Work:
         with self._changed:
             self._step = STEPS.index(REST)
             self._changed.notify_all()
-        return [f"{self._orders.local} has no cgroup v2 for its containers, so they were not paused; boot with cgroup v2"] * ("" in cgroups)
+        return (
+            [f"{self._orders.local} has no cgroup v2 for its containers, so they were not paused; boot with cgroup v2"]
+            if "" in cgroups
+            else []
+        )
 
     def _find_writers(self, places: Sequence[Place]) -> set[str]:
         """Only those containers are paused that write to a folder. Without them no file comes or goes."""
-        cluster, top = self._orders.read(), freezer.find_top()
+        cluster = self._orders.read()
+        top = freezer.find_top()
         project = self._scratch.name
         names = {f"{project}.{place.container}" for place in places if place.is_written and not place.system}
         own = (list_containers(service) for path, service in cluster.objects.items() if path.startswith(f"{project}/"))

@@ -17,7 +17,11 @@ from .restic import Snapshot
 
 MANIFEST = "manifest"
 # The names of tags. NUMBER orders the points, because a clock may jump.
-POINT, NUMBER, BYTES, IMAGE, LACKS = "point", "number", "bytes", "image", "lacks"
+POINT = "point"
+NUMBER = "number"
+BYTES = "bytes"
+IMAGE = "image"
+LACKS = "lacks"
 TIME = "%Y%m%dT%H%M%S"
 
 
@@ -70,7 +74,8 @@ def list_layers(name: str, point: Point, snapshots: Sequence[Snapshot]) -> List[
 
 def list_own(points: Sequence[Point], snapshots: Sequence[Snapshot]) -> Iterator[Snapshot]:
     """Yield the snapshots that these points need."""
-    names, images = {point.name for point in points}, {image for point in points for image in point.images}
+    names = {point.name for point in points}
+    images = {image for point in points for image in point.images}
     return (one for one in snapshots if (one.host in images if one.host.startswith(f"{IMAGE}.") else names & {*one.tags.get(POINT, ())}))
 
 

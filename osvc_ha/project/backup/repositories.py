@@ -70,7 +70,8 @@ def open_repositories(repositories: Sequence[Repository], orders: Orders) -> Tup
             return error
 
     answers = of_each(open_repository, range(len(repositories))).values()
-    opened, errors = [one for one in answers if isinstance(one, Opened)], [one for one in answers if isinstance(one, HaError)]
+    opened = [one for one in answers if isinstance(one, Opened)]
+    errors = [one for one in answers if isinstance(one, HaError)]
     if not opened:
         raise type(errors[0])("; ".join(map(str, errors)))
     return opened, errors
@@ -98,7 +99,8 @@ def _despite_dead_locks(work: Callable[[], T], repositories: Sequence[Opened], o
 
 def _remove_dead_locks(restic: Restic, orders: Orders) -> None:
     """restic itself waits half an hour for the lock of another machine. The lock of a machine outside of the cluster stays."""
-    cluster, locks = orders.read(), restic.list_locks()
+    cluster = orders.read()
+    locks = restic.list_locks()
     nodes = {node.partition(".")[0].lower(): node for node in cluster.nodes}
 
     def is_dead(machine: str, pid: int) -> bool:
@@ -107,7 +109,7 @@ def _remove_dead_locks(restic: Restic, orders: Orders) -> None:
         return node not in cluster.alive() or orders.attempt(["grep", "-qs", "^restic", f"/proc/{int(pid)}/comm"], node).code in (1, 2)
 
     if locks:
-        restic.run("unlock", *["--remove-all"] * all(is_dead(*lock) for lock in locks), seconds=OPEN_SECONDS)
+        restic.run("unlock", *(["--remove-all"] if all(is_dead(*lock) for lock in locks) else []), seconds=OPEN_SECONDS)
 
 
 def take_point(project: str, name: str, record: Record, settings: Settings, orders: Orders) -> Taken:
@@ -126,7 +128,7 @@ def take_point(project: str, name: str, record: Record, settings: Settings, orde
     manifest = {"format": FORMAT, "record": write_record(record), "parts": gathered.parts, "settings": settings._asdict()}
     size = sum(part["bytes"] for part in gathered.parts.values())
     number = reserve_number(project, (first, *others), orders.host)
-    tags = [(points.POINT, name), (points.NUMBER, number), (points.BYTES, size), *[(points.LACKS, len(lacking))] * bool(lacking)]
+    tags = [(points.POINT, name), (points.NUMBER, number), (points.BYTES, size), *([(points.LACKS, len(lacking))] if lacking else [])]
     tags += ((points.IMAGE, points.name_image(image.id)) for image in own)
     options = f"--host={points.MANIFEST}", "--stdin", f"--stdin-filename={MANIFEST_FILE}", *(f"--tag={key}={value}" for key, value in tags)
     first.restic.run("backup", "--quiet", *options, text=json.dumps(manifest))
@@ -149,7 +151,8 @@ def reserve_number(project: str, opened: Sequence[Opened], host: Host) -> int:
 
 def _find_holders(record: Record, orders: Orders) -> Tuple[Dict[Place, str], List[str]]:
     """What stays on a lost node must not keep the rest from being saved."""
-    holders, lacking = {}, []
+    holders = {}
+    lacking = []
     for place in record.places:
         try:
             holders[place] = find_holder(place, record, orders)
@@ -177,7 +180,9 @@ def _find_images(ids: Sequence[str], record: Record, orders: Orders) -> Iterator
 def _spread_point(first: Opened, others: Sequence[Opened], keep: int, orders: Orders) -> Tuple[List[str], List[str]]:
     """Give the other repositories the newest point, and remove the old ones. Return those that have it, and what has failed."""
     first = first._replace(snapshots=first.restic.list_snapshots())
-    newest, having, failures = list(points.list_own(first.points[-1:], first.snapshots)), [first], []
+    newest = list(points.list_own(first.points[-1:], first.snapshots))
+    having = [first]
+    failures = []
     for other in others:
         try:
             _despite_dead_locks(partial(_copy_snapshots, first.repository, other.repository, newest, orders), (first, other), orders)

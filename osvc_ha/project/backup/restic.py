@@ -81,11 +81,14 @@ class Restic:
     """Works on a repository from this node."""
 
     def __init__(self, repository: Repository, local: str, host: Host) -> None:
-        self.name, self._repository, self._host = hide_login(repository.url), repository, host
+        self.name = hide_login(repository.url)
+        self._repository = repository
+        self._host = host
         note(*(value for name, value in repository.variables.items() if re.search("PASSWORD|SECRET|KEY|TOKEN", name)))
-        self._url, node = repository.url, repository.url.removeprefix(ON_NODE)
+        self._url = repository.url
+        node = repository.url.removeprefix(ON_NODE)
         if self._url.startswith(ON_NODE):
-            self._url = f"sftp:{node}:" * (node != local) + str(locate_on_node(repository.project))
+            self._url = (f"sftp:{node}:" if node != local else "") + str(locate_on_node(repository.project))
 
     def _attempt(self, words: Sequence[str], seconds: float, before: Sequence[str] = (), text: str = "", **more: str) -> Completed:
         options = [f"--cache-dir={CACHE}"]

@@ -24,7 +24,8 @@ from .warnings import SINCE
 KEY = "settings"
 # The value of --repository for the cluster's own nodes.
 NODES = "nodes"
-NIGHTLY, WEEKLY = "02:00-04:00", "05:00-06:00 sun"
+NIGHTLY = "02:00-04:00"
+WEEKLY = "05:00-06:00 sun"
 # A word of --schedule -> the agents' schedules of the backup and of the verification.
 SCHEDULES = {"nightly": (NIGHTLY, WEEKLY), "none": ("", "")}
 SCHEDULE = re.compile(r"[\w@:,*%+ -]{2,80}\Z", re.ASCII)
@@ -86,7 +87,8 @@ def _write_scheduler(project: str, settings: Settings, template: Sections, agent
     """template: of a service on every node. Without a resource that is up, the agents would call the service stopped."""
     schedules = SCHEDULES.get(settings.schedule or "none", (settings.schedule, WEEKLY))
     backup, verify = (add_all_weeks(one) if one and agent == "3" else one for one in schedules)
-    flag, command = f"/run/osvc_ha/started/{project}.backups", f"{PROGRAM} backup {project} --here"
+    flag = f"/run/osvc_ha/started/{project}.backups"
+    command = f"{PROGRAM} backup {project} --here"
     return {
         "DEFAULT": {**template["DEFAULT"], "status_schedule": add_all_weeks("@10m") if agent == "3" else "@10m", "timeout": "25h"},
         "app#1on": {"type": "forking", "start": f"/bin/mkdir -p {flag}", "stop": f"/bin/rm -df {flag}", "check": f"/bin/test -d {flag}"},
@@ -109,7 +111,8 @@ def store_settings(project: str, settings: Settings, orders: Orders) -> None:
 
 def schedule_backups(project: str, settings: Settings, template: Sections, orders: Orders) -> None:
     """Have the agents run the schedule, by a service on every node."""
-    path, config = locate_scheduler(project), _write_scheduler(project, settings, template, orders.agent)
+    path = locate_scheduler(project)
+    config = _write_scheduler(project, settings, template, orders.agent)
     if (found := orders.read().objects.get(path)) is None and settings.schedule in ("", "none"):
         return
     if found:

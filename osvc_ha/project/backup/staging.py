@@ -35,9 +35,11 @@ def assemble_places(
     record: Record, parts: Mapping[str, Mapping[str, Any]], fetch: Callable[[str], Iterator[Path]], orders: Orders
 ) -> Staged:
     """fetch: yields the layers of a part, the lowest first. A place that the parts lack is left out."""
-    paths, holds = {}, []
+    paths = {}
+    holds = []
     for place in (place for place in record.places if points.name_place(place) in parts):
-        name, layers = points.name_place(place), fetch(points.name_place(place))
+        name = points.name_place(place)
+        layers = fetch(points.name_place(place))
         orders.say(f"making {place.title}")
         if (folder := next(layers, None)) is None:
             raise ApplyError(f"the files of {place.title} are missing; choose another backup")

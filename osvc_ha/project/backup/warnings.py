@@ -32,8 +32,10 @@ def _read_task(project: str, word: str, cluster: Cluster, host: Host) -> Task:
 
 def judge_backups(project: str, cluster: Cluster, host: Host) -> Verdict:
     """Return how a project's backups stand."""
-    tasks, now = (_read_task(project, word, cluster, host) for word in (BACKUP, VERIFICATION)), host.now()
-    oldest, since = max_age(cluster.objects.get(locate_scheduler(project))), read_value(project, OF_BACKUPS, SINCE, host)
+    tasks = (_read_task(project, word, cluster, host) for word in (BACKUP, VERIFICATION))
+    now = host.now()
+    oldest = max_age(cluster.objects.get(locate_scheduler(project)))
+    since = read_value(project, OF_BACKUPS, SINCE, host)
     return Verdict(project, next(tasks), next(tasks), oldest, since or now, now)
 
 
@@ -46,7 +48,8 @@ def list_backup_warnings(cluster: Cluster, host: Host) -> Dict[str, List[str]]:
 @contextmanager
 def recording_task(project: str, word: str, name: str, cluster: Cluster, host: Host) -> Iterator[None]:
     """Note that a backup or a verification runs, and how it ends. name: of the restore point."""
-    last, began = _read_task(project, word, cluster, host), host.now()
+    last = _read_task(project, word, cluster, host)
+    began = host.now()
 
     def write(task: Task) -> None:
         Sec(locate_object(project, OF_BACKUPS), host).put(f"last-{word}", encode_value(task._asdict()))

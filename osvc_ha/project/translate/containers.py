@@ -123,7 +123,8 @@ def containers_of(project: Project, services: Mapping[str, Any]) -> Dict[str, Co
         if name in found and alias not in ("", *found[name].aliases):
             found[name].aliases.append(alias)
     words = {name: set(WORD.findall("\n".join(_texts(container)).lower())) for name, container in found.items()}
-    named, used = dict[str, List[Container]](), set[str]().union(*words.values())
+    named = dict[str, List[Container]]()
+    used = set[str]().union(*words.values())
     for container in found.values():
         # Compose's own name for a container is a name on the network too.
         container.aliases += used & {f"{project.name}-{container.name}-1".lower()} - set(container.aliases)
@@ -168,7 +169,8 @@ def _container(name: str, fields: Mapping[str, Any], project: Project) -> Contai
 
 
 def _mount(name: str, entry: Mapping[str, Any], project: Project) -> Mount:
-    source, target = entry.get("source", ""), entry["target"]
+    source = entry.get("source", "")
+    target = entry["target"]
     mount = Mount(entry["type"], source, target, not entry.get("read_only") and source not in TIME)
     if mount.kind != "volume":
         return mount
@@ -196,7 +198,8 @@ def _file(kind: str, entry: Mapping[str, Any], project: Project) -> File:
     source = project.document[kind][entry["source"]]
     if source.get("file") in project.files:
         return project.files[source["file"]]
-    text, mode = source.get("content", project.variables.get(source.get("environment"))), entry.get("mode", 0o444)
+    text = source.get("content", project.variables.get(source.get("environment")))
+    mode = entry.get("mode", 0o444)
     if text is None:
         what = source.get("file") or source.get("environment") or "an external source"
         raise ConfigError(

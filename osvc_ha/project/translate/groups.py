@@ -90,7 +90,8 @@ def groups_of(
         taken.add(names[name])
     replaced = _replaced(containers, names, project, choices, report)
     left = {name: container for name, container in containers.items() if name not in replaced}
-    users, ages = _users_of_folders(left), {name: age for age, name in enumerate(choices.services)}
+    users = _users_of_folders(left)
+    ages = {name: age for age, name in enumerate(choices.services)}
     ties = [[name, *(container.joins if choices.spans else container.calls)] for name, container in left.items()]
     if choices.spans:
         # A replicated folder cannot be split, and it is found by the name of its service.
@@ -99,11 +100,13 @@ def groups_of(
 
     def rate_name(name: str) -> Tuple[object, ...]:
         """A service keeps its name. A new one is called after the container that its users know."""
-        is_held, is_first = any(names[name] == service for service, *_ in holders), any(tie[:1] == [name] for tie in together)
+        is_held = any(names[name] == service for service, *_ in holders)
+        is_first = any(tie[:1] == [name] for tie in together)
         asked = (not is_held, not is_first) if choices.spans else ()
         return asked, ages.get(names[name], len(ages)), "ports" not in left[name].fields, choices.spans and left[name].may_end, name
 
-    ranks, groups = _rank_containers(left), list[Group]()
+    ranks = _rank_containers(left)
+    groups = list[Group]()
     for members in find_connected(filter(None, ([name for name in tie if name in left] for tie in (*ties, *users.values())))):
         order = sorted(members, key=ranks.__getitem__) if choices.spans else _rank_containers({name: left[name] for name in members})
         name = names[min(members, key=rate_name)]
@@ -141,7 +144,8 @@ def _refuse_mixed(group: Group, choices: Choices) -> None:
 
 def choose_containers(project: Project, choices: Choices, report: List[Entry]) -> Dict[str, Container]:
     """Return the services of Compose that are imported. ConfigError for a wrong option."""
-    services, ways = dict(project.document["services"]), [way.rpartition("=") for way in choices.replicate]
+    services = dict(project.document["services"])
+    ways = [way.rpartition("=") for way in choices.replicate]
     placed = {*choices.everywhere, *choices.movable, *choices.apart}
     if placed and not choices.spans:
         raise ConfigError("--everywhere, --movable and --apart need networks that span the nodes; add --networks span")
@@ -175,7 +179,8 @@ def _replaced(
             caller.calls.add(name)
             caller.needs.add(name)
     shared = {source for source, users in _users_of_folders(containers).items() if len(set(users)) > 1}
-    servers, found = {name for name in kinds if callers[name]}, dict[str, Store]()
+    servers = {name for name in kinds if callers[name]}
+    found = dict[str, Store]()
     for name, container in containers.items():
         try:
             if (
@@ -205,17 +210,19 @@ def _replaced(
             # Some image has this name built in.
             for other in (other for other in containers.values() if other.reaches(container)):
                 container.calls.add(other.name)
-                other.needs.update([name] * (other.name not in kinds))
+                other.needs.update([name] if other.name not in kinds else [])
     return found
 
 
 def _find_stores(containers: Mapping[str, Container], project: Project, choices: Choices) -> Tuple[Dict[str, str], List[str]]:
     """Return the kind of each store, and the stores that keep their image."""
-    kinds, adoptable = {}, []
+    kinds = {}
+    adoptable = []
     for name, container in containers.items():
         if container.is_client:
             continue
-        kind, named = own_image.recognise_server(container, project, choices), stores.KINDS.get(container.product)
+        kind = own_image.recognise_server(container, project, choices)
+        named = stores.KINDS.get(container.product)
         if kind and not own_image.is_translated(container, choices):
             kinds[name] = kind.name
             adoptable.append(name)
@@ -227,7 +234,8 @@ def _find_stores(containers: Mapping[str, Container], project: Project, choices:
 
 
 def _account(store: Store, choices: Choices, report: List[Entry]) -> None:
-    path, taken = f"{choices.namespace}/svc/{store.name}", ", ".join(store.values) or "none"
+    path = f"{choices.namespace}/svc/{store.name}"
+    taken = ", ".join(store.values) or "none"
     keep = choices.advise("keep", store.container.name)
     for caller, name in store.doubtful:
         how = f"it has the old password of {store.container.name}, but no host; if it is a login there, add {keep}"

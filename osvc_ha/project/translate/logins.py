@@ -10,7 +10,10 @@ import re
 from collections.abc import Collection, Mapping
 from typing import Dict, FrozenSet, List, NamedTuple, Optional, Tuple
 
-USER, PASSWORD, DATABASE, ADDRESS = "user", "password", "database", "address"
+USER = "user"
+PASSWORD = "password"
+DATABASE = "database"
+ADDRESS = "address"
 # The words of a name that say what it holds. The first match counts: REDIS_HOST_PASSWORD is a password.
 PARTS = {
     PASSWORD: {"PASSWORD", "PASSWD", "PASS", "PWD", "PW"},
@@ -44,7 +47,8 @@ def _parse_variable(name: str, value: str) -> Variable:
     words = [word for word in re.findall(r"[A-Z]+|\d+", GLUED.sub(r"_\1_\2_", name.upper())) if word != "FILE"]
     part = next((part for part, signs in PARTS.items() if signs.intersection(words)), "")
     if words[-1:] in (["DB"], ["DATABASE"]) and part in ("", ADDRESS):
-        part, words = DATABASE, words[:-1]
+        part = DATABASE
+        words = words[:-1]
     elif "NAME" in words and not part:
         part = DATABASE
     return Variable(name, value.rstrip("\n"), part, frozenset(words) - FILLERS)
@@ -56,7 +60,9 @@ class Logins:
     def __init__(self, values: Mapping[str, str], kind: str, old: Mapping[str, str], hosts: Collection[str]) -> None:
         variables = (_parse_variable(name, value) for name, value in values.items() if value)
         self._variables = [variable for variable in variables if re.search(TOPICS[kind], " ".join(variable.family))]
-        self._synonyms, self._old, self._hosts = SYNONYMS[kind], old, {host.lower() for host in hosts}
+        self._synonyms = SYNONYMS[kind]
+        self._old = old
+        self._hosts = {host.lower() for host in hosts}
 
     def find(self, has_rival: bool, has_url: bool) -> Tuple[Dict[str, str], List[str]]:
         """Return name -> part for the store's login, and the names that may or may not belong to it.

@@ -70,7 +70,8 @@ def list_tables(cluster: Cluster) -> Dict[str, Table]:
 
 def choose_subnet(project: Project, choices: Choices, cluster: Cluster) -> IPv4Network:
     """Return the subnet that is asked for or in use, or else a free one. The project's own are still in use until its import has ended."""
-    path, tables = locate_network(choices), list_tables(cluster)
+    path = locate_network(choices)
+    tables = list_tables(cluster)
     if path in tables and not choices.subnet:
         return tables[path].subnet
     used = dict(_list_used(project, cluster, name_device(path)))
@@ -109,7 +110,8 @@ def plan_network(
     template: Sections,
 ) -> Network:
     """Describe the network. Each member keeps the address of the last deploy. proxy: a Traefik on every node, and its path."""
-    path, subnet = locate_network(choices), choose_subnet(project, choices, cluster)
+    path = locate_network(choices)
+    subnet = choose_subnet(project, choices, cluster)
     earlier = list_tables(cluster).get(path, Table(subnet))
     places = [(one, group.path, EVERYWHERE if group.everywhere else ONE, group.moves) for group in groups for one in group.containers]
     places += [(store.container, f"{choices.namespace}/svc/{store.name}", STORE, False) for store in stores]
@@ -117,7 +119,8 @@ def plan_network(
     keys = {store.container.name: store.name for store in stores}
     for name in sorted({container.name for container, *_ in places} - keys.keys(), key=lambda name: (allowed(name) != name, name)):
         keys[name] = allowed(name, keys.values())
-    members, spare = {}, {kind: iter(_list_free_numbers(kind, earlier)) for kind in NUMBERS}
+    members = {}
+    spare = {kind: iter(_list_free_numbers(kind, earlier)) for kind in NUMBERS}
     for container, service, kind, moves in sorted(places, key=lambda place: place[0].name):
         if kind == NODE or container.fields.get("network_mode", "bridge") in ("bridge", "default"):
             known = earlier.members.get(keys[container.name])

@@ -63,7 +63,8 @@ def is_translated(container: Container, choices: Choices) -> bool:
 
 def _is_server(container: Container, signs: Signs, project: Project) -> bool:
     """The command is the server's program, or two of three signs agree: the command, the image's name, and a mount for the data."""
-    command, is_named = " ".join(container.words), container.product in signs.products
+    command = " ".join(container.words)
+    is_named = container.product in signs.products
     folders = (*signs.folders, *(signs.common_folders if is_named else ()))
     has_data = any(_holds_data(mount, container, signs, folders, project) for mount in container.mounts)
     # The entrypoint puts the server in front of options.
@@ -84,7 +85,8 @@ def _holds_data(mount: Mount, container: Container, signs: Signs, folders: Seque
 
 def adopt(container: Container, kind: StoreKind, name: str, callers: Sequence[Container]) -> Store:
     """Describe the store. Raises Kept."""
-    signs, variables = kind.signs, map("=".join, container.variables.items())
+    signs = kind.signs
+    variables = map("=".join, container.variables.items())
     texts = (" ".join(container.words), *variables, *(file.text for file in container.files.values()))
     if "network_mode" in container.fields or any(map(signs.unfit.search, texts)):
         raise Kept("it has its own port, network or replication")
@@ -121,7 +123,8 @@ def _list_run_args(container: Container, signs: Signs) -> Iterator[str]:
 
 def account_for_keys(store: Store, choices: Choices) -> Iterator[Entry]:
     """Yield what becomes of each key of the container."""
-    path, container = f"{choices.namespace}/svc/{store.name}", store.container
+    path = f"{choices.namespace}/svc/{store.name}"
+    container = store.container
     limit = (KEPT, "")
     image = (KEPT, f"it runs on every node, as {path}; {choices.advise('keep', container.name)} keeps the single container")
     special = {

@@ -63,7 +63,8 @@ def place(group: Group, project: Project, choices: Choices, deployed_way: str, p
         return
     ways = dict(way.rpartition("=")[::2] for way in choices.replicate)
     named = [ways[container.name] for container in group.containers if container.name in ways]
-    servers, databases = list(filter(is_server, group.containers)), list(find_databases(group, project))
+    servers = list(filter(is_server, group.containers))
+    databases = list(find_databases(group, project))
     suspects = [found.container for found in databases if found.database.is_server]
     suspects += (one.name for one in group.containers if SERVER_IMAGE.match(one.image) and _has_volume(one) and not one.is_client)
     asked = next(iter(named), "")
@@ -108,7 +109,7 @@ def _advise_way(group: Group, choices: Choices, way: str) -> str:
     """The option replaces its remembered values, and the other services would stop moving without theirs."""
     members = {container.name for container in group.containers}
     others = " ".join(f"--replicate {other}" for other in choices.replicate if other.rpartition("=")[0] not in members)
-    return f"`--replicate {way}` lets it move" + f", together with `{others}` for the other services" * bool(others)
+    return f"`--replicate {way}` lets it move" + (f", together with `{others}` for the other services" if others else "")
 
 
 def _list_risks(group: Group, databases: List[Mounted], suspects: List[str]) -> Iterator[Entry]:

@@ -11,12 +11,16 @@ from typing import Any, Dict, List, NamedTuple, Optional, Tuple
 
 from osvc_ha.cluster.databases import Database
 
-KEPT, CHANGED, REFUSED = "kept", "changed", "refused"
+KEPT = "kept"
+CHANGED = "changed"
+REFUSED = "refused"
 # `om` takes these for commands or kinds, and `osvc-ha create` needs the last two.
 RESERVED = re.compile("all|array|c?cfg|cluster|daemon|localhost|mon|net|node|nscfg|pool|root|sec|svc|system|usr|vol|etcd|ingress")
-LONGEST_NAME, MOST_NAMED = 26, 3
+LONGEST_NAME = 26
+MOST_NAMED = 3
 # The values of --networks. With LOCAL each service has a network of its own, so containers that name each other form one service.
-SPAN, LOCAL = "span", "local"
+SPAN = "span"
+LOCAL = "local"
 
 
 class File(NamedTuple):
@@ -107,7 +111,8 @@ class Keys:
 
     def __init__(self, fields: Mapping[str, Any], path: str, report: List[Entry]) -> None:
         self._left: Dict[str, Any] = deepcopy(dict(fields))
-        self._path, self._report = path, report
+        self._path = path
+        self._report = report
 
     def take(self, key: str, how: str = "") -> Any:
         """Return the value at a dotted key, or None. how: what changes; "" for a key that is kept."""
@@ -148,7 +153,7 @@ def _leaves(fields: Mapping[str, Any], prefix: str) -> Iterator[str]:
 
 def name_some(names: Sequence[str]) -> str:
     """Return the first few names, and how many more there are."""
-    return ", ".join(names[:MOST_NAMED]) + f" and {len(names) - MOST_NAMED} more" * (len(names) > MOST_NAMED)
+    return ", ".join(names[:MOST_NAMED]) + (f" and {len(names) - MOST_NAMED} more" if len(names) > MOST_NAMED else "")
 
 
 def digest(text: str, length: int = 6) -> str:

@@ -25,11 +25,15 @@ from .secrets import Secrets, hide_secrets, list_secrets, secrets_among
 from .stores import Kept
 from .ties import EVERYWHERE, LOOPBACK
 
-TEMPLATE, CONTAINER = "http-traefik", "container#1server"
+TEMPLATE = "http-traefik"
+CONTAINER = "container#1server"
 # The nodes call each other by this domain, with a certificate of their own. No resolver has to know it.
 DOMAIN = "osvc-ha.internal"
 # In the service's directory.
-CERTIFICATE, KEY, VARIABLES, FILES = "hop.pem", "hop.key", "compose.env", "compose"
+CERTIFICATE = "hop.pem"
+KEY = "hop.key"
+VARIABLES = "compose.env"
+FILES = "compose"
 API_PORT = 8079
 # Both agents pass these on unchanged, in a keyword and in a trigger.
 PLAIN = re.compile(r"[\w.,:/@*+=\[\]-]*\Z", re.ASCII)
@@ -87,7 +91,8 @@ def take_over(
     draft = _Draft(container, project, Keys(container.fields, f"services.{container.name}.", entries), resolver)
     draft.refuse_unfit(others)
     proxy = draft.convert(path, template)
-    template_of_rule, routed = draft.get("providers.docker.defaultrule"), (one for one in others if resolver and one.is_routed)
+    template_of_rule = draft.get("providers.docker.defaultrule")
+    routed = (one for one in others if resolver and one.is_routed)
     for other, rules in [(other, list_default_rules(other, template_of_rule, project.name)) for other in routed]:
         other.labels.update(rules)
     for other in others if resolver else ():
@@ -111,13 +116,16 @@ def _mount_copies(other: Container, proxy: Proxy) -> Iterator[Entry]:
     for number, mount in enumerate(other.mounts):
         if name := _find_copy(mount, other, proxy.copies):
             other.mounts[number] = mount._replace(kind="bind", source=f"{proxy.directory}/{name}")
-            how = f"it gets the copy of {proxy.container.name} on its node" + ", and sees no other node's" * (not other.everywhere)
+            how = f"it gets the copy of {proxy.container.name} on its node" + (", and sees no other node's" if not other.everywhere else "")
             yield Entry(f"services.{other.name}.volumes.{number}.data", CHANGED if other.everywhere else REFUSED, how)
 
 
 class _Draft:
     def __init__(self, container: Container, project: Project, keys: Keys, resolver: str) -> None:
-        self._container, self._project, self._keys, self._resolver = container, project, keys, resolver
+        self._container = container
+        self._project = project
+        self._keys = keys
+        self._resolver = resolver
         self._static = read_static(container, project)
         self._known = {*list_secrets(project), *secrets_among(container.variables)}
         self._secrets = Secrets(self._known, project)
@@ -171,7 +179,8 @@ class _Draft:
 
     def convert(self, path: str, template: Sections) -> Proxy:
         """Return the service."""
-        container, directory = self._container, directory_of(path)
+        container = self._container
+        directory = directory_of(path)
         addresses = dict(self._place_entry_points())
         ports = {name: int(at.rpartition(":")[2].removesuffix("/tcp")) for name, at in addresses.items() if not at.endswith("/udp")}
         secure = self._choose_secure(addresses)
@@ -199,7 +208,7 @@ class _Draft:
         def write_config(hides: bool) -> Sections:
             settings = (self._spell(name, value, hides) for name, value in options.items())
             words = (f"{option}={self._spell(name, value, hides)}" for option, name, value in arguments)
-            names = [f"--dns={self._resolver}", "--dns-option=ndots:0"] * bool(self._resolver)
+            names = [f"--dns={self._resolver}", "--dns-option=ndots:0"] if self._resolver else []
             if working_dir:
                 names.append(f"--workdir={working_dir}")
             server = {**template[CONTAINER], "run_args": f"{template[CONTAINER]['run_args']} {joined((*words, *names))}".strip()}
@@ -227,10 +236,13 @@ class _Draft:
         for name, address in (given or {"http": ":80"}).items():
             if not (match := re.fullmatch(r"(.*):(\d+)(?:/(tcp|udp))?", address.lower())):
                 raise Kept(f"its entry point {name} has no port")
-            port, suffix = published.get((match[2], match[3] or "tcp"), {}), "/udp" * (match[3] == "udp")
-            at, number = port.get("host_ip", ""), str(port.get("published", ""))
+            port = published.get((match[2], match[3] or "tcp"), {})
+            suffix = "/udp" if match[3] == "udp" else ""
+            at = port.get("host_ip", "")
+            number = str(port.get("published", ""))
             if self._container.fields.get("network_mode") == "host":
-                at, number = match[1].strip("[]"), match[2]
+                at = match[1].strip("[]")
+                number = match[2]
             if at not in (*EVERYWHERE, *LOOPBACK):
                 raise Kept(f"its entry point {name} is published on {at}, which only one node has")
             closed = at in LOOPBACK or not number.isdecimal()
@@ -249,7 +261,8 @@ class _Draft:
 
     def _carry_settings(self, addresses: Mapping[str, str], secure: str) -> Iterator[Tuple[str, str]]:
         for name, value in self._static.items():
-            key, lower = f"settings.{name}", name.lower()
+            key = f"settings.{name}"
+            lower = name.lower()
             if instead := next((words for start, words in REPLACED.items() if lower.startswith(start)), ""):
                 self._keys.note(key, CHANGED, instead)
             elif not TRAEFIK_OPTION.match(f"{name}=") or not PLAIN.match(value):
@@ -260,7 +273,8 @@ class _Draft:
                 how = "only the node that a name points to can renew its certificate; use a DNS challenge, which works on every node"
                 self._keys.note(f"settings.certificatesresolvers.{challenge[1]}", REFUSED, how)
         for name, address in addresses.items():
-            yield from [(f"entryPoints.{name}.address", address)] * (name != secure)
+            if name != secure:
+                yield (f"entryPoints.{name}.address", address)
             if not address.endswith("/udp") and not self.get(setting := f"entryPoints.{name}.forwardedHeaders.trustedIPs"):
                 yield setting, TRAEFIK_NODES
 
@@ -270,7 +284,8 @@ class _Draft:
         return value in ("true", "") and (ours or any(name.lower().startswith(f"{lower}.") for name in self._static))
 
     def _carry_mounts(self) -> Iterator[str]:
-        container, keys = self._container, self._keys
+        container = self._container
+        keys = self._keys
         keys.take(
             "volumes", "each node gets a copy at the same path, with the certificates and ACME's account; import again after a change"
         )

@@ -80,7 +80,8 @@ def _flatten(value: Any, name: str) -> Iterator[Tuple[str, str]]:
         for number, member in enumerate(value):
             yield from _flatten(member, f"{name}[{number}]")
     elif isinstance(value, list):
-        yield from [(name, ",".join(map(str, value)))] * bool(value)
+        if value:
+            yield (name, ",".join(map(str, value)))
     elif name:
         # An empty section switches its feature on.
         yield name, "true" if value in (None, {}) else str(value).lower() if isinstance(value, bool) else str(value)

@@ -83,8 +83,9 @@ class Draft:
 
     def keep(self, kind: str, name: str, value: str) -> str:
         """Put a value into the cfg or sec object, and return its key. The agents ignore the case of some keys."""
-        keys, key = self.objects.setdefault(kind, {}), re.sub(r"[^a-z0-9_.-]+", "-", name.lower()).strip(".-")[-100:]
-        key += f"-{digest(name)}" * any(key in others for others in self.objects.values())
+        keys = self.objects.setdefault(kind, {})
+        key = re.sub(r"[^a-z0-9_.-]+", "-", name.lower()).strip(".-")[-100:]
+        key += f"-{digest(name)}" if any(key in others for others in self.objects.values()) else ""
         keys[key] = value
         return key
 
@@ -100,7 +101,10 @@ class Resource:
     """Turns the keys of one Compose service into a section."""
 
     def __init__(self, container: Container, keys: Keys, secrets: Secrets, draft: Draft) -> None:
-        self._container, self._keys, self._secrets, self._draft = container, keys, secrets, draft
+        self._container = container
+        self._keys = keys
+        self._secrets = secrets
+        self._draft = draft
         self._section = {
             "type": "docker",
             "image": container.image,
@@ -147,7 +151,8 @@ class Resource:
             raise ConfigError(f"services.{self._container.name}.{key}: has {what}; pass it through a variable and `sh -c`")
 
     def _network(self) -> None:
-        keys, draft = self._keys, self._draft
+        keys = self._keys
+        draft = self._draft
         for key in ("pid", "ipc"):
             if mode := keys.take(key):
                 self._add(key, f"container:{draft.engine_name(mode[8:])}" if mode.startswith("service:") else mode)
@@ -177,7 +182,8 @@ class Resource:
 
     def _join(self, network: Network) -> None:
         """The project's resolver comes before the container's own ones."""
-        table, member = network.table, network.members[self._container.name]
+        table = network.table
+        member = network.members[self._container.name]
         if self._draft.group.everywhere:
             self._own_address = f"\n    --ip={{env.{NODE_PREFIX}}}.{member.number}"
         else:
@@ -192,11 +198,12 @@ class Resource:
 
     def _hosts(self) -> None:
         """A store's address differs between the nodes, so it needs a file."""
-        extra, stores = [re.split("[=:]", entry, maxsplit=1) for entry in self._keys.take("extra_hosts") or ()], self._draft.group.stores
+        extra = [re.split("[=:]", entry, maxsplit=1) for entry in self._keys.take("extra_hosts") or ()]
+        stores = self._draft.group.stores
         private = any(self._secrets.is_filled_in(address) or self._secrets.within(name) for name, address in extra)
         if not stores or self._draft.network or self._section.get("netns") in ("host", "none"):
             for name, address in extra:
-                self._add("add-host", f"{name}:{address}", "extra_hosts" * private, private)
+                self._add("add-host", f"{name}:{address}", ("extra_hosts" if private else ""), private)
             return
         lines = [f"{given_files.placeholder(store.name, 'address')} {' '.join(store.container.aliases)}" for store in stores]
         lines += [f"{address.replace('host-gateway', given_files.GATEWAY)} {name}" for name, address in extra]
@@ -205,10 +212,12 @@ class Resource:
         self._mount_file("sec" if private else "cfg", HOSTS, File(text))
 
     def _ports(self) -> None:
-        moves, spans = self._draft.group.moves, bool(self._draft.network)
+        moves = self._draft.group.moves
+        spans = bool(self._draft.network)
         for keys in self._keys.each("ports"):
             port = {key: keys.take(key) or "" for key in ("host_ip", "published", "target", "protocol", "mode", "name", "app_protocol")}
-            address, outer = port["host_ip"], port["published"]
+            address = port["host_ip"]
+            outer = port["published"]
             if moves and spans and is_forwarded(port):
                 keys.note("published", CHANGED, "every node forwards it over IPv4; the container sees no client's address")
                 continue
@@ -225,7 +234,9 @@ class Resource:
 
     def _listen(self, port: str, loopback: str, keys: Keys) -> int:
         """Give every node a listener, and return the port to which it forwards."""
-        env, label, outer = self._draft.env, f"osvc.l4.port{port}", self._draft.node_port(int(port))
+        env = self._draft.env
+        label = f"osvc.l4.port{port}"
+        outer = self._draft.node_port(int(port))
         env.update({"osvc.l4.enable": "true", f"{label}.port": str(port), f"{label}.target_port": str(outer)})
         env[NODES_ONLY] = f"{env.get(NODES_ONLY, '')} {outer}".strip()
         if loopback:
@@ -236,7 +247,10 @@ class Resource:
         return outer
 
     def _variables(self) -> None:
-        container, draft, logins, secret = self._container, self._draft, "", []
+        container = self._container
+        draft = self._draft
+        logins = ""
+        secret = []
         before = self._keys.take("environment")
         for name, value in container.variables.items():
             key = f"environment.{name}"
@@ -324,7 +338,8 @@ class Resource:
     def _plain(self) -> None:
         keys = self._keys
         for key, _, option in (word.partition(":") for word in OPTIONS.split()):
-            value, flag = keys.take(key), option or key.replace("_", "-")
+            value = keys.take(key)
+            flag = option or key.replace("_", "-")
             if isinstance(value, dict):
                 for name, each in value.items():
                     self._add(flag, f"{name}={each}", key, self._secrets.is_filled_in(each))
@@ -345,7 +360,8 @@ class Resource:
         keys.take("pull_policy", "--deploy gives each node the image of this one, so a failover needs no registry")
 
     def _lifecycle(self) -> None:
-        keys, section = self._keys, self._section
+        keys = self._keys
+        section = self._section
         for key in ("scale", "deploy.replicas", "deploy.mode"):
             keys.take(key, "one container runs on every node" if self._draft.group.everywhere else "one container runs, and fails over")
         if keys.take("deploy.update_config.order", "with a writable folder, the old container always stops first") == STOP_FIRST:
@@ -366,7 +382,9 @@ class Resource:
             self._add("health-cmd", line, "healthcheck.test", any(map(self._secrets.is_filled_in, words)))
 
     def _set_restarts(self) -> None:
-        container, draft, section = self._container, self._draft, self._section
+        container = self._container
+        draft = self._draft
+        section = self._section
         policy, _, attempts = container.restart.partition(":")
         if container.name in draft.jobs:
             section.update(detach="false", start_timeout="10m")
@@ -388,7 +406,8 @@ class Resource:
             self._keys.note("restart", KEPT)
 
     def _command(self) -> List[str]:
-        entrypoint, command = self._keys.take("entrypoint"), self._keys.take("command") or []
+        entrypoint = self._keys.take("entrypoint")
+        command = self._keys.take("command") or []
         if entrypoint is not None:
             program = "".join(entrypoint[:1])
             self._add("entrypoint", program, "entrypoint", self._secrets.is_filled_in(program))
@@ -399,11 +418,13 @@ class Resource:
         return words
 
     def _order(self) -> None:
-        draft, waits = self._draft, []
+        draft = self._draft
+        waits = []
         stores = {store.container.name for store in draft.group.stores}
         for keys, name in zip(self._keys.each("depends_on"), self._container.fields.get("depends_on", ())):
             keys.take("required")
-            condition, path = keys.take("condition"), draft.network.paths.get(name) if draft.network else ""
+            condition = keys.take("condition")
+            path = draft.network.paths.get(name) if draft.network else ""
             if condition == "service_healthy" and name in draft.rids:
                 waits.append(f"--healthy={draft.engine_name(name)}")
             elif path not in (None, "", draft.group.path) and name in self._container.calls - stores:

@@ -54,7 +54,8 @@ class Secrets:
     """Knows the secrets that one container may have."""
 
     def __init__(self, known: Iterable[str], project: Project) -> None:
-        self._known, self._project = set(known), project
+        self._known = set(known)
+        self._project = project
 
     def is_filled_in(self, text: str) -> bool:
         """Has a variable supplied a part of this text? Its value is kept out of git, whatever it looks like."""

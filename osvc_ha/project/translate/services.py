@@ -79,7 +79,7 @@ class Import(NamedTuple):
     def places(self) -> Iterator[str]:
         """Yield one sentence for each service."""
         for path, store in self.stores.items():
-            yield f"{path} ({store.container.name}): replicated {store.kind}" + ", with its own image and logins" * store.adopted
+            yield f"{path} ({store.container.name}): replicated {store.kind}" + (", with its own image and logins" if store.adopted else "")
         if self.proxy:
             yield f"{self.proxy.path} ({self.proxy.container.name}): runs on every node"
         for group in self.groups:
@@ -100,7 +100,8 @@ class Import(NamedTuple):
         for service in self.services:
             found[f"svc/{service.group.name}.conf"] = HEAD + text_of(service.public, self.choices.agent)
             for path, values in service.objects.items():
-                name, listed = path.partition("/")[2], "".join(f"{key}\n" for key in values)
+                name = path.partition("/")[2]
+                listed = "".join(f"{key}\n" for key in values)
                 found.update({f"{name}.keys": listed} if "/sec/" in path else {f"{name}/{key}": text for key, text in values.items()})
         return found
 
@@ -142,7 +143,9 @@ def imported(project: Project, choices: Choices, cluster: Cluster, templates: Ma
     for group in groups:
         for store in group.stores:
             users.setdefault(store.name, []).append(group.name)
-    services, folders, known = [], Folders(cluster, templates), list_secrets(project)
+    services = []
+    folders = Folders(cluster, templates)
+    known = list_secrets(project)
     spreader = Spreader(cluster, choices.home, choices.agent, existing)
     families = _find_families(groups)
     if network and proxy:
@@ -201,7 +204,8 @@ def _run_everywhere(app: Sections) -> Sections:
 
 def _adapt_template(app: Sections, nodes: str, existing: Optional[Object]) -> Sections:
     """A service that an import has finished keeps its own values where the template has got new defaults."""
-    default, env = dict(app["DEFAULT"]), {**app["env"], "nodes": nodes}
+    default = dict(app["DEFAULT"])
+    env = {**app["env"], "nodes": nodes}
     if existing and DIGEST in existing.env:
         default[SCHEDULE] = existing.config.get("DEFAULT", {}).get(SCHEDULE, default[SCHEDULE])
         env[STOP_WITHOUT_AGENT] = existing.env.get(STOP_WITHOUT_AGENT, "")
@@ -279,7 +283,8 @@ def _account_for_network(keys: Keys) -> None:
 
 def _share_middlewares(groups: Sequence[Group], proxies: Sequence[Container]) -> None:
     """Traefik knows a middleware only on the node of the container that defines it."""
-    containers, defined = [container for group in groups for container in group.containers], dict[str, Dict[str, str]]()
+    containers = [container for group in groups for container in group.containers]
+    defined = dict[str, Dict[str, str]]()
     for label, value in (pair for container in (*proxies, *containers) for pair in container.labels.items()):
         if match := MIDDLEWARE.match(label):
             defined.setdefault(match[1], {})[label] = value
@@ -300,21 +305,22 @@ def _bindings(group: Group, users: Mapping[str, List[str]]) -> Dict[str, str]:
     found = {}
     for store in group.stores:
         owner, *others = users[store.name]
-        options, label = (
-            {**store.options, "share": " ".join(others) * (owner == group.name and not store.adopted)},
-            bindings.PREFIX + store.name,
-        )
+        options = {**store.options, "share": " ".join(others) * (owner == group.name and not store.adopted)}
+        label = bindings.PREFIX + store.name
         found.update({label: store.name, **{f"{label}.{option}": value for option, value in options.items() if value}})
     return found
 
 
 def _service(draft: Draft, folder: Sections, app: Sections, known: set[str], report: List[Entry]) -> Service:
-    group, whole, public = draft.group, {}, dict[str, Mapping[str, str]]()
+    group = draft.group
+    whole = {}
+    public = dict[str, Mapping[str, str]]()
     neighbours = (*group.containers, *(store.container for store in group.stores))
     known = {*known, *(secret for container in neighbours for secret in secrets_among(container.variables))}
     known.update(store.password for store in group.stores if store.password)
     for container in group.containers:
-        rid, keys = draft.rids[container.name], Keys(container.fields, f"services.{container.name}.", report)
+        rid = draft.rids[container.name]
+        keys = Keys(container.fields, f"services.{container.name}.", report)
         text = "\n".join((*_strings(container.fields), *container.labels.values(), *(file.text for file in container.files.values())))
         own = [secret for secret in known if secret in text]
         whole[rid], section = Resource(container, keys, Secrets(own, draft.project), draft).sections()
@@ -403,7 +409,8 @@ def refuse_deploy(result: Import, cluster: Cluster) -> None:
     """Raise UnsafePlan where a deploy would replace somebody's service, lose commits, or lead a container back to older data."""
     if cluster.node(result.choices.home) and result.choices.agent != cluster.agent:
         raise UnsafePlan(f"the import is for agent {result.choices.agent}; add --agent {cluster.agent}")
-    earlier, groups = deployed(result.project, result.choices, cluster), result.groups
+    earlier = deployed(result.project, result.choices, cluster)
+    groups = result.groups
     for path in (path for path in result.configs if path in cluster.objects and path not in earlier):
         raise UnsafePlan(f"{path} exists, and no import of {result.project.name} has made it; choose another --namespace")
     if result.network:
@@ -414,7 +421,8 @@ def refuse_deploy(result: Import, cluster: Cluster) -> None:
     for path, store in result.stores.items():
         if path in cluster.objects and store.adopted != bool(cluster.objects[path].env.get("image")):
             kinds = ({*result.choices.own_image} ^ {store.kind}) - {NONE}
-            has, options = "the nodes' packages" if store.adopted else "an image of its own", sorted(kinds) or [NONE]
+            has = "the nodes' packages" if store.adopted else "an image of its own"
+            options = sorted(kinds) or [NONE]
             remedy = f"add {' '.join(f'--own-image {kind}' for kind in options)}, or purge that store if it has no data"
             raise UnsafePlan(f"{path} exists, and runs {has}; {remedy}")
     holders = {name: group for group in groups for name in group.folders.values()}

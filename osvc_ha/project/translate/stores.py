@@ -114,7 +114,7 @@ def _described(container: Container, name: str, settings: str, callers: Sequence
         words = dict(zip(container.words, container.words[1:]))
         password = words.get("--requirepass") or next(iter(re.findall(r"""requirepass\s+["']?([^\s"']+)""", settings)), "")
         return Store(container, kind, name, "", container.variables.get(password.strip("${}"), password), "")
-    user = user or "postgres" * (kind == "postgres")
+    user = user or ("postgres" if kind == "postgres" else "")
     store = Store(container, kind, name, user, password, database or user * (kind == "postgres"))
     texts = (text for caller in callers for text in (*caller.variables.values(), *(file.text for file in caller.files.values())))
     named = {unquote(match["database"] or store.old_database) for text in texts for match in store.url.finditer(text)} or {
@@ -146,7 +146,8 @@ def _rewritten(caller: Container, store: Store, rivals: Collection[str]) -> Tupl
     refuse_joined(caller, store.container)
     if store.kind == "redis" and not store.password:
         return caller.variables, {target: file.text for target, file in caller.files.items()}, []
-    whole, different = "\n".join((*variables.values(), *texts.values())), dict(variables.items() - caller.variables.items())
+    whole = "\n".join((*variables.values(), *texts.values()))
+    different = dict(variables.items() - caller.variables.items())
     found = all(new[part] in whole for part in old) and (different or any(texts[target] != caller.files[target].text for target in texts))
     if any(map(store.url.search, caller.words)):
         raise Kept(f"{caller.name} has its URL in a command; move that URL into a variable")

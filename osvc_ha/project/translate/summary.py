@@ -16,8 +16,12 @@ from .services import Import
 from .ties import has_only_socket
 
 # A larger project has its services, and its keys, only in the report.
-MOST_SERVICES, MOST_KEYS = 12, 5
-MOVE, STORES, EVERYWHERE, STAY = "move", "stores", "everywhere", "stay"
+MOST_SERVICES = 12
+MOST_KEYS = 5
+MOVE = "move"
+STORES = "stores"
+EVERYWHERE = "everywhere"
+STAY = "stay"
 
 
 class Proposal(NamedTuple):
@@ -39,14 +43,16 @@ def count_fates(result: Import) -> Dict[str, int]:
 def summarise(result: Import, convert: Callable[[Choices], Import], where: str) -> Iterator[str]:
     """Yield the lines for the terminal. convert: imports the project with other options. where: says where all keys are."""
     proposal = _propose_options(result, convert)
-    places, verdicts = list(result.places()), Counter(entry.verdict for entry in result.report)
+    places = list(result.places())
+    verdicts = Counter(entry.verdict for entry in result.report)
     is_large = result.choices.spans and len(places) > MOST_SERVICES
     remarks = [entry for entry in result.report if entry.how and entry.verdict != CHANGED]
     yield from _condense_remarks(remarks) if is_large else (f"{entry.verdict} {entry.key}: {entry.how}" for entry in remarks)
     yield from () if is_large else places
     yield f"keys: {', '.join(f'{verdicts[verdict]} {verdict}' for verdict in (KEPT, CHANGED, REFUSED))}; {where}"
     if result.choices.spans:
-        counts, home = count_fates(result), result.choices.home
+        counts = count_fates(result)
+        home = result.choices.home
         fates = f"{counts[MOVE]} moving, {counts[STORES]} replicated, {counts[EVERYWHERE]} on every node"
         yield f"containers: {fates}, {counts[STAY]} staying on {home}"
         yield from _explain_staying(result, proposal) if is_large else ()
@@ -97,7 +103,8 @@ def _warn_of_parted_data(result: Import) -> Iterator[str]:
 
 def _propose_options(result: Import, convert: Callable[[Choices], Import]) -> Proposal:
     """Try `auto` for each option that takes it, and keep those that change something."""
-    choices, staying = result.choices, {container.name for group in result.groups if group.pinned for container in group.containers}
+    choices = result.choices
+    staying = {container.name for group in result.groups if group.pinned for container in group.containers}
     takers = ("replicate", *(("everywhere", "movable") if choices.spans else ()))
     # An option replaces its remembered values.
     kept = {option: [value for value in getattr(choices, option) if option != "replicate" or "=" in value] for option in takers}

@@ -64,7 +64,7 @@ def _find_ties(container: Container, project: Project, choices: Choices) -> Iter
     if container.product == "traefik" and (not choices.spans or any(label.startswith("traefik.") for label in labels)):
         yield Tie("sees only one node", "the report says why it does not run on every node")
     for mount in (mount for mount in container.mounts if mount.is_of_machine):
-        yield Tie(f"mounts {mount.source}", OTHER_MOUNT * bool(SYSTEM.match(mount.source) and not MACHINE.match(mount.source)))
+        yield Tie(f"mounts {mount.source}", (OTHER_MOUNT if SYSTEM.match(mount.source) and not MACHINE.match(mount.source) else ""))
     if fields.get("devices") or fields.get("gpus") or fields.get("deploy", {}).get("resources", {}).get("reservations", {}).get("devices"):
         yield Tie("uses a device")
     if fields.get("network_mode") == "host":

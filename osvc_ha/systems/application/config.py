@@ -14,9 +14,18 @@ from osvc_ha.planner.reader import read
 
 NONE = "none"
 # For the application.
-ENV, HOSTS, BINDINGS, FILES = "env", "hosts", "bindings", GIVEN_FILES
+ENV = "env"
+HOSTS = "hosts"
+BINDINGS = "bindings"
+FILES = GIVEN_FILES
 # For the driver, the proxy and the watcher.
-STARTED, PROXY, LUA, LOADED, WATCHED, HEALTH, LOG = STARTED_FILE, "proxy.cfg", "login.lua", "proxy.loaded", "watched.json", "health", "log"
+STARTED = STARTED_FILE
+PROXY = "proxy.cfg"
+LUA = "login.lua"
+LOADED = "proxy.loaded"
+WATCHED = "watched.json"
+HEALTH = "health"
+LOG = "log"
 # What the last start has had the firewall close.
 CLOSED = "closed.json"
 # The node process has ended the containers, because the agent's daemon was silent.

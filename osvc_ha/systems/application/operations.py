@@ -23,8 +23,11 @@ from .plan import desired
 
 def rotate(target: Target, finish: bool, yes: bool, seconds: int, say: Callable[[str], None]) -> Result:
     """Make the next logins, or with ``finish`` end the earlier ones. An interrupted run is completed by the same command."""
-    config, host, cluster = target.config, target.host, target.read()
-    wanted, lines = desired(config, cluster, Verb.START), []
+    config = target.config
+    host = target.host
+    cluster = target.read()
+    wanted = desired(config, cluster, Verb.START)
+    lines = []
     if wanted.mistakes or not wanted.with_login:
         raise ConfigError(
             next(iter(wanted.mistakes), f"{target.path}: has no binding with a login; name an application with one, or a store")
@@ -36,7 +39,8 @@ def rotate(target: Target, finish: bool, yes: bool, seconds: int, say: Callable[
     if finish and not due:
         raise UnsafePlan(f"--finish: {target.path} has no old login; run this command without --finish first")
     for name, login in due.items():
-        access, other = wanted.with_login[name], login.generation + 1
+        access = wanted.with_login[name]
+        other = login.generation + 1
         lines.append(f"{access.store.path} {'ends' if finish else 'gets'} the login {access.binding.user(other)}")
         if yes and not finish:
             known[name] = replace(login, generation=other, password=secrets.token_hex(20), rotating=True)
@@ -59,7 +63,8 @@ def _generations(known: Iterable[Optional[Login]]) -> str:
 
 def use(target: Target, generations: str) -> None:
     """Write this node's files, as soon as its agent has the new logins."""
-    cluster, host = target.read(), target.host
+    cluster = target.read()
+    host = target.host
     bindings = [binding for binding in desired(target.config, cluster, Verb.START).bindings if binding.login]
     if not host.wait(lambda: _generations(read_login(binding, host) for binding in bindings) == generations, 30.0, 0.2):
         raise ApplyError(f"the agent on {cluster.local} has not got the new logins; repeat this command")

@@ -39,7 +39,8 @@ def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
         return Desired(verb, config)
     bindings, mistakes = bindings_of(service)
     discovered = list_listeners(cluster) if bindings or verb is Verb.PROVISION else ()
-    listeners, accesses = store_listeners(discovered), {}
+    listeners = store_listeners(discovered)
+    accesses = {}
     for binding in bindings:
         try:
             accesses[binding.name] = access_of(binding, cluster, listeners)
@@ -118,7 +119,8 @@ def _admit(actual: Actual, desired: Desired) -> Iterator[Step]:
 
 def _logins(actual: Actual, desired: Desired) -> Iterator[Step]:
     for name, access in desired.with_login.items():
-        binding, (login, published, refused, _) = access.binding, actual.bound[name]
+        binding = access.binding
+        (login, published, refused, _) = actual.bound[name]
         if login.key != binding.key if login else any(published.values()):
             yield Step(
                 "resolve", name, f"{binding.sec} was not made for {binding.label}, and stays as it is; give the binding another name"

@@ -20,7 +20,9 @@ from osvc_ha.systems.dns.state.names import absolute, canonical_name, is_below, 
 
 CLOUDFLARE = "https://api.cloudflare.com/client/v4"
 AUTO = "auto"
-WITHDRAW, INGRESS, REROUTE = "withdraw", "ingress", "reroute"
+WITHDRAW = "withdraw"
+INGRESS = "ingress"
+REROUTE = "reroute"
 LONGEST_TTL = 86400
 SHORTEST_TTL = 5
 

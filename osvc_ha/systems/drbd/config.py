@@ -22,7 +22,8 @@ META = re.compile(r"(internal|/[A-Za-z0-9._/@+,-]+)\Z")
 ALGORITHM = re.compile(r"[a-z0-9-]+\Z")
 FENCING = re.compile(r"(auto|off)\Z")
 SIZE = re.compile(r"[1-9][0-9]{0,5}[MGT]\Z")
-OWN, GUARD = "own", "guard"
+OWN = "own"
+GUARD = "guard"
 
 
 def node_name(text: str) -> str:

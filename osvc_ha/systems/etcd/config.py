@@ -13,9 +13,16 @@ from osvc_ha.planner.errors import ConfigError
 from osvc_ha.planner.reader import read
 from osvc_ha.planner.values import Tls, joined
 
-DATA, SNAPSHOTS, LOG, IDENTITY, CA, MEMBER = "data", "snapshots", "etcd.log", "cluster-id", "ca.pem", "member.pem"
+DATA = "data"
+SNAPSHOTS = "snapshots"
+LOG = "etcd.log"
+IDENTITY = "cluster-id"
+CA = "ca.pem"
+MEMBER = "member.pem"
 # With logins: the certificate that gives no rights, and the user root's certificate and password.
-CLIENT, ROOT_CERT, ROOT_PASSWORD = "client.pem", "root.pem", "root.password"
+CLIENT = "client.pem"
+ROOT_CERT = "root.pem"
+ROOT_PASSWORD = "root.password"
 # The common name of the members' certificates. etcd's JSON gateway shows that certificate for its clients, so it must not be a user.
 MEMBERS = "osvc_ha-etcd"
 

@@ -22,7 +22,8 @@ def restore(config: Config, cluster: Cluster, host: Host, yes: bool, file: Optio
     """Begin a new cluster on this node, with the keys of the snapshot FILE, or else with this node's own keys. Stop the service and every
     Patroni that uses it first. The old data is kept beside the new.
     """
-    actual, wanted = observe(config, cluster, host), desired(config, cluster, Verb.START)
+    actual = observe(config, cluster, host)
+    wanted = desired(config, cluster, Verb.START)
     source = file.absolute() if file else snapshots.own_database(config)
     running = sorted({*actual.answers, *wanted.running, *([wanted.local] if actual.pid else [])})
     if running:

@@ -50,7 +50,8 @@ def change(do: str, member: Member, why: str, actual: Actual, desired: Desired) 
 
     etcd refuses a change until its members have been connected for 5 s, so it is repeated. A follower checks again by itself.
     """
-    at, patience = desired.url(actual.leader), 0.0 if desired.verb is Verb.FOLLOW else desired.config.ready_timeout
+    at = desired.url(actual.leader)
+    patience = 0.0 if desired.verb is Verb.FOLLOW else desired.config.ready_timeout
     members = f"{zlib.crc32(' '.join(sorted(member.id for member in actual.members)).encode()):08x}"
     if not any(members in name and 0 <= age < FRESH_SECONDS for name, age in actual.snapshots.items()):
         return step("snapshot", f"{CHANGE}-{members}", f"save a snapshot first: {why}", desired, patience, at=at)
@@ -115,7 +116,9 @@ def _refusal(actual: Actual, desired: Desired) -> str:
 
 
 def _running(actual: Actual, desired: Desired) -> Optional[Step]:
-    here, own, patience = actual.answers.get(desired.local), own_member(actual, desired), desired.config.ready_timeout
+    here = actual.answers.get(desired.local)
+    own = own_member(actual, desired)
+    patience = desired.config.ready_timeout
     if here is None or not here.leader or own is None:
         if not actual.listens or actual.members:
             why = f"etcd does not serve yet: {actual.troubles.get(desired.local, 'it knows no leader')}"
@@ -143,7 +146,8 @@ def _begin(actual: Actual, desired: Desired) -> Step:
 
 
 def _join(actual: Actual, desired: Desired) -> Step:
-    own, name = own_member(actual, desired), desired.config.member(desired.local)
+    own = own_member(actual, desired)
+    name = desired.config.member(desired.local)
     if own is not None and own.name:
         return change("remove", own, f"{desired.local} has lost its data, so its old member is removed", actual, desired)
     if own is not None:
@@ -195,7 +199,8 @@ def unprovision(actual: Actual, desired: Desired) -> Optional[Step]:
 
 DAY = 86400.0
 # Shares of the quota: from here on the status warns; and less than this is not worth a defragmentation.
-FULL, WASTE = 0.7, 0.05
+FULL = 0.7
+WASTE = 0.05
 
 
 def follow(actual: Actual, desired: Desired) -> Optional[Step]:
@@ -217,7 +222,8 @@ def follow(actual: Actual, desired: Desired) -> Optional[Step]:
 
 def _space(actual: Actual, desired: Desired) -> Optional[Step]:
     """A member serves nobody while it is defragmented. So all have to answer, and a leader hands over first."""
-    quota, here = desired.config.quota_mb * MB, desired.url(desired.local)
+    quota = desired.config.quota_mb * MB
+    here = desired.url(desired.local)
     wasteful = [
         node
         for node, answer in actual.answers.items()
@@ -278,7 +284,7 @@ def facts(actual: Actual, desired: Desired) -> Facts:
         return ()
     return (
         ("leader", actual.leader or "none"),
-        ("members", " ".join(sorted(member.node + " (learner)" * member.learner for member in actual.members)) or "unknown"),
+        ("members", " ".join(sorted(member.node + (" (learner)" if member.learner else "") for member in actual.members)) or "unknown"),
         ("database", f"{here.size / MB:.1f} of {desired.config.quota_mb} MB"),
         ("alarms", " ".join(actual.alarms) or "none"),
     )

@@ -12,7 +12,8 @@ from osvc_ha.planner.types import Verb
 from .config import DATA, MEMBERS, Config
 
 MB = 1024 * 1024
-DAILY, CHANGE = "daily", "change"
+DAILY = "daily"
+CHANGE = "change"
 
 
 class Member(NamedTuple):
@@ -48,8 +49,10 @@ def parse_member(reported: Mapping[str, Any]) -> Member:
 
 def parse_answer(reported: Mapping[str, Any]) -> Answer:
     """Read an answer from a member's status."""
-    head, alarms = reported.get("header", {}), (line.partition("alarm:")[2].strip() for line in reported.get("errors", ()))
-    size, used = int(reported.get("dbSize", 0)), int(reported.get("dbSizeInUse", 0))
+    head = reported.get("header", {})
+    alarms = (line.partition("alarm:")[2].strip() for line in reported.get("errors", ()))
+    size = int(reported.get("dbSize", 0))
+    used = int(reported.get("dbSizeInUse", 0))
     who = head.get("cluster_id", ""), head.get("member_id", ""), reported.get("leader", "")
     return Answer(*who, size, used, tuple(filter(None, alarms)), int(head.get("revision", 0)))
 

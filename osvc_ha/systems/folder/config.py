@@ -12,7 +12,9 @@ from osvc_ha.planner import keyword
 from osvc_ha.planner.reader import read
 
 # In runtime_dir. ORDERS exists while the folder is active here, and FINISH while it is being stopped.
-ORDERS, FINISH, LOG_FILE = "orders.json", "finish", "log"
+ORDERS = "orders.json"
+FINISH = "finish"
+LOG_FILE = "log"
 
 
 @dataclass(frozen=True)

@@ -72,7 +72,8 @@ def newest(records: Mapping[str, Record], local: str) -> str:
 
 def refuse_start(records: Mapping[str, Record], errors: Mapping[str, str], desired: Desired) -> None:
     """Raise UnsafePlan if this node must not become active. records: of the nodes that have answered. errors: of the others."""
-    config, source = desired.config, newest(records, desired.local)
+    config = desired.config
+    source = newest(records, desired.local)
     for node, record in records.items():
         if record.active and node not in (desired.local, *desired.idle):
             raise UnsafePlan(f"the folder is still active on {node}; stop {config.path} there first")

@@ -20,7 +20,8 @@ def adopt_process(config: Config, host: Host) -> None:
     """Replace the process by a job. The job's file is written first, so that no check finds the resource down."""
     variables = processes.text_of(find_old_process(config, host), "environ", host).split("\0")
     environ = {name: value for name, equals, value in (variable.partition("=") for variable in variables) if equals}
-    name, job = client.name_job(config), client.describe_job(config, environ)
+    name = client.name_job(config)
+    job = client.describe_job(config, environ)
     ensure_node_process(host)
     jobs.write_job(name, job, host)
     client.end_own_process(config, host)

@@ -46,7 +46,7 @@ def _open(old: OldServer) -> Iterator[Session]:
         with session(Peer(*old.at, old.user if old.password else "", old.password), SECONDS) as talk:
             yield talk
     except Trouble as trouble:
-        need = "; the import logs in by its variables MONGO_INITDB_ROOT_USERNAME and MONGO_INITDB_ROOT_PASSWORD" * trouble.denied
+        need = "; the import logs in by its variables MONGO_INITDB_ROOT_USERNAME and MONGO_INITDB_ROOT_PASSWORD" if trouble.denied else ""
         raise ApplyError(f"{trouble.words}{need}") from trouble
 
 
@@ -54,8 +54,10 @@ def survey(config: Config, old: OldServer, host: Host) -> Survey:
     """Ask the old server as its administrator."""
     program, version = find_program(config, (config.mongod,), old, host)
     with _open(old) as talk:
-        options, hello = mapping(talk.ask("getCmdLineOpts")["parsed"]), talk.hello()
-        running, name = tuple(talk.ask("buildInfo")["versionArray"][:2]), old_server.read_set_name(options)
+        options = mapping(talk.ask("getCmdLineOpts")["parsed"])
+        hello = talk.hello()
+        running = tuple(talk.ask("buildInfo")["versionArray"][:2])
+        name = old_server.read_set_name(options)
         obstacles = list(old_server.list_obstacles(options, hello))
         if running != version or version < OLDEST:
             need = f"give the service the server's image, of {_write_version(OLDEST)} or later"
@@ -69,7 +71,8 @@ def survey(config: Config, old: OldServer, host: Host) -> Survey:
         size = int(talk.ask("listDatabases")["totalSize"])
     settings = old_server.write_settings(options)
     notes = [f"MongoDB {_write_version(version)} of its image would serve it, with the settings in {config.settings}"]
-    files, own = {config.settings: HEAD + yaml.safe_dump(settings)}, {"storage": json.dumps(settings.get("storage", {})), "set": name}
+    files = {config.settings: HEAD + yaml.safe_dump(settings)}
+    own = {"storage": json.dumps(settings.get("storage", {})), "set": name}
     values = {"mongod": program, **({"replica_set": name} if name else {})}
     return Survey(str(at(options, "storage.dbPath") or old_server.DATA), size, files, own, notes, values)
 
@@ -86,7 +89,8 @@ def flush(old: OldServer, host: Host) -> None:
 
 def finish(config: Config, cluster: Cluster, found: Survey, host: Host) -> None:
     """The copy gets our user, and forgets its old replica set, whose member has the container's name."""
-    copy, storage = Path(config.directory, COPY), found.settings["storage"]
+    copy = Path(config.directory, COPY)
+    storage = found.settings["storage"]
     if found.settings["set"]:
         with open_data(config, copy, storage, host, *REPLAY):
             pass
@@ -113,7 +117,7 @@ def judge_image(config: Config, image: str, cluster: Cluster, host: Host) -> str
     if new < old:
         return f"{change}, and may not read the data; restore a backup into a new service of that version"
     steps = f"run `osvc-ha restart {config.path} --yes` and `osvc-ha upgrade {config.path} --finish --yes`"
-    return f"{change}; if that is the next major version, {steps}" * (new > old)
+    return f"{change}; if that is the next major version, {steps}" if new > old else ""
 
 
 ADOPTION = Adoption(choose_values, survey, place_copy, flush, finish, judge_image, list_folders)

@@ -35,7 +35,8 @@ from osvc_ha.systems.mongo.state.survivors import Remains, Report, dropped, forc
 # first has ended, so a node that has only the new key proves that the first is over.
 
 WANTED = "write `openssl rand -base64 756` into it"
-OLD, NEW = "old", "new"
+OLD = "old"
+NEW = "new"
 
 
 @click.command("rotate-keyfile")
@@ -143,8 +144,10 @@ def force_reconfig(survivors: str, path: str, yes: bool, settings: Optional[Path
     lines = list(_describe(remains))
     if form == "text":
         shape.show(form, {}, lines)
-    head, document = leader(remains), forced(remains)
-    kept, gone = [str(entry["host"]) for entry in document["members"]], dropped(remains)
+    head = leader(remains)
+    document = forced(remains)
+    kept = [str(entry["host"]) for entry in document["members"]]
+    gone = dropped(remains)
     shown = {"on": head, "members": kept, "dropped": list(gone), "primary": ""}
     if not yes:
         what = f"would make {' '.join(kept)} the whole replica set, by force on {head}, and remove {' '.join(gone)}"
@@ -203,7 +206,8 @@ def _config(path: str, settings: Optional[Path], pairs: Sequence[str], host: Hos
     from osvc_ha.cluster.types import full_path
 
     source = options.Source(None, "", host)
-    cluster, service = source.read(), full_path(path)
+    cluster = source.read()
+    service = full_path(path)
     rids = [rid for rid, name in list_resources(cluster.object(service).config).items() if name == "mongo"]
     if len(rids) != 1:
         raise ConfigError(f"--service {service}: has {len(rids)} resources of the mongo system; exactly one is required")

@@ -23,7 +23,8 @@ from .plan.topology import primary
 def restore(config: Config, cluster: Cluster, host: Host, yes: bool, file: Optional[Path]) -> Result:
     """Load the backup FILE into a replica set that runs, and has no databases yet."""
     file = existing(file)
-    actual, wanted = observe(config, cluster, host), desired(config, cluster, Verb.START)
+    actual = observe(config, cluster, host)
+    wanted = desired(config, cluster, Verb.START)
     head = actual.views.get(primary(actual, wanted))
     if head is None:
         raise UnsafePlan(f"{config.path} has no primary; start it first")

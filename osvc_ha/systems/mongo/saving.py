@@ -39,9 +39,13 @@ from .state import Actual, Desired, old_server
 LIST = "osvc_ha.files"
 # Of no use in a copy: our markers, the server's metrics, and what it has prepared or sorts in.
 LEFT_OUT = ("osvc_ha.*", "diagnostic.data", "_tmp", "journal/WiredTigerPreplog.*", "journal/WiredTigerTmplog.*")
-SECONDS, ASK_SECONDS, POLL = 86400.0, 60.0, 0.002
+SECONDS = 86400.0
+ASK_SECONDS = 60.0
+POLL = 0.002
 # After these the save fails: the application's pause; the lock of a member that no write waits for; that of any other.
-PAUSE_SECONDS, SPARE_LOCK_SECONDS, LOCK_SECONDS = 3.0, 1800.0, 5.0
+PAUSE_SECONDS = 3.0
+SPARE_LOCK_SECONDS = 1800.0
+LOCK_SECONDS = 5.0
 # For so long, a file may be written again without getting a new time.
 TICK_SECONDS = 1.0
 # As replSetGetStatus numbers the states.
@@ -51,7 +55,8 @@ Listing = Mapping[str, os.stat_result]
 
 def choose_source(config: Config, cluster: Cluster, host: Host) -> str:
     """Return a secondary that can be spared, else the primary."""
-    actual, wanted = SYSTEM.observe(config, cluster, host), SYSTEM.desired(config, cluster, Verb.START)
+    actual = SYSTEM.observe(config, cluster, host)
+    wanted = SYSTEM.desired(config, cluster, Verb.START)
     return (_list_spare(actual, wanted, host) or [_find_primary(actual, wanted)])[-1]
 
 
@@ -63,7 +68,9 @@ def _find_primary(actual: Actual, wanted: Desired) -> str:
 
 def _list_spare(actual: Actual, wanted: Desired, host: Host) -> List[str]:
     """Return the secondaries that are in sync, from which no member copies, and without which a majority acknowledges writes."""
-    config, head, members = wanted.config, _find_primary(actual, wanted), configuration(actual, wanted)
+    config = wanted.config
+    head = _find_primary(actual, wanted)
+    members = configuration(actual, wanted)
     with session(member_peer(config, wanted.member_at(head), host), ASK_SECONDS) as talk:
         status = talk.ask("replSetGetStatus")
     sources = {place_of(name, actual, wanted) for member in status["members"] if (name := member.get("syncSourceHost"))}
@@ -78,7 +85,8 @@ def _list_spare(actual: Actual, wanted: Desired, host: Host) -> List[str]:
 
 def save_data(config: Config, cluster: Cluster, saver: Saver, host: Host) -> Facts:
     """In the moment, this node's member gets the primary's last write, and is locked."""
-    wanted, data = SYSTEM.desired(config, cluster, Verb.START), Path(config.data)
+    wanted = SYSTEM.desired(config, cluster, Verb.START)
+    data = Path(config.data)
     peer = member_peer(config, wanted.member_at(cluster.local), host)
     with session(peer, SECONDS) as own:
         settings = old_server.write_settings(mapping(own.ask("getCmdLineOpts")["parsed"]))
@@ -102,7 +110,7 @@ def save_data(config: Config, cluster: Cluster, saver: Saver, host: Host) -> Fac
     saver.add(saver.scratch)
     # Without OLD_SET, only its name tells that the old server was a replica set.
     renamed = config.replica_set != config.path.rpartition("/")[2]
-    logins = {"user": config.username, "auth_source": config.auth_source, "set": config.replica_set * renamed}
+    logins = {"user": config.username, "auth_source": config.auth_source, "set": (config.replica_set if renamed else "")}
     return {"engine": config.engine, "program": config.mongod, "storage": json.dumps(settings.get("storage", {})), **logins}
 
 
@@ -193,7 +201,7 @@ def release_data(image: str, folder: Path, facts: Facts, parts: Sequence[str], h
         is_set = _restore_old_set(talk)
         held = read_all(talk.peer)
         talk.ask("fsync")
-    return held + f"; with --replSet {facts['set']}, run rs.initiate() once" * bool(facts["set"] and not is_set)
+    return held + (f"; with --replSet {facts['set']}, run rs.initiate() once" if facts["set"] and not is_set else "")
 
 
 def _keep_listed(folder: Path, user: str) -> None:

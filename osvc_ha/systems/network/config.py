@@ -14,11 +14,17 @@ from osvc_ha.planner.reader import read
 
 STARTED = "started"
 # The last known address of each node; the nodes that are reached through a third one; those that the tunnels do not reach.
-ADDRESSES, DETOURS, UNREACHED = "addresses.json", "detours.json", "unreached.json"
+ADDRESSES = "addresses.json"
+DETOURS = "detours.json"
+UNREACHED = "unreached.json"
 # The name of the server for the stores' addresses. Each other server is a resolver.
 PROXY = "proxy"
 # The files of a server. LOADED has the checksum of what it has read.
-CONF, HOSTS, DOMAINS, LOADED, PID = ".conf", ".hosts", ".domains", ".loaded", ".pid"
+CONF = ".conf"
+HOSTS = ".hosts"
+DOMAINS = ".domains"
+LOADED = ".loaded"
+PID = ".pid"
 
 
 @dataclass(frozen=True)

@@ -28,9 +28,12 @@ from osvc_ha.systems.network import SYSTEM
 from osvc_ha.systems.network.config import DETOURS, STARTED, UNREACHED
 
 LOG = logging.getLogger("osvc_ha.network")
-EVERY_SECONDS, AGAIN_SECONDS, RESYNC_SECONDS = 1.0, 5.0, 30.0
+EVERY_SECONDS = 1.0
+AGAIN_SECONDS = 5.0
+RESYNC_SECONDS = 30.0
 # The node process probes each node about once a second.
-SILENT_SECONDS, HEARD_SECONDS = 4.0, 2.0
+SILENT_SECONDS = 4.0
+HEARD_SECONDS = 2.0
 
 
 def choose_detours(silences: Mapping[str, float], last: Mapping[str, str]) -> Dict[str, str]:
@@ -45,7 +48,8 @@ class Keeper:
     """Keeps each started network of this node right."""
 
     def __init__(self, hosting: Hosting) -> None:
-        self._hosting, self._host = hosting, hosting.host
+        self._hosting = hosting
+        self._host = hosting.host
         self._detours: Dict[str, str] = {}
         # Path -> what it was last checked for, and when it is due again (Host.monotonic).
         self._checked: Dict[str, Tuple[object, float]] = {}
@@ -98,7 +102,8 @@ class Keeper:
 
     def _keep(self, path: str, cluster: Cluster) -> bool:
         """Return whether the network runs here, and reaches each node on which it runs."""
-        config, host = read_config(SYSTEM, cluster.object(path)), self._host
+        config = read_config(SYSTEM, cluster.object(path))
+        host = self._host
         with self._hosting.take_turn(path):
             if host.read(config.file(STARTED)) is None:
                 return False

@@ -44,7 +44,8 @@ def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
         return Desired(
             verb, config, mistakes=(f"{PREFIX}nodes has room for {MOST_NODES} nodes; put {cluster.local} in place of a former one",)
         )
-    (bindings, mistakes), accesses = bindings_of(service), {}
+    (bindings, mistakes) = bindings_of(service)
+    accesses = {}
     listeners = store_listeners(list_listeners(cluster)) if bindings else {}
     for binding in (one for one in bindings if one.name in table.members and table.members[one.name].kind == STORE):
         try:
@@ -52,7 +53,8 @@ def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
         except ConfigError as error:
             mistakes += (str(error),)
     stores = {name: Forward(access.store.kind.clients.port, access.store.at) for name, access in accesses.items()}
-    closed, hosts = list_member_ports(accesses, cluster, of_all=True), tuple(list_member_ports(accesses, cluster).values())
+    closed = list_member_ports(accesses, cluster, of_all=True)
+    hosts = tuple(list_member_ports(accesses, cluster).values())
     return Desired(verb, config, cluster.local, tuple(sorted(cluster.nodes)), table, stores, closed, hosts, mistakes)
 
 
@@ -88,7 +90,8 @@ def _connect(actual: Actual, desired: Desired, table: Table) -> Iterator[Step]:
 
 
 def _serve(actual: Actual, desired: Desired, table: Table) -> Iterator[Step]:
-    config, cable = desired.config, name_device(desired.config.path, CABLE)
+    config = desired.config
+    cable = name_device(desired.config.path, CABLE)
     if actual.files.get(ADDRESSES) != (text := json.dumps(actual.addresses, sort_keys=True)):
         yield Step("note", ADDRESSES, "the nodes' addresses have changed", payload=text)
     if missing := [rule for rule in list_accepted(desired) if rule not in actual.accepted]:
@@ -122,7 +125,8 @@ def _sum_files(files: Mapping[str, str]) -> str:
 
 def _list_tunnels(actual: Actual, desired: Desired, table: Table) -> Dict[str, Tuple[str, Tunnel]]:
     """Each pair of nodes has a number of its own, so a packet that comes through a third node still arrives in the right tunnel."""
-    found, project = {}, int(table.subnet.network_address) >> 12 & 0xFFFF
+    found = {}
+    project = int(table.subnet.network_address) >> 12 & 0xFFFF
     for node in (node for node in table.nodes if node != desired.local and node in actual.addresses):
         low, high = sorted(table.nodes.index(end) + 1 for end in (node, desired.local))
         relay = actual.addresses.get(actual.detours.get(node, ""))
@@ -132,7 +136,8 @@ def _list_tunnels(actual: Actual, desired: Desired, table: Table) -> Dict[str, T
 
 
 def _remove(actual: Actual, desired: Desired) -> Iterator[Step]:
-    why, config = "the service is unprovisioned", desired.config
+    why = "the service is unprovisioned"
+    config = desired.config
     if actual.gateway:
         yield Step("disconnect", config.network, why, patience=LEAVE_SECONDS)
         return

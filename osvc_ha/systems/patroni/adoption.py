@@ -62,7 +62,8 @@ def survey(config: Config, old: OldServer, host: Host) -> Survey:
         raise ConfigError("; ".join(obstacles))
     settings = old_server.write_settings(found, old.networks)
     filed = {str(name): str(value) for name, value in found["filed"].items() if name not in old_server.REPLACED}
-    data, size = str(found["running"]["data_directory"]), int(found["size"])
+    data = str(found["running"]["data_directory"])
+    size = int(found["size"])
     notes = [f"PostgreSQL {major} of {image} would serve it, with the command's settings and the login rules in {config.settings}"]
     return Survey(data, size, {config.settings: HEAD + yaml.safe_dump(settings, sort_keys=False)}, filed, notes)
 
@@ -127,7 +128,8 @@ def flush(old: OldServer, host: Host) -> None:
 
 def finish(config: Config, cluster: Cluster, found: Survey, host: Host) -> None:
     """The copy gets its name when it has our roles and is on disk."""
-    copy, image = config.file(COPY), examine_image(config, config.image, host)
+    copy = config.file(COPY)
+    image = examine_image(config, config.image, host)
     for name in ("postmaster.pid", "postgresql.base.conf", "patroni.dynamic.json"):
         host.remove(copy / name)
     importing.write_settings(config, copy, found.settings, "the old container", host)

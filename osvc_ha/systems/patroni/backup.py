@@ -66,7 +66,8 @@ def verify(config: Config, label: str, folder: Path, host: Host) -> str:
     missing = repository.choose(stanza, None, None, accept_gap=True)[2]
     if missing:
         raise ApplyError(f"the WAL archive of {stanza.name} has a gap at {missing}; take a new backup: `osvc-ha backup {config.path}`")
-    there, server = replace(config, directory=str(folder)), _prepare_scratch(config, folder, program(config), host)
+    there = replace(config, directory=str(folder))
+    server = _prepare_scratch(config, folder, program(config), host)
     number = next((backup.repository for backup in stanza.backups if backup.label == label), 1)
     # pgBackRest allows one restore or backup of a stanza at a time.
     own = f"--lock-path={server.home}/lock", "--log-level-file=off"
@@ -85,7 +86,8 @@ def _prepare_scratch(config: Config, folder: Path, patroni: str, host: Host) -> 
     server.prepare(folder, config.file(DATA))
     if not config.image:
         return server
-    image, loan = find_data_image(config, host), supply_scripts(there, patroni, host)
+    image = find_data_image(config, host)
+    loan = supply_scripts(there, patroni, host)
     return server._replace(programs=image.programs, inside=enter_image(there, image, host, *loan))
 
 
@@ -93,7 +95,8 @@ def _save_file(wanted: Desired, file: Path, host: Host) -> None:
     config = wanted.config
     if not config.launch:
         raise ConfigError(f"service {config.path}: with launch=false only the container has the login for a copy; set pgbackrest_config")
-    holder, copier = prepare_client(wanted, "psql", config.role, host), prepare_client(wanted, "pg_basebackup", config.replicator, host)
+    holder = prepare_client(wanted, "psql", config.role, host)
+    copier = prepare_client(wanted, "pg_basebackup", config.replicator, host)
     with holder as psql, copier as pg_basebackup, hold_wal(*psql):
         write_tar(*pg_basebackup, file, host)
 

@@ -67,7 +67,8 @@ def import_(asked: options.Asked, directory: Path, config_file: Optional[Path], 
     The dry run tries a copy of the catalogs, and works while the old server runs. Stop that before --yes. Its files stay as they are.
     """
     actual, wanted = with_etcd(asked.config, asked.cluster, asked.host)
-    config, file = wanted.config, config_file or directory / "postgresql.conf"
+    config = wanted.config
+    file = config_file or directory / "postgresql.conf"
     if config.image:
         raise ConfigError(f"{config.path} has image={config.image}; `osvc-ha import compose` adopts the data of a container")
     if actual.given.trouble:

@@ -17,12 +17,20 @@ from osvc_ha.planner.reader import read
 from osvc_ha.planner.values import endpoint
 
 SCOPE = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,62}\Z")
-YML, LOG, STARTED, ETCD_CA, ETCD_CERT = "patroni.yml", "patroni.log", "started", "etcd-ca.pem", "etcd.pem"
-TLS_CA, TLS_CERT, BACKUP_LOG = "ca.pem", "server.pem", "backup.log"
+YML = "patroni.yml"
+LOG = "patroni.log"
+STARTED = "started"
+ETCD_CA = "etcd-ca.pem"
+ETCD_CERT = "etcd.pem"
+TLS_CA = "ca.pem"
+TLS_CERT = "server.pem"
+BACKUP_LOG = "backup.log"
 # The account owns HOME, because Patroni renames and removes the data directory itself.
-HOME, DATA = "postgres", "postgres/data"
+HOME = "postgres"
+DATA = "postgres/data"
 # With an image: which one runs here, and the folder of the files that its container needs.
-IMAGE, SCRIPTS = "image.json", "scripts"
+IMAGE = "image.json"
+SCRIPTS = "scripts"
 # Seconds. A replica asks the leader for a word after half of them, so an idle one hears nothing for two seconds.
 SILENCE = 4.0
 
@@ -133,7 +141,9 @@ KEYWORDS = keyword.keywords_of(Config)
 def parse(keywords: Mapping[str, str]) -> Config:
     """Convert keywords as strings to Config. ConfigError names the service, the keyword and the value."""
     config = read(Config, keywords)
-    who, name, least = f"service {config.path}", short_name(config.path), config.loop_wait + 2 * config.retry_timeout
+    who = f"service {config.path}"
+    name = short_name(config.path)
+    least = config.loop_wait + 2 * config.retry_timeout
     if config.ttl < least:
         raise ConfigError(f"{who}: ttl={config.ttl} is below loop_wait + 2 * retry_timeout; set it to {least} or more")
     if config.node_silence and not config.synchronous:

@@ -27,7 +27,9 @@ from .config import Config
 from .plan.stop import switchover
 
 # The parts of a restore from a file, in their order. The second one is that of the other nodes.
-UNPACK, EMPTY, BEGIN = "unpack", "empty", "begin"
+UNPACK = "unpack"
+EMPTY = "empty"
+BEGIN = "begin"
 
 
 def restore(config: Config, cluster: Cluster, host: Host, yes: bool, file: Optional[Path], part: Optional[str], **chosen: Any) -> Result:
@@ -61,7 +63,7 @@ def _restore_from_file(config: Config, cluster: Cluster, host: Host, yes: bool, 
     elif yes:
         restoring.begin_with_backup(actual, wanted, aside, host)
     does = "copies from the leader at its next start" if part == EMPTY else f"gets the data of {file}, and leads first"
-    return Result({}, [f"{wanted.local} {does}" + f"; its data moves to {aside}" * actual.disk.filled])
+    return Result({}, [f"{wanted.local} {does}" + (f"; its data moves to {aside}" if actual.disk.filled else "")])
 
 
 def restore_cluster(config: Config, cluster: Cluster, on: OnNode, yes: bool, file: Optional[Path], **others: Any) -> Result:
@@ -151,7 +153,9 @@ def upgrade_node(config: Config, cluster: Cluster, host: Host, yes: bool, progra
 
 def upgrade_cluster(config: Config, cluster: Cluster, on: OnNode, yes: bool, programs: Optional[str], new_image: bool = False) -> Result:
     """Every node refuses until the last leader has upgraded, so the one that does not refuse goes first."""
-    scope, previews, refusals = cluster.object(config.path).scope, {}, []
+    scope = cluster.object(config.path).scope
+    previews = {}
+    refusals = []
     for node in scope:
         try:
             previews[node] = on(node, False)
@@ -174,7 +178,8 @@ def _refuse_running(actual: Actual, wanted: Desired) -> None:
 
 def with_etcd(config: Config, cluster: Cluster, host: Host) -> Tuple[Actual, Desired]:
     """Read the state. HaError unless etcd answers, and has no other cluster under our scope."""
-    actual, wanted = observe(config, cluster, host), desired(config, cluster, Verb.START)
+    actual = observe(config, cluster, host)
+    wanted = desired(config, cluster, Verb.START)
     if actual.no_etcd:
         raise ObserveError(f"no majority of etcd answers ({actual.no_etcd}); start etcd first")
     if stranger(actual, wanted):

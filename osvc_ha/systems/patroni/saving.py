@@ -36,11 +36,14 @@ from .state.keys import Stored
 from .state.parameters import place
 from .state.rendering import by_hand
 
-LABEL, CONF, ALTERED = "backup_label", "postgresql.conf", "postgresql.auto.conf"
+LABEL = "backup_label"
+CONF = "postgresql.conf"
+ALTERED = "postgresql.auto.conf"
 # In the member's home: the rows of unlogged tables, during a save.
 SAVED_ROWS = "unlogged.saving"
 # The application is paused meanwhile.
-STOP_SECONDS, CHECKPOINT_SECONDS = 10.0, 3600.0
+STOP_SECONDS = 10.0
+CHECKPOINT_SECONDS = 3600.0
 # What pg_basebackup leaves out too.
 EMPTIED = ("pg_wal", "pg_replslot", "pg_dynshmem", "pg_notify", "pg_serial", "pg_snapshots", "pg_stat_tmp", "pg_subtrans")
 EXCLUDED = (

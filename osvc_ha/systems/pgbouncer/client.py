@@ -31,9 +31,11 @@ VERSION_SECONDS = 3.0
 
 def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
     """Return the process, our files, its console, and the listener behind it."""
-    pid, unfit = _find(config, host), trouble("password_file", config.password_file, host)
+    pid = _find(config, host)
+    unfit = trouble("password_file", config.password_file, host)
     files = {name: text for name in (USERS, INI) if (text := host.read(config.file(name), lossy=True)) is not None}
-    password, wanted = "" if unfit else read_password(config.password_file, host), desired(config, cluster, Verb.FOLLOW)
+    password = "" if unfit else read_password(config.password_file, host)
+    wanted = desired(config, cluster, Verb.FOLLOW)
     asked = pid and not unfit and wanted.address
     rows, silent = _ask(wanted, config.port, "pgbouncer", "SHOW CONFIG", host) if asked else ("", "")
     no_server = _ask(wanted, config.server_port, "postgres", "SELECT 1", host)[1] if asked else ""

@@ -12,7 +12,9 @@ from osvc_ha.cluster.types import short_name
 from osvc_ha.planner import keyword
 from osvc_ha.planner.reader import read
 
-INI, USERS, LOG = "pgbouncer.ini", "users.txt", "pgbouncer.log"
+INI = "pgbouncer.ini"
+USERS = "users.txt"
+LOG = "pgbouncer.log"
 
 
 @dataclass(frozen=True)

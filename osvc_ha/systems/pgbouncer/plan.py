@@ -34,7 +34,8 @@ def _run(actual: Actual, desired: Desired) -> Iterator[Step]:
     if actual.unfit and not actual.pid:
         yield Step("resolve", "password_file", actual.unfit)
     for name, text in files(actual, desired).items() if not actual.unfit else ():
-        file, there = desired.config.file(name), actual.files.get(name, MARK)
+        file = desired.config.file(name)
+        there = actual.files.get(name, MARK)
         if not there.startswith(MARK):
             yield Step("resolve", name, f"{file} was not written by osvc_ha, so it stays; move it, or set the keyword directory")
         elif there != text:

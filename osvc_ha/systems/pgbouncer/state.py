@@ -17,7 +17,8 @@ LOOKUP = (
     " AND coalesce(rolvaliduntil OPERATOR(pg_catalog.>) pg_catalog.now(), true)"
 )
 # From this version on, a statement that a client has prepared follows it to the next server.
-PREPARES, PREPARED = (1, 21), "max_prepared_statements"
+PREPARES = (1, 21)
+PREPARED = "max_prepared_statements"
 
 
 @dataclass(frozen=True)

@@ -31,7 +31,8 @@ from .state.replies import parse_info, parse_pairs
 from .store import STORE
 
 OLDEST = (6, 2)
-SECONDS, SAVE_SECONDS = 30.0, 3600.0
+SECONDS = 30.0
+SAVE_SECONDS = 3600.0
 MOST_FILES = 16
 HEAD = "# The modules, settings and users of the container that this store has replaced. A node reads this for its first redis.conf.\n"
 
@@ -58,8 +59,10 @@ def survey(config: Config, old: OldServer, host: Host) -> Survey:
     notes = [
         f"{config.redis_server} {version[0]}.{version[1]} of its image would serve it, with the settings and users in {config.settings}"
     ]
-    notes += ["it would keep an append-only file, which the old server does not"] * (told.settings["appendonly"] != "yes")
-    files, values = {config.settings: HEAD + "\n".join((*directives, ""))}, {"redis_server": config.redis_server}
+    if told.settings["appendonly"] != "yes":
+        notes.append("it would keep an append-only file, which the old server does not")
+    files = {config.settings: HEAD + "\n".join((*directives, ""))}
+    values = {"redis_server": config.redis_server}
     if told.settings["appendfsync"] == "no":
         # Its user has chosen that. everysec is also Redis' default, and gives way to the template's.
         values["appendfsync"] = "no"
@@ -167,7 +170,7 @@ def judge_image(config: Config, image: str, cluster: Cluster, host: Host) -> str
     change = f"It has version {new[0]}.{new[1]} in place of {old[0]}.{old[1]}"
     if new < old:
         return f"{change}, and may not read the data; stop the service first, and restore a backup of that version"
-    return f"{change}, and there is no way back; take a backup, and run `osvc-ha restart {config.path} --yes`" * (new[0] > old[0])
+    return f"{change}, and there is no way back; take a backup, and run `osvc-ha restart {config.path} --yes`" if new[0] > old[0] else ""
 
 
 ADOPTION = Adoption(choose_values, survey, place_copy, flush, finish, judge_image, list_folders, begins_alone=False)

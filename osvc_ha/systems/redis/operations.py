@@ -26,7 +26,8 @@ def restore(config: Config, cluster: Cluster, host: Host, yes: bool, file: Optio
     local = cluster.local
     if empty == bool(file):
         raise ConfigError("name a FILE on one node, and --empty on the others")
-    actual, folder = observe(config, cluster, host), server_directory(config)
+    actual = observe(config, cluster, host)
+    folder = server_directory(config)
     for node, server in actual.servers.items():
         if cluster.node(node).alive and {server.health, actual.sentinels[node].health} != {Health.ABSENT}:
             raise UnsafePlan(f"Redis or its Sentinel runs on {node}; stop {config.path} on all nodes first")

@@ -34,7 +34,9 @@ from .state.old_server import NAME
 from .state.replies import parse_info, parse_pairs
 
 DUMP = "dump.rdb"
-SECONDS, SAVE_SECONDS, POLL = 60.0, 86400.0, 0.02
+SECONDS = 60.0
+SAVE_SECONDS = 86400.0
+POLL = 0.02
 # How long the paused application waits for a save that the server has begun by itself.
 PAUSE_SECONDS = 0.3
 CHILDREN = ("rdb_bgsave_in_progress", "aof_rewrite_in_progress")
@@ -53,7 +55,8 @@ def choose_source(config: Config, cluster: Cluster, host: Host) -> str:
 def save_data(config: Config, cluster: Cluster, saver: Saver, host: Host) -> Facts:
     """The fork of BGSAVE is the moment."""
     peer = server_peer(config, SYSTEM.desired(config, cluster, Verb.START).server_at(cluster.local), host)
-    settings, dump = parse_pairs(call(peer, SECONDS, "CONFIG", "GET", "*")), dump_file(server_directory(config), host)
+    settings = parse_pairs(call(peer, SECONDS, "CONFIG", "GET", "*"))
+    dump = dump_file(server_directory(config), host)
     host.wait(lambda: not _count_children(_read_info(peer)), SAVE_SECONDS, POLL)
     # The session begins only now, because the server's `timeout` may end one that waits for the pause.
     with saver.moment(), closing(Session(peer, SECONDS)) as session:
@@ -136,7 +139,8 @@ def release_data(image: str, folder: Path, facts: Facts, parts: Sequence[str], h
 
 def _arrange_files(folder: Path, facts: Facts, parts: Sequence[str]) -> List[str]:
     """Give the dump the form that the old server loads, and return the directives for it. Without parts, it gets both forms."""
-    dump, appended = facts.get("dbfilename", DUMP), facts.get("appendfilename", DEFAULTS["appendfilename"])
+    dump = facts.get("dbfilename", DUMP)
+    appended = facts.get("appendfilename", DEFAULTS["appendfilename"])
     part = parts[0] if parts else facts.get("appenddirname", appended)
     for name in (name for name in (dump, appended, part) if not NAME.match(name)):
         raise ConfigError(f"the server's file {name!r} has an unusual name; use letters, digits, dot, dash and underscore")
@@ -145,9 +149,11 @@ def _arrange_files(folder: Path, facts: Facts, parts: Sequence[str]) -> List[str
         return [f"dbfilename {part}"]
     # An append-only file may begin with a dump. Since Redis 7 it is a folder, in which the server adds the file of the next writes.
     if part == appended or part.endswith(".aof"):
-        base, directives = folder / part, [f"appendfilename {part}"]
+        base = folder / part
+        directives = [f"appendfilename {part}"]
     else:
-        base, directives = folder / part / f"{appended}.1.base.rdb", [f"appendfilename {appended}", f"appenddirname {part}"]
+        base = folder / part / f"{appended}.1.base.rdb"
+        directives = [f"appendfilename {appended}", f"appenddirname {part}"]
         base.parent.mkdir(0o700)
         base.with_name(f"{appended}.manifest").write_text(f"file {base.name} seq 1 type b\n")
     if parts:

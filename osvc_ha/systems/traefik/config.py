@@ -20,7 +20,8 @@ FILE_NAME = re.compile(r"[A-Za-z0-9_][A-Za-z0-9._-]*\.ya?ml\Z")
 ENTRY_POINT = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_-]*\Z")
 MIDDLEWARE = re.compile(r"[\w.-]+@[\w-]+\Z", re.ASCII)
 NUMBERS = re.compile(r"v?(\d{1,3})\.(\d{1,3})(?:\.(\d{1,3})\S*)?\Z")
-AUTO, NONE = "auto", "none"
+AUTO = "auto"
+NONE = "none"
 AUTO_VERSION = (0, 0)
 HOP = "hop"
 

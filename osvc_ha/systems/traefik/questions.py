@@ -54,7 +54,8 @@ def _ask_route(
     point = next((point for point in points if not route.entry_points or point.name in route.entry_points), None)
     if not simple or not point or route.tcp or route.sni or "ClientIP" in route.rule:
         return
-    name, page = route.host or simple[1], simple[2] or "/"
+    name = route.host or simple[1]
+    page = simple[2] or "/"
     secure = point.tls or route.tls is not None
     for node in nodes:
         if address := find_address(next(values_of(traefik, "traefikd", "bind", node), ""), node, cluster):

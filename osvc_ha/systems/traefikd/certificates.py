@@ -45,7 +45,8 @@ def _parse_inline(text: str, source: str, remedy: str) -> list[Certificate]:
 def _read_dynamic_file(dynamic: str, config: Config, cluster: Cluster, host: Host) -> Iterator[Certificate]:
     text = COMMENT.sub("", read_regular(dynamic, host))
     yield from _parse_inline(text, dynamic, REPLACE)
-    chains, remedy = set(CHAIN_FILE.findall(text)), f"{REPLACE}, and touch {dynamic}"
+    chains = set(CHAIN_FILE.findall(text))
+    remedy = f"{REPLACE}, and touch {dynamic}"
     for file in (locate_file(name, config, cluster) for name in sorted(chains)):
         chain = read_files(file, "", host, remedy)
         yield from chain

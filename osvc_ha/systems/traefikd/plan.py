@@ -40,7 +40,8 @@ from .state import (
 )
 
 RESTART = "restart this service on one node after the other"
-ORDER_PAUSE, ORDER_STAGGER = 240.0, 150.0
+ORDER_PAUSE = 240.0
+ORDER_STAGGER = 150.0
 # The pause before each retry, as a multiple of the first. The last one is repeated.
 ORDER_BACK_OFF = (1, 4, 16, 64, 360)
 
@@ -99,7 +100,8 @@ def _refusals(actual: Actual, config: Config) -> Iterator[str]:
 
 
 def _follow(actual: Actual, desired: Desired) -> Iterator[Step]:
-    there, given = actual.files.get(CERTIFICATE, ""), actual.given[CERTIFICATE]
+    there = actual.files.get(CERTIFICATE, "")
+    given = actual.given[CERTIFICATE]
     if not is_ours(there):
         return
     if desired.config.tls_cert:

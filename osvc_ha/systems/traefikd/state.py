@@ -20,11 +20,15 @@ from osvc_ha.planner.values import joined
 from .config import Config
 
 MARK = "# osvc_ha writes this whole file, so changes are lost.\n"
-SETTINGS, ENVIRONMENT, CERTIFICATE = "traefik.yml", "environment", TRAEFIK_TLS
+SETTINGS = "traefik.yml"
+ENVIRONMENT = "environment"
+CERTIFICATE = TRAEFIK_TLS
 API = f"{TRAEFIK_DYNAMIC}/{TRAEFIK_LOGIN_FILE}"
 WRITTEN = (SETTINGS, ENVIRONMENT, CERTIFICATE, API)
-LOG, STORE = "traefik.log", "acme.json"
-RESOLVER, LETS_ENCRYPT = "acme", "https://acme-v02.api.letsencrypt.org/directory"
+LOG = "traefik.log"
+STORE = "acme.json"
+RESOLVER = "acme"
+LETS_ENCRYPT = "https://acme-v02.api.letsencrypt.org/directory"
 RETRY = re.compile(r"osvc-ordered-\d+-(\d{1,6})")
 ADDRESS = re.compile(r"entrypoints\.([^.]+)\.address\Z", re.IGNORECASE)
 # The name of the OpenSVC service, else that of the Compose service, else the container's.
@@ -212,7 +216,8 @@ def _nested(pairs: Sequence[Tuple[str, Any]]) -> Dict[str, Any]:
     """``a.b=c`` -> {a: {b: c}}. Traefik reads names in any case, so a later one replaces an earlier one in any case."""
     root: Dict[str, Any] = {}
     for name, value in pairs:
-        parent, key = {"": root}, ""
+        parent = {"": root}
+        key = ""
         for part in name.split("."):
             if not isinstance(parent.get(key), dict):
                 parent[key] = {}

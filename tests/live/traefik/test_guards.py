@@ -88,7 +88,7 @@ def guarded(lab, containers) -> Iterator[dict[str, str]]:
         for name, routers in generated().items():
             for number, (condition, middlewares) in enumerate(routers):
                 # Traefik 3 takes one address for each matcher.
-                either = condition.replace("ClientIP(", "(ClientIP(").replace("`, `", "`) || ClientIP(`") + ")" * bool(condition)
+                either = condition.replace("ClientIP(", "(ClientIP(").replace("`, `", "`) || ClientIP(`") + (")" if condition else "")
                 options = {"rule": f"Host(`{name}.{DOMAIN}`){either}", "priority": str(100 - 10 * number)}
                 options.update({"middlewares": ",".join(middlewares)} if middlewares else {})
                 labels.update({f"traefik.http.routers.{name}-{number}.{key}": value for key, value in options.items()})

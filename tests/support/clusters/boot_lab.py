@@ -227,7 +227,7 @@ class BootLab(HaLab):
     def install_packages(self, name: str, *packages: str) -> str:
         """What apt-get would do. The image has the files, and Debian starts each server that it installs."""
         units = " ".join(boot_image.HELD.get(package, "") for package in packages).strip()
-        return self.shell(name, f"dpkg-query --show {' '.join(packages)}" + f" && systemctl enable --now {units}" * bool(units))
+        return self.shell(name, f"dpkg-query --show {' '.join(packages)}" + (f" && systemctl enable --now {units}" if units else ""))
 
     def _fix(self, name: str) -> str:
         """The doctor fixes one node after the other. No node can have more open files than this machine allows."""

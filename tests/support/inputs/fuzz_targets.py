@@ -38,7 +38,7 @@ from tests.support.dns import dns_stage
 from tests.support.dns.dns_cluster import DNS, Stage
 from tests.support.dns.dns_servers import ZONE, dns_server
 
-PACKAGE, TESTS = Path(osvc_ha.__file__).parent, Path(__file__).parents[2]
+PACKAGE, TESTS = Path(osvc_ha.__file__).parent, Path(__file__).parents[2] / "unit"
 HOST = Host()
 SIGNS = (*"\n\r\t \"'`\\#{}[]()<>:;,.=/*$%&|-\0²٣é\u2028", "\r\n", "0", "1", "-1", "1e999", "nan", "null", "9" * 5000)
 # By annotation: what the other parameters of a parser get.
@@ -194,7 +194,7 @@ PARSERS = {
     "text": _plain(lambda text: decoded(text.encode("utf-16"), True), "machine/whole_files.py"),
     "settings": _plain(_settings, "plugins/terminal/options.py", "haproxy: &a {bind: '*'}\nredis:\n  <<: *a\n  port: !!int 1\n"),
     "snapshot": _plain(
-        lambda text: snapshot.cluster_from_snapshot(parse_json(text, "")), "cluster/snapshot.py", *_samples("../docs/*/cluster.json")
+        lambda text: snapshot.cluster_from_snapshot(parse_json(text, "")), "cluster/snapshot.py", *_samples("../../docs/*/cluster.json")
     ),
     "agent2": _plain(lambda text: v2.cluster_from_v2(parse_json(text, ""), {}, "n1"), "cluster/v2.py", *_samples("cluster/*/v2_flex.json")),
     "agent3": _plain(lambda text: v3.cluster_from_v3(parse_json(text, ""), {}, "n1"), "cluster/v3.py", *_samples("cluster/*/*/dead.json")),

@@ -26,7 +26,7 @@ def until(what, condition, seconds=180):
 
 def plant(lab, names=tuple(PLANTED)):
     def make(name):
-        text = f"[DEFAULT]\n{PLANTED[name]}" + "[sync#i0]\ndisable = true\n" * (lab.agent.version == "2.1")
+        text = f"[DEFAULT]\n{PLANTED[name]}" + ("[sync#i0]\ndisable = true\n" if lab.agent.version == "2.1" else "")
         path, scope = f"prod/svc/{name}", re.search("nodes = (.*)", text)[1].split()
         lab.file(scope[0], f"/root/{name}.conf").write_text(text)
         lab.order(scope[0], "create", path=path, file=f"/root/{name}.conf", values="")

@@ -187,7 +187,7 @@ class SpannedNodes:
 
     def beside(self, container, *argv):
         """The words that run a program of the node in a container's network; without a container, in the node's own."""
-        return f"nsenter -n -t $(docker inspect -f {{{{.State.Pid}}}} {container}) " * bool(container) + shlex.join(map(str, argv))
+        return (f"nsenter -n -t $(docker inspect -f {{{{.State.Pid}}}} {container}) " if container else "") + shlex.join(map(str, argv))
 
     def survey(self, running, names, addresses):
         """Map each caller to who answers at each name, and to the containers that it reaches by address.

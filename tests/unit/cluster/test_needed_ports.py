@@ -201,5 +201,5 @@ def test_a_port_of_traefik_is_left_to_it(make_cluster: Callable[..., Cluster], r
 def test_a_target_port_that_haproxy_cannot_reach_is_named(make_cluster: Callable[..., Cluster], published: str, nodes: str) -> None:
     """With the nodes where that is so. The listener stays as it is."""
     problems = found(make_cluster({"prod/svc/web": run_args(published, target_port="3000")}))
-    assert [one.message.partition("so no HAProxy reaches it on ")[2].partition(";")[0] for one in problems] == [nodes] * bool(nodes)
+    assert [one.message.partition("so no HAProxy reaches it on ")[2].partition(";")[0] for one in problems] == ([nodes] if nodes else [])
     assert not any(one.closes or one.nodes for one in problems)

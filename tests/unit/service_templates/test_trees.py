@@ -167,7 +167,7 @@ def test_a_door_is_checked_as_its_servers_speak(template: Any, tls: bool) -> Non
     found = [one for source in sources_of(owner)[0] for one in listeners_of(source, (), [])]
     cert = "/etc/osvc_ha/credentials/prod.db.pem" if tls and template.name == "redis" else ""
     asks = tls and template.source in ("mongodb-replicaset", "redis-sentinel", "postgres-patroni")
-    assert [(one.check_tls, one.check_cert) for one in found] == [(asks, cert)] * (template.name in DOORS)
+    assert [(one.check_tls, one.check_cert) for one in found] == ([(asks, cert)] if template.name in DOORS else [])
 
 
 CONTAINERS = {
@@ -190,7 +190,7 @@ def test_containers_start_parked_and_one_form_excludes_the_other(template: Any) 
 def test_redis_in_a_container_starts_as_a_replica_of_nobody(template: Any) -> None:
     """Its configuration may say that it is the master, as it was in an earlier life; mongod asks its set."""
     told = {rid: "--replicaof 127.0.0.1 1" in section.get("command", "") for rid, section in template.sections.items()}
-    assert [rid for rid, true in told.items() if true] == ["container#2server"] * (template.source == "redis-sentinel")
+    assert [rid for rid, true in told.items() if true] == (["container#2server"] if template.source == "redis-sentinel" else [])
 
 
 def test_a_missing_or_broken_driver_is_said_on_agent_21(template: Any) -> None:

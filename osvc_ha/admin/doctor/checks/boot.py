@@ -27,7 +27,8 @@ def blackout(facts: Facts) -> Finding:
     if len(agent.members) < 2:
         return ok("not needed: one node")
     section = rejoin_section(agent.kind)
-    changes, said = [], []
+    changes = []
+    said = []
     if dict(section) != dict(agent.rejoin):
         said.append(f"[{REJOIN}] is missing or differs, so the nodes stay frozen after a blackout in which one boots late")
         changes.append(Change(spelled(agent.kind, "cluster_set", *(f"{REJOIN}.{key}={value}" for key, value in section)), shared=True))
@@ -119,7 +120,8 @@ def certificate(facts: Facts) -> Finding:
         return ok("not needed: agent 2.1 joins by the cluster's secret")
     if facts.boot is None or facts.boot.stored_names is None or facts.boot.served_names is None:
         return unknown("system/sec/cert cannot be read")
-    members, stored = set(facts.agent.members), facts.boot.stored_names
+    members = set(facts.agent.members)
+    stored = facts.boot.stored_names
     missing = sorted(members - (stored & facts.boot.served_names))
     if not missing:
         return ok(f"names {', '.join(sorted(members))}")

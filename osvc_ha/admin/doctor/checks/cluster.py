@@ -20,7 +20,8 @@ SUICIDE_3 = 5.0 / 3
 # Beats that may be lost before a peer counts as dead. Both agents' defaults allow three (15 s / 5 s).
 LEAST_BEATS = 3
 # In both agents the newest time stamp wins. Their own loops take about a second.
-SLIGHT, GREAT = 1.0, 5.0
+SLIGHT = 1.0
+GREAT = 5.0
 # Seconds. These timers leave room for nodes that are 500 ms apart, by the rule of `links`.
 # Agent 2.1 keeps its default time-out. When a peer returns, its daemon evaluates every object and asks the container engine, with a lock
 # that the heartbeats need (daemon/monitor.py, merge_rx). That takes 0.4 s on an idle node, and 12 s on one without spare CPU.
@@ -122,7 +123,8 @@ def ready_period(facts: Facts) -> Finding:
     name, ready = min(reported.items(), key=lambda pair: pair[1])
     said = f"{ready:g} s on {name}; a side without quorum crashes {delay:.3g} s after it notices the split"
     command = spelled(agent.kind, "node_set", f"node.ready_period={math.ceil(least)}s")
-    fix, own = f"{command}  # on {name}", [Change(command)] * (reported.get(agent.local, least) < least)
+    fix = f"{command}  # on {name}"
+    own = [Change(command)] if reported.get(agent.local, least) < least else []
     if ready <= delay:
         return fail(f"{said}: until then both sides run the services", fix, *own)
     if ready < least:
@@ -207,7 +209,8 @@ def takeover(facts: Facts) -> Finding:
             "which takes too much CPU for a beat each second",
             "apt-get install -y python3-pycryptodome && om daemon restart  # on one node after the other; then osvc-ha doctor --fix --yes",
         )
-    ready, least = agent.nodes[agent.local].ready or 0.0, ceil(_suicide(agent) + quick.interval)
+    ready = agent.nodes[agent.local].ready or 0.0
+    least = ceil(_suicide(agent) + quick.interval)
     seconds = longest + ready
     said = f"the agent waits {seconds:g} s before it starts the applications of a lost node"
     if seconds <= max(SLOW_TAKEOVER[agent.kind], quick.timeout + least):
@@ -217,7 +220,7 @@ def takeover(facts: Facts) -> Finding:
     timers = ([f"{name}.{timer}={getattr(quick, timer):g}s" for name in slow] for timer in ("interval", "timeout"))
     pause = ceil(max(beat.interval for beat in agent.heartbeats.values())) + SPREAD_SECONDS
     beats = Change(f" && sleep {pause} && ".join(spelled(agent.kind, "cluster_set", *values) for values in timers), shared=True)
-    return advise(said, *[beats] * bool(slow), Change(spelled(agent.kind, "node_set", f"node.ready_period={least}s")))
+    return advise(said, *([beats] if slow else []), Change(spelled(agent.kind, "node_set", f"node.ready_period={least}s")))
 
 
 def frozen(facts: Facts) -> Finding:
@@ -279,12 +282,14 @@ def _suicide(agent: AgentFacts) -> float:
 
 FARTHEST_MS = 250
 # A heartbeat may need a new connection, and TCP repeats a lost request after a second.
-BEAT_TRIPS, REPEAT_SECONDS = 4, 1.0
+BEAT_TRIPS = 4
+REPEAT_SECONDS = 1.0
 
 
 def links(facts: Facts) -> Finding:
     """Nodes may be 250 ms apart. The agent's timers must leave room for that, and for one lost packet."""
-    agent, found = facts.agent, facts.links
+    agent = facts.agent
+    found = facts.links
     if agent is None or found is None:
         return unknown(facts.silence or "not measured")
     if not found.measured:

@@ -87,7 +87,9 @@ def _version(found: Program, program: ProgramKeyword) -> Finding:
 # MongoDB's manual, "TCMalloc Performance Optimization".
 HUGE_PAGES_FROM = (8, 0)
 # Redis needs 10000 clients and 32 files for itself (redis.conf, maxclients). HAProxy needs two for each of up to 20000 connections.
-FEWEST_FILES, MANY_FILES, ENOUGH_FILES = 10032, 40100, 65536
+FEWEST_FILES = 10032
+MANY_FILES = 40100
+ENOUGH_FILES = 65536
 # redis.conf, tcp-backlog.
 BACKLOG = 511
 SOMAXCONN = "net/core/somaxconn"

@@ -17,7 +17,8 @@ INSTALL = "osvc-ha install"
 def installed(facts: Facts) -> Finding:
     """Check the installation. `osvc-ha install` links hooks, templates and drivers (docs/install.md)."""
     if facts.to_install:
-        first, more = facts.to_install[0], len(facts.to_install) - 1
+        first = facts.to_install[0]
+        more = len(facts.to_install) - 1
         return fail(first + (f", and {more} more" if more else ""), INSTALL)
     return ok(f"{STABLE} matches this version")
 

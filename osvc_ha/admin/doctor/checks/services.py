@@ -56,12 +56,14 @@ def node_ports(facts: Facts) -> Finding:
     """Check that only the nodes reach the stores' members, and the ports that containers publish for the ingress."""
     if facts.agent is None:
         return unknown(facts.silence)
-    found, kind = facts.node_ports, facts.agent.kind
+    found = facts.node_ports
+    kind = facts.agent.kind
     if found.mistakes:
         return fail("; ".join(found.mistakes.values()), spelled(kind, "edit", path=min(found.mistakes)))
     if found.error:
         return fail(found.error, "osvc-ha doctor  # again after the change")
-    said, changes = [], []
+    said = []
+    changes = []
     for service in found.unlabelled:
         said.append(f"{service.path} publishes port {' '.join(service.ports)} to everybody, past osvc.l4.allow and ufw")
         changes.append(Change(spelled(kind, "service_set", *service.keywords, path=service.path), shared=True))
@@ -130,7 +132,8 @@ def schedules(facts: Facts) -> Finding:
     late = [run for run in facts.runs if run.at - facts.now > (find_longest_pause(run.schedule) or math.inf) + LATE_SECONDS]
     if not late:
         return ok("each next run is on time")
-    kind, waits = facts.agent.kind, (f"{run.path}: {run.keyword}={run.schedule} runs next in {spoken(run.at - facts.now)}" for run in late)
+    kind = facts.agent.kind
+    waits = (f"{run.path}: {run.keyword}={run.schedule} runs next in {spoken(run.at - facts.now)}" for run in late)
     if kind != "3" or any(run.schedule == add_all_weeks(run.schedule) for run in late):
         return warn("; ".join(waits), f"{spelled(kind, 'restart')}  # after a check of this node's clock")
     commands = (spelled(kind, "service_set", f"{run.keyword}={add_all_weeks(run.schedule)}", path=run.path) for run in late)

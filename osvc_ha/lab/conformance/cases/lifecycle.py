@@ -21,7 +21,8 @@ def start(bench: Bench) -> None:
 
 def start_twice(bench: Bench) -> None:
     """A second start succeeds and changes nothing: the processes, mounts and files stay the same."""
-    before, files = bench.up(), bench.files(bench.subject.restless)
+    before = bench.up()
+    files = bench.files(bench.subject.restless)
     bench.succeed("start", "a second time")
     bench.expect("up", when="after a second start")
     _the_same(bench, before, "a second start")
@@ -67,7 +68,8 @@ def status_while_stopped(bench: Bench) -> None:
 
 def status_changes_nothing(bench: Bench) -> None:
     """A status check of a running resource changes no process and no file."""
-    running, files = bench.up(), bench.files(bench.subject.restless)
+    running = bench.up()
+    files = bench.files(bench.subject.restless)
     for _ in range(2):
         bench.expect("up", when="while it runs")
     _the_same(bench, running, "status")

@@ -17,9 +17,14 @@ from osvc_ha.lab.conformance.subject import Keywords, Place, Subject
 from osvc_ha.lab.process import kill_residents
 from osvc_ha.planner.errors import ApplyError
 
-ZONE, DOMAIN, KEY = "example.com", "ha.example.com", "osvc-ha"
+ZONE = "example.com"
+DOMAIN = "ha.example.com"
+KEY = "osvc-ha"
 # RFC 1035, 4.1.1 and 3.2: a flag, the four bits of what went wrong, a type, a class.
-AUTHORITATIVE, REFUSED, SOA, INTERNET = 0x04, 0x0F, 6, 1
+AUTHORITATIVE = 0x04
+REFUSED = 0x0F
+SOA = 6
+INTERNET = 1
 READY_SECONDS = 20.0
 CONFIG = """server:
     listen: {address}@{port}
@@ -83,7 +88,8 @@ def _serve(place: Place, keywords: Keywords) -> None:
     shutil.rmtree(place.beside, ignore_errors=True)
     (place.beside / "db").mkdir(parents=True)
     secret = base64.b64encode(secrets.token_bytes(32)).decode()
-    host, config = Host(), place.beside / "knot.conf"
+    host = Host()
+    config = place.beside / "knot.conf"
     host.replace(place.beside / "tsig.key", f"hmac-sha256:{KEY}:{secret}\n", 0o600)
     host.replace(place.beside / f"{ZONE}.zone", BEGINNING.format(zone=ZONE))
     text = CONFIG.format(address=place.address, port=place.ports[0], directory=place.beside, key=KEY, secret=secret, zone=ZONE)

@@ -32,7 +32,8 @@ def _keywords(place: Place) -> Keywords:
 
 
 def _prepare(place: Place, keywords: Keywords) -> None:
-    host, data = Host(), place.beside / "etcd"
+    host = Host()
+    data = place.beside / "etcd"
     with_password(place, keywords)
     Processes().end(data)
     host.remove_tree(data)

@@ -58,7 +58,8 @@ def _bare(place: Place) -> None:
 
 @contextlib.contextmanager
 def _unready(place: Place, keywords: Keywords) -> Iterator[Keywords]:
-    folder, programs = place.home / "held", Path(keywords["programs"])
+    folder = place.home / "held"
+    programs = Path(keywords["programs"])
     folder.mkdir()
     for program in programs.iterdir():
         if program.name != "postgres":

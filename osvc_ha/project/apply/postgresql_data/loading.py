@@ -15,7 +15,8 @@ from .script import read_rows, read_statements
 from .servers import DUMP_SETTINGS, Session, attempt, quote_error
 
 # For one round trip. A transaction keeps a lock for each object that it makes.
-MOST_STATEMENTS, MOST_BYTES = 100, 1 << 17
+MOST_STATEMENTS = 100
+MOST_BYTES = 1 << 17
 # These need a newer server, or the owner of something that the administrator has made.
 NEEDLESS = (b"SET transaction_timeout = 0;", b"COMMENT ON EXTENSION ", b"COMMENT ON SCHEMA public ")
 SETTINGS = {**DUMP_SETTINGS, "default_transaction_read_only": "off", "synchronous_commit": "off", "transaction_timeout": "0"}

@@ -62,4 +62,5 @@ def _find_open_quote(line: bytes, quote: bytes) -> bytes:
             place = end + len(quote)
         if not (token := TOKEN.search(line, place)):
             return b""
-        quote, place = token["quote"], token.end()
+        quote = token["quote"]
+        place = token.end()

@@ -19,7 +19,8 @@ from osvc_ha.planner.errors import ApplyError
 from osvc_ha.project.apply.copying import SECONDS, Copying
 
 Session = psycopg.Connection[Any]
-LOGIN_SECONDS, POLL = 30.0, 0.2
+LOGIN_SECONDS = 30.0
+POLL = 0.2
 # So the password is in no argument. After -d, a database's name could be taken for a connection string.
 LOG_IN = 'IFS= read -r PGPASSWORD; export PGPASSWORD PGCLIENTENCODING=UTF8 PGUSER="$1" PGDATABASE="$2"; shift 2; exec "$@"'
 # The dump is written and read with these. With two locales, an amount of money could change its value.
@@ -83,7 +84,8 @@ def connect_as_admin(copying: Copying, database: str, node: str = "") -> Context
 @contextmanager
 def _watch_session(session: Session, host: Host) -> Iterator[None]:
     """Cut the connection at an interruption or at the deadline, because one statement may take hours."""
-    ended, give_up = threading.Event(), host.monotonic() + SECONDS
+    ended = threading.Event()
+    give_up = host.monotonic() + SECONDS
 
     def watch(line: socket.socket) -> None:
         with line, suppress(OSError):

@@ -24,7 +24,8 @@ SET = SQL("SELECT set_config({text}, {value}, true); ALTER DATABASE {database} S
 
 def carry_over(session: Session, old: Survey) -> Iterator[str]:
     """Set what differs, and yield an obstacle for each needed setting that is refused."""
-    now, database = read_settings(session, old), Identifier(session.info.dbname)
+    now = read_settings(session, old)
+    database = Identifier(session.info.dbname)
     for name, value in _list_wanted(old).items():
         # The old server's choice must not weaken the replication.
         is_offered = old.settings[name]["context"] == "user" and name != "synchronous_commit"

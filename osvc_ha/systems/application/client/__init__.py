@@ -46,7 +46,8 @@ from . import given, leftovers, logins, mounted, network
 
 WATCHER = f"{__name__}.watcher"
 PID = "proxy.pid"
-START_SECONDS, END_SECONDS = 30.0, 5.0
+START_SECONDS = 30.0
+END_SECONDS = 5.0
 LONGEST_FILE = 16384
 Do = Callable[[Config, Step, Host], None]
 
@@ -143,7 +144,8 @@ def _remove_file(config: Config, name: str, host: Host) -> None:
 
 def _load(config: Config, step: Step, host: Host) -> None:
     """HAProxy returns when it listens. If it refuses the file, the earlier process goes on."""
-    text, earlier = host.read(config.file(PROXY)) or "", _proxies(config, host)
+    text = host.read(config.file(PROXY)) or ""
+    earlier = _proxies(config, host)
     servers.release(earlier, host)
     argv = [config.haproxy, "-D", "-f", str(config.file(PROXY)), "-p", str(config.file(PID)), "-sf", *map(str, earlier)]
     done = host.run(argv, START_SECONDS)

@@ -33,13 +33,16 @@ from osvc_ha.planner.errors import ApplyError, HaError
 from osvc_ha.systems.application.config import FENCED, Config
 
 LOG = logging.getLogger("osvc_ha.application.fence")
-CALM_SECONDS, SILENT_SECONDS = 1.0, 0.2
-TERM_SECONDS, RECHECK_SECONDS = 1.0, 2.0
+CALM_SECONDS = 1.0
+SILENT_SECONDS = 0.2
+TERM_SECONDS = 1.0
+RECHECK_SECONDS = 2.0
 # For one more question to the daemon, and for the end of the containers.
 MARGIN_SECONDS = 2.5
 # No silence is too short to be a stall of this machine.
 LEAST_SECONDS = 2.0
-STOP_SECONDS, AGAIN_SECONDS = 240.0, 5.0
+STOP_SECONDS = 240.0
+AGAIN_SECONDS = 5.0
 AT_ONCE = 4
 JOB_PREFIX = "application@"
 DUTY_FILE = DIRECTORY / "fence.json"
@@ -75,7 +78,8 @@ class Fence:
     """Watches the daemon for all applications of this node."""
 
     def __init__(self, hosting: Hosting) -> None:
-        self._hosting, self._host = hosting, hosting.host
+        self._hosting = hosting
+        self._host = hosting.host
         self._pulse = Pulse(hosting.host)
         # An earlier node process may have stopped applications.
         self._may_have_fenced = True
@@ -110,7 +114,8 @@ class Fence:
                 self._host.replace(DUTY_FILE, json.dumps(self._duty._asdict()))
 
     def _is_overdue(self) -> bool:
-        config, local = read_node_files(self._host), self._duty.local
+        config = read_node_files(self._host)
+        local = self._duty.local
         return self._pulse.is_overdue(
             lambda announced: max(LEAST_SECONDS, find_earliest_takeover(config, local, announced) - MARGIN_SECONDS)
         )

@@ -35,7 +35,8 @@ def observe(desired: Desired, tried: bool, host: Host) -> Dict[str, Bound]:
         access = desired.accesses.get(binding.name)
         if not binding.login:
             return Bound(silent=find_silence(access.store) if tried and access else "")
-        sec, login = service_login.Sec(binding.sec, host), read_login(binding, host)
+        sec = service_login.Sec(binding.sec, host)
+        login = read_login(binding, host)
         found = Bound(login, {key: sec.read_plain(key) for key in rendering.KEYS})
         try:
             return found._replace(refused=try_login(access, login, host)) if tried and access and login else found
@@ -48,7 +49,8 @@ def observe(desired: Desired, tried: bool, host: Host) -> Dict[str, Bound]:
 def establish(access: Access, login: Login, config: Config, host: Host) -> None:
     """Make a login in the store, try it, and publish it."""
     note(login.password)
-    store, user = access.store, access.binding.user(login.generation)
+    store = access.store
+    user = access.binding.user(login.generation)
 
     def grant() -> None:
         load_dialect(store).grant_login(access, user, login.password, read_admin_password(store, host), host)
@@ -71,7 +73,8 @@ def read_stores(binding: Binding, login: Login, host: Host) -> Tuple[str, ...]:
 
 def retire(access: Access, generation: int, config: Config, host: Host) -> None:
     """End the login of one generation in the store."""
-    store, user = access.store, access.binding.user(generation)
+    store = access.store
+    user = access.binding.user(generation)
 
     def revoke() -> None:
         load_dialect(store).revoke_login(access, user, read_admin_password(store, host), host)
@@ -102,7 +105,8 @@ def publish(access: Access, login: Login, config: Config, host: Host) -> None:
 def _grant(config: Config, step: Step, host: Host) -> None:
     """Two nodes may start at once, so the first password is computed, as that of a store is."""
     access = step.context.accesses[step.on]
-    binding, secret = access.binding, service_login.Sec(access.binding.sec, host).cluster_secret()
+    binding = access.binding
+    secret = service_login.Sec(access.binding.sec, host).cluster_secret()
     first = Login(binding.key, service_login.computed(binding.label, binding.path, step.context.identity, secret))
     establish(access, read_login(binding, host) or first, config, host)
 

@@ -30,9 +30,11 @@ def observe(config: Config, host: Host) -> Optional[Network]:
     if (found.get("Labels") or found.get("labels") or {}).get(LABEL) != config.path:
         return Network("", "", ours=False)
     if "IPAM" in found:
-        subnet, bridge = found["IPAM"]["Config"][0]["Subnet"], f"br-{found['Id'][:12]}"
+        subnet = found["IPAM"]["Config"][0]["Subnet"]
+        bridge = f"br-{found['Id'][:12]}"
     else:
-        subnet, bridge = found["subnets"][0]["subnet"], found["network_interface"]
+        subnet = found["subnets"][0]["subnet"]
+        bridge = found["network_interface"]
     attached = read_interface(_cable(config)) == Interface(bridge, subnet)
     return Network(subnet.rpartition(".")[0], bridge, attached=attached, dns=found.get("dns_enabled", True))
 
@@ -48,7 +50,8 @@ def _digest(config: Config) -> bytes:
 def connect(config: Config, host: Host) -> None:
     """Make the network if it is missing, and the namespace anew. The last command marks the work as complete."""
     prefix, bridge, *_ = observe(config, host) or _create(config, host)
-    cable, name = _cable(config), config.network
+    cable = _cable(config)
+    name = config.network
     _unplug(config, host)
     if not read_interface(bridge):
         # Podman makes its bridge only for the first container. A bridge without an address of its own would take that of a port.
@@ -81,7 +84,8 @@ def _unplug(config: Config, host: Host) -> None:
 
 def disconnect(config: Config, host: Host) -> None:
     """Remove the namespace and the network."""
-    found, engine = observe(config, host), command_of(config.engine, host)
+    found = observe(config, host)
+    engine = command_of(config.engine, host)
     _unplug(config, host)
     if found:
         # Agent 3 unprovisions this resource while the containers still run.

@@ -20,7 +20,8 @@ from osvc_ha.planner.types import Status, System
 from osvc_ha.systems.application.config import Config
 from osvc_ha.systems.application.state import Actual, Desired
 
-EVERY_SECONDS, UNWELL_SECONDS = 60.0, 10.0
+EVERY_SECONDS = 60.0
+UNWELL_SECONDS = 10.0
 Verdict = Tuple[Status, Tuple[str, ...]]
 WELL: Verdict = Status.UP, ()
 
@@ -29,7 +30,9 @@ class Review:
     """Checks one application once a minute, more often while it is not well, and after ``wake``."""
 
     def __init__(self, system: System[Config, Actual, Desired], config: Config, hosting: Hosting) -> None:
-        self._system, self._config, self._hosting = system, config, hosting
+        self._system = system
+        self._config = config
+        self._hosting = hosting
         self._woken = threading.Event()
         self._is_ended = False
         # What the agent was told last; None while it has to be told again.
@@ -52,13 +55,16 @@ class Review:
             self._woken.clear()
             if self._is_ended:
                 return
-            told, self._told = self._told, None
+            told = self._told
+            self._told = None
             with suppress(HaError):
                 self._told = self._tell_agent(told)
             pause = EVERY_SECONDS if self._told == WELL else UNWELL_SECONDS
 
     def _tell_agent(self, told: Optional[Verdict]) -> Optional[Verdict]:
-        cluster, path, host = self._hosting.feed.read_recent(), self._config.path, self._hosting.host
+        cluster = self._hosting.feed.read_recent()
+        path = self._config.path
+        host = self._hosting.host
         service = cluster.object(path)
         instance = service.instances.get(cluster.local)
         # The agent evaluates at the end of its own action.

@@ -25,7 +25,8 @@ from .stops import remove_stopped_container
 LOG = logging.getLogger("osvc_ha.application.standby")
 # After a change, the agent's own starts get the CPU first.
 PAUSE_SECONDS = 5.0
-AGAIN_SECONDS, RESYNC_SECONDS = 60.0, 600.0
+AGAIN_SECONDS = 60.0
+RESYNC_SECONDS = 600.0
 
 
 def is_standby(service: Object, cluster: Cluster) -> bool:
@@ -40,14 +41,17 @@ class Standbys:
     """Prepares each standby instance once, and again when its config has changed, or a network has gone."""
 
     def __init__(self, system: System[Config, Actual, Desired], hosting: Hosting) -> None:
-        self._system, self._hosting, self._host = system, hosting, hosting.host
+        self._system = system
+        self._hosting = hosting
+        self._host = hosting.host
         # Path -> what it was prepared for, and when it is due again (Host.monotonic).
         self._prepared: Dict[str, Tuple[object, float]] = {}
         self._failures: Dict[str, str] = {}
 
     def run(self) -> None:
         """Work until the node process ends."""
-        changed, ended = threading.Event(), self._hosting.ended
+        changed = threading.Event()
+        ended = self._hosting.ended
         ended.then(changed.set)
         with self._hosting.feed.waking(changed.set, lambda cluster: (cluster.objects, self._hosting.feed.engine.losses)):
             while not ended.wait(PAUSE_SECONDS):

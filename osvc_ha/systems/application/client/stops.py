@@ -26,7 +26,9 @@ from osvc_ha.systems.application.config import FENCED, Config
 from osvc_ha.systems.application.state import STARTING
 
 # The engine notices the end of a process after us, and records the event `stop` after that.
-NOTICE_SECONDS, EVENT_SECONDS, EVERY = 10.0, 2.0, 0.1
+NOTICE_SECONDS = 10.0
+EVENT_SECONDS = 2.0
+EVERY = 0.1
 COMMAND_SECONDS = 15.0
 AGAIN_SECONDS = 5.0
 DOCKER = "docker"

@@ -89,9 +89,13 @@ class Container:
     def _note_state(self, found: Any, config: Config, host: Host) -> None:
         if not found:
             return
-        state, networks = found["State"], found["NetworkSettings"].get("Networks") or {}
+        state = found["State"]
+        networks = found["NetworkSettings"].get("Networks") or {}
         if state["Pid"] not in (0, self.pid):
-            self.since, self.passed, self.misses, self.excused = host.monotonic(), False, 0, 0.0
+            self.since = host.monotonic()
+            self.passed = False
+            self.misses = 0
+            self.excused = 0.0
         self.pid, self.own_health = state["Pid"], (state.get("Health") or {}).get("Status", "")
         self.address = networks.get(config.network, {}).get("IPAddress") or "127.0.0.1"
 
@@ -131,7 +135,8 @@ class Retried:
             self.verdict = f"{self.rid} has no container; see `om {short(config.path)} logs`"
             return False
         if found["Id"] != self.identity:
-            self.identity, self.restarts = found["Id"], 0
+            self.identity = found["Id"]
+            self.restarts = 0
         state = found["State"]
         self.pid, code = state.get("Pid", 0), 0 if state.get("Running") else state.get("ExitCode", 0)
         self.verdict = f"{self.rid} has ended with exit code {code}" if code else HEALTHY
@@ -162,8 +167,11 @@ class Watcher:
         self._resolvers = resolvers
         self._adjusted: Dict[str, int] = {}
         self._described: Dict[str, Any] = {}
-        self._config, self._host, self._retried = config, hosting.host, retried
-        self._feed, self._ended = hosting.feed, hosting.ended
+        self._config = config
+        self._host = hosting.host
+        self._retried = retried
+        self._feed = hosting.feed
+        self._ended = hosting.ended
         self._containers = [Container(rid, name, rid == min(names) and config.health != NONE) for rid, name in names.items()]
         self._failures: List[float] = []
         self._stops = Stops(config, [*names, *(container.rid for container in retried)], hosting)
@@ -264,7 +272,9 @@ class Watcher:
         return cluster.restarts(path) and not cluster.object(path).instances[cluster.local].state.endswith("ing")
 
     def _replace(self, container: Container, why: str, cluster: Cluster) -> None:
-        config, host, now = self._config, self._host, self._host.monotonic()
+        config = self._config
+        host = self._host
+        now = self._host.monotonic()
         self._failures = [*(moment for moment in self._failures if now - moment < WINDOW_SECONDS), now]
         container.excused = now + RESTART_SECONDS
         heir = next(iter(cluster.standbys(config.path, after=cluster.local)), "")

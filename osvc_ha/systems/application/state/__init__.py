@@ -14,7 +14,8 @@ from osvc_ha.planner.types import Verb
 from osvc_ha.systems.application.config import STARTED, Config
 
 # What the watcher writes, unless it writes why a container is not healthy.
-HEALTHY, STARTING = "healthy", "starting"
+HEALTHY = "healthy"
+STARTING = "starting"
 # A file's text, and its mode, user id and group id.
 Installed = Tuple[str, Tuple[int, int, int]]
 

@@ -22,7 +22,8 @@ from . import Actual, Desired, Network
 
 KEYS = ("host", "port", "user", "password", "database", "uri")
 # The last number of an address. Containers get those below FIRST.
-GATEWAY, FIRST = 1, 128
+GATEWAY = 1
+FIRST = 128
 TWO_OKS = b"+OK\r\n+OK\r\n"
 LOGIN = rf"""-- Logs a client in to Redis before its first command, and hides the two answers.
 core.register_action("log_in", {{"tcp-req"}}, function(txn, user, password, database)
@@ -64,7 +65,9 @@ def published(access: Access, login: Login, config: Config) -> Dict[str, str]:
 
 def files(actual: Actual, desired: Desired) -> Dict[str, str]:
     """Map each file of the application and of the proxy to its text. Every binding has its login by now."""
-    config, found, variables = desired.config, {}, {}
+    config = desired.config
+    found = {}
+    variables = {}
     logins = {name: bound.login for name, bound in actual.bound.items() if bound.login}
     for name, access in desired.with_login.items():
         own = values(access, logins[name], access.store.at) if config.engine == NONE else published(access, logins[name], config)
@@ -82,7 +85,7 @@ def files(actual: Actual, desired: Desired) -> Dict[str, str]:
         lines = (
             line for name, access in desired.accesses.items() for line in _listen(access, logins.get(name), addresses[name], prefix, config)
         )
-        found.update({LUA: LOGIN, PROXY: HEAD.format(lua=f"    lua-load {config.file(LUA)}\n" * lua) + "\n".join((*lines, ""))})
+        found.update({LUA: LOGIN, PROXY: HEAD.format(lua=(f"    lua-load {config.file(LUA)}\n" if lua else "")) + "\n".join((*lines, ""))})
     return found
 
 

@@ -42,7 +42,8 @@ class Cloudflare:
 
     def listing(self, wanted: Wanted = nothing) -> Listing:
         """Return the whole zone. ObserveError contains the question, the answer, and what to do."""
-        fresh, self._fresh_until = self._fresh_until, 0.0
+        fresh = self._fresh_until
+        self._fresh_until = 0.0
         if self._seen is not None and self.host.now() <= fresh:
             return self._seen
         try:
@@ -124,7 +125,8 @@ class Cloudflare:
         """Return every record once. If the zone changes while its pages are read, it is read again: a record could be missing."""
         for _ in range(LOOKS):
             rows: dict[str, dict[str, Any]] = {}
-            page, totals = 1, [1]
+            page = 1
+            totals = [1]
             while (page - 1) * PAGE < totals[-1]:
                 reported = self.calls.get(f"zone {self.config.zone}: listing its records", READ, _page(zone, page))
                 rows.update((row["id"], row) for row in reported["result"])

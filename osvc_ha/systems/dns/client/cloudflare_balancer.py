@@ -37,7 +37,8 @@ class Balancers:
 
     def look(self) -> list[Record]:
         """Return every load balancer of the zone as a record, ours with origins and monitor. This costs three calls."""
-        zone, account = self.memory.zone().ident, self._account()
+        zone = self.memory.zone().ident
+        account = self._account()
 
         def balancers(client: Any) -> Any:
             return client.load_balancers.with_streaming_response.list(zone_id=zone)

@@ -131,7 +131,8 @@ class Batches:
 
     def _sent(self, changes: list[Change]) -> None:
         what = f"zone {self.memory.config.zone}: writing {len(changes)} records" if len(changes) > 1 else f"writing {changes[0].record}"
-        given, zone = batch_of(changes, self.mark), self.memory.zone().ident
+        given = batch_of(changes, self.mark)
+        zone = self.memory.zone().ident
 
         def ask(client: Any) -> Any:
             # Passed as the raw body: the SDK would match each record against 21 types, which takes 1.5 ms per record.
@@ -155,7 +156,9 @@ class Batches:
                     return
 
     def _called(self, change: Change) -> Optional[dict[str, Any]]:
-        what, ident, zone = f"{change.do.value} {change.record}", ident_of(change), self.memory.zone().ident
+        what = f"{change.do.value} {change.record}"
+        ident = ident_of(change)
+        zone = self.memory.zone().ident
 
         def ask(client: Any) -> Any:
             records = client.dns.records.with_streaming_response

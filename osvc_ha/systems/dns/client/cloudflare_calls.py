@@ -227,12 +227,14 @@ class Calls:
         import cloudflare
 
         if self._client is None or token != self._token:
-            url, seconds = self.config.api_url, self.config.timeout
+            url = self.config.api_url
+            seconds = self.config.timeout
             link = cloudflare.DefaultHttpxClient(base_url=url, timeout=seconds, verify=_trusted())
             client = cloudflare.Cloudflare(api_token=token, base_url=url, timeout=seconds, max_retries=0, http_client=link)
             # The SDK reads these from the environment, and would send them in place of the token.
             client.api_key = client.api_email = client.user_service_key = None
-            self._client, self._token = client, token
+            self._client = client
+            self._token = token
         return self._client
 
     def _read_token(self) -> str:

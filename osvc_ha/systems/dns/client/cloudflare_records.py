@@ -18,7 +18,8 @@ MARK = "osvc-ha:"
 # The lowest limit of all plans (developers.cloudflare.com/dns/manage-dns-records/reference/record-attributes). Tags would be the
 # natural mark, but a free zone does not support them (error 9300).
 LONGEST_COMMENT = 100
-OURS, FOREIGN = Owner.OURS, Owner.FOREIGN
+OURS = Owner.OURS
+FOREIGN = Owner.FOREIGN
 PROXIABLE = frozenset({"A", "AAAA", "CNAME"})
 
 
@@ -58,7 +59,9 @@ class Reading:
         others: list[Record] = []
         kept: dict[str, Tuple[str, Any, Record]] = {}
         for row in rows:
-            ident, modified, comment = row["id"], row.get("modified_on"), row.get("comment")
+            ident = row["id"]
+            modified = row.get("modified_on")
+            comment = row.get("comment")
             known = self._known.get(ident)
             if known is None or not modified or known[0] != modified or known[1] != comment:
                 known = (modified or "", comment, record_of(row, self.mark))

@@ -17,9 +17,12 @@ from osvc_ha.systems.dns.config import Config
 
 from .cloudflare_calls import Calls
 
-ENTERPRISE, LOWEST_TTL_ENTERPRISE, LOWEST_TTL = "enterprise", 30, 60
+ENTERPRISE = "enterprise"
+LOWEST_TTL_ENTERPRISE = 30
+LOWEST_TTL = 60
 # Cloudflare serves an active zone. The others take records, and are served once the domain's name servers are Cloudflare's.
-ACTIVE, WAITING = "active", ("pending", "initializing")
+ACTIVE = "active"
+WAITING = ("pending", "initializing")
 # Seconds after which the zone is looked up again: the domain may have moved to another account.
 ASKED_AGAIN = 3600.0
 

@@ -86,9 +86,11 @@ class Zone:
         return Listing(tuple(ours), tuple(others), notes=(*self.notes, *self._left(cluster_id)))
 
     def _tell(self, key: Key, cluster_id: str) -> Listed:
-        values, reported = self.rrsets[key], self.reported.get(key)
+        values = self.rrsets[key]
+        reported = self.reported.get(key)
         if reported is None or reported.values is not values or reported.mark is not self.rrsets.get(reported.mark_key):
-            owner, mark_key = self.owner(key, cluster_id) or Owner.FOREIGN, self.mark_of(key)
+            owner = self.owner(key, cluster_id) or Owner.FOREIGN
+            mark_key = self.mark_of(key)
             records = tuple(Record(*key, value, ttl, owner=owner) for value, ttl in sorted(self.canonical(key).items()))
             reported = self.reported[key] = Listed(values, mark_key, self.rrsets.get(mark_key), owner, records)
         return reported
@@ -160,7 +162,8 @@ def lines_of(message: dns.message.Message) -> Iterator[Line]:
     import dns.rdatatype
 
     for rrset in message.answer:
-        name, type = rrset.name.to_text(omit_final_dot=True).lower(), dns.rdatatype.to_text(rrset.rdtype)
+        name = rrset.name.to_text(omit_final_dot=True).lower()
+        type = dns.rdatatype.to_text(rrset.rdtype)
         for rdata in rrset:
             yield Line(name, type, rrset.ttl, rdata.to_text())
 

@@ -89,7 +89,9 @@ class Rfc2136:
             failed = self._send(by_name(edits), alone)
             if not failed:
                 break
-            zone, edits, last = self._look(), [], alone or turn == ROUNDS - 1
+            zone = self._look()
+            edits = []
+            last = alone or turn == ROUNDS - 1
             for batch, error in failed:
                 left = self._left(batch, zone, refused)
                 denied = isinstance(error, Answered) and not error.somebody_wrote

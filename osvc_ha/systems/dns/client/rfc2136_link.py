@@ -272,7 +272,8 @@ class Wire:
         except dns.exception.TooBig as error:
             raise Answered("TOOBIG", f"cannot {do}: one name with its values is over 64 KiB, the maximum of a DNS message") from error
         self._send(struct.pack("!H", len(wire)) + wire, do)
-        context, done = None, False
+        context = None
+        done = False
         while not done:
             wire = self._receive(min(give_up, end), do)
             answer = self._read(wire, message, key, context, do)
@@ -281,7 +282,8 @@ class Wire:
             code = dns.rcode.to_text(answer.rcode())
             if code not in fine:
                 raise refusal(code, self.where, do, self._key_words)
-            context, done = answer.tsig_ctx, last(answer)
+            context = answer.tsig_ctx
+            done = last(answer)
             # In a transfer, only the first and the last message have to be signed (RFC 8945 5.3.1).
             if key is not None and not answer.had_tsig and (done or context is None):
                 raise Answered("UNSIGNED", f"{self.where} {UNSIGNED.format(key=self._key_words)}")
@@ -327,7 +329,8 @@ class Wire:
 
         if isinstance(error, (dns.tsig.PeerBadTime, dns.tsig.BadTime)):
             signed = dns.message.from_wire(wire, keyring=False, xfr=True, multi=True).tsig
-            ours, theirs = time.time(), None
+            ours = time.time()
+            theirs = None
             if signed is not None:
                 # RFC 8945 5.2.3: Other Data has the server's clock, and Time Signed repeats ours.
                 other = bytes(signed[0].other)

@@ -102,7 +102,8 @@ def _edit(key: Key, group: Sequence[Change], zone: Zone) -> Edit:
 
 def somebody_wrote(edit: Edit, zone: Zone) -> str:
     """Return the message for an edit whose RRset has changed in the meantime."""
-    now, was = ", ".join(zone.values(edit.key)) or "deleted", ", ".join(edit.before) or "missing"
+    now = ", ".join(zone.values(edit.key)) or "deleted"
+    was = ", ".join(edit.before) or "missing"
     whose = "" if zone.values(edit.mark_key) == edit.marks else f"; its mark is {', '.join(zone.values(edit.mark_key)) or 'deleted'}"
     return f"{edit.key[1]} {edit.key[0]} was changed by somebody else: it was {was}, now it is {now}{whose}; the next run plans again"
 
@@ -110,7 +111,8 @@ def somebody_wrote(edit: Edit, zone: Zone) -> str:
 def _refusal(key: Key, group: Sequence[Change], zone: Zone, cluster_id: str, edited: Set[str]) -> str:
     """Return why this RRset must not be changed; "" when it may be."""
     name, type = key
-    owner, there = zone.owner(key, cluster_id), ", ".join(zone.canonical(key))
+    owner = zone.owner(key, cluster_id)
+    there = ", ".join(zone.canonical(key))
     if name != zone.name and not name.endswith(f".{zone.name}"):
         return f"{type} {name}: is not in the zone {zone.name}"
     if in_registry(name, zone.name):
@@ -153,7 +155,8 @@ def messages(groups: Sequence[List[Edit]], zone: str, cluster_id: str) -> Iterat
         more = sum(_size(edit, zone) for edit in group)
         if edits and size + more > ROOM:
             yield edits, _message(edits, zone, cluster_id)
-            edits, size = [], 0
+            edits = []
+            size = 0
         edits = edits + group
         size += more
     if edits:

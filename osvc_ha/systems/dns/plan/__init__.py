@@ -56,7 +56,8 @@ def facts(actual: Actual, desired: Desired) -> Facts:
     """Return where the zone is, and how many of its records belong to this cluster."""
     if actual.listing is None:
         return ()
-    config, listing = desired.config, actual.listing
+    config = desired.config
+    listing = actual.listing
     names = {record.name for record in listing.ours}
     where = config.server or config.provider
     return (("zone", f"{config.zone} at {where}"), ("records", f"{len(listing.ours)} owned by this cluster, for {len(names)} names"))
@@ -145,7 +146,8 @@ __all__ = ["Outlook", "desired", "facts", "guard", "keys_wanted", "notes", "outl
 
 def plan(actual: Actual, desired: Desired) -> Plan:
     """Return the steps of a verb. START and FOLLOW change the zone."""
-    config, verb = desired.config, desired.verb
+    config = desired.config
+    verb = desired.verb
     if verb is Verb.PROVISION:
         return ()
     if verb in (Verb.STOP, Verb.UNPROVISION):

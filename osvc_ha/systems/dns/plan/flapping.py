@@ -14,7 +14,8 @@ from osvc_ha.planner.types import Step
 from osvc_ha.systems.dns.state import Actual, Turn
 from osvc_ha.systems.dns.state.wanted import Desired
 
-NODE, INGRESS = "node:", "ingress:"
+NODE = "node:"
+INGRESS = "ingress:"
 Memory = Mapping[str, Turn]
 
 

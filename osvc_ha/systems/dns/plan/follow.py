@@ -71,7 +71,8 @@ def _blocking(draft: Draft, record: Record, held: Tuple[Record, ...]) -> Optiona
 
 def _cut_off(draft: Draft, name: str) -> Optional[Record]:
     """Return a delegation (NS) at or above the name, or a DNAME above it: resolvers would not see a record written there."""
-    zone, level = draft.desired.config.zone, name
+    zone = draft.desired.config.zone
+    level = name
     while level != zone and "." in level:
         for other in draft.others.get(level, ()):
             if other.type == "NS" or (other.type == "DNAME" and level != name):
@@ -173,7 +174,8 @@ def _changes(draft: Draft) -> Tuple[Reasoned, ...]:
 
 
 def _unasked(draft: Draft, key: Key, lists: _Lists) -> None:
-    config, name = draft.desired.config, key[0]
+    config = draft.desired.config
+    name = key[0]
     what = f"{name} {'/'.join(sorted({record.type for record in draft.held(key)}))} is no longer requested"
     if config.policy != "sync":
         draft.note(f"{what}; it stays (policy=sync would delete it)")

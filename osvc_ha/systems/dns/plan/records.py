@@ -94,7 +94,8 @@ def fill(draft: Draft) -> None:
 
 
 def _entry(draft: Draft, want: Want) -> Entry:
-    config, now = draft.desired.config, draft.actual.now
+    config = draft.desired.config
+    now = draft.actual.now
     entry = Entry(want.name, ADDRESS, want.kind, whole=want.whole)
     if want.wildcard_of and is_gone(draft.memory, want.wildcard_of, now, config.grace):
         if not any(draft.desired.alive.values()):
@@ -141,7 +142,8 @@ def _ingress(draft: Draft, want: Want) -> Tuple[str, ...]:
 
     A node that has just returned waits, unless its address is still published or no other node is left.
     """
-    config, now = draft.desired.config, draft.actual.now
+    config = draft.desired.config
+    now = draft.actual.now
     settled = [node for node in draft.desired.ingress if is_settled(draft.memory, node, now, config.settle)]
     if len(settled) == len(draft.desired.ingress):
         return draft.desired.ingress
@@ -268,7 +270,8 @@ def fill_seeds(draft: Draft) -> None:
 
 
 def _fill(draft: Draft, seed: Seedlist) -> None:
-    domain, ttl = draft.desired.config.domain, draft.ttl(draft.desired.config.mongo_ttl)
+    domain = draft.desired.config.domain
+    ttl = draft.ttl(draft.desired.config.mongo_ttl)
     host = absolute(seed.name, domain)
     if is_wildcard(host) or not is_below(host, domain):
         raise ConfigError(f"{host} is not a name below {domain}; choose another")

@@ -142,7 +142,8 @@ class Inquiry:
     def evidence(self) -> Evidence:
         """Read the evidence as it is now."""
         case = self._case
-        disk, trouble = self._disk(), ""
+        disk = self._disk()
+        trouble = ""
         cluster: Optional[Cluster] = None
         fenced: Noted = frozenset()
         ours: Noted = frozenset()

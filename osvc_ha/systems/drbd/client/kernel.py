@@ -73,7 +73,8 @@ def look_at_kernel(
     proc: the text of /proc/drbd. states: for a step, of a resource that was looked at before. ObserveError when its role is unknown.
     """
     last = memory(config, host)
-    shown, doubt = last.shown if last.role_only and not states else None, ""
+    shown = last.shown if last.role_only and not states else None
+    doubt = ""
     last.role_only = False
     if not versions.loaded:
         # drbdsetup would load the module.

@@ -34,7 +34,8 @@ class Fenced:
 
     def __init__(self, resource: str, host: Host, directory: Optional[Path] = None) -> None:
         folder = directory or NOTES
-        self._file, self._lock = folder / f"{resource}.fenced", folder / f"{resource}.lock"
+        self._file = folder / f"{resource}.fenced"
+        self._lock = folder / f"{resource}.lock"
         self._host = host
 
     def read(self) -> Noted:

@@ -51,7 +51,8 @@ def dump(config: Config, proc: str, host: Host) -> Completed:
 
 
 def _kept_or_new(config: Config, proc: str, host: Host) -> Completed:
-    file, grounds = Path(config.runtime_dir) / NAME, _grounds(config, proc, host)
+    file = Path(config.runtime_dir) / NAME
+    grounds = _grounds(config, proc, host)
     kept = _private(file) if grounds else ""
     if grounds and kept.startswith(grounds):
         return Completed(0, kept[len(grounds) :], "")
@@ -135,7 +136,8 @@ def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
 
 def look(config: Config, local: str, host: Host, states: bool = False) -> Actual:
     """Read the same for a step that waits. states: only what changes by itself."""
-    doubts, marks = Doubts(), Marks(config, host)
+    doubts = Doubts()
+    marks = Marks(config, host)
     # Read before the kernel is asked, so that a mark is removed only if it is older than the kernel's answer.
     mark = doubts.ask(marks.split)
     proc = host.read(kernel.PROC) or ""
@@ -194,9 +196,11 @@ def _configuration(config: Config, proc: str, host: Host, again: bool) -> Tuple[
         return last.files[1:]
     done = dump(config, proc, host)
     if done.code:
-        found, trouble = None, "" if NO_RESOURCES in done.words else message(done)
+        found = None
+        trouble = "" if NO_RESOURCES in done.words else message(done)
     else:
-        found, trouble = parse_dump(done.out, config.res), ""
+        found = parse_dump(done.out, config.res)
+        trouble = ""
     last.files = (host.monotonic(), found, trouble)
     return found, trouble
 

@@ -80,7 +80,8 @@ def _opened(device: str) -> int:
 
 
 def _copy(source: int, sink: int, size: int, tell: SaveProgress) -> int:
-    kept, at = 0, 0
+    kept = 0
+    at = 0
     # O_DIRECT needs memory that is aligned to a page, which mmap gives.
     with mmap.mmap(-1, CHUNK) as buffer:
         zeros = bytes(CHUNK)
@@ -168,7 +169,8 @@ def given(words: Sequence[str]) -> Tuple[Optional[Generations], ...]:
 
 def _questions(config: Config, actual: Actual, node: str, peer: str) -> str:
     """Return one shell command. A mark precedes each answer, because a login shell may print other text."""
-    res, lines = config.res, [f"echo @events; {config.drbdsetup} events2 --now --statistics {config.res}"]
+    res = config.res
+    lines = [f"echo @events; {config.drbdsetup} events2 --now --statistics {config.res}"]
     for number, disk in _disks(actual, node):
         # DRBD 9 keeps identifiers for each peer.
         of = f"{res}:{peer}/{number}" if actual.versions.nine else f"{res}/{number}"
@@ -225,12 +227,17 @@ class Resolver:
     """One run on the victim."""
 
     def __init__(self, config: Config, actual: Actual, keep: str, remote: str, tell: Tell, host: Host) -> None:
-        self._config, self._actual, self._keep, self._remote = config, actual, keep, remote
-        self._tell, self._host = tell, host
+        self._config = config
+        self._actual = actual
+        self._keep = keep
+        self._remote = remote
+        self._tell = tell
+        self._host = host
 
     def do(self, step: Step, victim: Side) -> List[str]:
         """Return one step; sentences about it. ApplyError with the program's message."""
-        config, host = self._config, self._host
+        config = self._config
+        host = self._host
         if step.do == "demote":
             demote(config, step, host)
         elif step.do == "disconnect":
@@ -247,7 +254,8 @@ class Resolver:
         return []
 
     def _save(self, directory: Path, victim: Side) -> List[str]:
-        resource, configured = self._actual.resource, self._actual.configured
+        resource = self._actual.resource
+        configured = self._actual.configured
         assert resource is not None and configured is not None
         here = next(host for host in configured.hosts if host.host == self._actual.local)
         stamp = datetime.fromtimestamp(self._host.now(), timezone.utc).strftime("%Y%m%dT%H%M%SZ")

@@ -49,7 +49,8 @@ class Eyes:
         text = self._host.read(self._snapshot)
         now = time.monotonic()
         if text != self._text:
-            self._text, self._written = text, now
+            self._text = text
+            self._written = now
         if self._written is None:
             raise ObserveError(f"{self._snapshot}: not replaced since this command began")
         if now - self._written > STALE:
@@ -96,7 +97,8 @@ def testify(eyes: Eyes, fenced: Fenced, peer: str, by: str, lineage: Lineage, no
     while True:
         cluster = eyes.insist(give_up)
         alive = cluster.alive()
-        hears_peer, hears_us = peer in alive, by in alive
+        hears_peer = peer in alive
+        hears_us = by in alive
         agrees = hears_us and not hears_peer
         if agrees or time.monotonic() >= give_up or is_fenced(fenced.read(), by, lineage):
             noted = agrees and note and fenced.add(peer, by, lineage)

@@ -114,7 +114,8 @@ def testify(resource: str, peer: str, by: str, lineage: str, seconds: float, not
     from osvc_ha.systems.drbd.state.metadata import Lineage
 
     host = Host()
-    eyes, kept = witness.Eyes(snapshot, host), Fenced(resource, host, notes)
+    eyes = witness.Eyes(snapshot, host)
+    kept = Fenced(resource, host, notes)
     click.echo(witness.written(witness.testify(eyes, kept, peer, by, Lineage.of(lineage), note, seconds, host)))
 
 

@@ -52,7 +52,8 @@ def command(
     config = config_of(res)
     actual = with_holders(look(config, local, host), host)
     other = _other(actual, keep, res)
-    ours, theirs = look_here(config, actual, other, host), look_there(config, actual, other, remote, host)
+    ours = look_here(config, actual, other, host)
+    theirs = look_there(config, actual, other, remote, host)
     if peer_gi:
         theirs = replace(theirs, generations=given(peer_gi))
     _show(ours, theirs, keep)

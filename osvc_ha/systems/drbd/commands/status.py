@@ -51,7 +51,9 @@ def command(ctx: click.Context, resources: tuple[str, ...], form: str, watch: bo
 
 
 def _look(names: Tuple[str, ...], config_dir: str, host: Host) -> Rows:
-    local, worst, rows = local_name(), 0, []
+    local = local_name()
+    worst = 0
+    rows = []
     for name in names or _names(config_dir, host):
         config = config_of(name, config_dir=config_dir)
         try:

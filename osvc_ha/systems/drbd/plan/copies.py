@@ -137,7 +137,8 @@ def verify_result(actual: Actual) -> str:
     """Return the result after a verify, in one sentence; it begins with ``identical`` when the copies are."""
     resource = actual.resource
     assert resource is not None
-    name, count = resource.name, differing(resource)
+    name = resource.name
+    count = differing(resource)
     if not count:
         return f"identical: both copies of {name} hold the same data"
     stale = next((peer.name for peer in resource.peers if peer.connected), "the peer") if resource.primary else actual.local

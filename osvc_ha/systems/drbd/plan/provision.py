@@ -54,7 +54,8 @@ def plan_provision(actual: Actual, desired: Desired) -> Plan:
 
 def _bring_up(actual: Actual, desired: Desired, rewritten: bool) -> Plan:
     """rewritten: the .res is written first, so the disk may be another one than was looked at."""
-    res, steps = desired.config.res, []
+    res = desired.config.res
+    steps = []
     if _half_up(actual):
         steps.append(Step("down", res, f"{res} is up on {actual.local} without its disk, which has no metadata yet"))
     if actual.resource is None or _half_up(actual):

@@ -92,7 +92,9 @@ def config_refusal(actual: Actual, desired: Desired) -> str:
 
 def protection_refusal(actual: Actual, desired: Desired) -> str:
     """Return why two nodes could write at the same time after a promotion, or "". Both the files and the kernel are checked."""
-    config, configured, running = desired.config, actual.configured, actual.running
+    config = desired.config
+    configured = actual.configured
+    running = actual.running
     if configured is None:
         return ""
     if configured.two_primaries or (running is not None and running.two_primaries):
@@ -178,7 +180,8 @@ def _quorum_notes(actual: Actual, configured: Configured) -> Tuple[str, ...]:
 
 def _differences(actual: Actual, desired: Desired) -> Tuple[str, ...]:
     """Between the kernel and the file: an edit that was never applied, or a change by hand."""
-    configured, running = actual.configured, actual.running
+    configured = actual.configured
+    running = actual.running
     if configured is None or running is None:
         return ()
     res = desired.config.res

@@ -163,7 +163,8 @@ def steps(actual: Actual, keep: str, way: Way, save: str, keep_waits: bool) -> P
     """
     resource = actual.resource
     assert resource is not None
-    name, local = resource.name, actual.local
+    name = resource.name
+    local = actual.local
     found = []
     if resource.primary:
         minors = " ".join(str(volume.minor) for volume in resource.volumes)

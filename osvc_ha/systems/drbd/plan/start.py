@@ -62,12 +62,14 @@ def write_config(actual: Actual, desired: Desired) -> Optional[Step]:
 
 def attach_file(actual: Actual, desired: Desired) -> Plan:
     """Return the steps that turn disk_file into the disk. Only a provision makes a missing file."""
-    config, backing = desired.config, actual.backing
+    config = desired.config
+    backing = actual.backing
     if backing is None or backing.attached == config.disk_file:
         return ()
     if backing.attached:
         return (resolve(desired, f"{config.disk} is in use for {backing.attached}; choose another loop device"),)
-    attach, missing = Step("attach", config.disk, f"{config.disk} does not show {config.disk_file}"), f"{config.disk_file} does not exist"
+    attach = Step("attach", config.disk, f"{config.disk} does not show {config.disk_file}")
+    missing = f"{config.disk_file} does not exist"
     if backing.exists:
         return (attach,)
     if desired.verb is Verb.PROVISION:
@@ -162,5 +164,6 @@ def _obstacle(actual: Actual, desired: Desired) -> str:
 
 def _mark_refusal(actual: Actual, desired: Desired) -> str:
     """After a reboot only the mark knows of a split brain, and the agent would bring the resource up and promote it at once."""
-    res, mark = desired.config.res, actual.split
+    res = desired.config.res
+    mark = actual.split
     return marked(mark, res, f"run drbdadm up {res} by hand, then") if mark is not None and mark.known else ""

@@ -86,7 +86,8 @@ def _peer_notes(actual: Actual, resource: Resource, peer: Peer) -> List[str]:
 
 def facts(actual: Actual, desired: Desired) -> Facts:
     """Return the role, disks, each peer, and what protects against a split brain."""
-    resource, configured = actual.resource, actual.configured
+    resource = actual.resource
+    configured = actual.configured
     if resource is None:
         return (("role", "not in the kernel"),)
     found = [("role", resource.role)]

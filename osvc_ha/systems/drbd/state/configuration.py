@@ -40,7 +40,8 @@ def parse_tree(text: str, source: str) -> Section:
     ObserveError when the grammar is another; source: the program, for the message.
     """
     root = Section()
-    stack, words = [root], []
+    stack = [root]
+    words = []
     for token, quoted in _tokens(text, source):
         if quoted or token not in "{};":
             words.append(token)

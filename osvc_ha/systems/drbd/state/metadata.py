@@ -19,7 +19,8 @@ LINE = re.compile(r"(?:[0-9A-F]{16}:){4}[01](?::[01])*(?::.*)?\Z")
 JUST_CREATED = "0000000000000004"
 NOTHING = f"{0:016X}"
 BLOCK = 4096
-EXT_AT, EXT_MAGIC = 1024, b"\x53\xef"
+EXT_AT = 1024
+EXT_MAGIC = b"\x53\xef"
 
 
 def parse_generations(out: str, err: str, volume: int = 0, code: int = 0) -> Metadata:
@@ -83,7 +84,8 @@ def compare(goes: Generations, stays: Generations) -> Verdict:
     """
     if goes.current == stays.current:
         return Verdict.SAME
-    ours, theirs = goes.history | ({goes.bitmap} - {""}), stays.history | ({stays.bitmap} - {""})
+    ours = goes.history | ({goes.bitmap} - {""})
+    theirs = stays.history | ({stays.bitmap} - {""})
     if goes.fresh or (goes.current in theirs and not stays.fresh):
         return Verdict.BEHIND
     if stays.fresh or stays.current in ours:

@@ -17,7 +17,8 @@ from . import CONNECTIONS, DISKS, REPLICATIONS, ROLES, STANDALONE, Configured, P
 #
 # Both say the same in other words, so the JSON of DRBD 9 is put into those of events2 first (drbd-utils, user/v9/drbdsetup.c).
 
-EVENTS, STATUS = "drbdsetup events2", "drbdsetup status --json"
+EVENTS = "drbdsetup events2"
+STATUS = "drbdsetup status --json"
 Fields = Dict[str, str]
 # Keys of the JSON, and what events2 calls them.
 KEYS = {
@@ -109,7 +110,8 @@ def _fields(found: Dict[str, Any]) -> Fields:
 
 
 def _with_progress(volume: PeerVolume, found: Dict[str, Any]) -> PeerVolume:
-    done, left = found.get("percent-resync-done"), found.get("estimated-seconds-to-finish")
+    done = found.get("percent-resync-done")
+    left = found.get("estimated-seconds-to-finish")
     return replace(
         volume,
         done=float(done) if isinstance(done, (int, float)) else None,
@@ -224,7 +226,9 @@ def parse_progress(text: str) -> Dict[int, Progress]:
     found: Dict[int, Progress] = {}
     minor: Optional[int] = None
     for line in text.splitlines():
-        begins, done, left = MINOR.match(line), DONE.match(line), LEFT.match(line)
+        begins = MINOR.match(line)
+        done = DONE.match(line)
+        left = LEFT.match(line)
         if begins:
             minor = int(begins.group(1))
         elif done and minor is not None:
@@ -284,7 +288,8 @@ def _rows(text: str) -> Dict[int, Row]:
     found: Dict[int, Row] = {}
     lines = text.splitlines()
     for line, following in zip(lines, lines[1:]):
-        rest, differing = AT_REST.match(line), OUT_OF_SYNC.match(following)
+        rest = AT_REST.match(line)
+        differing = OUT_OF_SYNC.match(following)
         if rest and differing and not ROW.match(following):
             minor, connection, ours, theirs, disk, there = rest.groups()
             found[int(minor)] = (connection, ours, theirs, disk, there, int(differing.group(1)))

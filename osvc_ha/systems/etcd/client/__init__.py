@@ -25,8 +25,10 @@ DO = {**process.DO, **members.DO, **snapshots.DO, "issue": certificates.issue, "
 
 def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
     """Return this node's process and files, and what each member says."""
-    wanted, pid = desired(config, cluster, Verb.FOLLOW), process.find(config, host)
-    identity, unfit = host.read(config.file(IDENTITY), lossy=True), certificates.unfit(config, host)
+    wanted = desired(config, cluster, Verb.FOLLOW)
+    pid = process.find(config, host)
+    identity = host.read(config.file(IDENTITY), lossy=True)
+    unfit = certificates.unfit(config, host)
     actual = Actual(
         pid,
         processes.age_of(pid, host),

@@ -49,7 +49,7 @@ def _seed(config: Config, host: Host) -> bytes:
 
 def _stamp(desired: Desired, authority: str, member: str, host: Host) -> str:
     """Return the first line of the member's file. It changes with everything that calls for new certificates, damage included."""
-    facts = f"{desired.addresses[desired.local]} {desired.config.user} {authority} {member}" + " logins" * desired.config.logins
+    facts = f"{desired.addresses[desired.local]} {desired.config.user} {authority} {member}" + (" logins" if desired.config.logins else "")
     return f"{MARK}{hashlib.sha256(_seed(desired.config, host) + facts.encode()).hexdigest()[:16]}"
 
 
@@ -67,7 +67,8 @@ def issue(desired: Desired, step: Step, host: Host) -> None:
 
     config = desired.config
     signer = Authority("osvc_ha-etcd-ca", _seed(config, host))
-    authority, member = signer.certificate(), "".join(signer.issue(MEMBERS, (desired.addresses[desired.local], "127.0.0.1")))
+    authority = signer.certificate()
+    member = "".join(signer.issue(MEMBERS, (desired.addresses[desired.local], "127.0.0.1")))
     own_folder(config.file(DATA), config.user)
     write_secret(config.file(MEMBER), f"{_stamp(desired, authority, member, host)}\n{member}", config.user, host)
     if config.logins:

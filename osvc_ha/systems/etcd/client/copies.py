@@ -24,7 +24,8 @@ from .process import matters
 from .snapshots import run, unpack
 
 # etcd wants a port even for a unix socket, whose file is then named so.
-CLIENTS, PEERS = "unix://clients:0", "unix://peers:0"
+CLIENTS = "unix://clients:0"
+PEERS = "unix://peers:0"
 
 
 class Copy(NamedTuple):
@@ -84,7 +85,8 @@ def _make_root(home: Path, host: Host) -> Tuple[str, Sequence[str], Sequence[str
     # Not at the top: only a service with logins needs cryptography here.
     from osvc_ha.machine.issuing import self_signed
 
-    cert, key = home / "root.crt", home / "root.key"
+    cert = home / "root.crt"
+    key = home / "root.key"
     for file, text in zip((cert, key), self_signed(ROOT, ("clients",))):
         host.replace(file, text, 0o600)
     serving = f"--trusted-ca-file={cert}", f"--cert-file={cert}", f"--key-file={key}", "--client-cert-auth=true"

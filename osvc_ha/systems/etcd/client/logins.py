@@ -26,7 +26,8 @@ def is_unguarded(desired: Desired, host: Host) -> bool:
 
 def require_logins(desired: Desired, step: Step, host: Host) -> None:
     """Set root's password, and turn the logins on. It may be repeated."""
-    etcdctl, password = name_etcdctl(desired), read_password(str(desired.config.file(ROOT_PASSWORD)), host)
+    etcdctl = name_etcdctl(desired)
+    password = read_password(str(desired.config.file(ROOT_PASSWORD)), host)
     # If one of these fails for another reason than that it exists, so does a command below.
     for words in (("user", "add", ROOT, "--interactive=false"), ("role", "add", ROOT)):
         with suppress(ApplyError):

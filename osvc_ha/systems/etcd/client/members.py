@@ -18,11 +18,13 @@ from osvc_ha.planner.values import Tls, joined
 from osvc_ha.systems.etcd.config import CA, CLIENT, ROOT_PASSWORD, Config
 from osvc_ha.systems.etcd.state import Desired
 
-CHANGE_SECONDS, DEFRAGMENT_SECONDS = 10.0, 60.0
+CHANGE_SECONDS = 10.0
+DEFRAGMENT_SECONDS = 60.0
 # How long a node says that it is empty, before it looks for a leader again.
 SAY_SECONDS = 1.0
 # The first node has to hear all others in one check, and they may listen in turns. So a node that was asked awaits the next question.
-AGAIN_SECONDS, LONGEST_SECONDS = 2.5, 10.0
+AGAIN_SECONDS = 2.5
+LONGEST_SECONDS = 10.0
 
 
 def api(config: Config, url: str, host: Host, seconds: float = SECONDS) -> Api:
@@ -49,7 +51,9 @@ def says_empty(node: str, desired: Desired, host: Host) -> bool:
 
 def _say_empty(desired: Desired, step: Step, host: Host) -> None:
     """Answer ``says_empty`` for a while, on the port that etcd does not use yet."""
-    port, until, latest = desired.config.peer_port, host.monotonic() + SAY_SECONDS, host.monotonic() + LONGEST_SECONDS
+    port = desired.config.peer_port
+    until = host.monotonic() + SAY_SECONDS
+    latest = host.monotonic() + LONGEST_SECONDS
     words = f"HTTP/1.0 200 OK\r\n\r\n{json.dumps({'empty': desired.config.member(desired.local)})}".encode()
     try:
         server = socket.create_server((desired.bind, port), family=socket.AF_INET6 if ":" in desired.bind else socket.AF_INET)

@@ -19,7 +19,8 @@ from .report import read_report
 def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
     """Return this node's state. No other node is asked."""
     standbys = {node: read_report(config, node, host) for node in desired(config, cluster, Verb.FOLLOW).peers}
-    orders, finishing = host.read(config.runtime(ORDERS)) or "", config.runtime(FINISH).exists()
+    orders = host.read(config.runtime(ORDERS)) or ""
+    finishing = config.runtime(FINISH).exists()
     method = load_method(config)
     return Actual(method.open_disk(config, host).read(), method.find_senders(config, host), orders, finishing, standbys)
 

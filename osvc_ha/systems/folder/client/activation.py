@@ -23,7 +23,8 @@ from .slices import keep_slices
 
 def activate(desired: Desired, host: Host) -> None:
     """Raise UnsafePlan, or leave the folder active with its senders."""
-    config, method = desired.config, load_method(desired.config)
+    config = desired.config
+    method = load_method(desired.config)
     with ExitStack() as stack:
         links = {node: stack.enter_context(closing(Link(node, config, host))) for node in desired.alive}
         method.deactivate(config, host)
@@ -54,7 +55,9 @@ def activate(desired: Desired, host: Host) -> None:
 
 class _Poll:
     def __init__(self, links: Mapping[str, Link], desired: Desired, host: Host) -> None:
-        self._links, self._desired, self._host = links, desired, host
+        self._links = links
+        self._desired = desired
+        self._host = host
         self.own = make_receiver(desired.config, host)
         self.errors: Dict[str, str] = {}
 

@@ -26,7 +26,8 @@ def make_receiver(config: Config, host: Host) -> Receiver:
 
 def answer_questions(questions: Iterable[str], say: Callable[[str], None], host: Host) -> None:
     """Say the folder's record after each question, or the error."""
-    receivers, saying = dict[Config, Receiver](), threading.Lock()
+    receivers = dict[Config, Receiver]()
+    saying = threading.Lock()
 
     def answer(receiver: Receiver, question: Mapping[str, Any]) -> None:
         line = json.dumps({**_obey(receiver, question), "id": question.get("id")})

@@ -32,7 +32,8 @@ class Changes:
     """Watches one folder for one standby. unsent: what was taken, and has not arrived yet. compared: when all files were compared."""
 
     def __init__(self, root: Path) -> None:
-        self._root, self._warned = root, False
+        self._root = root
+        self._warned = False
         self._kernel: Optional[INotify] = None
         self._prefixes: Dict[int, str] = {}
         # By directory, at eight bytes an entry.
@@ -40,7 +41,9 @@ class Changes:
         # Only of files with several hard links.
         self._inodes: Dict[str, int] = {}
         self._links: Dict[int, Set[str]] = {}
-        self._scanned, self._scan_due, self._comparison_due = False, False, True
+        self._scanned = False
+        self._scan_due = False
+        self._comparison_due = True
         self.unsent: Set[str] = set()
         self.compared = 0.0
 
@@ -64,9 +67,12 @@ class Changes:
             self._start_watching()
             self.compared = time.monotonic()
         if compare or self._scan_due:
-            self._inodes, self._links = {}, {}
+            self._inodes = {}
+            self._links = {}
             self._stamps = self._scan("", names, None if self._scanned else since)
-        self._scanned, self._scan_due, self._comparison_due = True, False, False
+        self._scanned = True
+        self._scan_due = False
+        self._comparison_due = False
         self.unsent |= names
         return names, compare
 
@@ -74,10 +80,12 @@ class Changes:
         """Stop watching."""
         if self._kernel:
             self._kernel.close()
-        self._kernel, self._prefixes = None, {}
+        self._kernel = None
+        self._prefixes = {}
 
     def _read_events(self) -> Set[str]:
-        names, moved = set[str](), set[str]()
+        names = set[str]()
+        moved = set[str]()
         for event in self._kernel.read(timeout=0) if self._kernel else ():
             if event.mask & flags.Q_OVERFLOW:
                 self.request_comparison()
@@ -118,12 +126,15 @@ class Changes:
 
     def _scan(self, top: str, changed: Set[str], since: Optional[float]) -> Dict[str, array[int]]:
         """Watch a tree, add its changed entries to ``changed``, and return its stamps. since: this time decides in place of the stamps."""
-        left, found = [top], {}
+        left = [top]
+        found = {}
         while left:
             prefix = left.pop()
-            known, stamps = set(self._stamps.get(prefix, ())), array("q")
+            known = set(self._stamps.get(prefix, ()))
+            stamps = array("q")
             for last, facts in self._watch_and_list(prefix).items():
-                name, stamp = prefix + last, _make_stamp(last, facts)
+                name = prefix + last
+                stamp = _make_stamp(last, facts)
                 stamps.append(stamp)
                 self._note_link(name, facts)
                 if (too_long := is_too_long(name)) or (stamp not in known if since is None else facts.st_ctime > since):

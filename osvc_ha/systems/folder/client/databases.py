@@ -22,7 +22,8 @@ MAGIC = b"SQLite format 3\0"
 SUFFIXES = ("", "-wal", "-journal", "-shm")
 # A write within one tick of the kernel's clock leaves a file's times as they are.
 TICK = 0.02
-BACKUP, BACKUP_SECONDS = Path(__file__).with_name("sqlite_backup.py"), 3600.0
+BACKUP = Path(__file__).with_name("sqlite_backup.py")
+BACKUP_SECONDS = 3600.0
 
 
 def find_database(root: Path, name: str) -> str:
@@ -49,7 +50,8 @@ def take_snapshot(database: str, files: Set[str], outgoing: Outgoing) -> bool:
 
     Files that do not change meanwhile are what a power cut would leave. They need no lock, and arrive byte for byte.
     """
-    root, needed = outgoing.data, files - {database + SUFFIXES[-1]}
+    root = outgoing.data
+    needed = files - {database + SUFFIXES[-1]}
     outgoing.drop_files(files)
     with suppress(FileNotFoundError):
         before = _read_stamps(root, needed)

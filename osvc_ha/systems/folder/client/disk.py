@@ -23,7 +23,8 @@ from osvc_ha.systems.folder.state import Copy, Record, record_from
 
 SECONDS = 600.0
 # The modes of the directory on the active node, and on a standby.
-OPEN, CLOSED = OPEN_FOLDER, 0o710
+OPEN = OPEN_FOLDER
+CLOSED = 0o710
 
 
 def name_aside() -> str:
@@ -35,7 +36,9 @@ class Disk:
     """Reads and changes one folder's directory. Every change needs ``opened``."""
 
     def __init__(self, config: Config, host: Host) -> None:
-        self.config, self._host, self._home = config, host, Path(config.directory)
+        self.config = config
+        self._host = host
+        self._home = Path(config.directory)
         self._record, self._journal, self._aside = (self._home / name for name in ("record.json", "journal.json", "aside"))
         self.incoming = self._home / "incoming"
 

@@ -28,9 +28,12 @@ from .names import MOST_LEVELS
 from .rsync_output import LIST_FORMAT, PARTIAL, find_failed, has_disk_failed, parse_names
 
 # ssh notices a dead node by itself, and rsync a stalled transfer.
-QUESTION_SECONDS, STALLED_SECONDS, LONGEST = 60.0, 600.0, 86400.0
+QUESTION_SECONDS = 60.0
+STALLED_SECONDS = 600.0
+LONGEST = 86400.0
 # The round trips of ssh's login, and of a question or of rsync's greeting on an open connection.
-LOGIN_TRIPS, TRIPS = 16, 6
+LOGIN_TRIPS = 16
+TRIPS = 6
 RSYNC = ("-lptgoAXO", "--numeric-ids", "--force")
 HIDE_DEEP = f"--filter=hide {'/*' * (MOST_LEVELS + 1)}"
 WAKE_SECONDS = 1.0
@@ -45,7 +48,9 @@ class Link:
     """Talks to the receiver on one node. Every call raises ApplyError, which names the node. options: of ssh."""
 
     def __init__(self, node: str, config: Config, host: Host, *options: str) -> None:
-        self.node, self.config, self.host = node, config, host
+        self.node = node
+        self.config = config
+        self.host = host
         self._logged_in = False
         self._folder = tempfile.TemporaryDirectory(prefix="osvc_ha-")
         self._socket, self._errors, self._list = (Path(self._folder.name, name) for name in ("ssh", "errors", "list"))
@@ -68,7 +73,8 @@ class Link:
 
     def ask_about(self, config: Config, word: str, seconds: float = QUESTION_SECONDS, **arguments: Any) -> Record:
         """Do the same for any folder."""
-        seconds, began = distance.allow(seconds, TRIPS if self._logged_in else LOGIN_TRIPS, self.node), self.host.monotonic()
+        seconds = distance.allow(seconds, TRIPS if self._logged_in else LOGIN_TRIPS, self.node)
+        began = self.host.monotonic()
         if (line := self._exchange({"config": vars(config), "do": word, "with": arguments}, seconds)) is None:
             raise ApplyError(f"{self.node}: no answer within {seconds:.0f} s")
         if not is_answer(line):
@@ -127,7 +133,8 @@ class Link:
         return TARGET / path.relative_to(self.config.directory)
 
     def _rsync(self, source: Path, target: Path, *options: str) -> Completed:
-        shell, rsync = shlex.join(self.shell[:-1]), self.config.rsync
+        shell = shlex.join(self.shell[:-1])
+        rsync = self.config.rsync
         theirs = shlex.join((*confine_folder(TARGET, self.config.directory), rsync))
         connection = (f"--rsync-path={theirs}", f"--rsh={shell}", f"--timeout={distance.allow(STALLED_SECONDS, TRIPS, self.node):.0f}")
         ends = (f"{SOURCE}/", f"{self.node}:{self._locate_there(target)}/")

@@ -16,7 +16,9 @@ class Merge:
     """Changes the tree at ``root``. What it replaces goes to ``aside``, or else to ``trash``, which the caller removes."""
 
     def __init__(self, root: Path, trash: Path, aside: Optional[Path]) -> None:
-        self._root, self._trash, self._aside = root, trash, aside
+        self._root = root
+        self._trash = trash
+        self._aside = aside
 
     def take_entries(self, staged: Path) -> None:
         """Move everything from another tree into this one."""

@@ -5,7 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 
 # rsync handles paths of 4095 bytes, and puts its own directories in front.
-LONGEST_PATH, MOST_LEVELS, LONGEST_PART = 3900, 256, 255
+LONGEST_PATH = 3900
+MOST_LEVELS = 256
+LONGEST_PART = 255
 TOO_LONG = f"its path has more than {LONGEST_PATH} bytes or {MOST_LEVELS} levels; shorten it"
 SHOWN = 120
 
@@ -30,6 +32,7 @@ def describe_left_out(reasons: Mapping[str, str]) -> str:
     """Return one line about the entries that a copy lacks; "" for none. No control character of a name gets into it."""
     if not reasons:
         return ""
-    name, more = min(reasons), len(reasons) - 1
-    shown = repr(name if len(name) <= SHOWN else f"{name[:SHOWN]}...") + f" and {more} more" * bool(more)
+    name = min(reasons)
+    more = len(reasons) - 1
+    shown = repr(name if len(name) <= SHOWN else f"{name[:SHOWN]}...") + (f" and {more} more" if more else "")
     return f"it has all changes but those of {shown}: {''.join(filter(str.isprintable, reasons[name]))}"

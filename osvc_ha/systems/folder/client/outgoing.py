@@ -20,8 +20,11 @@ class Outgoing:
     """Mirrors some files of ``data`` below ``root``. names: those files. draft: where each one is written first."""
 
     def __init__(self, data: Path, home: Path, host: Host) -> None:
-        self.data, self._home, self.host = data, home, host
-        self.root, self.draft = home / "files", home / "draft"
+        self.data = data
+        self._home = home
+        self.host = host
+        self.root = home / "files"
+        self.draft = home / "draft"
         self.names: Set[str] = set()
 
     def __enter__(self) -> Outgoing:
@@ -64,7 +67,8 @@ class Outgoing:
 
 def _copy_content(original: int, copy: int) -> None:
     """Copy a file up to its present size, and keep its holes. So neither a growing nor a sparse file fills the disk."""
-    size, position = os.fstat(original).st_size, 0
+    size = os.fstat(original).st_size
+    position = 0
     os.ftruncate(copy, size)
     try:
         while (position := os.lseek(original, position, os.SEEK_DATA)) < size:

@@ -25,7 +25,8 @@ from .report import read_report
 
 LOG = LazyLog("osvc_ha.folder")
 SENDER = f"{__package__}.sender"
-START_SECONDS, END_SECONDS = 30.0, 5.0
+START_SECONDS = 30.0
+END_SECONDS = 5.0
 LACKING = "%s lacks the last changes (%s); leave this node on until the service runs elsewhere"
 
 
@@ -63,7 +64,8 @@ def _launch(config: Config, nodes: Sequence[str], host: Host) -> None:
 
 def finish(desired: Desired, host: Host) -> None:
     """Send the last copy. Without it the stop still succeeds, because the next start fetches this node's data."""
-    config, running = desired.config, find_senders(desired.config, host)
+    config = desired.config
+    running = find_senders(desired.config, host)
     try:
         host.replace(config.runtime(FINISH), "")
         if missing := [node for node in desired.alive if node not in running]:

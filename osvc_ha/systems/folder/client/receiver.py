@@ -24,7 +24,9 @@ class Receiver(ABC):
     words: Tuple[str, ...] = ("show", "release", "promise", "give")
 
     def __init__(self, config: Config, host: Host) -> None:
-        self._config, self._host, self.disk = config, host, load_method(config).open_disk(config, host)
+        self._config = config
+        self._host = host
+        self.disk = load_method(config).open_disk(config, host)
 
     @contextmanager
     def _obeying(self, fields: Sequence[Any]) -> Iterator[Record]:
@@ -78,7 +80,9 @@ class CopyReceiver(Receiver):
 
     def __init__(self, config: Config, host: Host) -> None:
         super().__init__(config, host)
-        self._before, self._began, self._staged = Record(), 0.0, ""
+        self._before = Record()
+        self._began = 0.0
+        self._staged = ""
 
     def send_once(self, link: Link, term: Term, copy: Copy, age: float) -> None:
         """Compare all files, and send those that differ."""
@@ -106,7 +110,8 @@ class CopyReceiver(Receiver):
 
     def commit(self, term: Sequence[Any], copy: Any, age: float, top: Sequence[int], changes: Any) -> None:
         """Take the changes. top: the owner, group and mode of the folder itself."""
-        new, disk = copy_from(copy), self.disk
+        new = copy_from(copy)
+        disk = self.disk
         with self._obeying(term) as record:
             if record.copy != self._before.copy or (changes and not (disk.incoming / f"{changes['name']}.mark").exists()):
                 raise ApplyError("another transfer has come between")

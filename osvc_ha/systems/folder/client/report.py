@@ -31,8 +31,13 @@ class Report:
     """Writes the report, and goes on from that of a sender that has died. theirs: the standby's last answer. failures: in a row."""
 
     def __init__(self, config: Config, node: str, host: Host) -> None:
-        self._file, self._node, self._host, self._path = config.report(node), node, host, config.path
-        self.theirs, self.failures, self._error = Record(), 0, ""
+        self._file = config.report(node)
+        self._node = node
+        self._host = host
+        self._path = config.path
+        self.theirs = Record()
+        self.failures = 0
+        self._error = ""
         self._current: Optional[float] = json.loads(host.read(self._file) or "{}").get("current")
         self._lags: List[Tuple[float, float]] = []
         self._write("")
@@ -43,7 +48,8 @@ class Report:
         # The next copy will take about as long as this one.
         lag = max(2 * (now - moment) + pause, 0.0 if self._error else now - (self._current or moment))
         self._lags = [*(pair for pair in self._lags if now - pair[0] < WINDOW_SECONDS), (now, lag)]
-        self._current, self.failures = moment, 0
+        self._current = moment
+        self.failures = 0
         self._write(left_out)
 
     def note_failure(self, error: Exception) -> float:

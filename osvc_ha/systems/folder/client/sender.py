@@ -28,8 +28,12 @@ class Sender:
     """Sends the changes to one node, and reports how far behind that node is."""
 
     def __init__(self, config: Config, node: str, host: Host) -> None:
-        self._config, self._node, self._host, self._disk = config, node, host, Disk(config, host)
-        self._changes, self._inode = Changes(config.data), config.data.stat().st_ino
+        self._config = config
+        self._node = node
+        self._host = host
+        self._disk = Disk(config, host)
+        self._changes = Changes(config.data)
+        self._inode = config.data.stat().st_ino
         self._finishing = False
         self._asked: SimpleQueue[bool] = SimpleQueue()
         signal.signal(signal.SIGUSR1, lambda *_: self._asked.put(True))
@@ -66,7 +70,8 @@ class Sender:
         if own is None or self._config.data.stat().st_ino != self._inode:
             raise ApplyError(f"{self._config.data} was removed or replaced, so nothing is sent; restart {self._config.path}")
         self._disk.confirm(time.time())
-        transfer, serial = Transfer(link, own.term, self._changes), time.monotonic_ns()
+        transfer = Transfer(link, own.term, self._changes)
+        serial = time.monotonic_ns()
         if transfer.before.copy != self._report.theirs.copy or time.monotonic() - self._changes.compared > self._config.rescan:
             self._changes.request_comparison()
         if self._finishing:

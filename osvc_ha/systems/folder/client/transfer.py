@@ -47,7 +47,10 @@ class Transfer:
     """Sends one copy. before: the other node's record. left_out: each entry that cannot be sent -> why."""
 
     def __init__(self, link: Link, term: Term, changes: Changes) -> None:
-        self._link, self._term, self._changes, self._data = link, term, changes, link.config.data
+        self._link = link
+        self._term = term
+        self._changes = changes
+        self._data = link.config.data
         self._staged = Disk(link.config, link.host).incoming / secrets.token_hex(8)
         self._sent: Set[str] = set()
         self._removed: Set[str] = set()
@@ -57,7 +60,8 @@ class Transfer:
         # For the next transfer.
         self._again: Set[str] = set()
         self.left_out: Dict[str, str] = {}
-        self._began, self._room = time.time(), HELD_BYTES
+        self._began = time.time()
+        self._room = HELD_BYTES
         self.before = link.ask("begin", term=term)
 
     def stage(self, own: Copy) -> None:
@@ -84,7 +88,8 @@ class Transfer:
         if compare:
             gone = {name for name in self._sent if read_type(self._data, name) not in COPIED}
             names = names | gone | (self._link.differences() - self._sent - self._removed)
-        plain, disk_size = set(), shutil.disk_usage(self._data).total or math.inf
+        plain = set()
+        disk_size = shutil.disk_usage(self._data).total or math.inf
         for name in names:
             if is_too_long(name):
                 if not is_too_long(name.rpartition("/")[0]) and read_type(self._data, name):

@@ -22,8 +22,10 @@ REMOVE = f'umount --lazy "$0/{SNAPSHOT_DISK}"; rm -rf "$0" "$1"'
 def try_sending(node: str, method: str, host: Host) -> str:
     """Return why a sender on this node would fail to reach that one; "" if it would not."""
     nonce = secrets.token_hex(4)
-    config, term = parse({"path": f"osvc-ha/svc/trial-{nonce}", "method": method}), Term(1, "", nonce)
-    own, remove = make_receiver(config, host), ("sh", "-c", REMOVE, config.directory, config.runtime_dir)
+    config = parse({"path": f"osvc-ha/svc/trial-{nonce}", "method": method})
+    term = Term(1, "", nonce)
+    own = make_receiver(config, host)
+    remove = ("sh", "-c", REMOVE, config.directory, config.runtime_dir)
     try:
         with own.disk.opened() as record, closing(Link(node, config, host)) as link:
             own.disk.open_data(record)

@@ -28,7 +28,8 @@ from .process import LOOK, ask, end, has_died, living_master, master_pid, master
 
 # The credentials and certificates that labels may name. An error has the file's name and the reason, never its content.
 
-PEM, KEY = "-----BEGIN CERTIFICATE-----", "PRIVATE KEY-----"
+PEM = "-----BEGIN CERTIFICATE-----"
+KEY = "PRIVATE KEY-----"
 
 
 def credentials(config: Config, host: Host) -> Tuple[Mapping[str, str], Mapping[str, str], Mapping[str, str]]:
@@ -64,7 +65,8 @@ def _logins(name: str, user: str, password: str) -> Dict[str, str]:
 
 def _startup(user: str, password: str) -> str:
     """PostgreSQL's login by the method `password`, up to ReadyForQuery. HAProxy cannot compute SCRAM."""
-    first, second = f"\0\3\0\0user\0{user}\0database\0postgres\0\0".encode(), f"{password}\0".encode()
+    first = f"\0\3\0\0user\0{user}\0database\0postgres\0\0".encode()
+    second = f"{password}\0".encode()
     return f"""    tcp-check send-binary {len(first) + 4:08x}{first.hex()}
     tcp-check expect min-recv 9 binary 520000000800000003
     tcp-check send-binary 70{len(second) + 4:08x}{second.hex()}

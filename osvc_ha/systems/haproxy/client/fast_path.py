@@ -71,7 +71,8 @@ class FastPath(Attendant):
                 self.holder = grant.node
             elif grant is not None and grant.node != self.holder:
                 self._push(grant)
-                pushed, give_up = now, now + LOOK_FOR
+                pushed = now
+                give_up = now + LOOK_FOR
             elif grant is not None and pushed and now - pushed >= RENEW and not is_settled(view, grant):
                 self._push(grant)
                 pushed = now

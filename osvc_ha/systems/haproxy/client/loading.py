@@ -234,7 +234,8 @@ def write(config: Config, step: Step, host: Host) -> None:
     """Replace the config by one that HAProxy accepts. ApplyError when it accepts none."""
     preamble, fragments = split_fragments(step.payload)
     words = _refused(config, host, step.payload)
-    refused, text = dict(rejected(config, host)), step.payload
+    refused = dict(rejected(config, host))
+    text = step.payload
     if words:
         words = _refused(config, host, preamble)
         if words:

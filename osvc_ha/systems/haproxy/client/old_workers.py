@@ -33,7 +33,8 @@ class OldWorkers:
     def __init__(self, host: Host) -> None:
         self._host = host
         self._config: Optional[Config] = None
-        self._woken, self._ended = threading.Event(), threading.Event()
+        self._woken = threading.Event()
+        self._ended = threading.Event()
         self._thread = Thread(target=self._run, name="old workers", daemon=True)
         # (pid, backend, server) of the last check. An old worker gets no new sessions, and listing its sessions is slow.
         self._cut: FrozenSet[Tuple[int, str, str]] = frozenset()

@@ -96,7 +96,8 @@ def needed_here(cluster: Cluster, config: Config, listeners: Sequence[Listener])
     problems = [problem for problem in clashes(cluster, listeners, config.bind) if cluster.local in problem.nodes]
     barred = {problem.listener for problem in problems if not problem.shared}
     shared = {problem.listener for problem in problems if problem.shared}
-    held_only, looping = set(), set()
+    held_only = set()
+    looping = set()
     for listener in (listener for listener in listeners if listener.key in shared):
         owner = cluster.objects.get(listener.path)
         instance = owner.instances.get(cluster.local) if owner else None
@@ -131,7 +132,8 @@ def _desired(config: Config, cluster: Cluster, verb: Verb, round_trip: int) -> D
     config = config.at_distance(round_trip)
     found = discover_here(cluster)
     addresses, unknown = find_addresses(cluster)
-    pairs, peers = frozenset(addresses.items()), peers_of(config, addresses, cluster.local)
+    pairs = frozenset(addresses.items())
+    peers = peers_of(config, addresses, cluster.local)
     fragments: dict[str, Fragment] = {}
     problems = [problem.message for problem in found.problems]
     wrong = {problem.listener or problem.path: placements(cluster, problem.path) for problem in found.problems if problem.closes}

@@ -104,7 +104,8 @@ def _keeps(owner: str, actual: Actual, desired: Desired) -> bool:
 def sentence(theirs: Mapping[str, str], service: str) -> str:
     """Return who owns what, and the way out."""
     found = sorted(set(theirs.values()))
-    owners, paths = " and ".join(found), " and ".join(theirs)
+    owners = " and ".join(found)
+    paths = " and ".join(theirs)
     gone = "; if that cluster no longer exists, end the HAProxy that it left" if ELSEWHERE in owners else ""
     return (
         f"{paths} {'belong' if len(theirs) > 1 else 'belongs'} to {owners}; "
@@ -121,7 +122,8 @@ def of_strangers(actual: Actual) -> str:
     """Return why START is refused where another program's files are, and the way out; "" where there are none."""
     if not actual.strangers:
         return ""
-    single, first = len(actual.strangers) == 1, actual.strangers[0]
+    single = len(actual.strangers) == 1
+    first = actual.strangers[0]
     return (
         f"osvc_ha did not write {' and '.join(actual.strangers)}, so {'it stays as it is' if single else 'they stay as they are'}; "
         f"set another config_file or runtime_dir, or move {'it' if single else 'them'} away: `mv {first} {first}.before`"
@@ -133,7 +135,8 @@ def claim(actual: Actual, desired: Desired) -> Tuple[Step, ...]:
 
     FOLLOW marks only an HAProxy that runs, which an earlier version started.
     """
-    service, owners = desired.service, actual.owners
+    service = desired.service
+    owners = actual.owners
     if not service or set(owners.values()) == {service} or not (desired.takes or actual.running):
         return ()
     gone = sorted(set(owners.values()) - {"", service})

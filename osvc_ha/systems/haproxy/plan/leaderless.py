@@ -32,8 +32,10 @@ from .lines import CUT, behind, default_server, every
 # tcpmux, which no machine runs, and only root could.
 REFUSES = "127.0.0.1:1"
 # Milliseconds between two tries of a waiting client, beside the round trip; and between two checks of a relay that is not in use.
-PACE, IDLE_PACE = 50, 500
-LINK, TRIED = "link:", "    use-server via."
+PACE = 50
+IDLE_PACE = 500
+LINK = "link:"
+TRIED = "    use-server via."
 HEADER = "observe none send-proxy-v2 proxy-v2-options unique-id"
 
 # (name, address) of other nodes.
@@ -86,7 +88,7 @@ def detours(config: Config, listener: Listener, backend: str, servers: Sequence[
     if not peers:
         return waits, ()
     relayed = f"backend {RELAY}:{backend}\n    retries 0\n{behind(listener, relayed=True)}{default_server(CUT)}"
-    relayed += "".join(_following(server.name, server, "send-proxy-v2" * listener.send_proxy) for server in servers)
+    relayed += "".join(_following(server.name, server, ("send-proxy-v2" if listener.send_proxy else "")) for server in servers)
     if not listener.check.single_writer:
         return _while_a_link_is_down(config, backend, servers, peers) + relayed, ()
     relays = tuple(Server(f"{VIA}{backend}", node, at, config.relay_port) for node, at in peers)
@@ -96,7 +98,8 @@ def detours(config: Config, listener: Listener, backend: str, servers: Sequence[
 
 def _while_a_link_is_down(config: Config, backend: str, servers: Sequence[Server], peers: Peers) -> str:
     """With a weight of 0 these servers get clients by their rules alone, and the listener does not count as open."""
-    text, scope = "", {server.name for server in servers}
+    text = ""
+    scope = {server.name for server in servers}
     for link in _links(config, peers):
         missed = [f"{{ nbsrv({backend}) eq 0 }} {{ nbsrv({LINK}{node}) eq 0 }}" for node, _ in peers if node in scope - {link.name}]
         text += "".join(f"{TRIED}{link.name} if {node}\n" for node in missed)

@@ -107,7 +107,8 @@ def group_fragment(config: Config, group: str, sentinels: Sentinels, members: Me
     For each node: has it long called itself master, was it a replica until lately, and which Sentinels vote for it?
     """
     key = f"group {group}"
-    text, servers = "", []
+    text = ""
+    servers = []
     for node, (where, port) in members.items():
         for kind, lines in _claims(config, sentinels).items():
             text += f"backend {kind}:{group}:{node}\n{lines}    server {node} {where}:{port}{sentinels.tls}\n"
@@ -122,17 +123,20 @@ def _claims(config: Config, sentinels: Sentinels) -> Mapping[str, str]:
     its time and starts over after one lost packet; `claim` forgives lost packets and wants answers soon. A server that hangs for
     check_timeout loses `role`, and after down_after `claim` too.
     """
-    steady, auth = every(config, config.check_interval), sentinels.auth
+    steady = every(config, config.check_interval)
+    auth = sentinels.auth
     # So many answers in a row make a claim of ``claim`` milliseconds.
     often = max(1, -(-config.claim // config.check_interval))
     # Three answers that do not come take no longer than one that may take check_timeout.
     brief = max(config.check_interval // 2 + config.round_trip, (config.check_timeout - 2 * config.check_interval) // 3)
-    fall, claims = config.fall, REDIS_MASTER
+    fall = config.fall
+    claims = REDIS_MASTER
     if is_patient(config, sentinels.down_after):
         # Each failure takes its time-out, and the pause before it.
         pause = config.check_interval + config.slack
         brief = pause if sentinels.tls else max(brief, sentinels.down_after // fall - pause)
-        fall, claims = max(fall, sentinels.down_after // (brief + pause)), MASTER_OR_SILENT
+        fall = max(fall, sentinels.down_after // (brief + pause))
+        claims = MASTER_OR_SILENT
     # Two more, so that `role` or `claim` has risen before `was` falls. After a lost packet both count anew.
     lately = often * (2 if config.round_trip else 1) + 2
     return {

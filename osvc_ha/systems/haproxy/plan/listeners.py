@@ -64,14 +64,16 @@ def fragments_of(
     else:
         text, servers = _backend(backend, listener, addresses, _rules(config, listener, group, down_after), itself=itself)
         more, others = detours(config, listener, backend, servers, peers)
-        text, servers = text + more, servers + others
+        text = text + more
+        servers = servers + others
     first = ""
     if listener.check.replicas:
         replicas = f"l4:{name_section(listener.key)}:ro:{group or 'replicas'}"
         rules = f"{_balance(listener)}{default_server(every(config, config.check_interval) + READERS_FALL + CUT)}"
         rules += with_auth(listener.check.replicas, listener.auth)
         more, others = _backend(replicas, listener, addresses, rules, placed=True, itself=itself)
-        text, servers = text + more, servers + others
+        text = text + more
+        servers = servers + others
         first = f"    use_backend {replicas} if {{ nbsrv({replicas}) gt 0 }}\n"
     text = f"{frontend(config, listener)}{first}    default_backend {backend}\n{text}"
     yield Fragment(listener.key, text, listener.port, servers, listener.auth, listener.check_cert)
@@ -93,7 +95,8 @@ def _backend(
     extra = " send-proxy-v2" if listener.send_proxy else ""
     if listener.check_port and listener.check_port != listener.target_port:
         extra += f" port {listener.check_port}"
-    port, elected = listener.target_port, bool(listener.check.elected_by) and not placed
+    port = listener.target_port
+    elected = bool(listener.check.elected_by) and not placed
     servers = tuple(
         Server(name, node, addresses[node], port, "maint" if node == itself else "ready" if elected else where.value)
         for node, where in listener.nodes
@@ -107,7 +110,9 @@ def _backend(
 
 def _outside(config: Config, name: str, listener: Listener) -> Tuple[str, Tuple[Server, ...]]:
     """Return the backend of a server outside the cluster. HAProxy follows its name, and keeps the last address while DNS fails."""
-    host, rules, resolvers = listener.target_host, _rules(config, listener, ""), ""
+    host = listener.target_host
+    rules = _rules(config, listener, "")
+    resolvers = ""
     if not is_address(host):
         asked = "".join(f"    nameserver dns{number} {at}:{port}\n" for number, (at, port) in enumerate(config.nameservers))
         holds = "".join(f"    hold {answer} 24d\n" for answer in ("nx", "other", "refused", "timeout"))
@@ -150,7 +155,8 @@ def _often(config: Config, listener: Listener) -> str:
 
 def _asked_for(config: Config, listener: Listener) -> str:
     """Return what the listener's labels say of it. HAProxy takes the last word of each kind."""
-    pace, fall = listener.check_interval, listener.check_fall
+    pace = listener.check_interval
+    fall = listener.check_fall
     words = f" inter {pace}ms" if pace else ""
     # A server in doubt is never asked less often than one that is well.
     words += f" fastinter {pace}ms downinter {pace}ms" if 0 < pace < config.check_interval else ""

@@ -88,7 +88,8 @@ def _adapt_authority(actual: Actual, text: str) -> str:
 
 def keeps_last(actual: Actual, desired: Desired) -> bool:
     """Do the listeners on disk stay because no label asks for any?"""
-    asked, there = ([fragment.key for fragment in desired.fragments], _last_good(actual.text or ""))
+    asked = [fragment.key for fragment in desired.fragments]
+    there = _last_good(actual.text or "")
     return not desired.allow_empty and not {*asked} - {METRICS, RELAY} and bool({*there} - {METRICS, RELAY})
 
 

@@ -16,7 +16,8 @@ MARK = "# --- "
 # In front of a path in ``Actual.credentials``: the same login for PostgreSQL.
 STARTUP = "startup "
 # The key of the relay's fragment, and what begins the name of a backend that checks the way through other nodes.
-RELAY, VIA = "relay", "via:"
+RELAY = "relay"
+VIA = "via:"
 
 
 class Server(NamedTuple):

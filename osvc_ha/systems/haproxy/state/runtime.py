@@ -15,7 +15,8 @@ STATE_COLUMNS = (
     "srv_time_since_last_change srv_check_status srv_check_result srv_check_health srv_check_state srv_agent_state "
     "bk_f_forced_id srv_f_forced_id srv_fqdn srv_port srvrecord srv_use_ssl srv_check_port srv_check_addr srv_agent_addr srv_agent_port"
 )
-FORCED_MAINT, FORCED_DRAIN = 0x01, 0x08
+FORCED_MAINT = 0x01
+FORCED_DRAIN = 0x08
 # HCHK_STATUS_INI, for a server that was never checked. With HCHK_STATUS_UNKNOWN (0) HAProxy would never check it.
 NEVER_CHECKED = "1"
 # The check's state of a server that only follows another one.

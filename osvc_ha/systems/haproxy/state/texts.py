@@ -28,7 +28,9 @@ WAITS = "\n    tcp-request inspect-delay 5s\n"
 NAMED = "    tcp-request content accept if { req.ssl_sni "
 # The listener takes clients whose name no listener of the port has, and those without one.
 OTHERS = "    tcp-request content accept"
-USE, DEFAULT, MAXCONN = "    use_backend ", "    default_backend ", "    maxconn "
+USE = "    use_backend "
+DEFAULT = "    default_backend "
+MAXCONN = "    maxconn "
 
 
 class Front(NamedTuple):
@@ -55,7 +57,8 @@ def may_share(item: str, other: str) -> bool:
     """Can the listeners of these two fragments have one port?"""
     if WAITS not in item or WAITS not in other:
         return False
-    first, second = _front(item), _front(other)
+    first = _front(item)
+    second = _front(other)
     return first.common == second.common and first.name != second.name and not (first.others and second.others)
 
 
@@ -214,7 +217,9 @@ def taken(binds: Iterable[str], port: int, busy: frozenset[Tuple[str, int]], our
 # The part of the config that belongs to no listener.
 
 # TCP keepalive: seconds until a silent connection is probed, seconds between probes, and how many may fail. A dead peer is found in 25 s.
-IDLE, INTERVAL, COUNT = 10, 5, 3
+IDLE = 10
+INTERVAL = 5
+COUNT = 3
 ALL = "all"
 METRICS = "metrics"
 SCRAPERS = 10

@@ -86,7 +86,8 @@ def settle(config: Config, step: Step, host: Host) -> None:
         words = _carry_out(config, tuple(each for each in left if each.do not in WAITS), host) or left[-1].why
         now = way(actual, wanted)
         if further(now, best):
-            best, give_up = furthest(now, best), host.monotonic() + config.ready_timeout
+            best = furthest(now, best)
+            give_up = host.monotonic() + config.ready_timeout
         if host.monotonic() >= give_up:
             raise ApplyError(f"not ready within {config.ready_timeout:g} s: {words}")
         host.sleep(rest_after(looked, POLL))

@@ -22,7 +22,8 @@ from osvc_ha.host import Host
 from osvc_ha.machine import scratch
 from osvc_ha.planner.errors import ApplyError, ConfigError, HaError
 
-MAGIC, END = bytes.fromhex("6de29981"), b"\xff" * 4
+MAGIC = bytes.fromhex("6de29981")
+END = b"\xff" * 4
 # An entry of the oplog may be a little larger than the 16 MB of a document.
 LARGEST = 17 * 1024 * 1024
 # `op: "c"` in BSON. Other entries of the oplog are not decoded.
@@ -55,7 +56,8 @@ class Archive:
 
     def __init__(self, file: Path) -> None:
         self.levels: Dict[Tuple[str, str], str] = {}
-        self._file, self._obstacle = file, ""
+        self._file = file
+        self._obstacle = ""
         # The checksums of the oplog, as it was read and as it is passed on.
         self._read = self._passed = 0
 
@@ -139,7 +141,8 @@ class Archive:
     def _entries(self, entry: Document) -> Iterator[Document]:
         """Yield what is replayed in place of an entry of the oplog."""
         command: Document = entry["o"] if entry["op"] == "c" else {"": ""}
-        database, (word, what) = entry["ns"].partition(".")[0], next(iter(command.items()))
+        database = entry["ns"].partition(".")[0]
+        (word, what) = next(iter(command.items()))
         if word in ("create", "drop"):
             self.levels.pop((database, what), None)
         if word == "collMod" and command.get("index", {}).keys() & {"prepareUnique", "unique", "forceNonUnique"}:

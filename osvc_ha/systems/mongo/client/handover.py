@@ -33,7 +33,8 @@ def sync_from(config: Config, step: Step, host: Host) -> None:
     It only saves time: whoever refuses, is silent or takes long is left as it is.
     """
     wanted: Desired = step.context
-    heir, local = step.arg("heir"), wanted.member_at(wanted.local)
+    heir = step.arg("heir")
+    local = wanted.member_at(wanted.local)
     peers = [peer for peer in members(config, step, host).values() if not same_host(str(peer), local)]
     own = own_peer(config, step.arg("host"), host)
 
@@ -53,7 +54,8 @@ def line_up(peers: Sequence[Peer], source: str, give_up: float, host: Host, each
     Each is asked once a second at most, and not in the last one: MongoDB 8.0 lets go of the source when it is asked, and sleeps for a
     second if it does not find the new one ahead of itself at that moment.
     """
-    left, due = list(peers), 0.0
+    left = list(peers)
+    due = 0.0
     while left and host.monotonic() < give_up:
         now = host.monotonic()
         ask = now >= due and now + ASK_AGAIN_SECONDS < give_up
@@ -80,7 +82,8 @@ def _copies_from(peer: Peer, source: str, ask: bool) -> bool:
 
 def step_down(config: Config, step: Step, host: Host) -> None:
     """Send replSetStepDown: mongod refuses while no electable secondary has caught up, and hands over to one that has."""
-    seconds, catch_up = int(step.arg("seconds")), int(step.arg("catch_up"))
+    seconds = int(step.arg("seconds"))
+    catch_up = int(step.arg("catch_up"))
     try:
         with session(own_peer(config, step.arg("host"), host), catch_up + 5.0) as talk:
             talk.ask("replSetStepDown", seconds, secondaryCatchUpPeriodSecs=catch_up)
@@ -136,7 +139,8 @@ FREE_SECONDS = 2.0
 def elect(config: Config, step: Step, host: Host) -> None:
     """Ask one after the other until one is elected, whoever asked. ApplyError when the election time-out is over, with their answers."""
     peers = _peers(config, step, host)
-    give_up, answers = host.monotonic() + config.election_timeout / 1000, dict.fromkeys(peers, "")
+    give_up = host.monotonic() + config.election_timeout / 1000
+    answers = dict.fromkeys(peers, "")
     while True:
         for place, peer in peers.items():
             answers[place] = _stand(peer)

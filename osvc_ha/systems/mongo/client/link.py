@@ -27,7 +27,8 @@ from osvc_ha.planner.values import Tls
 # Whom a conversation is with, and what may go wrong in it.
 
 # https://github.com/mongodb/mongo/blob/master/src/mongo/base/error_codes.yml
-UNAUTHORIZED, AUTHENTICATION_FAILED = 13, 18
+UNAUTHORIZED = 13
+AUTHENTICATION_FAILED = 18
 DENIED = frozenset({UNAUTHORIZED, AUTHENTICATION_FAILED})
 # pymongo's words.
 HUNG_UP = "connection closed"
@@ -49,7 +50,9 @@ class Trouble(HaError):
 
     def __init__(self, fault: Fault, words: str, code: int = 0) -> None:
         super().__init__(words)
-        self.fault, self.words, self.code = fault, words, code
+        self.fault = fault
+        self.words = words
+        self.code = code
 
     @property
     def hung_up(self) -> bool:
@@ -238,7 +241,8 @@ __all__ = ["Fault", "Peer", "Session", "Trouble", "is_writable", "listens", "opt
 
 LOOK_SECONDS = 2.0
 # Round trips until a new client has logged in, with TLS; and for one command, which may wait for another member.
-TO_BEGIN, TO_ASK = 11, 2
+TO_BEGIN = 11
+TO_ASK = 2
 # Connections of a kept client.
 AT_ONCE = 6
 # pymongo says why (TLS that fails, one that hangs up) only when it gives up the selection of a server, which it notices up to half a
@@ -257,8 +261,13 @@ class Session:
     """Commands to one mongod until a deadline. Each raises Trouble. reused: its client was kept. broken: a connection has failed."""
 
     def __init__(self, peer: Peer, client: Any, aside: Aside, seconds: float, give_up: float, reused: bool = False) -> None:
-        self.peer, self._client, self._aside, self._seconds, self._give_up = peer, client, aside, seconds, give_up
-        self._reused, self.broken = reused, False
+        self.peer = peer
+        self._client = client
+        self._aside = aside
+        self._seconds = seconds
+        self._give_up = give_up
+        self._reused = reused
+        self.broken = False
 
     def ask(self, command: str, argument: object = 1, database: str = "admin", **more: Any) -> Mapping[str, Any]:
         """Return a command and its reply."""
@@ -336,7 +345,9 @@ def session(peer: Peer, seconds: float = LOOK_SECONDS, login: bool = True) -> It
     a thread of its own. login: with the user's name and password, if there is one.
     """
     preload("pymongo")
-    give_up, aside, ends = time.monotonic() + seconds, Aside(), contextlib.ExitStack()
+    give_up = time.monotonic() + seconds
+    aside = Aside()
+    ends = contextlib.ExitStack()
     try:
         # pymongo tries a refused port again and again until its deadline: one member down would make each check as long as that.
         probe(peer, aside, give_up)
@@ -425,7 +436,8 @@ def options_of(peer: Peer, seconds: float, login: bool) -> Mapping[str, Any]:
 def _trouble(peer: Peer, command: str, error: Exception) -> Trouble:
     from pymongo.errors import OperationFailure, ServerSelectionTimeoutError
 
-    said, reported = f"{peer}: {command}: ", getattr(error, "details", None)
+    said = f"{peer}: {command}: "
+    reported = getattr(error, "details", None)
     # A primary that is none any more is an error of the connection there, and has the reply with it all the same.
     if isinstance(error, OperationFailure) or (isinstance(reported, Mapping) and reported):
         details = reported if isinstance(reported, Mapping) else {}

@@ -31,7 +31,8 @@ from .peers import own_peer, peer_at
 # A clean start takes one; a start after a crash reads the journal first, as long as that takes: no start may kill it meanwhile.
 LAUNCH_SECONDS = 10.0
 # One that somebody else runs, and that has ended: a container or unit may start it again by itself; else OpenSVC has to hear of it.
-ENDED_SECONDS, ENDED_POLL = 15.0, 0.2
+ENDED_SECONDS = 15.0
+ENDED_POLL = 0.2
 # By itself mongod waits 15 s before it ends, so that clients go elsewhere (quiesce mode, 5.0). Those of a primary that stepped down have
 # gone, and until it ends the members that copy from it look for no other source: w:majority waits for them.
 QUIESCE_SECONDS = 0
@@ -83,7 +84,8 @@ def launch(config: Config, step: Step, host: Host) -> None:
 
 
 def _run_mongod(config: Config, host: Host) -> Start:
-    argv, printed = [config.mongod, "--config", str(configuration(config))], Path(config.directory) / "launch.log"
+    argv = [config.mongod, "--config", str(configuration(config))]
+    printed = Path(config.directory) / "launch.log"
     # First, because a container that still runs could put a link in the way of what root does in its folders.
     forget_container(config, SERVER, host)
     hand_over(config, host)
@@ -118,7 +120,8 @@ def patience(config: Config, host: Host, least: float = 0.0) -> Callable[[int], 
 
     pid: 0 for none.
     """
-    idle, seconds = Idle(host, LOOK_EVERY), max(least, config.ready_timeout)
+    idle = Idle(host, LOOK_EVERY)
+    seconds = max(least, config.ready_timeout)
 
     def work(pid: int) -> object:
         # One that listens has read its journal. If it cannot be reached, it listens elsewhere, and that does not change.
@@ -149,9 +152,11 @@ def error_in(line: str) -> Optional[str]:
 def wait_process(config: Config, step: Step, host: Host) -> None:
     """Wait for a mongod that somebody else starts: it may read its journal first. Not when it has ended: OpenSVC has to hear so."""
     peer = peer_at(config, step.arg("host"), host)
-    given_up, seen = patience(config, host), float("inf")
+    given_up = patience(config, host)
+    seen = float("inf")
     while not listens(peer):
-        now, pid = host.monotonic(), find_process(config, host)
+        now = host.monotonic()
+        pid = find_process(config, host)
         seen = now if pid else seen
         if now - seen >= ENDED_SECONDS:
             raise ApplyError(f"{peer}: mongod ended {now - seen:.0f} s ago; {config.log} and its container or app say why")

@@ -116,7 +116,11 @@ class _Views:
     """Asks one mongod. seconds: the time-out of each conversation."""
 
     def __init__(self, config: Config, host: Host, names: Mapping[str, str], parameters: bool, seconds: float) -> None:
-        self._config, self._host, self._names, self._parameters, self._seconds = config, host, names, parameters, seconds
+        self._config = config
+        self._host = host
+        self._names = names
+        self._parameters = parameters
+        self._seconds = seconds
 
     def other(self, node: str, peer: Peer) -> Found:
         """Return the mongod of another node."""

@@ -25,9 +25,11 @@ from .reading import look
 POLL = 0.05
 # Somebody who changes the configuration again and again leaves a moment between two changes, a few milliseconds long: so the pauses are
 # short, and none like the other.
-LEAST_PAUSE, MOST_PAUSE = 0.002, 0.03
+LEAST_PAUSE = 0.002
+MOST_PAUSE = 0.03
 # Who competes is heard of sooner: a refusal with the same words is an answer, and a change is on a majority after a heartbeat, 2 s.
-REFUSED_SECONDS, UNCOMMITTED_SECONDS = 1.0, 3.0
+REFUSED_SECONDS = 1.0
+UNCOMMITTED_SECONDS = 3.0
 SLOW_PAUSE = 0.25
 # What is said so long of the very same configuration is not going to change by asking.
 STUCK_SECONDS = 10.0
@@ -65,7 +67,9 @@ class Decision:
     """That a step is wanted, as far as has been seen. ``step.context``: what to plan again for."""
 
     def __init__(self, config: Config, step: Step, host: Host) -> None:
-        self._config, self._step, self._host = config, step, host
+        self._config = config
+        self._step = step
+        self._host = host
         self._made = NEVER if step.do in OF_THE_MOMENT else host.monotonic()
 
     @property
@@ -101,7 +105,9 @@ class Race:
     def hear(self, stamp: Tuple[int, int], words: str, code: int, now: float) -> None:
         """Note what came of an attempt."""
         if (stamp, words) != (self.stamp, self.words):
-            self.stamp, self.words, self.since = stamp, words, now
+            self.stamp = stamp
+            self.words = words
+            self.since = now
         self.code = code
 
     def pause(self, now: float) -> float:
@@ -118,7 +124,8 @@ class _Change:
     """One change, tried until it is made. Nothing is written that was decided longer ago than ``Decision`` allows."""
 
     def __init__(self, config: Config, step: Step, host: Host) -> None:
-        self._host, self._limit = host, config.ready_timeout
+        self._host = host
+        self._limit = config.ready_timeout
         self._change = Change.parse(step.arg("change"))
         self._peers = members(config, step, host)
         self._decision = Decision(config, step, host)
@@ -156,14 +163,17 @@ class _Change:
         give_up = self._host.monotonic() + seconds
         while True:
             document, committed = _read(talk)
-            stamp, code = (int(document.get("term", -1)), int(document["version"])), 0
+            stamp = (int(document.get("term", -1)), int(document["version"]))
+            code = 0
             try:
                 done, words = self._once(talk, document, committed, give_up - self._host.monotonic())
             except Trouble as trouble:
                 if trouble.code not in RACED - NOT_PRIMARY:
                     raise
                 self._decision.spoil()
-                done, words, code = False, trouble.words, trouble.code
+                done = False
+                words = trouble.words
+                code = trouble.code
             self._race.hear(stamp, words, code, self._host.monotonic())
             if self._race.stuck(self._host.monotonic()):
                 raise ApplyError(f"{self._change.text()}: refused for {STUCK_SECONDS:g} s: {words}")
@@ -215,7 +225,8 @@ UNKNOWN_OPTION = frozenset({9, 72, 40415})
 INITIATE_SECONDS = 30.0
 # Another run on this node checks twice, waits in between, and begins the set.
 LOCK_SECONDS = 40.0
-ALREADY_INITIALIZED, USER_EXISTS = 23, 51003
+ALREADY_INITIALIZED = 23
+USER_EXISTS = 51003
 
 
 def initiate(config: Config, step: Step, host: Host) -> None:

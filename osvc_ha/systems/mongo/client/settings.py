@@ -28,7 +28,8 @@ from .peers import member_peer, own_peer
 class Parameters(Tuner):
     """Reads and sets mongod's parameters by getParameter and setParameter. Names are compared in lower case, as agents may pass them on."""
 
-    prefix, reserved = "mongod.", f"password|^(tls|ssl|clusterauth)mode$|^quiet$|^{CONNECTION_LINES.lower()}$"
+    prefix = "mongod."
+    reserved = f"password|^(tls|ssl|clusterauth)mode$|^quiet$|^{CONNECTION_LINES.lower()}$"
 
     def __init__(self, wanted: Desired, host: Host) -> None:
         super().__init__(Path(wanted.config.directory), host)
@@ -37,7 +38,8 @@ class Parameters(Tuner):
     def read(self, names: Collection[str]) -> Tuple[str, Mapping[str, str]]:
         """Return the values as JSON."""
         with session(self._peer) as talk:
-            process, every = talk.hello().get("topologyVersion", {}).get("processId"), talk.ask("getParameter", "*")
+            process = talk.hello().get("topologyVersion", {}).get("processId")
+            every = talk.ask("getParameter", "*")
         return str(process), {name.lower(): json.dumps(value, default=str) for name, value in every.items() if name.lower() in names}
 
     def write(self, name: str, value: str) -> str:

@@ -12,14 +12,17 @@ from osvc_ha.systems.mongo.state import Desired
 from .link import Peer, Trouble, session
 from .peers import member_peer
 
-ASK_SECONDS, ELECTION_SECONDS, SECONDS = 10.0, 60.0, 3600.0
+ASK_SECONDS = 10.0
+ELECTION_SECONDS = 60.0
+SECONDS = 3600.0
 # PrimarySteppedDown, NotWritablePrimary, InterruptedDueToReplStateChange.
 NOT_PRIMARY = (189, 10107, 11602)
 
 
 def versions(wanted: Desired, host: Host) -> Tuple[Peer, str, str]:
     """Return the primary, the version of the data, and that of the programs. UnsafePlan while the members differ."""
-    config, found = wanted.config, {}
+    config = wanted.config
+    found = {}
     with session(member_peer(config, wanted.member_at(wanted.local), host), ASK_SECONDS) as talk:
         members = talk.ask("replSetGetStatus")["members"]
         old = talk.ask("getParameter", featureCompatibilityVersion=1)["featureCompatibilityVersion"]["version"]

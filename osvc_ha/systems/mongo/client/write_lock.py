@@ -22,15 +22,19 @@ from osvc_ha.planner.values import Tls
 
 from .link import Peer, Session, Trouble, session
 
-READY, LOCKED = "ready", "locked"
-SECONDS, END_SECONDS, POLL = 86400.0, 120.0, 0.1
+READY = "ready"
+LOCKED = "locked"
+SECONDS = 86400.0
+END_SECONDS = 120.0
+POLL = 0.1
 
 
 class WriteLock:
     """The holder, as the backup sees it."""
 
     def __init__(self, peer: Peer, holder: subprocess.Popen[str]) -> None:
-        self._peer, self._holder = peer, holder
+        self._peer = peer
+        self._holder = holder
 
     def tell(self, line: str, answer: str, seconds: float) -> None:
         """Send a line, and wait for that answer."""

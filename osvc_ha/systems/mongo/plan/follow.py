@@ -82,7 +82,8 @@ def _is_gone(member: Member, actual: Actual, desired: Desired) -> bool:
 
     Never a member that runs on no node of the cluster, nor one that a person has added and that never answered: it may be about to start.
     """
-    place, added = where(member, actual, desired), MARK in dict(member.tags)
+    place = where(member, actual, desired)
+    added = MARK in dict(member.tags)
     silent = unheard(place, actual, desired)
     if place in desired.members or member.special or silent is None or not (added or (place in desired.scope and silent.heard)):
         return False
@@ -93,7 +94,8 @@ def _vote_less(config: SetConfig, actual: Actual, desired: Desired) -> Optional[
     member = next_unvoted(config, actual, desired)
     if member is None:
         return None
-    place, after = where(member, actual, desired), with_votes(config, member.host, 0, 0)
+    place = where(member, actual, desired)
+    after = with_votes(config, member.host, 0, 0)
     why = f"{place} loses its vote: {len(config.voters)} voting members tolerate no more failures than {len(config.voters) - 1}"
     return reconfig("unvote", place, why, Change("unvote", member.host), desired, config, after, actual)
 
@@ -108,7 +110,8 @@ def rotate(actual: Actual, desired: Desired) -> Plan:
 
     Only where mongod.conf is the current one: a mongod with another configuration may log anywhere.
     """
-    limit, size = desired.config.log_mb, actual.disk.log
+    limit = desired.config.log_mb
+    size = actual.disk.log
     if not limit or not actual.disk.config or not actual.here.answers or (size is not None and size < limit * MB):
         return ()
     log = desired.config.log

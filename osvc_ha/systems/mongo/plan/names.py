@@ -70,7 +70,8 @@ def old_names(actual: Actual, desired: Desired) -> str:
     pairs = _of_this_machine(config, actual, desired) if primary(actual, desired) else _gone(config, actual, desired)
     if not pairs:
         return ""
-    name, reported = desired.config.replica_set, " ".join(f"{old}={new}" for old, new in pairs)
+    name = desired.config.replica_set
+    reported = " ".join(f"{old}={new}" for old, new in pairs)
     how = "which other nodes cannot reach" if primary(actual, desired) else "which leads nowhere now"
     places = " and ".join(f"the mongod at {new} as {old}" for old, new in pairs)
     return f"{name} knows {places}, {how}; `osvc-ha mongo rename --service {desired.config.path} {reported}` shows how to change that"

@@ -35,7 +35,8 @@ def refusal(actual: Actual, desired: Desired) -> str:
 
 def other_set(view: MemberView, desired: Desired) -> str:
     """Say that this mongod belongs to another replica set, as a sentence; or ""."""
-    name, host = desired.config.replica_set, desired.member_at(view.node)
+    name = desired.config.replica_set
+    host = desired.member_at(view.node)
     if not (view.initiated and view.set_name and view.set_name != name):
         return ""
     return (
@@ -89,7 +90,8 @@ def blocked(node: str, actual: Actual, desired: Desired) -> str:
     peer = seen_by_primary(node, actual, desired)
     if peer is None or peer.healthy or not peer.trouble:
         return ""
-    head, words = primary(actual, desired), peer.trouble
+    head = primary(actual, desired)
+    words = peer.trouble
     if head not in actual.views:
         return f"no member reaches {node}: {words}"
     if any(word in words.lower() for word in KEYFILE_WORDS):
@@ -114,7 +116,8 @@ def missing(actual: Actual, desired: Desired) -> str:
 
     "" when it has the data and is in the configuration, and there is a primary, or enough voters to elect one.
     """
-    node, here = desired.local, actual.here
+    node = desired.local
+    here = actual.here
     if not here.initiated:
         # It was added to the configuration, and has not received it: the others cannot reach it, or do not accept its keyfile.
         words = blocked(node, actual, desired)
@@ -150,7 +153,8 @@ def lost(actual: Actual, desired: Desired) -> str:
         return ""
     found = {where(member, actual, desired): presence(member, actual, desired) for member in config.voters}
     away = [place for place, how in found.items() if how in (Presence.GONE, Presence.SILENT)]
-    there, silent = len(found) - len(away), [place for place in away if found[place] is Presence.SILENT]
+    there = len(found) - len(away)
+    silent = [place for place in away if found[place] is Presence.SILENT]
     if there >= config.majority:
         return ""
     words = "it accepts no writes"

@@ -82,7 +82,9 @@ def _leave(hands_over: bool, actual: Actual, desired: Desired) -> Optional[Step]
 
     None: it is in no set, or all others leave too, or it stays primary until it ends.
     """
-    node, config, head = desired.local, newest(actual, desired), primary(actual, desired)
+    node = desired.local
+    config = newest(actual, desired)
+    head = primary(actual, desired)
     if not desired.staying:
         return None
     if not head:

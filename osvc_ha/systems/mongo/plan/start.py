@@ -19,7 +19,8 @@ from .votes import may_vote, priorities, vote, wants_vote
 
 MOST_ASKED = 3
 """A new set needs a majority of this many nodes, or of the scope if that is smaller, to have shown that they have no data."""
-FIRST_PAUSE, PAUSE = 1.0, 2.0
+FIRST_PAUSE = 1.0
+PAUSE = 2.0
 """Seconds between the two checks that have to agree before a set is initiated: on the first node of the scope, and on any other.
 
 A mongod that starts a moment later may listen only after another node's last check, when OpenSVC has not yet told that node about it. Its
@@ -129,7 +130,8 @@ def _pending(actual: Actual, desired: Desired) -> str:
         return f"mongod on {desired.local} {here.health.words} ({here.trouble}){way_out}"
     if not here.initiated and not of_set(actual, desired):
         return _unfounded(actual, desired)
-    member, config = member_of(desired.local, actual, desired), configuration(actual, desired)
+    member = member_of(desired.local, actual, desired)
+    config = configuration(actual, desired)
     words = (problems.late(actual, desired) if member is None else "") or problems.missing(actual, desired)
     if words or config is None or member is None:
         return words
@@ -142,7 +144,9 @@ def _pending(actual: Actual, desired: Desired) -> str:
 
 def _moves(actual: Actual, desired: Desired) -> Iterator[Step]:
     """Yield the next step that is possible now: initiate the set, join it, or get a vote. At most one change of the configuration."""
-    here, config, head = actual.here, configuration(actual, desired), primary(actual, desired)
+    here = actual.here
+    config = configuration(actual, desired)
+    head = primary(actual, desired)
     if not here.initiated and not of_set(actual, desired):
         if not _unfounded(actual, desired):
             yield from _found(desired, actual.disk.adopted)
@@ -164,7 +168,8 @@ def _moves(actual: Actual, desired: Desired) -> Iterator[Step]:
 
 
 def _add(config: SetConfig, actual: Actual, desired: Desired) -> Step:
-    node, host = desired.local, desired.member_at(desired.local)
+    node = desired.local
+    host = desired.member_at(desired.local)
     if len(config.members) >= MOST_MEMBERS:
         why = f"{desired.config.replica_set} has {MOST_MEMBERS} members, which is MongoDB's maximum; remove one that is not needed"
         return resolve(desired, why)
@@ -181,7 +186,8 @@ def _now(actual: Actual, desired: Desired) -> int:
 
 
 def _found(desired: Desired, adopted: bool) -> Iterator[Step]:
-    node, name = desired.local, desired.config.replica_set
+    node = desired.local
+    name = desired.config.replica_set
     pause = 0.0 if adopted or len(desired.scope) == 1 else FIRST_PAUSE if node == desired.scope[0] else PAUSE
     args = (("priority", str(desired.priority(node))), ("pause", f"{pause:g}"), *at(desired, node))
     why = "it has the adopted data" if adopted else "no member has data or is in a replica set"
@@ -214,7 +220,8 @@ def _unfounded(actual: Actual, desired: Desired) -> str:
             return words
     # Agent 2.1 provisions the other instances after this one. OpenSVC says that they never had anything, and nothing runs there.
     empty = [node for node in desired.waiting if actual.views[node].health is Health.ABSENT]
-    least, shown = min(len(desired.scope), MOST_ASKED) // 2 + 1, len({*(view.node for view in asked), *empty})
+    least = min(len(desired.scope), MOST_ASKED) // 2 + 1
+    shown = len({*(view.node for view in asked), *empty})
     if shown < least:
         return f"a new replica set needs {least} members that answer and have no data, and there is only {shown}; start the others too"
     return problems.late(actual, desired) if asked[0].node == desired.local else f"{asked[0].node} has to initiate the replica set first"

@@ -76,7 +76,8 @@ def _about_set(actual: Actual, desired: Desired) -> Iterator[str]:
         yield f"{desired.config.replica_set} has 2 voting members, so it has no primary while either is down; add a third"
     elif len(config.voters) % 2 == 0:
         less = "; remove the arbiter" if any(member.arbiter for member in config.voters) else ""
-        few, many = len(config.voters) - 1, len(config.voters)
+        few = len(config.voters) - 1
+        many = len(config.voters)
         yield f"{desired.config.replica_set} has {many} voting members, which tolerate no more failures than {few}{less}"
     head = actual.views.get(primary(actual, desired))
     if head is not None and config.implicit_write_concern == "1" and head.default_write_concern == "implicit":
@@ -193,8 +194,10 @@ def uri(config: SetConfig, desired: Desired) -> str:
 
 def group(actual: Actual, desired: Desired) -> Group:
     """Return who leads, and who follows."""
-    head, healthy = primary(actual, desired), sum(view.serves for view in actual.views.values())
-    quorum, config = bool(head or electing(actual, desired)), newest(actual, desired)
+    head = primary(actual, desired)
+    healthy = sum(view.serves for view in actual.views.values())
+    quorum = bool(head or electing(actual, desired))
+    config = newest(actual, desired)
     lags = {node: behind for node in desired.scope if (behind := lag(node, actual, desired)) is not None}
     return Group(head, quorum, len(desired.scope), healthy, lags, "seconds", uri(config, desired) if config else "")
 

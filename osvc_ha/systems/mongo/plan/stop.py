@@ -35,14 +35,16 @@ def plan(actual: Actual, desired: Desired) -> Plan:
     moved = hand_over(actual, desired)
     if moved and moved[0].do == "resolve":
         return moved
-    steps, costs = (*moved, *end(actual, desired)), _costs(actual, desired)
+    steps = (*moved, *end(actual, desired))
+    costs = _costs(actual, desired)
     # With launch=false there is no step that ends mongod, so the last step of the handover says it.
     return (*steps[:-1], replace(steps[-1], why=steps[-1].why + costs)) if steps and costs else steps
 
 
 def _costs(actual: Actual, desired: Desired) -> str:
     """That the set loses its majority when this mongod ends, as the end of a step's sentence; "" when it does not, or had none."""
-    config, mine = configuration(actual, desired), member_of(desired.local, actual, desired)
+    config = configuration(actual, desired)
+    mine = member_of(desired.local, actual, desired)
     if config is None or mine is None or not mine.votes or not desired.staying or not keeps_majority(config, actual, desired):
         return ""
     left = [where(member, actual, desired) for member in config.voters if well(member, actual, desired)]
@@ -57,7 +59,8 @@ def _costs(actual: Actual, desired: Desired) -> str:
 
 def hand_over(actual: Actual, desired: Desired) -> Plan:
     """Return the steps by which another member becomes primary; none where this one is not, or where every instance stops."""
-    here, node = actual.here, desired.local
+    here = actual.here
+    node = desired.local
     leads = here.state == "PRIMARY" and here.health in (Health.ANSWERS, Health.DENIED) and not problems.stranger(here, desired)
     if not leads or not desired.staying:
         return ()
@@ -75,7 +78,9 @@ def switchover(actual: Actual, desired: Desired, to: str) -> Plan:
 
     A freeze ends by itself if this run is killed. UnsafePlan when the heir cannot take over, or would lose the role again.
     """
-    config, fit, node = configuration(actual, desired), takers(actual, desired), desired.local
+    config = configuration(actual, desired)
+    fit = takers(actual, desired)
+    node = desired.local
     if config is None or actual.here.state != "PRIMARY":
         return ()
     if not fit or (to and to not in fit):
@@ -93,7 +98,8 @@ def switchover(actual: Actual, desired: Desired, to: str) -> Plan:
     def freeze(place: str, seconds: int, why: str) -> Step:
         return Step("freeze", place, why, (("host", members[place].host), ("seconds", str(seconds))), always=not seconds)
 
-    others, seconds = [place for place in fit if place != to], desired.config.step_down
+    others = [place for place in fit if place != to]
+    seconds = desired.config.step_down
     step_down, wait_primary, _ = _step_down(actual, desired)
     return (
         *_line_up(members[to], actual, desired),
@@ -108,7 +114,8 @@ def switchover(actual: Actual, desired: Desired, to: str) -> Plan:
 
 
 def _step_down(actual: Actual, desired: Desired) -> Plan:
-    budget, node = desired.config, desired.local
+    budget = desired.config
+    node = desired.local
     return (
         group_step(
             "step-down",
@@ -135,9 +142,11 @@ def _step_down(actual: Actual, desired: Desired) -> Plan:
 
 def _heir(actual: Actual, desired: Desired) -> Member:
     """mongod hands over to the caught-up secondary with the highest priority, among equals the first (chooseElectionHandoffCandidate)."""
-    config, fit = configuration(actual, desired), takers(actual, desired)
+    config = configuration(actual, desired)
+    fit = takers(actual, desired)
     assert config is not None
-    far, able = far_ones(fit, actual.round_trips), (member for member in config.members if where(member, actual, desired) in fit)
+    far = far_ones(fit, actual.round_trips)
+    able = (member for member in config.members if where(member, actual, desired) in fit)
     return max(able, key=lambda member: (member.priority, where(member, actual, desired) not in far))
 
 

@@ -42,7 +42,8 @@ def plan(actual: Actual, desired: Desired) -> Plan:
     config = configuration(actual, desired)
     if config is None or primary(actual, desired) or hindrance(actual, desired):
         return ()
-    order, name = heirs(config, actual, desired), desired.config.replica_set
+    order = heirs(config, actual, desired)
+    name = desired.config.replica_set
     others = f", or else {' or '.join(order[1:])}" if order[1:] else ""
     why = f"{name} has lost its primary: {order[0]} is asked to stand for election{others}"
     return (group_step("elect", name, why, desired, (("order", " ".join(f"{at}={_host(at, actual, desired)}" for at in order)),)),)
@@ -50,7 +51,8 @@ def plan(actual: Actual, desired: Desired) -> Plan:
 
 def hindrance(actual: Actual, desired: Desired) -> str:
     """Return why nobody is asked although there is no primary, as a sentence; or ""."""
-    config, name = configuration(actual, desired), desired.config.replica_set
+    config = configuration(actual, desired)
+    name = desired.config.replica_set
     if config is None or primary(actual, desired):
         return ""
     why = _reason(config, actual, desired)
@@ -68,7 +70,8 @@ def _reason(config: SetConfig, actual: Actual, desired: Desired) -> str:
         return f"an election needs {config.majority} of {len(config.voters)} voting members, and {len(there)} can vote"
     if 0 <= config.term < max((view.term for view in of_set(actual, desired)), default=-1):
         return "an election runs already"
-    age, seconds = _age(actual, desired), desired.config.election_timeout / 1000
+    age = _age(actual, desired)
+    seconds = desired.config.election_timeout / 1000
     if age < YOUNG_SECONDS:
         return f"it died {age:.0f} s after its election, and the next one may die of the same cause; one is elected after {seconds:g} s"
     if not heirs(config, actual, desired):
@@ -96,7 +99,8 @@ def _unfit(member: Member, actual: Actual, desired: Desired) -> str:
         return f"{place} can never be primary"
     if place in desired.lost:
         return f"the node {place} is silent"
-    own, reported = actual.views.get(place), reports(place, actual, desired)
+    own = actual.views.get(place)
+    reported = reports(place, actual, desired)
     if own is not None and not own.answers:
         return f"mongod on {place} {own.health.words}"
     state = own.state if own is not None else next((peer.state for peer in reported if peer.healthy), "")

@@ -80,7 +80,8 @@ def newest(actual: Actual, desired: Desired) -> Optional[SetConfig]:
 def committed(actual: Actual, desired: Desired) -> bool:
     """May the next reconfig begin? The primary says so; if it runs on none of our nodes, the step itself asks it. Before 4.4: when a
     majority of the voters has the configuration."""
-    config, head = configuration(actual, desired), primary(actual, desired)
+    config = configuration(actual, desired)
+    head = primary(actual, desired)
     if config is None or not head:
         return False
     reported = actual.views[head].committed if head in actual.views else config.term >= 0
@@ -99,7 +100,8 @@ def is_entered(node: str, config: SetConfig, actual: Actual, desired: Desired) -
     A primary that is cut off loses a configuration that no majority has. The new member stays SECONDARY under that configuration until it
     hears of the next primary, and is REMOVED for a moment then.
     """
-    own, host = actual.views[node].config, host_of(node, actual, desired)
+    own = actual.views[node].config
+    host = host_of(node, actual, desired)
     if own is not None and own.term < config.term:
         return False
     knowing = {view.node for view in of_set(actual, desired) if view.config is not None and view.config.at(host) is not None}
@@ -116,7 +118,8 @@ def place_of(host: str, actual: Actual, desired: Desired) -> str:
 
 def host_of(node: str, actual: Actual, desired: Desired) -> str:
     """Return host:port of a node's member: its name in the set, else the name with which it would be added."""
-    config, me = newest(actual, desired), actual.views[node].me
+    config = newest(actual, desired)
+    me = actual.views[node].me
     return me if config is not None and me and config.at(me) is not None else desired.member_at(node)
 
 
@@ -211,7 +214,8 @@ def lag(place: str, actual: Actual, desired: Desired) -> Optional[float]:
 
 def _optime(place: str, actual: Actual, desired: Desired) -> float:
     """Return the time of its last operation, by its own answer or by the primary's heartbeats, whichever is newer."""
-    own, peer = actual.views.get(place), seen_by_primary(place, actual, desired)
+    own = actual.views.get(place)
+    peer = seen_by_primary(place, actual, desired)
     return max(own.optime if own is not None else 0.0, peer.optime if peer is not None else 0.0)
 
 

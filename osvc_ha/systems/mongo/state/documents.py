@@ -153,13 +153,15 @@ def _unvote(made: Document, old: SetConfig, change: Change) -> bool:
 
 
 def _set(made: Document, old: SetConfig, host: str, votes: int, priority: int) -> bool:
-    entry, member = _entry(made, host), old.at(host)
+    entry = _entry(made, host)
+    member = old.at(host)
     assert member is not None
     if member.votes == votes:
         return False
     if not member.ours:
         raise UnsafePlan(f"{host} is not changed: a person has taken over its votes and priority")
-    entry["votes"], entry["priority"] = votes, priority
+    entry["votes"] = votes
+    entry["priority"] = priority
     entry["tags"].pop(HALF, None)
     return True
 
@@ -193,7 +195,8 @@ def renamed(document: Mapping[str, object], pairs: Pairs) -> Document:
     "Change Hostnames in a Replica Set"). If osvc_ha has never managed the set, it manages the votes and priorities of the renamed members
     from then on.
     """
-    old, made = parse_config(document), copy.deepcopy(dict(document))
+    old = parse_config(document)
+    made = copy.deepcopy(dict(document))
     members = " ".join(member.host for member in old.members)
     managed = any(MARK in dict(member.tags) for member in old.members)
     entries = made["members"]

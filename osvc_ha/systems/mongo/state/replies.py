@@ -41,7 +41,8 @@ def parse_view(node: str, replies: Mapping[str, Reply], names: Mapping[str, str]
     that it has none).
     names: host:port -> node, from ``names_of``.
     """
-    hello, status = replies.get("hello", {}), replies.get("replSetGetStatus", {})
+    hello = replies.get("hello", {})
+    status = replies.get("replSetGetStatus", {})
     got = replies.get("replSetGetConfig", {})
     starting = bool(hello.get("isreplicaset") and replies.get("saved"))
     document: Reply = replies["saved"] if starting else got.get("config", {})
@@ -49,7 +50,8 @@ def parse_view(node: str, replies: Mapping[str, Reply], names: Mapping[str, str]
     owned = tuple(sorted(str(entry["name"]) for entry in databases["databases"])) if databases else ()
     holds = tuple(name for name in owned if name not in SYSTEM_DATABASES)
     own: Reply = next((entry for entry in status.get("members", ()) if entry.get("self")), {})
-    server, logs = replies.get("serverStatus", {}), replies.get("getParameter", {})
+    server = replies.get("serverStatus", {})
+    logs = replies.get("getParameter", {})
     config = parse_config(document) if document else None
     return MemberView(
         node=node,

@@ -156,13 +156,15 @@ def leader(remains: Remains) -> str:
 
 def forced(remains: Remains) -> Document:
     """Return the configuration with the survivors only, unchanged except that the leader has a vote. For replSetReconfig with force."""
-    head, base = leader(remains), remains.base
+    head = leader(remains)
+    base = remains.base
     made: Document = copy.deepcopy(dict(base.document or {}))
     made["members"] = [entry for entry in made["members"] if remains.survives(entry["host"])]
     for entry in made["members"]:
         member = parse_config(made).at(entry["host"])
         if same_host(entry["host"], head) and member is not None and _gets_vote(member):
-            entry["votes"], entry["priority"] = 1, 1
+            entry["votes"] = 1
+            entry["priority"] = 1
     made["version"] = int(made["version"]) + 1
     # A forced configuration has no term: the server refuses any but its own.
     made.pop("term", None)

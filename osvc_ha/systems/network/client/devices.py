@@ -41,7 +41,8 @@ def list_devices(config: Config) -> Dict[str, str]:
 def create_network(config: Config, desired: Desired, host: Host) -> None:
     """Make the engine's network. A container that is no member gets an address that no member has."""
     assert desired.table
-    subnet, prefix = desired.table.subnet, desired.table.find_prefix(desired.local)
+    subnet = desired.table.subnet
+    prefix = desired.table.find_prefix(desired.local)
     if (gateway := read_gateway(config, host)) == f"{prefix}.1":
         return
     if gateway:
@@ -96,8 +97,11 @@ def make_tunnel(config: Config, device: str, tunnel: Tunnel, host: Host) -> None
 def plug_cable(config: Config, desired: Desired, end_servers: Callable[[], None], host: Host) -> None:
     """Give the bridge the resolver's address, and make the proxy's namespace anew, in which the stores' usual ports are free."""
     assert desired.table
-    table, cable, name = desired.table, name_device(config.path, CABLE), config.network
-    prefix, gateway = table.find_prefix(desired.local), table.find_gateway(desired.local)
+    table = desired.table
+    cable = name_device(config.path, CABLE)
+    name = config.network
+    prefix = table.find_prefix(desired.local)
+    gateway = table.find_gateway(desired.local)
     if read_interface(cable) == Interface(config.bridge, gateway):
         return
     end_servers()

@@ -14,7 +14,8 @@ from osvc_ha.planner.errors import ApplyError
 from osvc_ha.planner.types import Step
 from osvc_ha.systems.network.config import CONF, DOMAINS, HOSTS, LOADED, PID, PROXY, Config
 
-START_SECONDS, END_SECONDS = 30.0, 5.0
+START_SECONDS = 30.0
+END_SECONDS = 5.0
 
 
 def find_servers(config: Config, files: Iterable[str], host: Host) -> Dict[str, int]:
@@ -38,7 +39,9 @@ def _list_pids(config: Config, name: str, host: Host) -> List[int]:
 
 def load_server(config: Config, step: Step, host: Host) -> None:
     """Write a server's files, and have it read them. Both programs return when they listen."""
-    name, files, conf = step.on, json.loads(step.payload), config.file(step.on + CONF)
+    name = step.on
+    files = json.loads(step.payload)
+    conf = config.file(step.on + CONF)
     changed = [file for file, text in files.items() if host.read(config.file(file), lossy=True) != text]
     pid = _find_pid(config, name, host)
     if pid and not changed and host.read(config.file(name + LOADED), lossy=True) == step.arg("checksum"):

@@ -72,7 +72,8 @@ def render_removal(bridge: str) -> str:
 
 def render_rules(table: Table, addresses: Mapping[str, str], desired: Desired) -> Tuple[str, str]:
     """Return the checksum of the rules, and the commands that replace them in one transaction."""
-    rules, bridge = _Rules(table, addresses, desired), desired.config.bridge
+    rules = _Rules(table, addresses, desired)
+    bridge = desired.config.bridge
     tables = {"bridge": rules.list_bridged(), "inet": rules.list_routed()}
     checksum = hashlib.sha256(repr(tables).encode()).hexdigest()[:16]
     lines = []
@@ -95,7 +96,9 @@ def _hook(kind: str, hook: str, priority: int) -> str:
 
 class _Rules:
     def __init__(self, table: Table, addresses: Mapping[str, str], desired: Desired) -> None:
-        self._table, self._desired, self._bridge = table, desired, desired.config.bridge
+        self._table = table
+        self._desired = desired
+        self._bridge = desired.config.bridge
         self._ip = "ip6" if ":" in addresses[desired.local] else "ip"
         self._addresses = {node: address for node, address in addresses.items() if (":" in address) == (self._ip == "ip6")}
         self._nodes = _spell_set(self._addresses.values())
@@ -124,7 +127,8 @@ class _Rules:
 
     def list_bridged(self) -> Dict[str, List[str]]:
         """Return the chains for what passes the bridge."""
-        subnet, resolver = self._table.subnet, self._table.resolver
+        subnet = self._table.subnet
+        resolver = self._table.resolver
         return {
             "reach": self._list_reach(),
             "forward": [
@@ -138,8 +142,12 @@ class _Rules:
 
     def list_routed(self) -> Dict[str, List[str]]:
         """Return the chains for what enters, leaves or passes the node."""
-        ip, nodes, bridge, table = self._ip, self._nodes, self._bridge, self._table
-        names, published = list(self._list_questions()), list(self._list_published())
+        ip = self._ip
+        nodes = self._nodes
+        bridge = self._bridge
+        table = self._table
+        names = list(self._list_questions())
+        published = list(self._list_published())
         return {
             "reach": self._list_reach(),
             "enter": [
@@ -177,7 +185,8 @@ class _Rules:
 
     def _list_own_questions(self) -> Iterator[str]:
         for port, (_, clients) in assign_resolvers(self._table).items():
-            yield from [self._spell_question(port)] * any(client.kind == NODE for client in clients)
+            if any(client.kind == NODE for client in clients):
+                yield self._spell_question(port)
 
     def _list_fixed(self) -> Iterator[str]:
         for member in self._members:

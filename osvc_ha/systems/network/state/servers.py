@@ -80,12 +80,13 @@ def render_servers(table: Table, desired: Desired) -> Dict[str, Dict[str, str]]:
 
 
 def _render_resolver(port: int, view: View, table: Table, desired: Desired) -> Dict[str, str]:
-    stem, rows = f"dns{port}", list(table.list_names(view.networks, desired.local))
+    stem = f"dns{port}"
+    rows = list(table.list_names(view.networks, desired.local))
     settings = RESOLVER.format(port=port, address=table.resolver, stem=desired.config.file(stem), pid=PID, hosts=HOSTS, domains=DOMAINS)
     # No question for such a name leaves the node, but those for the names below it do. `domain-needed` covers the names without a dot.
     dotted = sorted({name for _, names in rows for name in names if "." in name})
     return {
-        stem + CONF: settings + "no-resolv\n" * (not view.forwards),
+        stem + CONF: settings + ("no-resolv\n" if not view.forwards else ""),
         stem + HOSTS: table.render_hosts(view.networks, desired.local),
         stem + DOMAINS: "".join(f"server=/{name}/\nserver=/*.{name}/#\n" for name in dotted),
     }

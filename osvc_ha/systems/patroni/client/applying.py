@@ -34,14 +34,17 @@ class Survey(NamedTuple):
 
 def survey(config: Config, cluster: Cluster, host: Host) -> Survey:
     """Return one check of all members."""
-    actual, wanted = observe(config, cluster, host), desired(config, cluster, Verb.START)
+    actual = observe(config, cluster, host)
+    wanted = desired(config, cluster, Verb.START)
     leader = actual.answers.get(actual.stored.leader)
     if actual.given.trouble or actual.paused or leader is None or not leader.primary:
         return Survey(actual, {}, actual.given.trouble or ("Patroni is paused" if actual.paused else "no member leads"))
-    own, found = wanted_parameters(actual, wanted), Survey(actual, {})
+    own = wanted_parameters(actual, wanted)
+    found = Survey(actual, {})
     shared = {name: value for name, value in own.items() if not is_of_a_node(name)}
     for node, server in of_each(lambda node: members.ask_server(wanted, node, host), {*actual.answers, *wanted.staying}).items():
-        answer, there = actual.answers.get(node), server.in_force.parameters
+        answer = actual.answers.get(node)
+        there = server.in_force.parameters
         if answer is None or not there or not (answer.primary or answer.bystander or node in leader.streaming):
             return Survey(actual, {}, f"{node} does not follow the leader")
         values = own if node == wanted.local else shared

@@ -51,7 +51,8 @@ def supply_scripts(config: Config, patroni: str, host: Host) -> List[str]:
 
 
 def _list_options(config: Config, image: Image, host: Host) -> List[str]:
-    scripts, home = config.file(SCRIPTS), config.file(HOME)
+    scripts = config.file(SCRIPTS)
+    home = config.file(HOME)
     mounts = [f"{config.directory}:{config.directory}:ro", f"{home}:{home}"] if home.is_dir() else []
     mounts += [f"{scripts / name}:/etc/{name}:ro" for name in ("passwd", "group") if (scripts / name).is_file()]
     variables = {"PATH": f"{scripts}:{image.programs}:{PATH}", "HOME": home, "PGDATA": config.file(DATA)}
@@ -88,13 +89,15 @@ def enter_running(config: Config, host: Host) -> Tuple[str, ...]:
     if not processes.confirm(noted, lambda process: process.argv[-1] == str(config.file(YML)), host):
         return ()
     # Without the container's pids there is no /proc/self, by which a relocatable psql finds its libraries.
-    namespaces, account = (f"--target={noted}", "--mount", "--pid"), (f"--setuid={config.user}", f"--setgid={config.user}")
+    namespaces = (f"--target={noted}", "--mount", "--pid")
+    account = (f"--setuid={config.user}", f"--setgid={config.user}")
     return "setpriv", "--no-new-privs", "nsenter", *namespaces, *account, "--"
 
 
 def run_patroni(config: Config, image: Image, patroni: str, variables: Mapping[str, str], host: Host) -> int:
     """Start Patroni's container, and return its pid; 0 if it has ended at once."""
-    loan, log = supply_scripts(config, patroni, host), config.file(LOG)
+    loan = supply_scripts(config, patroni, host)
+    log = config.file(LOG)
     log.touch(0o640)
     give(str(log), config.user)
     own = {"PGHOST": config.socket_dir, "PGPORT": config.port, **variables}

@@ -58,7 +58,8 @@ def read_control(config: Config, data: Path, host: Host) -> Dict[str, str]:
 
 def read_position(config: Config, exactly: bool, host: Host) -> Position:
     """The control file knows only the last checkpoint. exactly: read the WAL from there to its end."""
-    data, variables = config.file(DATA), plain_environment("")
+    data = config.file(DATA)
+    variables = plain_environment("")
     if config.image and not exactly:
         return Position(_read_system(data))
     control = read_control(config, data, host)
@@ -88,14 +89,16 @@ def _read_system(data: Path) -> str:
 
 
 WRITTEN = (ETCD_CA, ETCD_CERT, TLS_CA, TLS_CERT, IMAGE, STARTED, YML)
-RULES, KEPT = ("pg_hba.conf", "pg_ident.conf"), ".before-patroni"
+RULES = ("pg_hba.conf", "pg_ident.conf")
+KEPT = ".before-patroni"
 ELSEWHERE = re.compile(r"^\s*(data_directory|hba_file|ident_file)\b", re.MULTILINE)
 GUIDE = "move it away, and let `osvc-ha patroni import` copy it"
 
 
 def read_disk(actual: Actual, desired: Desired, host: Host) -> Disk:
     """Read the data directory. actual: the check so far."""
-    config, data = desired.config, desired.config.file(DATA)
+    config = desired.config
+    data = desired.config.file(DATA)
     names = host.names(data)
     space = shutil.disk_usage(data.parent) if names else None
     free = space.free / (space.used + space.free or 1) if space else 1.0

@@ -117,7 +117,8 @@ def _text(keyword: str, file: str, host: Host) -> str:
 def _settings(config: Config, host: Host) -> Dict[str, Any]:
     if not config.settings:
         return {}
-    who, found = f"settings={config.settings}", read_sections("settings", config.settings, "patroni.yml", host)
+    who = f"settings={config.settings}"
+    found = read_sections("settings", config.settings, "patroni.yml", host)
     for key in found.keys() - {*SECTIONS, *VALUES}:
         raise ConfigError(f"{who}: {key!r} cannot be set here; known are {', '.join((*SECTIONS, *VALUES))}")
     for path in (*SECTIONS, *BELOW):

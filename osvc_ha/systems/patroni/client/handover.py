@@ -33,7 +33,8 @@ def _checkpoint(desired: Desired, step: Step, host: Host) -> None:
 
 
 def _await(desired: Desired, step: Step, host: Host) -> None:
-    given, seconds = read_given(desired.config, host), float(dict(step.args).get("seconds", desired.config.handover_timeout))
+    given = read_given(desired.config, host)
+    seconds = float(dict(step.args).get("seconds", desired.config.handover_timeout))
     seconds = distance.allow(seconds, ELECTION_TRIPS, *desired.addresses.values())
     if not host.wait(lambda: any(answer.primary for answer in ask_all(desired, given)[0].values()), seconds, 2 * POLL):
         LOG.warning("no member has taken over within %g s", seconds)

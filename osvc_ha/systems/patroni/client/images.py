@@ -57,7 +57,8 @@ def _probe(config: Config, name: str, image: str, host: Host) -> Image:
         if "/bin/sh" in done.err:
             raise ConfigError(f"image={name} has no /bin/sh, which pg_rewind and the archive of WAL need; use a variant with a shell")
         raise ConfigError(f"image={name} does not start: {done.words.splitlines()[0]}")
-    programs, version = re.search(r"^programs=(/[\w./-]+)$", done.out, re.MULTILINE), re.search(r"\(PostgreSQL\) (\d+)", done.out)
+    programs = re.search(r"^programs=(/[\w./-]+)$", done.out, re.MULTILINE)
+    version = re.search(r"\(PostgreSQL\) (\d+)", done.out)
     if not (programs and version):
         raise ConfigError(f"image={name} has no program `postgres`; name an image of PostgreSQL's server")
     if int(version[1]) < OLDEST:

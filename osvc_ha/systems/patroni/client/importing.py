@@ -62,7 +62,8 @@ def catalogs(config: Config, source: Path, host: Host) -> Iterator[Path]:
 
 
 def _copy(source: Path, data: Path, host: Host) -> None:
-    templates, files = _templates(source, host), []
+    templates = _templates(source, host)
+    files = []
     for folder, folders, names in os.walk(source, followlinks=True):
         inside = Path(folder).relative_to(source)
         (data / inside).mkdir(exist_ok=True)
@@ -114,7 +115,8 @@ def _templates(source: Path, host: Host) -> Set[str]:
     return {str(int.from_bytes(number, sys.byteorder)) for file in files for number in TEMPLATE.findall(file)}
 
 
-COPY_SECONDS, SINGLE_SECONDS = 86400.0, 300.0
+COPY_SECONDS = 86400.0
+SINGLE_SECONDS = 300.0
 # Patroni takes these from etcd alone: parameter -> its name in the control file, and Patroni's default.
 IN_ETCD = {
     "max_connections": ("max_connections", "100"),
@@ -202,7 +204,8 @@ def _room(config: Config, source: Path, host: Host) -> List[str]:
             raise ConfigError(f"{link}: is a link to {os.readlink(link)}, which this node does not have; mount it there")
     reported = host.run(["du", "-sLk", str(source)], SINGLE_SECONDS).out.partition("\t")[0]
     folder = next(path for path in config.file(DATA).parents if path.is_dir())
-    size, free = int(reported or 0) >> 10, shutil.disk_usage(folder).free >> 20
+    size = int(reported or 0) >> 10
+    free = shutil.disk_usage(folder).free >> 20
     return [f"the copy needs {size} MB, and {folder} has {free} MB free; make room, or set the keyword directory"] if size > free else []
 
 
@@ -220,7 +223,8 @@ def _refuse_lacking(config: Config, given: Given, data: Path, found: Opened, hos
 
 def copy(config: Config, given: Given, source: Path, file: Path, host: Host) -> List[str]:
     """Returns the roles whose passwords are stored as MD5. The copy gets its name when it is whole and on disk."""
-    before, half = read_control(config, source, host), config.file(f"{DATA}.importing")
+    before = read_control(config, source, host)
+    half = config.file(f"{DATA}.importing")
     state = before.get(STATE, "unreadable")
     if state != "shut down":
         raise UnsafePlan(f"{source}: its state is {state!r}; stop PostgreSQL cleanly, on the primary")

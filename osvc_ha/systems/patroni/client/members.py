@@ -44,7 +44,8 @@ FROM pg_stat_archiver
 
 def _api(desired: Desired, given: Given, node: str) -> Api:
     """With TLS, as the settings tell patronictl."""
-    rest, ctl = given.settings.get("restapi", {}), given.settings.get("ctl", {})
+    rest = given.settings.get("restapi", {})
+    ctl = given.settings.get("ctl", {})
     tls = Tls(ctl.get("cacert") or desired.config.tls_ca or rest.get("cafile", ""), ctl.get("certfile", ""), ctl.get("keyfile", ""))
     scheme = "https" if desired.config.tls or rest.get("certfile") else "http"
     return Api(f"{scheme}://{joined(desired.addresses[node], desired.config.rest_port)}", tls)
@@ -77,7 +78,8 @@ def login(config: Config, host: Host) -> Login:
     password = read_password(config.password_file, host)
     if not config.image:
         return Login(config.program("psql"), config.role, password, ca=config.tls_ca)
-    psql, ca = f"{find_data_image(config, host).programs}/psql", str(config.file(TLS_CA)) * config.tls
+    psql = f"{find_data_image(config, host).programs}/psql"
+    ca = str(config.file(TLS_CA)) if config.tls else ""
     if inside := enter_running(config, host):
         return Login(psql, config.role, password, ca=ca, inside=inside)
     return Login(psql, config.role, password, ca=ca, inside=enter_programs(config, host), delay=CONTAINER_SECONDS)
@@ -86,7 +88,8 @@ def login(config: Config, host: Host) -> Login:
 @contextmanager
 def prepare_client(desired: Desired, program: str, role: str, host: Host) -> Iterator[Tuple[Tuple[str, ...], Dict[str, str]]]:
     """Yield the command and the variables with which one of PostgreSQL's programs logs in to this node's member."""
-    config, own = desired.config, login(desired.config, host)
+    config = desired.config
+    own = login(desired.config, host)
     where = {"PGHOST": desired.addresses[desired.local], "PGPORT": str(config.port), "PGDATABASE": own.database}
     variables = {**plain_environment(""), **where, "PGAPPNAME": "osvc_ha", "PGUSER": role, "PGPASSWORD": own.password}
     with readable(own.ca) as ca:
@@ -140,7 +143,8 @@ def _switchover(desired: Desired, step: Step, host: Host) -> None:
 
 
 def _post(desired: Desired, node: str, route: str, body: object, failure: str, host: Host) -> None:
-    config, (api, headers) = desired.config, _logged_in(desired, node, host)
+    config = desired.config
+    (api, headers) = _logged_in(desired, node, host)
     with api._replace(seconds=config.stop_timeout + config.ready_timeout).stream("POST", route, body, headers) as (status, answer):
         if status != 200:
             words = answer.read(200).decode(errors="replace").strip()

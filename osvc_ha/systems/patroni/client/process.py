@@ -28,7 +28,8 @@ from .images import read_own_image
 from .members import ask
 from .store import first_contact
 
-LOCK, LOCK_SECONDS = "lock", 10.0
+LOCK = "lock"
+LOCK_SECONDS = 10.0
 # PostgreSQL's errors quote what clients sent, so only its fatal ones count, without those that every start and stop brings.
 ERROR = re.compile(
     r"(?:FATAL|PANIC|CRITICAL|^\w+: error|^ERROR|^[\w.]+Error): +(?!the database system is|terminating|recovery_end_command)(.+)"
@@ -42,7 +43,8 @@ def program(config: Config) -> str:
 
 def find(config: Config, host: Host) -> int:
     """Return Patroni's pid; 0 when it does not run. An editor has the same file on its command line, and for a moment so has a child."""
-    names, file = {"patroni", Path(config.patroni).name}, str(config.file(YML))
+    names = {"patroni", Path(config.patroni).name}
+    file = str(config.file(YML))
     found = processes.search(
         lambda process: process.argv[-1] == file and len(process.argv) > 1 and Path(process.argv[-2]).name in names, host
     )
@@ -81,7 +83,8 @@ def _matters(line: str) -> str:
 
 
 def _launch(desired: Desired, step: Step, host: Host) -> None:
-    config, given = desired.config, read_given(desired.config, host)
+    config = desired.config
+    given = read_given(desired.config, host)
     start = Start(config.patroni, host, Logs(host, config.file(LOG), matters=_matters, port=config.rest_port))
     variables = first_contact(desired)
     # The agent and the follower may both start it, and a stop may have begun since the check.
@@ -105,7 +108,8 @@ def _end(desired: Desired, step: Step, host: Host) -> None:
     config = desired.config
     with host.lock(config.file(LOCK), LOCK_SECONDS):
         host.remove(config.file(STARTED))
-        pid, server = find(config, host), postmaster(config, host)
+        pid = find(config, host)
+        server = postmaster(config, host)
     overdue = False
     if pid:
         hands_over = step.do == "end-at-once"

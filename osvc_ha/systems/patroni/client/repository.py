@@ -26,16 +26,19 @@ from .store import open_keys
 
 READ_SECONDS = 60.0
 # pgBackRest's exit code while another of its commands runs, and how long that is waited for.
-LOCKED, LOCK_SECONDS = 50, 30.0
+LOCKED = 50
+LOCK_SECONDS = 30.0
 # The annotation of a backup that names its service, and the first version of pgBackRest with annotations.
-OWNER, ANNOTATES = "osvc_ha_service", (2, 41)
+OWNER = "osvc_ha_service"
+ANNOTATES = (2, 41)
 
 
 def run(config: Config, host: Host, word: str, *more: str, seconds: float = READ_SECONDS) -> str:
     """Return what a command of pgBackRest prints. ApplyError with its words."""
     if not config.pgbackrest_config:
         raise ConfigError(f"service {config.path}: pgbackrest_config is empty; name pgBackRest's configuration")
-    argv, given_up = [*run_as(config.user), *pgbackrest(config, word), *more], after(LOCK_SECONDS, host)
+    argv = [*run_as(config.user), *pgbackrest(config, word), *more]
+    given_up = after(LOCK_SECONDS, host)
     # PostgreSQL's first archiving creates the stanza too, and has its lock for a moment.
     while (done := host.run(argv, seconds, env=_list_variables(config))).code == LOCKED and not given_up():
         host.sleep(0.5)
@@ -59,7 +62,9 @@ class Stanza:
     """What the repositories have under the keyword `stanza`. ApplyError when they cannot be read."""
 
     def __init__(self, config: Config, host: Host) -> None:
-        self.name, self._config, self._host = config.stanza, config, host
+        self.name = config.stanza
+        self._config = config
+        self._host = host
         self._contents = self._info()
         # pgBackRest ends well also when it cannot reach a repository.
         broken = [repo["status"]["message"] for repo in self._contents.get("repo", ()) if repo["status"]["code"] == 99]
@@ -216,7 +221,8 @@ def choose(stanza: Stanza, time: Optional[datetime], number: Optional[int], acce
 
 def _reach(stanza: Stanza, backup: Backup, timeline: Timeline) -> Tuple[str, str]:
     """Return the last WAL file before any gap, and the first missing one."""
-    there, last = stanza.files(backup, timeline), ""
+    there = stanza.files(backup, timeline)
+    last = ""
     for name in archive.needed(backup, timeline, there):
         if name not in there:
             if name[8:] <= backup.last[8:]:

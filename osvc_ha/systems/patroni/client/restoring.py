@@ -55,7 +55,8 @@ def refuse_unfit(config: Config, actual: Actual, file: Path, host: Host) -> None
 
 def unpack_backup(config: Config, actual: Actual, file: Path, host: Host) -> None:
     """Make a data directory beside the member's, with the service's password."""
-    data, password = config.file(UNPACKED), quote_text(actual.given.password)
+    data = config.file(UNPACKED)
+    password = quote_text(actual.given.password)
     host.remove_tree(data)
     own_folder(data, config.user)
     try:

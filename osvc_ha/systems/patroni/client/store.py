@@ -60,7 +60,8 @@ def first_contact(desired: Desired) -> Dict[str, str]:
 
 
 def _member(desired: Desired, node: str, root: str = "") -> Api:
-    config, login = desired.config, Login(ROOT, root) if root else None
+    config = desired.config
+    login = Login(ROOT, root) if root else None
     return Api(f"http{'s' if config.etcd_ca else ''}://{desired.etcd[node]}", Tls(config.etcd_ca, config.etcd_cert), SECONDS, login)
 
 

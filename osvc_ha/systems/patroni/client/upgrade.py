@@ -47,7 +47,8 @@ def versions(config: Config, old: Config, host: Host) -> Tuple[int, int]:
 
 def find_images(config: Config, host: Host) -> Tuple[Image, Image]:
     """Return the image that has served the data, and that of the keyword. ConfigError unless the step needs an upgrade."""
-    old, new = read_own_image(config, host), examine_image(config, config.image, host)
+    old = read_own_image(config, host)
+    new = examine_image(config, config.image, host)
     if not old.id or (host.read(config.file(DATA) / "PG_VERSION") or "").strip() != str(old.major):
         raise ConfigError(f"{config.file(DATA)} has no data of an earlier image; nothing is to upgrade")
     if new.major < old.major:
@@ -62,7 +63,8 @@ def led_last(actual: Actual, wanted: Desired, old: Config, host: Host) -> bool:
 
     UnsafePlan while that is still to do: pg_upgrade would also take an earlier leader's data.
     """
-    stored, own = actual.stored, read_position(old, True, host)
+    stored = actual.stored
+    own = read_position(old, True, host)
     if not stored.is_begun and stored.raw.get(FIRST):
         return stored.raw[FIRST] == wanted.local
     if stored.is_begun and own.system and stored.raw[INITIALIZE] != own.system:
@@ -77,7 +79,9 @@ def led_last(actual: Actual, wanted: Desired, old: Config, host: Host) -> bool:
 def upgrade(actual: Actual, wanted: Desired, old: Config, aside: Path, really: bool, host: Host) -> None:
     """Run pg_upgrade. really: else only pg_upgrade's checks."""
     config = wanted.config
-    data, new, control = config.file(DATA), config.file(f"{DATA}.upgrading"), read_control(old, config.file(DATA), host)
+    data = config.file(DATA)
+    new = config.file(f"{DATA}.upgrading")
+    control = read_control(old, config.file(DATA), host)
 
     def run(*argv: object) -> str:
         words = [*run_as(config.user), "env", "-C", str(config.file(HOME)), *map(str, argv)]
@@ -112,7 +116,8 @@ def upgrade(actual: Actual, wanted: Desired, old: Config, aside: Path, really: b
 def move_to_image(actual: Actual, wanted: Desired, old: Image, new: Image, aside: Path, host: Host) -> None:
     """Load a dump into a data directory of the new image, and exchange the two."""
     config = wanted.config
-    data, made = config.file(DATA), config.file(f"{DATA}.upgrading")
+    data = config.file(DATA)
+    made = config.file(f"{DATA}.upgrading")
     reload_data(config, old, new, made, [data / name for name in ("postgresql.conf", *SETTINGS) if name in host.names(data)], host)
     begin_anew(actual, wanted, config, host)
     host.move(data, aside)

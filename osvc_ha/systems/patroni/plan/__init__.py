@@ -38,7 +38,8 @@ PLANS = {Verb.START: start, Verb.STOP: stop, Verb.FOLLOW: follow, Verb.TAKEOVER:
 
 def desired(config: Config, cluster: Cluster, verb: Verb) -> Desired:
     """Return the members by placement, and where etcd is."""
-    path, addresses = config.path, addresses_of(cluster, sorted(cluster.nodes))
+    path = config.path
+    addresses = addresses_of(cluster, sorted(cluster.nodes))
     scope = cluster.own_scope(path) if verb is Verb.START else cluster.object(path).scope
     etcd = {joined(*host): joined(*host) for host in config.etcd_hosts}
     if not etcd and config.etcd in cluster.objects:

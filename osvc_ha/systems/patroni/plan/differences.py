@@ -120,7 +120,8 @@ def turns(due: Mapping[str, Sequence[Difference]], leader: str) -> List[str]:
 
 def of_settings(actual: Actual, desired: Desired) -> Iterator[str]:
     """Yield the warnings of the status."""
-    config, server = desired.config, actual.server.in_force
+    config = desired.config
+    server = actual.server.in_force
     if actual.given.trouble or actual.no_etcd or actual.server.trouble:
         return
     yield from _overruled(actual, desired) if config.launch else ()
@@ -170,8 +171,10 @@ def _between(desired: Desired, node: str, here: InForce, there: InForce) -> Iter
 
 def _overruled(actual: Actual, desired: Desired) -> Iterator[str]:
     """Yield what is written down, and loses to something else."""
-    config, settings = desired.config, actual.given.settings
-    own, rules = postgresql(actual, desired), place(settings, True).rules
+    config = desired.config
+    settings = actual.given.settings
+    own = postgresql(actual, desired)
+    rules = place(settings, True).rules
     written = {key: value for key, value in (at(settings, "bootstrap.dcs.postgresql") or {}).items() if key not in ("pg_hba", "pg_ident")}
     stored = by_hand(actual).get("postgresql")
     for path in _unequal(merged(stored if isinstance(stored, dict) else {}, written), own):

@@ -30,7 +30,8 @@ from .steps import RACE_SECONDS, admit, heirs, release, step, stranger, upkeep
 
 def takeover(actual: Actual, desired: Desired) -> Plan:
     """Return the next steps."""
-    leader, here = actual.stored.leader, actual.answers.get(desired.local)
+    leader = actual.stored.leader
+    here = actual.answers.get(desired.local)
     if actual.paused:
         return ()
     if leader in desired.silent and leader in desired.dead and desired.config.node_silence and _is_replaceable(actual):
@@ -61,7 +62,9 @@ def _is_replaceable(actual: Actual) -> bool:
 # A member that is gone needs no step: its key expires, and Patroni drops its replication slots after ``grace``.
 
 # Seconds between two checks of the WAL archive, while all is well and while not; and between two backups for a gap.
-CHECK_SECONDS, RECHECK_SECONDS, BACKUP_SECONDS = 3600.0, 60.0, 900.0
+CHECK_SECONDS = 3600.0
+RECHECK_SECONDS = 60.0
+BACKUP_SECONDS = 900.0
 
 
 def follow(actual: Actual, desired: Desired) -> Plan:
@@ -80,7 +83,10 @@ def follow(actual: Actual, desired: Desired) -> Plan:
 
 def _archive(actual: Actual, desired: Desired) -> Plan:
     """A replica archives nothing, so what a dead leader had not archived is missing. Only a later base backup makes up for it."""
-    config, server, checked, here = desired.config, actual.server, actual.stored.checked, actual.answers.get(desired.local)
+    config = desired.config
+    server = actual.server
+    checked = actual.stored.checked
+    here = actual.answers.get(desired.local)
     leads = server.writable and actual.stored.leader == desired.local
     if not (config.pgbackrest_config and config.launch and leads and here and here.timeline) or server.unarchived or server.overdue:
         return ()

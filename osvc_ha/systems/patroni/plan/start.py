@@ -20,10 +20,13 @@ from .steps import admit, change, resolve, step, stranger, upkeep, write
 
 def first(actual: Actual, desired: Desired) -> Plan:
     """Return what has to happen before Patroni is launched here."""
-    stored, local, own = actual.stored, desired.local, actual.disk.position
+    stored = actual.stored
+    local = desired.local
+    own = actual.disk.position
     if stored.is_begun:
         return ()
-    chosen, said = stored.raw.get(FIRST, ""), stored.positions
+    chosen = stored.raw.get(FIRST, "")
+    said = stored.positions
     if chosen == local:
         return _go_first(actual, desired)
     if said.get(local) != own:
@@ -100,11 +103,15 @@ def start(actual: Actual, desired: Desired) -> Plan:
     if not why:
         return mark + upkeep(actual, desired)
     theirs = actual.paused or actual.age > config.ready_timeout
-    return mark + step("wait", desired.local, why + error * theirs, desired, patience=config.ready_timeout + MARGIN, theirs=theirs)
+    return mark + step(
+        "wait", desired.local, why + (error if theirs else ""), desired, patience=config.ready_timeout + MARGIN, theirs=theirs
+    )
 
 
 def _before_launch(actual: Actual, desired: Desired) -> Plan:
-    config, disk, keys = desired.config, actual.disk, actual.stored.raw
+    config = desired.config
+    disk = actual.disk
+    keys = actual.stored.raw
     for name, text in actual.files.items():
         if not text.startswith(MARK):
             return resolve(f"{config.file(name)} was not written by osvc_ha, so it stays; move it, or set the keyword directory", desired)
@@ -161,8 +168,11 @@ def _has_last_good(actual: Actual) -> bool:
 
 def _unready(actual: Actual, desired: Desired) -> str:
     """Return why this member neither serves as the leader, nor could take over; "" when it does or could."""
-    stored, local, server = actual.stored, desired.local, actual.server
-    here, leader = actual.answers[local], actual.answers.get(stored.leader)
+    stored = actual.stored
+    local = desired.local
+    server = actual.server
+    here = actual.answers[local]
+    leader = actual.answers.get(stored.leader)
     if actual.no_etcd:
         return f"no majority of etcd answers, so no failover is possible ({actual.no_etcd})"
     if not stored.leader:

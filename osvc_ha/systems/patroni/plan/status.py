@@ -28,7 +28,8 @@ def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
 
 
 def _of_cluster(actual: Actual, desired: Desired) -> Iterator[str]:
-    config, stored = desired.config, actual.stored
+    config = desired.config
+    stored = actual.stored
     if actual.paused:
         yield f"Patroni is paused, so nothing fails over; {config.patronictl('resume')} ends that"
     primaries = [*(node for node, answer in actual.answers.items() if answer.primary), *actual.strays]
@@ -68,7 +69,9 @@ def _of_member(actual: Actual, desired: Desired) -> Iterator[str]:
 
 
 def _of_image(actual: Actual, desired: Desired) -> Iterator[str]:
-    config, own, (wanted, trouble) = desired.config, parse_image(actual.files.get(IMAGE, "")), actual.choice
+    config = desired.config
+    own = parse_image(actual.files.get(IMAGE, ""))
+    (wanted, trouble) = actual.choice
     if trouble:
         yield f"{trouble}; until then this member runs {own}"
     elif config.image and wanted.id != own.id:
@@ -76,7 +79,9 @@ def _of_image(actual: Actual, desired: Desired) -> Iterator[str]:
 
 
 def _of_archive(actual: Actual, desired: Desired) -> Iterator[str]:
-    config, server, checked = desired.config, actual.server, actual.stored.checked
+    config = desired.config
+    server = actual.server
+    checked = actual.stored.checked
     if server.unarchived:
         yield f"WAL file {server.unarchived} cannot be archived, so WAL piles up; {config.file(LOG)} says why"
     elif server.overdue:
@@ -93,7 +98,8 @@ def _of_archive(actual: Actual, desired: Desired) -> Iterator[str]:
 
 def facts(actual: Actual, desired: Desired) -> Facts:
     """Return who leads, and how the others follow."""
-    stored, here = actual.stored, actual.answers.get(desired.local)
+    stored = actual.stored
+    here = actual.answers.get(desired.local)
     if here is None or actual.no_etcd:
         return ()
     leader = actual.answers.get(stored.leader)

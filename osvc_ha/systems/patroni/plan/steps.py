@@ -74,8 +74,10 @@ def upkeep(actual: Actual, desired: Desired) -> Plan:
 
 def stranger(actual: Actual, desired: Desired) -> str:
     """Return a sentence when the keys under our scope are those of another cluster."""
-    config, stored = desired.config, actual.stored
-    ours, theirs = actual.disk.position.system, stored.raw.get(INITIALIZE)
+    config = desired.config
+    stored = actual.stored
+    ours = actual.disk.position.system
+    theirs = stored.raw.get(INITIALIZE)
     if ours and theirs and ours != theirs:
         seen = f"{config.file(DATA)} is database {ours}, but etcd has scope={config.scope} as database {theirs}"
         return f"{seen}; choose another scope, or move the data away to copy the leader's"

@@ -20,7 +20,8 @@ OVERRIDE = "or set allow_stop_without_handover=true"
 
 def stop(actual: Actual, desired: Desired) -> Plan:
     """Return the next steps."""
-    config, here = desired.config, actual.answers.get(desired.local)
+    config = desired.config
+    here = actual.answers.get(desired.local)
     if not (actual.pid or actual.postmaster or (here and not config.launch)):
         return ()
     leads = here is not None and here.primary and actual.stored.leader in (desired.local, "")
@@ -52,7 +53,8 @@ def _hand_over(to: str, actual: Actual, desired: Desired) -> Plan:
 
 def switchover(actual: Actual, desired: Desired, to: str) -> Plan:
     """Plan a switchover by Patroni itself, which makes the old leader a replica. UnsafePlan when it is not possible."""
-    config, here = desired.config, actual.answers.get(desired.local)
+    config = desired.config
+    here = actual.answers.get(desired.local)
     if actual.no_etcd:
         raise UnsafePlan(f"no majority of etcd answers ({actual.no_etcd}); start etcd first")
     if not (here and here.primary):
@@ -88,7 +90,8 @@ def unprovision(actual: Actual, desired: Desired) -> Plan:
 
     The last member deletes the cluster's keys: a later service of the same name would wait for ever for their leader.
     """
-    config, why = desired.config, "the service is unprovisioned"
+    config = desired.config
+    why = "the service is unprovisioned"
     running = stop(actual, desired)
     if running:
         return running

@@ -34,7 +34,8 @@ class Answer(NamedTuple):
 
 def parse_answer(reported: Mapping[str, Any]) -> Answer:
     """Read the answer from `GET /health`. Before version 4 a primary is called master."""
-    log, tags = reported.get("xlog") or {}, reported.get("tags") or {}
+    log = reported.get("xlog") or {}
+    tags = reported.get("tags") or {}
     return Answer(
         reported.get("state", "unknown"),
         reported.get("role") in ("primary", "master") and reported.get("state") == "running",

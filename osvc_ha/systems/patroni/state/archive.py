@@ -87,7 +87,9 @@ def backups_in(stanza: Mapping[str, Any]) -> Tuple[Backup, ...]:
     """
     found = []
     for backup in stanza.get("backup", ()):
-        first, last, stop = backup["archive"]["start"], backup["archive"]["stop"], (backup.get("lsn") or {}).get("stop")
+        first = backup["archive"]["start"]
+        last = backup["archive"]["stop"]
+        stop = (backup.get("lsn") or {}).get("stop")
         lsn = position(stop) if stop else segment(last, SIZES[0]) * SIZES[0] + 1
         size = next((size for size in SIZES if (lsn - 1) // size == segment(last, size)), SIZES[0])
         where = system_of(stanza, backup), backup["database"].get("repo-key", 1)

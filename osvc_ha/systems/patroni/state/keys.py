@@ -9,16 +9,22 @@ from typing import Any, Dict, NamedTuple, Optional, Tuple
 
 from .image import Image, parse_image
 
-LEADER, INITIALIZE, CONFIG = "leader", "initialize", "config"
+LEADER = "leader"
+INITIALIZE = "initialize"
+CONFIG = "config"
 # Until there is a first leader: what each node has, who starts first, to which time it restores a backup, and which.
 BEGIN = "osvc_ha/begin/"
-HAS, FIRST, RESTORE, SOURCE = f"{BEGIN}has/", f"{BEGIN}first", f"{BEGIN}restore", f"{BEGIN}source"
+HAS = f"{BEGIN}has/"
+FIRST = f"{BEGIN}first"
+RESTORE = f"{BEGIN}restore"
+SOURCE = f"{BEGIN}source"
 # What the leader found in the WAL archive. Status reads it here, because a repository may be slow or away.
 ARCHIVE = "osvc_ha/archive"
 # The image that all members run.
 PINNED = "osvc_ha/image"
 # The poolers are paused. The second key expires, so the first one alone means that nobody will resume them.
-PAUSED, MOVING = "osvc_ha/poolers/paused", "osvc_ha/poolers/moving"
+PAUSED = "osvc_ha/poolers/paused"
+MOVING = "osvc_ha/poolers/moving"
 # A switchover makes commits wait for all replicas. CONFIRMING_NOW expires, so COUNT_BEFORE alone means that it was interrupted.
 CONFIRMING = "osvc_ha/confirming/"
 CONFIRMING_NOW = f"{CONFIRMING}now"

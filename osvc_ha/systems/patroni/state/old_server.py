@@ -94,7 +94,8 @@ def parse_command(text: str) -> Dict[str, str]:
 
 def write_settings(found: Mapping[str, Any], networks: Sequence[str]) -> Document:
     """Return the file of the keyword `settings`. networks: the old container's. ConfigError for a rule that cannot be kept."""
-    running, own = found["running"], (*REPLACED, *LIMITS, *AT_LEAST, *SWITCHES)
+    running = found["running"]
+    own = (*REPLACED, *LIMITS, *AT_LEAST, *SWITCHES)
     parameters: Document = {name: value for name, value in parse_command(found["command"]).items() if name not in own}
     parameters |= {name: max(int(running[name]), int(LEAST[name])) for name, usual in LIMITS.items() if int(running[name]) != usual}
     parameters |= {name: int(running[name]) for name, least in AT_LEAST.items() if int(running[name]) > least}

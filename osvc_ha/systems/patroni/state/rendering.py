@@ -27,7 +27,8 @@ OURS = "osvc_ha"
 # In the data directory, while a restore has read its last WAL file and has not ended yet.
 REACHED = "osvc_ha.reached"
 # Among replicas with equal data, the highest wins the election. Patroni's default is 1.
-PRIORITY, NEAR_PRIORITY = "failover_priority", 2
+PRIORITY = "failover_priority"
+NEAR_PRIORITY = 2
 
 
 def files(actual: Actual, desired: Desired) -> Dict[str, str]:
@@ -37,7 +38,9 @@ def files(actual: Actual, desired: Desired) -> Dict[str, str]:
 
 
 def _member(actual: Actual, desired: Desired) -> Document:
-    config, given, stored = desired.config, actual.given, actual.stored
+    config = desired.config
+    given = actual.given
+    stored = actual.stored
     rest = joined(desired.addresses[desired.local], config.rest_port)
     # It may cross the network in plain text, so it must not be the superuser's.
     password = hashlib.pbkdf2_hmac("sha256", given.password.encode(), config.scope.encode(), 4096).hex()
@@ -77,7 +80,8 @@ def _is_preferred(actual: Actual, desired: Desired) -> bool:
 def _tls(config: Config) -> Document:
     if not config.tls:
         return {}
-    ca, own = str(config.file(TLS_CA)), str(config.file(TLS_CERT))
+    ca = str(config.file(TLS_CA))
+    own = str(config.file(TLS_CERT))
     return {
         "restapi": {"certfile": own},
         "ctl": {"cacert": ca},
@@ -103,7 +107,8 @@ def _etcd_members(actual: Actual, desired: Desired) -> Document:
 def postgresql(actual: Actual, desired: Desired) -> Document:
     """Return that section of patroni.yml. What comes from `bootstrap.dcs` wins over our defaults, and yields to the keywords."""
     given = actual.given
-    placed, ours = place(given.settings, True), _tls(desired.config).get("postgresql", {})
+    placed = place(given.settings, True)
+    ours = _tls(desired.config).get("postgresql", {})
     ours = merged(_postgresql(given.password, placed, desired), ours)
     defaults = (
         (ours, placed.dcs["postgresql"], "basebackup"),
@@ -117,7 +122,8 @@ def postgresql(actual: Actual, desired: Desired) -> Document:
 
 
 def _postgresql(password: str, placed: Placed, desired: Desired) -> Document:
-    config, own = desired.config, joined(desired.addresses[desired.local], desired.config.port)
+    config = desired.config
+    own = joined(desired.addresses[desired.local], desired.config.port)
     found = {
         "listen": own,
         "connect_address": own,
@@ -143,12 +149,14 @@ def _postgresql(password: str, placed: Placed, desired: Desired) -> Document:
 
 def _rules(theirs: List[str], desired: Desired) -> List[str]:
     """Clients of the listeners come from the address of any node. theirs: from the settings; they cannot lock the members out."""
-    config, nodes = desired.config, ["samehost", *map(hba_range, desired.addresses.values())]
+    config = desired.config
+    nodes = ["samehost", *map(hba_range, desired.addresses.values())]
 
     def allow(database: str, role: str, places: Iterable[str]) -> List[str]:
         return [f"{'hostssl' if config.tls else 'host'} {database} {role} {who} scram-sha-256" for who in places]
 
-    own, replicas = f"local all {config.role} peer map=own", allow("replication", config.replicator, nodes)
+    own = f"local all {config.role} peer map=own"
+    replicas = allow("replication", config.replicator, nodes)
     clients = allow("all", "all", map(hba_range, config.clients))
     if not theirs:
         return [own, "local all all peer", *replicas, *allow("all", "all", nodes), *clients]

@@ -115,7 +115,8 @@ def command_of(pid: int, host: Host) -> str:
     """Return what a process is, shortened; "" when there is none. A dead one that nobody reaps counts: PostgreSQL takes it for alive."""
     if not pid or not os.path.exists(f"/proc/{pid}"):
         return ""
-    words, name = " ".join(command_line(pid, host)), text_of(pid, "comm", host).strip()
+    words = " ".join(command_line(pid, host))
+    name = text_of(pid, "comm", host).strip()
     return f"`{(words or name)[:80]}`" if host.alive(pid) else f"`{name}`, dead and not reaped,"
 
 

@@ -42,7 +42,9 @@ class Recovery:
     """The patience of one start. ``stands``: nothing has moved for ready_timeout."""
 
     def __init__(self, config: Config, pid: int, host: Host) -> None:
-        self._config, self._pid, self._host = config, pid, host
+        self._config = config
+        self._pid = pid
+        self._host = host
         self._idle = Idle(host, min(MOST_SECONDS, config.ready_timeout / LOOKS))
         self._next_warning = host.monotonic() + config.ready_timeout
         self._children: Tuple[Process, ...] = ()
@@ -192,7 +194,8 @@ def stop(config: Config, step: Step, host: Host) -> None:
     def postmaster() -> Sequence[int]:
         return list(filter(None, [running(config, host).postmaster]))
 
-    fast, immediate = (signal.SIGINT, config.stop_timeout), (signal.SIGQUIT, IMMEDIATE_SECONDS)
+    fast = (signal.SIGINT, config.stop_timeout)
+    immediate = (signal.SIGQUIT, IMMEDIATE_SECONDS)
     end(f"postgres {config.directory}", postmaster, host, fast, immediate)
     end_orphans(config, step, host)
 

@@ -69,7 +69,8 @@ def plan_start(actual: Actual, desired: Desired) -> Plan:
 
 
 def _running(actual: Actual, desired: Desired) -> Plan:
-    where, port = desired.config.directory, actual.noted.port
+    where = desired.config.directory
+    port = actual.noted.port
     if port not in (0, desired.config.port):
         words = f"PostgreSQL runs on port {port}, but the keyword port is {desired.config.port}; stop and start the service to change it"
         return (Step("resolve", where, words),)
@@ -102,7 +103,8 @@ def _elsewhere_words(actual: Actual, desired: Desired) -> str:
 
 def _clear(actual: Actual, desired: Desired) -> Plan:
     steps = []
-    config, machine = desired.config, actual.machine
+    config = desired.config
+    machine = actual.machine
     if actual.orphans:
         steps.append(end_orphans(actual, desired))
     noted = actual.directory.pid_file
@@ -135,7 +137,8 @@ def asks_machine(actual: Actual) -> bool:
 
 def plan_provision(actual: Actual, desired: Desired) -> Plan:
     """Return a new data directory, if the volume is mounted and has none."""
-    found, config = actual.directory, desired.config
+    found = actual.directory
+    config = desired.config
     # Another node has the volume: there is nothing to provision here.
     if not found.mounted or found.folder is Folder.CLUSTER or actual.postmaster:
         return ()

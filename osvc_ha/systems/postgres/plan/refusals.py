@@ -12,7 +12,8 @@ VERSION = re.compile(r"\d+(?:\.\d+)?\Z", re.ASCII)
 
 def missing(actual: Actual, desired: Desired) -> str:
     """Return what does not exist here, as a sentence, or ""."""
-    config, found = desired.config, actual.directory
+    config = desired.config
+    found = actual.directory
     if not found.mounted:
         return f"{config.mount} is not mounted on {actual.node}; start the volume's own resource first"
     if found.folder is Folder.UNKNOWN:
@@ -55,7 +56,9 @@ def stray(actual: Actual, desired: Desired) -> str:
 
 def refused(actual: Actual, desired: Desired) -> str:
     """Return what only a person can decide, as a sentence, or ""."""
-    config, found, machine = desired.config, actual.directory, actual.machine
+    config = desired.config
+    found = actual.directory
+    machine = actual.machine
     if found.standby:
         return (
             "standby.signal makes this server a standby, which never accepts writes; to serve this data, "

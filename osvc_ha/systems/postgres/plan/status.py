@@ -19,7 +19,8 @@ BY_KEYWORD = ("listen_addresses", "port", "unix_socket_directories")
 
 def waiting(actual: Actual) -> str:
     """Return why the running server is not up, as a sentence."""
-    answer, who = actual.answer, f"PostgreSQL (process {actual.postmaster})"
+    answer = actual.answer
+    who = f"PostgreSQL (process {actual.postmaster})"
     if answer.kind is Kind.SILENT:
         return f"{who} does not answer: {answer.words}; check whether it hangs; stopping the service ends it"
     if answer.kind is Kind.DENIED:
@@ -44,7 +45,9 @@ def notes(actual: Actual, desired: Desired) -> Tuple[str, ...]:
 
 
 def _notes(actual: Actual, desired: Desired) -> Iterator[str]:
-    config, found, answer = desired.config, actual.directory, actual.answer
+    config = desired.config
+    found = actual.directory
+    answer = actual.answer
     for name, there in (("standby.signal", found.standby), ("recovery.signal", found.recovery)):
         if there and actual.serves:
             yield f"{name} exists, so the next start would not serve this data; rm {config.directory}/{name}"
@@ -93,11 +96,13 @@ def _notes(actual: Actual, desired: Desired) -> Iterator[str]:
 
 
 def _not_in_force(actual: Actual, desired: Desired) -> Iterator[str]:
-    config, answer = desired.config, actual.answer
+    config = desired.config
+    answer = actual.answer
     if answer.overdue and not answer.archiving:
         yield f"WAL file {answer.overdue} has waited over a minute to be archived, so WAL fills the volume; check archive_command"
     if answer.listen and set(answer.listen) != set(config.listen):
-        has, wants = ",".join(answer.listen), ",".join(config.listen)
+        has = ",".join(answer.listen)
+        wants = ",".join(config.listen)
         yield f"PostgreSQL listens on {has}, but the keyword listen is {wants}; stop and start the service"
     file = dict(answer.files).get("config_file")
     if file and config.config_file and file != config.config_file:
@@ -116,7 +121,8 @@ def _not_in_force(actual: Actual, desired: Desired) -> Iterator[str]:
 
 def facts(actual: Actual, desired: Desired) -> Facts:
     """Return the process, port, version, role, connections and free space."""
-    answer, found = actual.answer, actual.directory
+    answer = actual.answer
+    found = actual.directory
     reported = [("process", str(actual.postmaster)), ("port", str(actual.noted.port or desired.config.port))]
     if answer.kind is Kind.ANSWERS:
         reported += [

@@ -168,7 +168,9 @@ def parse_peek(text: str, places: Places = Places(), volume: str = "") -> Direct
     """
     try:
         reported = json.loads(text)
-        names, major, pid_file = reported["names"], reported.get("major"), reported.get("pid_file")
+        names = reported["names"]
+        major = reported.get("major")
+        pid_file = reported.get("pid_file")
         found = Directory(Folder.ABSENT, free=reported.get("free", 0), size=reported.get("size", 0))
         if names is None:
             return found

@@ -53,7 +53,8 @@ def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
 
 def _with_pids(config: Config, actual: Actual, at: str, host: Host) -> Actual:
     """With the pids of this node, also for servers in containers."""
-    here, watcher = actual.here, actual.watcher
+    here = actual.here
+    watcher = actual.watcher
     here = replace(here, pid=here.pid and pid_at(at, config.port, host))
     watcher = replace(watcher, pid=watcher.pid and pid_at(at, config.sentinel_port, host))
     return replace(actual, servers={**actual.servers, here.node: here}, sentinels={**actual.sentinels, watcher.node: watcher})

@@ -23,7 +23,9 @@ from .dumps import dump_file
 from .folders import sentinel_directory, server_directory
 from .peers import server_peer
 
-SECONDS, ASK_SECONDS, POLL = 86400.0, 60.0, 0.1
+SECONDS = 86400.0
+ASK_SECONDS = 60.0
+POLL = 0.1
 # An RDB file ends with this byte, and eight of a checksum.
 END = b"\xff"
 
@@ -44,7 +46,8 @@ def source(actual: Actual, desired: Desired) -> str:
 
 def save(desired: Desired, file: Path, host: Host) -> None:
     """Have this node's server write its dump, and copy that."""
-    peer, folder = server_peer(desired.config, desired.server_at(desired.local), host), server_directory(desired.config)
+    peer = server_peer(desired.config, desired.server_at(desired.local), host)
+    folder = server_directory(desired.config)
     dump = dump_file(folder, host)
 
     def said() -> Mapping[str, str]:
@@ -99,7 +102,8 @@ def refuse_unfit(file: Path) -> None:
 
 def restore(config: Config, file: Optional[Path], aside: Path, host: Host) -> None:
     """Move this node's data and its Sentinel's memory aside. The new folder is made first, so that a full disk changes nothing."""
-    server, new = server_directory(config), Path(config.directory, ".restoring")
+    server = server_directory(config)
+    new = Path(config.directory, ".restoring")
     host.remove_tree(new)
     new.mkdir(0o700, parents=True)
     try:

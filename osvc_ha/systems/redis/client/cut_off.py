@@ -61,7 +61,8 @@ class _Guard(Thread):
     def __init__(self, wanted: Desired, host: Host) -> None:
         super().__init__(name=f"cut off {wanted.config.path}", daemon=True)
         self.ended = threading.Event()
-        self._wanted, self._host = wanted, host
+        self._wanted = wanted
+        self._host = host
 
     def run(self) -> None:
         """Watch the master. A server that cannot be asked acknowledges nothing either, and its status says why."""
@@ -73,7 +74,9 @@ class _Guard(Thread):
         links().close()
 
     def _guard(self) -> None:
-        wanted, held, asked = self._wanted, False, time.monotonic()
+        wanted = self._wanted
+        held = False
+        asked = time.monotonic()
         with contextlib.ExitStack() as stack:
             heard = {stack.enter_context(contextlib.closing(probe)): Hearing() for probe in self._probes()}
             while not self.ended.wait(CALM_SECONDS):

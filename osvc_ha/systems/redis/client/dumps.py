@@ -67,7 +67,8 @@ def ignored_dump(folder: Path, host: Host) -> str:
 def dump_of_another(folder: Path, host: Host) -> str:
     """Return why a dump that was put here after the last stop would be lost, as a sentence; "" when that is not so."""
     said = _settings(folder, host)
-    dump, appended = Path(said["dir"]) / said["dbfilename"], _appended(said)
+    dump = Path(said["dir"]) / said["dbfilename"]
+    appended = _appended(said)
     left = host.read(folder / NOTE, lossy=True)
     if said["appendonly"] != "yes" or not appended or left is None or not _size(dump) or left == _mark(dump):
         return ""
@@ -137,7 +138,8 @@ def _settings(folder: Path, host: Host) -> Mapping[str, str]:
 
 def _appended(said: Mapping[str, str]) -> str:
     """Return the append-only file, or the folder of one; "" for none. Redis 6.2 leaves an empty one behind when it is killed early."""
-    path, several = Path(said["dir"]) / said["appendfilename"], Path(said["dir"]) / said["appenddirname"]
+    path = Path(said["dir"]) / said["appendfilename"]
+    several = Path(said["dir"]) / said["appenddirname"]
     if _size(several / f"{said['appendfilename']}.manifest"):
         return str(several)
     return str(path) if _size(path) else ""

@@ -36,7 +36,8 @@ LOG = logging.getLogger("osvc_ha.sentinel.old_master")
 EVENTS = ("+elected-leader", "+failover-state-send-slaveof-noone", "+promoted-slave", "+switch-master", "-sdown")
 LOOK_EVERY = 0.01
 # After a stall of this machine the others may be about to replace its master, and their events come late.
-AWAKE_SECONDS, AWAKE_EVERY = 2.0, 0.03
+AWAKE_SECONDS = 2.0
+AWAKE_EVERY = 0.03
 # Less than Sentinel needs from the first sign of a failover to the promotion.
 LONGEST_LOOK = 0.12
 

@@ -130,7 +130,8 @@ def refuse_ended(config: Config, what: str, host: Host) -> None:
 
 def take_back(wanted: Desired, host: Host) -> None:
     """End what a start that was refused has launched. What ran before it goes on."""
-    config, node = wanted.config, wanted.local
+    config = wanted.config
+    node = wanted.local
     for what, peer, end in (
         ("server", server_peer(config, wanted.server_at(node), host), end_server),
         ("sentinel", sentinel_peer(config, wanted.sentinel_at(node), host), end_sentinel),
@@ -204,7 +205,8 @@ def _pid(config: Config, peer: Peer, pid_file: Path, host: Host) -> int:
 
 def _await_end(peer: Peer, pid: int, logs: Logs, host: Host) -> None:
     """However long it saves: then it answers no question, but it works. One that still answers could not save, and does not end."""
-    idle, silent = Idle(host), host.monotonic()
+    idle = Idle(host)
+    silent = host.monotonic()
     # A process whose main thread has ended may hold its socket for a moment longer.
     while host.alive(pid) or listens(peer):
         now = host.monotonic()
@@ -223,7 +225,8 @@ READDRESS_SECONDS = 60.0
 
 def former_addresses(wanted: Desired, host: Host) -> Iterator[Tuple[str, str]]:
     """Yield ("server" or "sentinel", address) for each configuration that has another address than the node."""
-    config, now = wanted.config, wanted.addresses[wanted.local]
+    config = wanted.config
+    now = wanted.addresses[wanted.local]
     for what in ("server", "sentinel"):
         was = announced(host.read(_file(config, what), lossy=True) or "")
         if was not in ("", now) and names_of(config, {wanted.local: now}).server(was, str(config.port)) != wanted.local:
@@ -235,7 +238,8 @@ def readdress(config: Config, step: Step, host: Host) -> None:
 
     A process that still runs at the former address is ended first: two servers would write the same files.
     """
-    what, former = step.arg("what"), step.arg("former")
+    what = step.arg("what")
+    former = step.arg("former")
     file = _file(config, what)
     port = config.port if what == "server" else config.sentinel_port
     pid = _read_pid(config, file.with_suffix(".pid"), former, port, host)
@@ -303,7 +307,8 @@ def known_strangers(config: Config, actual: Actual, address: str, cluster: Clust
     """Return the Actual with the sentence that names whoever holds a port of ours and was started with a configuration that is not in our
     folder."""
     ours = f"{Path(config.directory)}/"
-    here, watcher = actual.here, actual.watcher
+    here = actual.here
+    watcher = actual.watcher
     if here.file and not here.file.startswith(ours):
         here = replace(here, holder=_holder(config, config.port, address, cluster, host))
     if watcher.file and not watcher.file.startswith(ours):

@@ -23,14 +23,17 @@ from .peers import server_peer, tell
 from .process import end_sentinel, launch_sentinel
 from .reading import observe_group
 
-SERVER, SENTINEL = "redis-server", "Sentinel"
+SERVER = "redis-server"
+SENTINEL = "Sentinel"
 # For the other nodes' turns, and for every HAProxy to count a Sentinel's vote again.
-TURN_SECONDS, VOTE_SECONDS = 30.0, 3.0
+TURN_SECONDS = 30.0
+VOTE_SECONDS = 3.0
 
 
 def renewals(wanted: Desired, host: Host) -> Iterator[Renewal]:
     """Yield each that does not show the certificate of ``tls_cert``. Not one to which a person has given another file."""
-    config, at = wanted.config, wanted.addresses[wanted.local]
+    config = wanted.config
+    at = wanted.addresses[wanted.local]
     files = config.tls_files
 
     def reads_it(conf: Path) -> bool:
@@ -63,7 +66,8 @@ def _renew(config: Config, step: Step, host: Host) -> None:
 
 def _restarted_alone(wanted: Desired, host: Host) -> bool:
     """All nodes may get their certificates at once. It is the turn of the only subscriber of a channel at the master."""
-    config, channel = wanted.config, f"osvc_ha:restart:{wanted.config.group}"
+    config = wanted.config
+    channel = f"osvc_ha:restart:{wanted.config.group}"
     host.sleep(random.random())
     actual = observe_group(config, wanted.local, wanted.addresses, host)
     master = named_master(actual, wanted)

@@ -28,7 +28,8 @@ ASK_SECONDS = 0.1
 # A check that is cut short begins with a new handshake the next time: on a busy machine none would ever end.
 ASK_SECONDS_TLS = 0.5
 POLL = 0.005
-LINGER_SECONDS, LINGER_POLL = 0.5, 0.05
+LINGER_SECONDS = 0.5
+LINGER_POLL = 0.05
 LINK_SECONDS = 0.3
 RISEN_SECONDS = 0.5
 

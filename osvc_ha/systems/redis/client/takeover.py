@@ -85,7 +85,8 @@ def _tell(commands: Mapping[Peer, tuple[Command, ...]]) -> None:
 def ask(config: Config, step: Step, host: Host) -> None:
     """Send SENTINEL FAILOVER at the first Sentinel that accepts it. Nothing, if the old master serves again or has been replaced."""
     wanted: Desired = step.context
-    old, nodes = step.arg("old"), step.arg("sentinels").split() or _await_informed(config, wanted, host)
+    old = step.arg("old")
+    nodes = step.arg("sentinels").split() or _await_informed(config, wanted, host)
     if old in wanted.dead and _is_back(_server(config, wanted, old, host)):
         raise ApplyError(f"{old} answers again, and stays the master")
     refused: List[str] = []

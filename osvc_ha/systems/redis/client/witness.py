@@ -53,7 +53,8 @@ def unheard(config: Config, cluster: Cluster, node: str, host: Host) -> Tuple[in
 
 def silence_of(node: str, answer: Sequence[Reply], names: Names) -> int:
     """Return milliseconds since a Sentinel last heard from the node; 0 when it does not say, or when that node has no master."""
-    master, sentinels = parse_pairs(answer[0]), [parse_pairs(reply) for reply in _items(answer[1])]
+    master = parse_pairs(answer[0])
+    sentinels = [parse_pairs(reply) for reply in _items(answer[1])]
     if names.server(master.get("ip", ""), master.get("port", "")) != node:
         return 0
     others = [sentinel for sentinel in sentinels if names.sentinel(sentinel.get("ip", ""), sentinel.get("port", "")) == node]

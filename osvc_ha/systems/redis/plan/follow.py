@@ -61,7 +61,8 @@ def _busy(actual: Actual) -> bool:
 
 def _unclear(actual: Actual, desired: Desired) -> str:
     """There is no master, or two, or one that the Sentinels do not report: what is seen, as a sentence for a person; or ""."""
-    masters, name = actual.masters(), named_master(actual, desired)
+    masters = actual.masters()
+    name = named_master(actual, desired)
     if not name:
         return f"{masters_words(masters)}, and {disagreement(actual)}; nothing is changed until they agree"
     if masters != (name,):

@@ -38,7 +38,8 @@ def hindrance(actual: Actual) -> str:
 
 
 def _first_configurations(actual: Actual, desired: Desired) -> Plan:
-    node, disk = actual.local, actual.disk
+    node = actual.local
+    disk = actual.disk
     here = (("host", desired.addresses[node]),)
     steps: list[Step] = []
     if not disk.sentinel_config and actual.watcher.health is Health.ABSENT:

@@ -104,7 +104,8 @@ def _finish(view: View, desired: Desired, proxies: Tuple[Proxy, ...]) -> Plan:
 
 
 def _hold(view: View, desired: Desired) -> Iterator[Step]:
-    node, seconds = desired.local, f"{desired.config.promote_timeout:g}"
+    node = desired.local
+    seconds = f"{desired.config.promote_timeout:g}"
     why = f"a Sentinel replaces {node}: pause its writes for at most {seconds} s"
     yield Step("pause", node, why, (*at_server(desired, node), ("seconds", seconds)))
     replicas = sum(claim.follows == node for claim in view.claims)

@@ -179,7 +179,8 @@ def _lead(actual: Actual) -> Part:
 
 
 def _follow(master: str, actual: Actual, desired: Desired, why: str) -> Part:
-    head, here = actual.servers[master], actual.here
+    head = actual.servers[master]
+    here = actual.here
     if not desired.related and here.answers and here.keys > 0 and here.master not in desired.scope:
         return Part(
             Move.REFUSE,

@@ -120,7 +120,9 @@ def _new_login(actual: Actual, desired: Desired, what: str, where: str, keyword:
 
 def bound_users(actual: Actual, desired: Desired) -> Iterator[Step]:
     """Plan that this node's replica gets the users of bindings from its master. It may have been down while they changed."""
-    bound, node, master = actual.read_back.bound, actual.local, actual.here.master
+    bound = actual.read_back.bound
+    node = actual.local
+    master = actual.here.master
     if actual.masters() == (master,) and bound.keys() >= {node, master} and bound[node] != bound[master]:
         args = (*at_server(desired, node), ("master", desired.server_at(master)))
         why = f"redis-server on {node} has other logins of applications than its master {master}"
@@ -129,7 +131,8 @@ def bound_users(actual: Actual, desired: Desired) -> Iterator[Step]:
 
 def upgrade_users(actual: Actual, desired: Desired) -> Iterator[Step]:
     """Plan that logins from an older osvc_ha get today's default rights. The store does this, so no application waits or restarts."""
-    bound, node = actual.read_back.bound, actual.local
+    bound = actual.read_back.bound
+    node = actual.local
     for user, hashes in bound.get(node, {}).items() if actual.masters() == (node,) else ():
         if hashes and not any(found.startswith(FINGERPRINT) for found in hashes):
             members = (node, *(other for other in bound if other != node and bound[other].get(user) == hashes))

@@ -31,7 +31,8 @@ def plan(actual: Actual, desired: Desired) -> Plan:
         return (resolve(desired, role.why),)
     # A replica must announce the right address before it connects to its master.
     settings = (*plan_priority(actual, desired), *server_drift(actual.here, desired), *_own_login(actual, desired))
-    watcher, server = tuple(_watcher(actual, desired)), tuple(_server(actual, desired))
+    watcher = tuple(_watcher(actual, desired))
+    server = tuple(_server(actual, desired))
     # A Sentinel takes any group of this name that it hears for its own. So where the group may not replace this node's data, the server
     # starts and shows that data before the Sentinel starts.
     late = not desired.related and actual.disk.has_data and bool(actual.masters())
@@ -54,7 +55,8 @@ def plan(actual: Actual, desired: Desired) -> Plan:
 
 
 def _taken(actual: Actual, desired: Desired) -> str:
-    config, strange = desired.config, actual.strangers(desired.config)
+    config = desired.config
+    strange = actual.strangers(desired.config)
     for what, program, port, process in (
         ("server", "redis-server", config.port, actual.here),
         ("sentinel", "Sentinel", config.sentinel_port, actual.watcher),

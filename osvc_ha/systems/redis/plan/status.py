@@ -79,7 +79,8 @@ def unlike(actual: Actual, desired: Desired) -> Iterator[str]:
 
 def _keywords(actual: Actual, desired: Desired) -> Iterator[str]:
     """The configurations are written once, so a keyword that is changed later does not reach them."""
-    config, found = desired.config, actual.read_back
+    config = desired.config
+    found = actual.read_back
     if actual.here.answers:
         yield from filter(None, [describe_other_image(actual.disk.image, config.image, config.path)])
     for what, keyword, file in (
@@ -102,7 +103,8 @@ def _keywords(actual: Actual, desired: Desired) -> Iterator[str]:
 
 
 def _users(actual: Actual) -> Iterator[str]:
-    users, settings = actual.read_back.users, actual.read_back.settings
+    users = actual.read_back.users
+    settings = actual.read_back.settings
     # Each version writes the same rules in its own way.
     one_version = len({member.version for member in settings.values()}) == 1
     for name in sorted({name for known in users.values() for name in known}):
@@ -153,7 +155,8 @@ def unready(actual: Actual, desired: Desired) -> Tuple[str, ...]:
     and a replica in sync. An agent that sees all members change to warn would restart all of them.
     """
     lines = missing(actual, desired)
-    here, watcher = actual.servers[desired.local], actual.sentinels[desired.local]
+    here = actual.servers[desired.local]
+    watcher = actual.sentinels[desired.local]
     master = named_master(actual, desired)
     if not lines or not (here.answers and watcher.speaks and master in actual.servers) or actual.servers[master].role != "master":
         return lines

@@ -246,7 +246,8 @@ def _with_heirs(do: str, on: str, why: str, heirs: Tuple[str, ...], desired: Des
 def _end(actual: Actual, desired: Desired) -> Iterator[Step]:
     if not desired.config.launch:
         return
-    node, strange = actual.local, actual.strangers(desired.config)
+    node = actual.local
+    strange = actual.strangers(desired.config)
     for what, process, at in (
         ("server", actual.here, at_server(desired, node)),
         ("sentinel", actual.watcher, at_sentinel(desired, node)),

@@ -44,7 +44,8 @@ def plan(actual: Actual, desired: Desired) -> Plan:
     dead = gone(actual, desired)
     if not dead or hindrance(actual, desired):
         return ()
-    group, old = desired.config.group, (("old", dead),)
+    group = desired.config.group
+    old = (("old", dead),)
     asked = informed(actual, desired) if is_level(actual, desired) else ()
     first = (*asked, *sentinels(actual, desired))[0]
     level = Step(
@@ -74,7 +75,8 @@ def gone(actual: Actual, desired: Desired) -> str:
 
 def hindrance(actual: Actual, desired: Desired) -> str:
     """Return why no Sentinel is asked although the master is gone, as a sentence; "" when one is."""
-    dead, able = gone(actual, desired), sentinels(actual, desired)
+    dead = gone(actual, desired)
+    able = sentinels(actual, desired)
     if not dead:
         return ""
     left = f"redis-server on {dead} has died, and the Sentinels are left to decide by themselves: "
@@ -138,7 +140,8 @@ def sentinels(actual: Actual, desired: Desired) -> Tuple[str, ...]:
 
     The Sentinel of the chosen replica comes first, and the dead master's own comes last.
     """
-    dead, heir = gone(actual, desired), chosen(actual, desired)
+    dead = gone(actual, desired)
+    heir = chosen(actual, desired)
     able = [node for node in desired.scope if _able(actual.sentinels[node], dead)]
     return tuple(sorted(able, key=lambda node: (node != heir, node == dead)))
 

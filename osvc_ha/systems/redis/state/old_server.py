@@ -20,7 +20,8 @@ REPLACED = re.compile(
 )
 # Their value is a list of words.
 LISTS = re.compile("save|client-output-buffer-limit|oom-score-adj-values|latency-tracking-info-percentiles|shutdown-on-sig.*")
-NAME, PLAIN = re.compile(r"\w[\w.-]*\Z", re.ASCII), re.compile(r"[\w./:+-]+\Z", re.ASCII)
+NAME = re.compile(r"\w[\w.-]*\Z", re.ASCII)
+PLAIN = re.compile(r"[\w./:+-]+\Z", re.ASCII)
 PASSWORD = re.compile(r"""requirepass[ =\n]+(?:"(.*?)"|'(.*?)'|(\S+))""")
 USER = re.compile(r"^(?:--)?user[ \n]+(\S+)|(?<!\S)>(\S+)", re.MULTILINE)
 SECRET_VARIABLE = re.compile(r"\A\w*(?:PASS|AUTH|SECRET)\w*=(.+)", re.IGNORECASE | re.DOTALL)

@@ -211,7 +211,8 @@ def _strange(actual: Actual, desired: Desired) -> str:
 
 def _changes(before: str, after: str) -> str:
     """Return the routers whose lines differ."""
-    old, new = routers_in(before), routers_in(after)
+    old = routers_in(before)
+    new = routers_in(after)
     names = [name for name in sorted({*old, *new}) if old.get(name) != new.get(name)]
     more = f" and {len(names) - LISTED} more" if len(names) > LISTED else ""
     return f"{', '.join(names[:LISTED])}{more}" if names else "settings"

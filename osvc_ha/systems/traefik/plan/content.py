@@ -29,7 +29,8 @@ def content(actual: Actual, desired: Desired, version: Version) -> Content:
     kept = tuple(_kept(actual, desired))
     stays = (f"{path}: its last good routes stay until this is fixed" for path in dict.fromkeys(route.path for route in kept))
     asked, doubles = _without_doubles((*desired.routes, *kept))
-    view, known = actual.view, contents_of(actual.text).known if desired.api else Known()
+    view = actual.view
+    known = contents_of(actual.text).known if desired.api else Known()
     routes, neutral = _judged(asked, desired, view, known)
     known = Known(view.entry_points if view else known.entry_points, neutral, known.refusals)
     sources = tuple(sorted({actual.sources.get(node, desired.own) for node in desired.addresses}))
@@ -55,7 +56,8 @@ def _kept(actual: Actual, desired: Desired) -> Iterator[Route]:
 def _without_doubles(routes: Iterable[Route]) -> Tuple[List[Route], List[str]]:
     """Return one service for each rule: the first by path. Traefik would choose one of two by chance, and anew at each reload."""
     first: Dict[Tuple[str, Tuple[str, ...]], str] = {}
-    found, problems = [], []
+    found = []
+    problems = []
     for route in sorted(routes, key=lambda route: (route.path, route.name)):
         taken = first.setdefault((route.rule.replace(" ", ""), route.entry_points), route.path)
         if taken == route.path:

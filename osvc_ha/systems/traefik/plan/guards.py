@@ -83,7 +83,10 @@ class _Ways:
     """Collects the routes whose way is not the usual one."""
 
     def __init__(self, routes: Sequence[Route], desired: Desired, known: Known, sources: Tuple[str, ...], version: Version) -> None:
-        self._routes, self._desired, self._sources, self._version = routes, desired, sources, version
+        self._routes = routes
+        self._desired = desired
+        self._sources = sources
+        self._version = version
         self._points = {entry_point.name: entry_point for entry_point in known.entry_points}
         settings = desired.settings
         self._hop = self._points.get(settings.entry_point, EntryPoint(settings.entry_point, settings.port, settings.tls))
@@ -138,7 +141,8 @@ class _Ways:
     def _pass_connections(self, route: Route, point: EntryPoint) -> None:
         after = self._desired.local if route.here == UP and not route.leaving else ""
         nodes = tuple(node for node in route.nodes if node > after and node in self._desired.addresses)
-        names, via = common_names(route), None if point is self._hop else point
+        names = common_names(route)
+        via = None if point is self._hop else point
         passed = tuple(sorted(names)) if nodes else ()
         self.chosen[_key(route)] = replace(route, nodes=nodes, leaving=False, via=via, passed=passed, unheard=())
         who = f"{route.path}: the router {route.name} gets whole connections from other nodes, so"
@@ -186,7 +190,8 @@ class _Ways:
             for candidate in self._routes:
                 for name in mentioned_in(candidate.rule):
                     self._by_name.setdefault(name, []).append(candidate)
-        group, keys = [route], {_key(route)}
+        group = [route]
+        keys = {_key(route)}
         names: set[str] = set()
         for member in group:
             new = mentioned_in(member.rule) - names if member.path == route.path else frozenset()
@@ -248,7 +253,8 @@ def of_strange_nodes(passable: Sequence[Tuple[Route, EntryPoint]], desired: Desi
 
     Traefik skips the PROXY header of a node that it does not trust, such as a new one, and takes that node for the client.
     """
-    refusals, notes = [], []
+    refusals = []
+    notes = []
     for route, point in passable:
         strange = tuple(number for number in desired.numbers if number in desired.addresses.values() and not is_within(number, point.proxy))
         if strange:
@@ -267,7 +273,8 @@ def of_other_routers(view: View, ours: Sequence[Refusal], routes: Sequence[Route
     covered: Dict[Tuple[str, str], Refusal] = {(refusal.rule, refusal.proof): refusal for refusal in ours}
     foreseen = {(name, refusal.proof) for refusal in ours for name in mentioned_in(refusal.rule)}
     offered = frozenset(name for route in routes if not route.url and not route.passed for name in mentioned_in(route.rule))
-    refusals, notes = [], []
+    refusals = []
+    notes = []
     for router in view.routers:
         verdict = verdict_of(router.middlewares, view.middlewares, desired.neutral)
         guard = BY_RULE if router.by_address else verdict.guard

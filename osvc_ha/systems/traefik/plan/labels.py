@@ -22,7 +22,9 @@ from osvc_ha.systems.traefik.state import LONGEST
 PREFIX = "traefik."
 ENABLE = "traefik.enable"
 ENV = "env"
-ROUTERS, SERVICES, MIDDLEWARES = "routers", "services", "middlewares"
+ROUTERS = "routers"
+SERVICES = "services"
+MIDDLEWARES = "middlewares"
 # Characters for one service, after its references are filled in.
 MOST_IN_ALL = 4 * LONGEST_ARGS
 # Splitting like a shell is slow, and a text without backslashes and single quotes does not need it.
@@ -84,7 +86,8 @@ def labels_of(owner: Object, node: str) -> Iterator[Tuple[str, Labels]]:
 
 def _filler(node: str, owner: Object) -> Callable[[str], str]:
     """Fills in the references that osvc_ha can evaluate, as they are on that node. ConfigError once the labels are too long in all."""
-    env, room = owner.env, MOST_IN_ALL
+    env = owner.env
+    room = MOST_IN_ALL
     if any("@" in key for key in env):
         env = {**env, **{key.partition("@")[0]: value for key, value in env.items() if key.endswith(f"@{node}")}}
     namespace, _, name = owner.path.split("/")
@@ -128,7 +131,8 @@ def _words(args: str) -> List[str]:
 def sort_labels(labels: Mapping[str, str], protocol: str = "http") -> Labels:
     """Convert ``traefik.http.routers.shop.rule`` -> routers["shop"]["rule"]."""
     found: Dict[str, Dict[str, Dict[str, str]]] = {ROUTERS: {}, SERVICES: {}, MIDDLEWARES: {}}
-    enable, other = "", False
+    enable = ""
+    other = False
     for key, value in labels.items():
         lowered = key.lower()
         if len(value) > LONGEST and lowered.startswith(PREFIX):

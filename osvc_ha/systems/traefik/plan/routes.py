@@ -84,7 +84,8 @@ def routes_of(owner: Object, local: str, config: Config, find_entrance: FindEntr
     table = {name: options for rid, labels in here if rid != ENV for name, options in _table(labels).items()}
     room = MOST_ALLOWED
     for rid, labels in here:
-        who, own = f"{shown(owner.path)}, {shown(rid)}", _table(labels) if rid == ENV else table
+        who = f"{shown(owner.path)}, {shown(rid)}"
+        own = _table(labels) if rid == ENV else table
         try:
             names = _routers(labels)
         except ConfigError as error:
@@ -122,8 +123,12 @@ def _routers(labels: Labels) -> Tuple[str, ...]:
 def _route(owner: Object, name: str, labels: Labels, there: Labels, local: str, config: Config, table: Table) -> Route:
     if not is_of(OBJECT_PATH, owner.path) or not is_of(NAME, name, LONGEST_NAME):
         raise ConfigError(f"the router {shown(name)} has characters that are not allowed in a config; use letters, digits, - and _")
-    options, router = labels.routers.get(name, {}), f"traefik.{labels.protocol}.routers.{name}"
-    rule, host, priority, domain = options.get("rule", ""), "", 0, config.domain
+    options = labels.routers.get(name, {})
+    router = f"traefik.{labels.protocol}.routers.{name}"
+    rule = options.get("rule", "")
+    host = ""
+    priority = 0
+    domain = config.domain
     renamed: Tuple[str, ...] = ()
     if rule:
         _said(router, "rule", rule, refuse_references)
@@ -138,7 +143,8 @@ def _route(owner: Object, name: str, labels: Labels, there: Labels, local: str, 
         # Whatever Traefik's defaultRule is, a rule with this name is not shorter.
         priority = len(f"Host(`{host}`)")
     asked = _said(router, "priority", options.get("priority", "0"), _priority)
-    service, tls = _service(options, labels.services), _tls(router, options)
+    service = _service(options, labels.services)
+    tls = _tls(router, options)
     verdict = _verdict(router, options, service, table, config.neutral)
     return Route(
         owner.path,
@@ -165,7 +171,8 @@ def _through(find_entrance: FindEntrance, route: Route, labels: Labels) -> Route
     """Return the route of a service that is no container: by this node's HAProxy, which knows where it runs."""
     options = labels.routers.get(route.name, {})
     service = _service(options, labels.services)
-    scheme, port = service.get("loadbalancer.server.scheme", "http").lower(), service.get(PORT, "0")
+    scheme = service.get("loadbalancer.server.scheme", "http").lower()
+    port = service.get(PORT, "0")
     if scheme not in SCHEMES or not is_whole(port):
         raise ConfigError(f"{shown(scheme)}, port {shown(port)}: Traefik speaks {', '.join(SCHEMES)} to a port from 1 to 65535")
     steps = tuple(_steps(labels.middlewares, _names(options.get("middlewares", ""))))
@@ -197,7 +204,8 @@ def _said(router: str, option: str, value: str, read: Any) -> Any:
 
 def _names_elsewhere(router: str, rule: str, elsewhere: str) -> Tuple[str, Tuple[str, ...]]:
     """Return ``Route.host`` and ``Route.renamed``: another node knows no name of this one."""
-    names, others = hosts_in(rule), hosts_in(elsewhere)
+    names = hosts_in(rule)
+    others = hosts_in(elsewhere)
     if not elsewhere or set(names) <= set(others):
         return "", ()
     shared = [name for name in dict.fromkeys(names) if name in others]

@@ -53,7 +53,8 @@ def ways(config: Config, cluster: Cluster) -> Ways:
         if found.routes or found.wrong:
             owner = cluster.objects[path]
             placed = {node: placement_of(owner, cluster.nodes[node]) for node in owner.scope if node in cluster.nodes}
-            nodes, here[path] = _elsewhere(placed, cluster.local), _here(owner, placed, cluster.local)
+            nodes = _elsewhere(placed, cluster.local)
+            here[path] = _here(owner, placed, cluster.local)
             leaving = placed.get(cluster.local) is Placement.DRAIN and Placement.READY in placed.values()
             # HAProxy would close the connection then, which Traefik calls 502 and not 503.
             absent = set(placed.values()) <= {Placement.MAINT}
@@ -115,7 +116,8 @@ class _Entrances:
     """The ports of HAProxy for services that are no containers. Read when the first one needs it, which takes time in a large cluster."""
 
     def __init__(self, config: Config, cluster: Cluster) -> None:
-        self._config, self._cluster = config, cluster
+        self._config = config
+        self._cluster = cluster
         self._ports: Optional[Dict[str, Dict[int, Listener]]] = None
 
     def entrance(self, path: str, port: int) -> Entrance:

@@ -57,7 +57,9 @@ def judge(names: Iterable[str], table: Table, neutral: Collection[str] = ()) -> 
     """
     allow: List[str] = []
     unknown: List[str] = []
-    guard, inexact, behind = "", False, False
+    guard = ""
+    inexact = False
+    behind = False
     for name in _unchained(names, table, neutral):
         options = table.get(name, {})
         lists = [_networks(name, option, options[option]) for option in ALLOW_LISTS if option in options]

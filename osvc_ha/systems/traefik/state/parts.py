@@ -10,7 +10,8 @@ from .middlewares import Table
 
 Version = Tuple[int, ...]
 # What OpenSVC says about the instance on this node.
-UP, STARTING = "up", "starting"
+UP = "up"
+STARTING = "starting"
 
 
 class EntryPoint(NamedTuple):

@@ -124,11 +124,9 @@ def _is_ours(name: str) -> bool:
 
 
 def _entry_point(reported: Mapping[str, Any]) -> EntryPoint:
-    port, http, proxy = (
-        reported["address"].partition("/")[0].rpartition(":")[2],
-        reported.get("http", {}),
-        reported.get("proxyProtocol", {}),
-    )
+    port = reported["address"].partition("/")[0].rpartition(":")[2]
+    http = reported.get("http", {})
+    proxy = reported.get("proxyProtocol", {})
     trusted = EVERYBODY if proxy.get("insecure") else tuple(proxy.get("trustedIPs", ()))
     return EntryPoint(reported["name"], int(port) if is_whole(port) else 0, "tls" in http, "redirections" in http, trusted)
 
@@ -154,7 +152,8 @@ def _routers(routers: Mapping[str, Any], services: Mapping[str, Any], everywhere
             family = [name]
             for member in family:
                 family.extend(child for child in children.get(member, ()) if child not in family)
-            points, rule = tuple(router.get("entryPoints", ())), router.get("rule", "")
+            points = tuple(router.get("entryPoints", ()))
+            rule = router.get("rule", "")
             common = everywhere.get(points[0], ()) if len(points) == 1 else ()
             steps = tuple(step for member in family for step in _steps(member, routers[member], services) if step not in common)
             by_address = any(reads_address(routers[member].get("rule", "")) for member in family)

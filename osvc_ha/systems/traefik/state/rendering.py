@@ -127,7 +127,8 @@ def relays(settings: Settings, addresses: Mapping[str, str]) -> Iterator[Tuple[s
     Only nodes may use it, because the owner takes the connection for one of this node's own.
     """
     for node in settings.relay_to:
-        name, rule = f"{RELAY}-{node}", f"HostSNI(`{name_for(node, settings)}`) && ({any_of('ClientIP', settings.relay_for)})"
+        name = f"{RELAY}-{node}"
+        rule = f"HostSNI(`{name_for(node, settings)}`) && ({any_of('ClientIP', settings.relay_for)})"
         balancer = {"servers": [{"address": joined(addresses[node], settings.port)}], "serversTransport": RELAY}
         yield "routers", {name: {"rule": rule, "entryPoints": [settings.entry_point], "tls": {"passthrough": True}, "service": name}}
         yield "services", {name: {"loadBalancer": balancer}}
@@ -157,7 +158,8 @@ def tcp_lines(routes: Sequence[Route], settings: Settings, addresses: Mapping[st
 
 
 def _add_listener(parts: Mapping[str, Entries], route: Route) -> None:
-    name, guards = name_of(route), dict(map(allow_list, route.allow))
+    name = name_of(route)
+    guards = dict(map(allow_list, route.allow))
     parts["middlewares"].update(guards)
     parts["routers"][name] = {"rule": route.rule, **options_of(route), "middlewares": [*guards, *route.steps], "service": name}
     parts["services"][name] = {"loadBalancer": {"servers": [{"address": route.url}], **(PROXY_HEADER if route.proxy else {})}}
@@ -165,7 +167,8 @@ def _add_listener(parts: Mapping[str, Entries], route: Route) -> None:
 
 def _add_pass(parts: Mapping[str, Entries], route: Route, settings: Settings, addresses: Mapping[str, str], version: Version) -> None:
     entry_point, port = (route.via.name, route.via.port) if route.via else (settings.entry_point, settings.port)
-    checks, (dial, answer) = version >= CHECKS_TCP, time_outs(settings.round_trip)
+    checks = version >= CHECKS_TCP
+    (dial, answer) = time_outs(settings.round_trip)
     # With a transport of its own, Traefik ignores the load balancer's proxyProtocol and sends no header.
     balancer: Dict[str, Any] = {"serversTransport": PASS, "healthCheck": {"interval": CHECK_EVERY, "timeout": answer}}
     parts["serversTransports"].update({PASS: {"dialTimeout": dial, **PROXY_HEADER}} if checks else {})
@@ -189,9 +192,11 @@ KNOWN = "# from its API: "
 HEADER = "X-Osvc-Hop"
 LOADED = re.compile(r"osvc-file-([0-9a-f]{16})")
 SIGN = "osvc-file-"
-NOBODY, ALIVE = "osvc-nobody", "osvc-alive"
+NOBODY = "osvc-nobody"
+ALIVE = "osvc-alive"
 # Answers 418, which no program behind Traefik does: the request has reached nobody, and may go to another node.
-NOT_HERE, TEAPOT = "noop@internal", 418
+NOT_HERE = "noop@internal"
+TEAPOT = 418
 MISDIRECTED = 421
 HIGHEST = 1_000_000
 # Above the catch-all router that many people have, which has 1.
@@ -247,7 +252,10 @@ class _File:
     """Collects the entries. Services and middlewares that several routes need are there once."""
 
     def __init__(self, local: str, settings: Settings, addresses: Mapping[str, str], version: Version) -> None:
-        self._local, self._settings, self._addresses, self._version = local, settings, addresses, version
+        self._local = local
+        self._settings = settings
+        self._addresses = addresses
+        self._version = version
         self._remarks: Dict[str, str] = {}
         self._marked = _mark_like(".", version < MATCHERS_OF_3)
         # Where nothing turns 418 into 503, the node that does not have the service does it.
@@ -262,7 +270,8 @@ class _File:
 
     def add(self, route: Route, contested: bool) -> None:
         """Add everything that one route needs. contested: might another service here answer in its place?"""
-        name, common = name_of(route), options_of(route)
+        name = name_of(route)
+        common = options_of(route)
         self._remarks[name] = remark(route)
         guards = dict(map(allow_list, route.allow))
         self.middlewares.update(guards)
@@ -408,7 +417,8 @@ class _File:
         kind = "-grpc" if route.grpc else ""
         for node in nodes:
             if f"{THROUGH}{node}{kind}" not in self.services:
-                through, own = helpers(node, self._addresses), name_for(node, self._settings)
+                through = helpers(node, self._addresses)
+                own = name_for(node, self._settings)
                 self.services[f"{THROUGH}{node}{kind}"] = self._balancer(through, route.grpc, own, self._settings.port, True, own)
         way = f"{THROUGH}{'+'.join(nodes)}{kind}"
         self.services.setdefault(way, {"weighted": {"services": [{"name": f"{THROUGH}{node}{kind}"} for node in nodes], "healthCheck": {}}})

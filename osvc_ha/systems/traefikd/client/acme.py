@@ -25,7 +25,8 @@ from osvc_ha.systems.traefikd.state import LETS_ENCRYPT, RESOLVER, SETTINGS, Res
 
 from .paths import locate_file
 
-SERVERS, EARLIER = "acme-servers.json", "acme-earlier"
+SERVERS = "acme-servers.json"
+EARLIER = "acme-earlier"
 # In the name of each CA of Let's Encrypt's staging environment.
 STAGING = b"(STAGING)"
 
@@ -40,7 +41,8 @@ def find_resolvers(settings: str, config: Config, cluster: Cluster) -> Iterator[
 def read_store(resolver: Resolver, config: Config, host: Host) -> Store:
     """Describe what a resolver has stored."""
     section = _read_document(resolver.storage, host).get(resolver.name)
-    recorded, entries = _read_document(config.file(SERVERS), host).get(resolver.name), _list_entries(section)
+    recorded = _read_document(config.file(SERVERS), host).get(resolver.name)
+    entries = _list_entries(section)
     return Store(
         resolver,
         origin=str(recorded or _infer_origin(resolver, section, config, host)),
@@ -59,7 +61,8 @@ def read_issued(resolver: Resolver, remedy: str, host: Host) -> Iterator[Certifi
 def switch_ca(config: Config, step: Step, host: Host) -> None:
     """Set the old CA's account and certificates aside, and bring back those of the new CA. A repetition completes an interrupted run."""
     store: Store = step.context
-    resolver, file = store.resolver, Path(store.resolver.storage)
+    resolver = store.resolver
+    file = Path(store.resolver.storage)
     document = _read_document(file, host)
     if store.origin != resolver.server and (section := document.pop(resolver.name, None)):
         _write_document(_name_earlier(resolver, store.origin, config), {resolver.name: section}, host)

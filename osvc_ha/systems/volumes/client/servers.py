@@ -42,7 +42,9 @@ class Asker:
     """One glusterd: this node's ("") or another's."""
 
     def __init__(self, server: str, give_up: float, host: Host) -> None:
-        self.server, self._give_up, self._host = server, give_up, host
+        self.server = server
+        self._give_up = give_up
+        self._host = host
 
     def __call__(self, *words: str) -> str:
         """Return what a question prints. ObserveError when there is no time left, or nothing is printed."""
@@ -59,7 +61,8 @@ class Asker:
 def ask_gluster(config: Config, host: Host) -> Tuple[Optional[Volume], str]:
     """Return what is known of the volume, and why the rest is not."""
     give_up = host.monotonic() + config.health_seconds
-    volume, unheard = None, ""
+    volume = None
+    unheard = ""
     for server in ("", *config.servers):
         asker = Asker(server, give_up, host)
         try:

@@ -65,7 +65,8 @@ def _why_lost(lacks: str, config: Config) -> str:
 
 def _spoiled(actual: Actual, config: Config) -> str:
     """Return why it has to be mounted again, or ""."""
-    mount, answer = actual.mount, actual.answer
+    mount = actual.mount
+    answer = actual.answer
     assert mount is not None
     if is_cut_off(actual, config):
         who = "the kernel has shut the filesystem down" if config.kind.block else "its servers have evicted this client, or the client died"
@@ -86,7 +87,8 @@ def _mount_anew(actual: Actual, desired: Desired) -> Plan:
 
 
 def _hindrance(actual: Actual, desired: Desired) -> str:
-    config, place = desired.config, actual.place
+    config = desired.config
+    place = actual.place
     if place.link:
         return f"mount={config.mount} is a symbolic link to {place.link}; name the directory itself"
     if place.kind == "other":
@@ -115,7 +117,8 @@ def _hindrance(actual: Actual, desired: Desired) -> str:
 
 def _inside_itself(actual: Actual, config: Config) -> str:
     """Return why a local folder cannot be mounted there: into or over its own data, or without the mounts inside it. Or ""."""
-    folder, place = actual.device.real, actual.place.path
+    folder = actual.device.real
+    place = actual.place.path
     if config.kind is not Kind.LOCAL or not folder:
         return ""
     if f"{place}/".startswith(f"{folder}/"):

@@ -50,7 +50,8 @@ def _same_cephfs(source: str, config: Config) -> bool:
     """The kernel shows the device as mount.ceph gave it, which writes the new form (Ceph 17) whatever it was given."""
     named = CEPH_NAME.match(source)
     if named:
-        filesystem, folder = named.group(3), named.group(4)
+        filesystem = named.group(3)
+        folder = named.group(4)
         return folder.strip("/") == config.folder.strip("/") and config.ceph_filesystem in ("", filesystem)
     return source.rpartition(":/")[2].strip("/") == config.folder.strip("/")
 

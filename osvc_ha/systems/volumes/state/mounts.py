@@ -49,10 +49,13 @@ def parse_mountinfo(text: str) -> Tuple[Mount, ...]:
 
 def _row(line: str) -> Mount:
     left, dash, right = line.partition(" - ")
-    before, after = left.split(" "), right.split(" ")
+    before = left.split(" ")
+    after = right.split(" ")
     if not dash or len(before) < 6 or len(after) < 3:
         raise ObserveError(f"mountinfo: unexpected line {line!r}")
-    fstype, source, shared = after[0], after[1], after[2]
+    fstype = after[0]
+    source = after[1]
+    shared = after[2]
     return Mount(
         device=before[2],
         root=plain(before[3]),

@@ -123,7 +123,8 @@ def parse_info(text: str, name: str) -> Volume:
         raise ObserveError(f"gluster: there is no volume {name}")
     options = {_text(element, "name"): _text(element, "value") for element in found.iter("option")}
     bricks = tuple(_text(element, "name") for element in found.iter("brick"))
-    replicas, coded = _number(found, "replicaCount"), _number(found, "disperseCount")
+    replicas = _number(found, "replicaCount")
+    coded = _number(found, "disperseCount")
     size = max(1, coded or replicas)
     quorum = options.get("cluster.quorum-type") or ("auto" if replicas > 2 else "none")
     needed = coded - _number(found, "redundancyCount") if coded else _needed(size, quorum, options)

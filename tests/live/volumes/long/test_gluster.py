@@ -93,7 +93,7 @@ def test_bricks_down_heals_and_quorum_are_warnings(gluster: Any) -> None:
 
 def test_files_in_split_brain_are_listed(gluster: Any) -> None:
     """Two servers each took a write that the other missed: the status names the file, whose readers get errors."""
-    for name in ("n3",) * (not gluster.machines.running("n3")):
+    for name in ("n3",) if not gluster.machines.running("n3") else ():
         gluster.reboot(name)
     gluster.until("all bricks", lambda: gluster.bricks_up() == 3)
     for option in _LET_IT_SPLIT:

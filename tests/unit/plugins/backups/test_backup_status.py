@@ -53,7 +53,7 @@ def cluster_with(config, avail="up"):
 )
 def test_a_backup_that_fails_hangs_or_is_missed_is_one_warning(verdict, words):
     """And the metrics say the same."""
-    assert [words in line for line in verdict.warnings()] == [True] * bool(words)
+    assert [words in line for line in verdict.warnings()] == ([True] if words else [])
     numbers = verdict.measures()
     alarming = [one for one in numbers if (one.name == "backup_failed" and one.value) or ("due" in one.name and one.value < NOW)]
     assert bool(alarming) == bool(words)

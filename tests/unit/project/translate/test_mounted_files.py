@@ -151,7 +151,7 @@ def test_a_deploy_carries_the_edit_of_a_writable_file_unless_the_application_wro
     cluster = cluster_with(first := convert_mount("site.conf"))
     make_files({"site.conf": original, "replicated/site.conf": copy})
     edits.carry_edits(second := convert_mount("site.conf", cluster), cluster.objects, orders := LocalOrders())
-    assert Path("replicated/site.conf").read_text() == after and [said in line for line in orders.said] == [True] * bool(said)
+    assert Path("replicated/site.conf").read_text() == after and [said in line for line in orders.said] == ([True] if said else [])
     before, now = (result.configs["shop/svc/web"]["env"] for result in (first, second))
     assert (before["compose_digest"] != now["compose_digest"]) == (original == "edit") and first.files() == second.files()
     assert orders.values.items() <= now.items()

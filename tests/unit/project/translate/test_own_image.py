@@ -140,7 +140,7 @@ def test_every_kind_of_store_keeps_its_image(fields, kind):
     """Its caller keeps its URL. A client, a replica and an application with a folder of the same name are no stores."""
     volumes = [bind(source, target) for source, target in fields.get("volumes", ())]
     result = convert({"db": {**fields, "volumes": volumes}, "web": CALLER})
-    assert [(store.kind, store.adopted) for store in result.stores.values()] == [(kind, True)] * bool(kind)
+    assert [(store.kind, store.adopted) for store in result.stores.values()] == ([(kind, True)] if kind else [])
     assert [one.variables for service in result.services for one in service.group.containers if one.name == "web"] == [
         CALLER["environment"]
     ]
@@ -172,7 +172,7 @@ def test_a_deployed_store_keeps_its_way(way, other):
     services = {"db": DB, "web": {"environment": {"URL": "postgres://shop:old-Secret@db/shop"}}}
     first = convert_resolved(services, own_image=(way,))
     cluster = cluster_with(first)
-    store = Object("shop/svc/db", ("n1",), {}, config={"env": {**LISTENER, "image": "sha256:0" * (way == "postgres")}})
+    store = Object("shop/svc/db", ("n1",), {}, config={"env": {**LISTENER, "image": ("sha256:0" if way == "postgres" else "")}})
     cluster = replace(cluster, objects={**cluster.objects, store.path: store})
     assert choose_own_images(first.project, first.choices._replace(own_image=(), services=()), cluster) == (way,)
     with pytest.raises(UnsafePlan, match=f"add --own-image {way}"):

@@ -40,7 +40,8 @@ class Holdings:
     """Knows what each node has. Any two nodes keep a snapshot in common, because either may be the next to send to the other."""
 
     def __init__(self, own: Collection[str], peers: Collection[str]) -> None:
-        self._peers, self._inherited = peers, set(own)
+        self._peers = peers
+        self._inherited = set(own)
         self._held: Dict[str, Set[str]] = {}
 
     def note_snapshots(self, node: str, names: Collection[str]) -> None:

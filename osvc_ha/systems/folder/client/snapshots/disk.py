@@ -29,7 +29,8 @@ from .room import warn_of_room
 
 LIVE = "live"
 # In runtime_dir. CONFIRMED has the copy's age as its time. UNPAUSED says why the containers were not paused.
-CONFIRMED, UNPAUSED = "confirmed", "unpaused"
+CONFIRMED = "confirmed"
+UNPAUSED = "unpaused"
 # After a boot, a copy counts as up to so much older than it is. That spares an idle folder a write in each round.
 CONFIRM_SECONDS = 300.0
 VERIFY_SECONDS = 1.0
@@ -71,7 +72,7 @@ class SnapshotDisk(Disk):
         if not self.image.is_mounted:
             return
         if not self.image.file.exists():
-            yield f"{self.image.file} was removed; move {self.config.path} to another node" * active
+            yield (f"{self.image.file} was removed; move {self.config.path} to another node" if active else "")
             return
         yield warn_of_room(self.image.measure_room(), self.config.directory)
         if active:
@@ -114,7 +115,8 @@ class SnapshotDisk(Disk):
         os.utime(file, (moment, moment))
 
     def _recover(self) -> None:
-        image, is_active = self.image, self.config.runtime(ORDERS).exists()
+        image = self.image
+        is_active = self.config.runtime(ORDERS).exists()
         # A stop has ended the containers, and can then send what was on the disk before the error.
         is_failed = image.is_read_only and (not is_active or self.config.runtime(FINISH).exists())
         if is_failed or (image.is_mounted and not image.file.exists() and not is_active):

@@ -26,15 +26,20 @@ MKFS = ("mkfs.btrfs", "--quiet", "-K", "--metadata=single", "--data=single")
 OPTIONS = "loop,noatime,nodev,nodiscard,flushoncommit"
 UNREADABLE = re.compile("wrong fs type|read superblock|needs cleaning|Input/output error")
 OTHER_WAYS = "or replicate the folder by copies or on DRBD: docs/folders.md"
-UPKEEP_SECONDS, SCRUB_SECONDS = 0.25, 7 * 86400.0
+UPKEEP_SECONDS = 0.25
+SCRUB_SECONDS = 7 * 86400.0
 
 
 class Image:
     """Handles the file of one folder. root: where it is mounted."""
 
     def __init__(self, home: Path, host: Host) -> None:
-        self._home, self._host, self.root = home, host, home / SNAPSHOT_DISK
-        self.file, self._damaged, self._scrubbed = self.root.with_suffix(".img"), home / "damaged", home / "scrubbed"
+        self._home = home
+        self._host = host
+        self.root = home / SNAPSHOT_DISK
+        self.file = self.root.with_suffix(".img")
+        self._damaged = home / "damaged"
+        self._scrubbed = home / "scrubbed"
         self._unreadable = ""
 
     @property
@@ -97,7 +102,9 @@ class Image:
 
     def measure_room(self) -> Room:
         """Measure the mounted file and its disk."""
-        device, inner, outer = btrfs.read_device(self.root), os.statvfs(self.root), os.statvfs(self._home)
+        device = btrfs.read_device(self.root)
+        inner = os.statvfs(self.root)
+        outer = os.statvfs(self._home)
         disk = outer.f_bavail * outer.f_frsize, outer.f_blocks * outer.f_frsize
         return Room(device.size, device.allocated, inner.f_bavail * inner.f_frsize, self.file.stat().st_blocks * 512, *disk)
 

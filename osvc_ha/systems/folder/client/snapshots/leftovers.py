@@ -32,7 +32,8 @@ def flatten_nested(live: Path, aside: Path, host: Host) -> None:
     try:
         while names := btrfs.list_nested(live):
             for nested in (live / name for name in names):
-                plain, kept = nested.with_name(f".osvc_ha-{os.urandom(4).hex()}"), aside / name_aside()
+                plain = nested.with_name(f".osvc_ha-{os.urandom(4).hex()}")
+                kept = aside / name_aside()
                 # Without the setgid bit of its parent, which cp would pass on.
                 plain.mkdir()
                 plain.chmod(0o700)

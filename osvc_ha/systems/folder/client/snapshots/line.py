@@ -20,7 +20,9 @@ class Line(Link):
 
     def __init__(self, node: str, config: Config, host: Host) -> None:
         super().__init__(node, config, host, "-C")
-        self._numbers, self._writing, self._changing = count(), threading.Lock(), threading.Lock()
+        self._numbers = count()
+        self._writing = threading.Lock()
+        self._changing = threading.Lock()
         self._waiting: Dict[int, SimpleQueue[bytes]] = {}
         # What was read in place of an answer, once the connection has ended.
         self.last_words: Optional[bytes] = None
@@ -65,7 +67,9 @@ class Lines:
     """Has a line to each node."""
 
     def __init__(self, host: Host) -> None:
-        self._host, self._lines, self._lock = host, dict[str, Line](), threading.Lock()
+        self._host = host
+        self._lines = dict[str, Line]()
+        self._lock = threading.Lock()
 
     def open_line(self, node: str, config: Config) -> Line:
         """Return the line, or a new one if it has ended."""

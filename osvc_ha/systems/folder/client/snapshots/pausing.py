@@ -45,7 +45,8 @@ def _survey_writers(second: int, host: Host) -> Writers:
     """A container is a mount namespace with a writable mount of a ``live``. All folders share the survey of one second."""
     own = text_of(os.getpid(), "mountinfo", host)
     found = Writers({point: device for device, point in mount_points(own)}, {})
-    top, namespaces = find_top(), {os.readlink("/proc/self/ns/mnt"): set[str]()}
+    top = find_top()
+    namespaces = {os.readlink("/proc/self/ns/mnt"): set[str]()}
     inherited = tuple(row[4] for row in _list_live_mounts(own))
     for pid in map(int, filter(str.isdecimal, os.listdir("/proc"))):
         with suppress(OSError):

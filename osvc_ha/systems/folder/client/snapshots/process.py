@@ -32,7 +32,10 @@ LOG = LazyLog("osvc_ha.folder")
 SENDER = f"{__package__}.sender"
 HOME = Path("/run/osvc_ha/snapshots")
 # FOLDERS has the orders of each folder. The sender holds a lock on RUNNING, and one on SENDING in each folder's runtime_dir.
-FOLDERS, RUNNING, LOG_FILE, SENDING = HOME / "folders", HOME / "running", HOME / "log", "sending"
+FOLDERS = HOME / "folders"
+RUNNING = HOME / "running"
+LOG_FILE = HOME / "log"
+SENDING = "sending"
 
 
 def open_disk(config: Config, host: Host) -> SnapshotDisk:
@@ -64,7 +67,8 @@ def _name_orders(config: Config) -> str:
 
 def send(desired: Desired, host: Host) -> None:
     """Have the sender begin anew with this folder. The first folder starts that process."""
-    config, pid = desired.config, 0
+    config = desired.config
+    pid = 0
     _take_back(config, host)
     host.replace(config.runtime(ORDERS), desired.orders, 0o600)
     own_folder(FOLDERS, "")
@@ -95,7 +99,8 @@ def _take_back(config: Config, host: Host) -> None:
 
 def finish(desired: Desired, host: Host) -> None:
     """Send the last snapshot. Without it the stop still succeeds, because the next start fetches this node's data."""
-    config, disk = desired.config, SnapshotDisk(desired.config, host)
+    config = desired.config
+    disk = SnapshotDisk(desired.config, host)
     nodes = desired.alive if desired.peers else _read_peers(config, host)
     try:
         host.replace(config.runtime(FINISH), "")

@@ -29,7 +29,8 @@ class SnapshotReceiver(Receiver):
 
     def __init__(self, config: Config, host: Host) -> None:
         super().__init__(config, host)
-        self._upkeep, self._stream = ExitStack(), ""
+        self._upkeep = ExitStack()
+        self._stream = ""
 
     def send_once(self, link: Link, term: Term, copy: Copy, age: float) -> None:
         """Send the snapshot, which a writer that has lost its power takes now."""

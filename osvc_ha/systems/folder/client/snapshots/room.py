@@ -12,10 +12,13 @@ from osvc_ha.cluster.conventions import SMALLEST_IMAGE
 
 MB = 2**20
 # btrfs allocates a tenth of its size at once, and up to three such chunks for a few files. So a longer sparse end would cost room.
-AHEAD, SPARSE_END, LEAST_CHANGE = 64 * MB, 2048 * MB, 16 * MB
+AHEAD = 64 * MB
+SPARSE_END = 2048 * MB
+LEAST_CHANGE = 16 * MB
 # The node's other programs keep a twentieth of the disk, and at most this.
 LARGEST_MARGIN = 1024 * MB
-WARN_SHARE, WARN_BYTES = 0.15, 10240 * MB
+WARN_SHARE = 0.15
+WARN_BYTES = 10240 * MB
 
 
 class Room(NamedTuple):
@@ -42,10 +45,13 @@ class Room(NamedTuple):
 def plan_room(room: Room) -> Tuple[int, int]:
     """Return the bytes to reserve, and the size of btrfs."""
     reserved = max(room.reserved, min(room.allocated + AHEAD, room.reserved + room.spare), min(room.allocated, room.reserved + room.free))
-    spare, solid = max(0, room.spare - (reserved - room.reserved)), max(reserved, room.allocated, SMALLEST_IMAGE)
+    spare = max(0, room.spare - (reserved - room.reserved))
+    solid = max(reserved, room.allocated, SMALLEST_IMAGE)
     # Other folders count on the same spare room.
-    wanted, present = min(max(SPARSE_END, room.allocated), spare // 2), room.size - solid
-    too_small, too_large = present < wanted * 3 // 4 and wanted - present >= LEAST_CHANGE, present > spare
+    wanted = min(max(SPARSE_END, room.allocated), spare // 2)
+    present = room.size - solid
+    too_small = present < wanted * 3 // 4 and wanted - present >= LEAST_CHANGE
+    too_large = present > spare
     return reserved, (solid + wanted) // MB * MB if too_small or too_large else room.size
 
 

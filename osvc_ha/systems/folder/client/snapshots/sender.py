@@ -26,7 +26,9 @@ from .process import FOLDERS, RUNNING, SENDING
 from .stream import Stream
 
 LOG = logging.getLogger("osvc_ha.folder")
-POLL_SECONDS, LOCK_SECONDS, LONGEST_REST = 0.2, 2.0, 600.0
+POLL_SECONDS = 0.2
+LOCK_SECONDS = 2.0
+LONGEST_REST = 600.0
 
 
 class Folder:
@@ -34,11 +36,17 @@ class Folder:
 
     def __init__(self, orders: str, lines: Lines, host: Host) -> None:
         fields = json.loads(orders)
-        self._config, self._peers, self._lines, self._host = config_from(fields["config"]), fields["peers"], lines, host
-        self._disk, self._lock, self._over = SnapshotDisk(self._config, host), threading.Lock(), threading.Event()
+        self._config = config_from(fields["config"])
+        self._peers = fields["peers"]
+        self._lines = lines
+        self._host = host
+        self._disk = SnapshotDisk(self._config, host)
+        self._lock = threading.Lock()
+        self._over = threading.Event()
         if (own := self._disk.read().copy) is None:
             raise ApplyError(f"{self._config.data} was removed, so nothing is sent; restart {self._config.path}")
-        self._own, self._holdings = own, Holdings(self._disk.list_snapshots(), self._peers)
+        self._own = own
+        self._holdings = Holdings(self._disk.list_snapshots(), self._peers)
         self._newest: Optional[Copy] = None
         # When the newest snapshot last had every write, and when the next round begins.
         self._moment = self._due = 0.0
@@ -109,7 +117,8 @@ class Folder:
 
     def _renew_snapshot(self) -> Tuple[Copy, float]:
         """Return the newest snapshot, or a new one after a change."""
-        disk, moment = self._disk, time.monotonic()
+        disk = self._disk
+        moment = time.monotonic()
         disk.confirm(time.time())
         newest = {name_snapshot(self._newest)} if self._newest else set()
         disk.delete_snapshots({*self._holdings.list_needed(disk.list_snapshots()), *self._sending.values(), *newest})
@@ -124,7 +133,8 @@ class Folder:
 
 def serve_folders(host: Host) -> None:
     """Send each folder that has its orders in FOLDERS."""
-    lines, folders = Lines(host), dict[str, Optional[Folder]]()
+    lines = Lines(host)
+    folders = dict[str, Optional[Folder]]()
     while wanted := {name for name in os.listdir(FOLDERS) if not name.startswith(".")}:
         for name in folders.keys() - wanted:
             if folder := folders.pop(name):

@@ -33,9 +33,13 @@ class Stream:
     """Sends a snapshot. It fails when ``over`` is set, or after ``seconds``."""
 
     def __init__(self, link: Link, disk: SnapshotDisk, term: Term, over: Optional[Event] = None, seconds: float = math.inf) -> None:
-        self._link, self._disk, self._term = link, disk, term
-        self._over, self._deadline = over or Event(), link.host.monotonic() + seconds
-        self._name, self._is_full = "", False
+        self._link = link
+        self._disk = disk
+        self._term = term
+        self._over = over or Event()
+        self._deadline = link.host.monotonic() + seconds
+        self._name = ""
+        self._is_full = False
 
     def _count_seconds_left(self) -> float:
         return 0.0 if self._over.is_set() else max(0.0, self._deadline - self._link.host.monotonic())
@@ -49,7 +53,8 @@ class Stream:
 
     def transfer(self, copy: Copy, may_be_full: bool = True) -> Record:
         """Put the snapshot beside the other node's, and return that node's record from before."""
-        snapshot, own = name_snapshot(copy), self._disk.list_snapshots()
+        snapshot = name_snapshot(copy)
+        own = self._disk.list_snapshots()
         try:
             return self._transfer(snapshot, own, may_be_full)
         except Unusable as error:
@@ -64,7 +69,8 @@ class Stream:
         parent = find_common(parents, theirs.snapshots)
         self._is_full = not parent
         if snapshot in theirs.snapshots:
-            self._name, self._is_full = "", False
+            self._name = ""
+            self._is_full = False
         elif parent or may_be_full:
             self._pipe(snapshot, parent)
         else:
@@ -81,7 +87,8 @@ class Stream:
 
     def _pipe(self, snapshot: str, parent: str) -> None:
         """A full stream gets a connection of its own, so that it delays no other folder."""
-        snapshots, node = self._disk.snapshots, self._link.node
+        snapshots = self._disk.snapshots
+        node = self._link.node
         send = ["btrfs", "-q", "send", *(["-p", str(snapshots / parent)] if parent else []), str(snapshots / snapshot)]
         receive = ["env", "LC_ALL=C", "btrfs", "-q", "receive", str(self._disk.incoming / self._name)]
         shell = self._link.shell if parent else ssh_to(node)
