@@ -9,7 +9,7 @@ from typing import List, Tuple
 
 import click
 
-from osvc_ha.admin.operations.orders import Orders
+from osvc_ha.agents.orders import Orders
 from osvc_ha.cluster.projects import is_project, select_services
 from osvc_ha.cluster.stores import BY_SYSTEM
 from osvc_ha.cluster.types import Cluster, Object, filled

@@ -22,8 +22,8 @@ from osvc_ha.admin.operations.creation import PATH, ingress_of
 from osvc_ha.admin.operations.file_copies import LONGEST
 from osvc_ha.admin.operations.filling import Filling
 from osvc_ha.admin.operations.obstacles import find_obstacles, find_unreached
-from osvc_ha.admin.operations.orders import Orders, refuse_unready
 from osvc_ha.admin.operations.undoing import Undoing, interruptible
+from osvc_ha.agents.orders import Orders, refuse_unready
 from osvc_ha.agents.sockets import local_name
 from osvc_ha.cli import audit, create, doctor
 from osvc_ha.cli.doctor import template_of
@@ -241,12 +241,12 @@ def _replicate(copy: Filling, before: Sections, after: Sections, orders: Orders,
     with undoing:
         if before and found:
             undoing.note(lambda orders: orders.restore(path, before, bool(found.placed())))
-        orders.install(path, copy.folder)
+        orders.stop_and_configure(path, copy.folder)
         orders.start(path)
         copy.copy_rest()
         copy.await_standbys()
         if before:
-            orders.install(path, after)
+            orders.stop_and_configure(path, after)
         undoing.note(partial(filling.mark_begun, copy.marks.values()))
         filling.Mark.remove_all(path, orders.host)
         orders.start(path)

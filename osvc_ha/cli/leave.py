@@ -12,8 +12,8 @@ import click
 
 from osvc_ha.admin.operations.file_copies import LONGEST
 from osvc_ha.admin.operations.obstacles import ROOM, read_free_bytes
-from osvc_ha.admin.operations.orders import Orders
 from osvc_ha.admin.operations.undoing import Undoing, interruptible
+from osvc_ha.agents.orders import Orders
 from osvc_ha.cli import importing
 from osvc_ha.cli.projects import HERE, PATIENCE, go_on_at
 from osvc_ha.cli.remove import describe_data

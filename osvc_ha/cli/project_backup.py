@@ -9,7 +9,7 @@ from typing import Any, Dict, List, Optional
 
 import click
 
-from osvc_ha.admin.operations.orders import Orders
+from osvc_ha.agents.orders import Orders
 from osvc_ha.cli import page
 from osvc_ha.cli.projects import go_on_at, spell_size
 from osvc_ha.cluster.backup_verdict import BACKUP, VERIFICATION

@@ -13,7 +13,7 @@ from typing import Any, Tuple
 import click
 
 from osvc_ha.admin.operations.file_copies import LONGEST
-from osvc_ha.admin.operations.orders import Orders
+from osvc_ha.agents.orders import Orders
 from osvc_ha.agents.sockets import local_name
 from osvc_ha.host import Host
 from osvc_ha.machine.interruption import InterruptibleHost

@@ -13,7 +13,7 @@ import click
 import yaml
 
 from osvc_ha.admin.operations.asking import ask_services
-from osvc_ha.admin.operations.orders import Orders
+from osvc_ha.agents.orders import Orders
 from osvc_ha.cli import importing, page
 from osvc_ha.cli.doctor import template_of
 from osvc_ha.cli.project_backup import CREDENTIALS, PASSWORD, REPOSITORY, change_settings, take_lock

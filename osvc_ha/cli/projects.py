@@ -10,7 +10,7 @@ from typing import Any
 
 import click
 
-from osvc_ha.admin.operations.orders import Orders
+from osvc_ha.agents.orders import Orders
 from osvc_ha.cluster.projects import is_project, list_imported, read_namespace
 from osvc_ha.cluster.types import full_path
 from osvc_ha.host import Host

@@ -6,9 +6,9 @@ from collections.abc import Sequence
 
 import click
 
-from osvc_ha.admin.operations.orders import Orders, would_provision_twice
 from osvc_ha.agents.monitors import reports_in
 from osvc_ha.agents.om import is_taken, reason_of
+from osvc_ha.agents.orders import Orders, would_provision_twice
 from osvc_ha.cluster.agent_words import spelled
 from osvc_ha.cluster.reasons import find_half_started
 from osvc_ha.cluster.types import Object

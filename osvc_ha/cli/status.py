@@ -136,7 +136,7 @@ def _credentials(cluster: Cluster, systems: Systems, haproxy: options.Wanted, re
 
 def _add_projects(document: dict[str, Any], names: List[str], cluster: Cluster, host: Host) -> None:
     """Add the containers of each project that is named, and the state of its backups. The whole page gets only their warnings."""
-    from osvc_ha.admin.operations.orders import Orders
+    from osvc_ha.agents.orders import Orders
     from osvc_ha.project.backup.warnings import judge_backups
     from osvc_ha.project.containers import list_rows
 

@@ -7,9 +7,9 @@ import click
 from osvc_ha.admin.operations.file_copies import LONGEST
 from osvc_ha.admin.operations.folders import way_of, without_folder
 from osvc_ha.admin.operations.obstacles import ask_node
-from osvc_ha.admin.operations.orders import Orders
 from osvc_ha.admin.operations.undoing import interruptible
 from osvc_ha.admin.operations.unreplicating import abandon_snapshots, make_plain, refuse_without_room
+from osvc_ha.agents.orders import Orders
 from osvc_ha.cli.doctor import template_of
 from osvc_ha.cluster.conventions import SNAPSHOTS
 from osvc_ha.cluster.our_resources import read_config

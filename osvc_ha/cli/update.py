@@ -13,8 +13,8 @@ import click
 from osvc_ha import PROGRAM
 from osvc_ha.admin.operations import images
 from osvc_ha.admin.operations.file_copies import LONGEST
-from osvc_ha.admin.operations.orders import Orders
 from osvc_ha.admin.operations.undoing import interruptible
+from osvc_ha.agents.orders import Orders
 from osvc_ha.cli import importing, page
 from osvc_ha.cli.projects import HERE, PATIENCE, go_on_at
 from osvc_ha.cluster.imported import PROJECT

@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator, Sequence
 from typing import Dict, List, NamedTuple, Tuple
 
-from osvc_ha.admin.operations.orders import Orders
+from osvc_ha.agents.orders import Orders
 from osvc_ha.agents.siblings import list_resources
 from osvc_ha.cluster.containers import RESOURCE_PREFIX, is_on, name_container
 from osvc_ha.cluster.types import Cluster, Object, filled, short_name

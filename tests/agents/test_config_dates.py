@@ -17,10 +17,10 @@ from osvc_ha.agents.om import Om
 from osvc_ha.plugins.findings import Change
 from osvc_ha.admin.doctor.fixing import Fix, make
 from osvc_ha.host import Host
-from osvc_ha.admin.operations.orders import Orders
+from osvc_ha.agents.orders import Orders
 
 def install(mark):
-    Orders(90, print, Host()).install("prod/svc/dated", {"DEFAULT": {"nodes": "n1 n2 n3"}, "env": {"mark": mark}})
+    Orders(90, print, Host()).stop_and_configure("prod/svc/dated", {"DEFAULT": {"nodes": "n1 n2 n3"}, "env": {"mark": mark}})
 """
 
 

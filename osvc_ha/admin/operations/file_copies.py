@@ -7,12 +7,11 @@ import shlex
 import tempfile
 from functools import partial
 
+from osvc_ha.agents.orders import Orders
 from osvc_ha.machine.confinement import SOURCE, TARGET, VANISHED, confine_folder
 from osvc_ha.machine.parallel import run_together
 from osvc_ha.machine.ssh import ssh_to
 from osvc_ha.planner.errors import ApplyError
-
-from .orders import Orders
 
 RSYNC = ("rsync", "-aHAXs", "--no-devices", "--numeric-ids")
 # Seconds for a program that reads or writes all files.

@@ -11,6 +11,7 @@ from concurrent.futures import ThreadPoolExecutor, wait
 from pathlib import Path
 from typing import Dict
 
+from osvc_ha.agents.orders import AT_ONCE, Orders
 from osvc_ha.cluster.conventions import COPIES, OPEN_FOLDER, SNAPSHOT_DISK, SNAPSHOTS
 from osvc_ha.cluster.imported import PROJECT
 from osvc_ha.cluster.types import Sections, short_name
@@ -22,7 +23,6 @@ from osvc_ha.plugins.copies import load_copies
 
 from .file_copies import DATE_SLACK, LONGEST, copy_changes, run_rsync
 from .folders import SENT, data_of, way_of
-from .orders import AT_ONCE, Orders
 
 MARKS = Path("/var/lib/osvc_ha/imports")
 PROGRESS_SECONDS = 10.0

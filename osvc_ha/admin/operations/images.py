@@ -6,6 +6,7 @@ from collections.abc import Collection
 from contextlib import suppress
 from typing import List, Optional
 
+from osvc_ha.agents.orders import Orders
 from osvc_ha.cluster.images import ID, Image
 from osvc_ha.cluster.own_images import CONFINED
 from osvc_ha.host import Host
@@ -16,7 +17,6 @@ from osvc_ha.plugins.image_stores import MEMBER_NAME, RUNNING_NAME, ImageStore, 
 
 from .image_copies import SECONDS as SECONDS
 from .image_copies import Wanted, supply_image
-from .orders import Orders
 
 REGISTRY_SECONDS = 20.0
 

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from typing import Any, Dict, List, NamedTuple
 
 from osvc_ha import PROGRAM
+from osvc_ha.agents.orders import Orders
 from osvc_ha.cluster.conventions import SMALLEST_IMAGE, SNAPSHOTS
 from osvc_ha.cluster.reading import parse_json
 from osvc_ha.machine.accounts import plain_environment
@@ -15,7 +16,6 @@ from osvc_ha.planner.values import bytes_of
 
 from .filling import Filling
 from .folders import SENT, way_of
-from .orders import Orders
 
 # For the file system's own needs, and for the first changes.
 ROOM = 1.2

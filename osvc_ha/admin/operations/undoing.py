@@ -7,11 +7,10 @@ from contextlib import ExitStack, contextmanager
 from types import TracebackType
 from typing import List, Optional, Tuple, Type
 
+from osvc_ha.agents.orders import Orders
 from osvc_ha.host import Host
 from osvc_ha.machine.interruption import InterruptibleHost
 from osvc_ha.planner.errors import ApplyError, HaError
-
-from .orders import Orders
 
 Undo = Callable[[Orders], object]
 

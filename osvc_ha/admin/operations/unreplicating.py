@@ -7,6 +7,7 @@ import time
 from pathlib import Path
 from typing import List
 
+from osvc_ha.agents.orders import Orders
 from osvc_ha.cluster.types import Sections
 from osvc_ha.machine.durable import sync_folder
 from osvc_ha.machine.parallel import of_each
@@ -15,7 +16,6 @@ from osvc_ha.plugins.copies import load_copies
 
 from .file_copies import DATE_SLACK, LONGEST, copy_changes, run_rsync
 from .obstacles import ROOM, read_free_bytes
-from .orders import Orders
 from .undoing import Undoing
 
 PLAIN = "plain"
@@ -48,7 +48,7 @@ def make_plain(path: str, directory: str, after: Sections, orders: Orders, undoi
         data.unlink()
         plain.rename(data)
         sync_folder(data.parent)
-        orders.install(path, after)
+        orders.stop_and_configure(path, after)
 
 
 def abandon_snapshots(path: str, directory: str, nodes: List[str], orders: Orders) -> List[str]:

@@ -17,7 +17,7 @@ from osvc_ha.admin.operations import images
 from osvc_ha.admin.operations.file_copies import DATE_SLACK, LONGEST, copy_changes, run_rsync
 from osvc_ha.admin.operations.filling import Mark
 from osvc_ha.admin.operations.obstacles import read_free_bytes
-from osvc_ha.admin.operations.orders import Orders
+from osvc_ha.agents.orders import Orders
 from osvc_ha.agents.sources.containers import inspect
 from osvc_ha.cluster.agent_words import spelled
 from osvc_ha.cluster.imported import DATA, OWNER, PARTS

@@ -9,7 +9,7 @@ from typing import List
 
 from osvc_ha.admin.operations.file_copies import LONGEST, run_rsync
 from osvc_ha.admin.operations.obstacles import ROOM, read_free_bytes
-from osvc_ha.admin.operations.orders import Orders
+from osvc_ha.agents.orders import Orders
 from osvc_ha.cluster.conventions import locate_carried
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.project.translate.groups import Group

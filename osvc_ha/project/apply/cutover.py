@@ -17,8 +17,8 @@ from typing import Any, Dict, List, Set
 from osvc_ha.admin.operations.asking import Answer, ask_all
 from osvc_ha.admin.operations.filling import Mark, mark_begun
 from osvc_ha.admin.operations.folders import way_of
-from osvc_ha.admin.operations.orders import AT_ONCE, WAITING_AT_ONCE, Orders
 from osvc_ha.admin.operations.undoing import Undoing
+from osvc_ha.agents.orders import AT_ONCE, WAITING_AT_ONCE, Orders
 from osvc_ha.cluster.addresses import address_of
 from osvc_ha.cluster.bindings import PREFIX
 from osvc_ha.cluster.host_names import add_host_names
@@ -170,7 +170,7 @@ class Cutover:
         if path not in self._whole:
             return self._hold(orders, path)
         self._undoing.note(partial(self._take_containers_out, path))
-        return orders.install(path, self._changed[path])
+        return orders.stop_and_configure(path, self._changed[path])
 
     def _take_containers_out(self, path: str, orders: Orders) -> None:
         """The next run then finds a new service again."""
@@ -182,7 +182,7 @@ class Cutover:
         service = self._services[path]
         found = orders.read().objects.get(path)
         if not found or has_containers(found.config) or way_of(found.config) != service.group.way or not service.folder:
-            orders.install(path, self._write_waiting_config(path))
+            orders.stop_and_configure(path, self._write_waiting_config(path))
         if service.folder:
             orders.start(path)
         orders.freeze(path)
@@ -197,7 +197,7 @@ class Cutover:
         self._served = handover.ask_old_proxy(proxy, deployment)
         if self._new_proxy:
             config = self._changed.pop(proxy.path, None)
-            orders.install(proxy.path, config) if config else orders.freeze(proxy.path)
+            orders.stop_and_configure(proxy.path, config) if config else orders.freeze(proxy.path)
             self._undoing.note(lambda orders: orders.stop(proxy.path))
             cluster = orders.read()
             others = [node for node in cluster.alive() if node != orders.local]
@@ -329,7 +329,7 @@ class Cutover:
             env = {key: "false" if key == LISTENS else value for key, value in config["env"].items() if key != DIGEST}
             orders.extend(path, {**config, "env": env})
         else:
-            orders.install(path, config)
+            orders.stop_and_configure(path, config)
 
     def _await_serving(self) -> None:
         """Wait until the new containers are as well as the old ones were, and until this node serves the same routes."""

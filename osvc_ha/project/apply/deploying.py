@@ -10,7 +10,7 @@ from typing import Any, Dict, List
 
 from osvc_ha.admin.operations import images
 from osvc_ha.admin.operations.filling import Filling, Mark
-from osvc_ha.admin.operations.orders import AT_ONCE, Orders
+from osvc_ha.agents.orders import AT_ONCE, Orders
 from osvc_ha.agents.sources.containers import inspect
 from osvc_ha.agents.sources.images import find_image
 from osvc_ha.cluster.bindings import bindings_of

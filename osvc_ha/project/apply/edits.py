@@ -11,7 +11,7 @@ from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from typing import List, Tuple
 
-from osvc_ha.admin.operations.orders import Orders
+from osvc_ha.agents.orders import Orders
 from osvc_ha.cluster.imported import FOLDERS, ORIGINALS
 from osvc_ha.cluster.types import Object
 from osvc_ha.machine.database_files import walk_folder

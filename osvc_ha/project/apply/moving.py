@@ -10,7 +10,7 @@ from dataclasses import asdict, replace
 from typing import Any, List, Optional, cast
 
 from osvc_ha.admin.operations.filling import Mark
-from osvc_ha.admin.operations.orders import Orders
+from osvc_ha.agents.orders import Orders
 from osvc_ha.cluster.bindings import Binding, Login, access_of, bindings_of
 from osvc_ha.cluster.labels import discover
 from osvc_ha.cluster.our_resources import read_config

@@ -7,8 +7,8 @@ from functools import partial
 from typing import List
 
 from osvc_ha.admin.operations.obstacles import ask_node
-from osvc_ha.admin.operations.orders import Orders
 from osvc_ha.admin.operations.undoing import Undoing
+from osvc_ha.agents.orders import Orders
 from osvc_ha.agents.sources.containers import inspect
 from osvc_ha.cluster import bindings
 from osvc_ha.cluster.addresses import is_loopback
@@ -67,7 +67,7 @@ def start_network(network: Network, orders: Orders) -> None:
         earlier = orders.read().objects.get(network.path)
         env = {key: value for key, value in network.config["env"].items() if key != DIGEST and not key.startswith(bindings.PREFIX)}
         env.update({key: value for key, value in (earlier.env if earlier else {}).items() if key.startswith(bindings.PREFIX)})
-        orders.install(network.path, {**network.config, "env": env})
+        orders.stop_and_configure(network.path, {**network.config, "env": env})
     orders.start(network.path)
 
     def find_unreached() -> List[str]:

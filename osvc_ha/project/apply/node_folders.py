@@ -10,7 +10,7 @@ from typing import Dict, List, Optional
 
 from osvc_ha import PROGRAM
 from osvc_ha.admin.operations.file_copies import LONGEST, run_rsync
-from osvc_ha.admin.operations.orders import Orders
+from osvc_ha.agents.orders import Orders
 from osvc_ha.cluster.containers import mounts_in, options_in
 from osvc_ha.cluster.conventions import locate_carried
 from osvc_ha.cluster.projects import list_imported

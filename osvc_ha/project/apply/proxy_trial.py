@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from typing import List
 
-from osvc_ha.admin.operations.orders import Orders
+from osvc_ha.agents.orders import Orders
 from osvc_ha.cluster.traefik_versions import OLD_API, describe_refusal, name_remedy, speaks_old_api
 from osvc_ha.machine.parallel import of_each
 

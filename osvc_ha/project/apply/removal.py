@@ -11,7 +11,7 @@ from typing import Dict, List, NamedTuple, Tuple
 from osvc_ha.admin.operations.file_copies import LONGEST
 from osvc_ha.admin.operations.filling import MARKS
 from osvc_ha.admin.operations.folders import way_of
-from osvc_ha.admin.operations.orders import WAITING_AT_ONCE, Orders
+from osvc_ha.agents.orders import WAITING_AT_ONCE, Orders
 from osvc_ha.agents.service_login import Sec, kept_at
 from osvc_ha.cluster.bindings import bindings_of
 from osvc_ha.cluster.conventions import PURGED, SNAPSHOT_DISK, locate_carried, locate_folder

@@ -11,7 +11,7 @@ from pathlib import Path, PurePath
 from typing import Any, List
 
 from osvc_ha.admin.operations.file_copies import LONGEST
-from osvc_ha.admin.operations.orders import Orders
+from osvc_ha.agents.orders import Orders
 from osvc_ha.planner.errors import ApplyError, UnsafePlan
 from osvc_ha.project.backup.points import name_point
 from osvc_ha.project.records import Place, Record

@@ -14,7 +14,7 @@ from contextlib import contextmanager
 from ipaddress import IPv4Network
 from typing import Any, Dict, List, Tuple
 
-from osvc_ha.admin.operations.orders import Orders
+from osvc_ha.agents.orders import Orders
 from osvc_ha.agents.service_login import Sec
 from osvc_ha.agents.siblings import list_resources
 from osvc_ha.agents.sources.containers import command_of, inspect

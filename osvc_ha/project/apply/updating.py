@@ -11,7 +11,7 @@ from dataclasses import replace
 from typing import List, Tuple
 
 from osvc_ha.admin.operations.folders import way_of
-from osvc_ha.admin.operations.orders import Orders
+from osvc_ha.agents.orders import Orders
 from osvc_ha.cluster.containers import RESOURCE_PREFIX, name_container
 from osvc_ha.cluster.host_names import add_host_names, read_host_names
 from osvc_ha.cluster.networks import NUMBERS, ONE, Member, Table, find_network, list_joined, read_table, write_table
@@ -64,7 +64,7 @@ def replace_version(path: str, config: Sections, orders: Orders, unless: Mapping
     # A rollback may return to a version from before the host names were kept.
     config = add_host_names(config, read_host_names(service.config))
     if not can_swap(service, config):
-        orders.install(path, config)
+        orders.stop_and_configure(path, config)
         return orders.start(path)
     new = replace(service, config=config)
     nodes = list_nodes(service, orders.read())

@@ -10,8 +10,8 @@ from typing import Dict, List, NamedTuple, Optional
 
 from osvc_ha.admin.operations import images
 from osvc_ha.admin.operations.image_copies import Wanted, supply_image
-from osvc_ha.admin.operations.orders import Orders
 from osvc_ha.admin.operations.undoing import Undoing
+from osvc_ha.agents.orders import Orders
 from osvc_ha.agents.service_login import Sec
 from osvc_ha.agents.sources.containers import command_of
 from osvc_ha.cluster.images import strip_algorithm

@@ -8,7 +8,7 @@ from collections.abc import Mapping, Sequence
 from contextlib import ExitStack, suppress
 from typing import Any, Dict, List, NamedTuple
 
-from osvc_ha.admin.operations.orders import Orders
+from osvc_ha.agents.orders import Orders
 from osvc_ha.cluster.our_resources import read_config
 from osvc_ha.machine.child import command
 from osvc_ha.machine.ssh import SSH_FAILED

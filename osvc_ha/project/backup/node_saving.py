@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any, Dict, List, Protocol
 
 from osvc_ha.admin.operations.file_copies import LONGEST, run_rsync
-from osvc_ha.admin.operations.orders import Orders
+from osvc_ha.agents.orders import Orders
 from osvc_ha.agents.sources.containers import inspect
 from osvc_ha.agents.sources.images import translate_reference
 from osvc_ha.cluster.our_resources import read_config

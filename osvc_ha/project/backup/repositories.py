@@ -8,7 +8,7 @@ from functools import partial
 from typing import Any, Dict, List, NamedTuple, Tuple, TypeVar, Union
 
 from osvc_ha.admin.operations.images import read_image_id
-from osvc_ha.admin.operations.orders import Orders
+from osvc_ha.agents.orders import Orders
 from osvc_ha.agents.service_login import Sec
 from osvc_ha.host import Host
 from osvc_ha.machine.parallel import of_each

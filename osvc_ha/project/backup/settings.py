@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from typing import Dict, List, NamedTuple, Optional
 
 from osvc_ha import PROGRAM
-from osvc_ha.admin.operations.orders import Orders
+from osvc_ha.agents.orders import Orders
 from osvc_ha.cluster.imported import OFF_SITE
 from osvc_ha.cluster.projects import locate_scheduler
 from osvc_ha.cluster.schedules import add_all_weeks
@@ -118,6 +118,6 @@ def schedule_backups(project: str, settings: Settings, template: Sections, order
     if found:
         orders.set_values(path, {key: value for key, value in config["env"].items() if key != "nodes"})
     else:
-        orders.install(path, config)
+        orders.stop_and_configure(path, config)
     store_values(project, OF_BACKUPS, {SINCE: orders.host.now()}, orders)
     orders.start(path)

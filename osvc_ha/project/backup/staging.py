@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 from osvc_ha.admin.operations.file_copies import LONGEST
 from osvc_ha.admin.operations.images import open_images, read_image_id
 from osvc_ha.admin.operations.obstacles import ROOM, read_free_bytes
-from osvc_ha.admin.operations.orders import Orders
+from osvc_ha.agents.orders import Orders
 from osvc_ha.planner.errors import ApplyError, HaError, UnsafePlan
 from osvc_ha.plugins.saving import load_saving
 from osvc_ha.project.containers import DOCKER

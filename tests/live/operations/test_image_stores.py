@@ -16,7 +16,7 @@ import pytest
 
 from osvc_ha.admin.operations import image_keeper, images
 from osvc_ha.admin.operations.image_keeper import Need, SecondNames, restore_image
-from osvc_ha.admin.operations.orders import Orders
+from osvc_ha.agents.orders import Orders
 from osvc_ha.agents.sources import images as image_sources
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError, ConfigError, UnsafePlan

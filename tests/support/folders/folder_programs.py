@@ -51,7 +51,7 @@ def run_when_opened(name, script):
 
 def give_orders(**objects):
     """Return the orders of n1 in a cluster without agents."""
-    from osvc_ha.admin.operations.orders import Orders
+    from osvc_ha.agents.orders import Orders
     from osvc_ha.host import Host
 
     orders = object.__new__(Orders)

@@ -5,8 +5,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from osvc_ha.admin.operations import orders
 from osvc_ha.admin.operations.switchover import carry_out, switch
+from osvc_ha.agents import orders
 from osvc_ha.agents.jobs.hosting import Ended, Hosting
 from osvc_ha.cli import retry
 from osvc_ha.cluster.types import Cluster, Instance, Node, Object

@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from osvc_ha.admin.operations import orders
+from osvc_ha.agents import orders
 from osvc_ha.cluster.types import Cluster, Node, Object
 from osvc_ha.host import Completed
 from osvc_ha.lab.testing import FakeHost

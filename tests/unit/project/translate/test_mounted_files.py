@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from osvc_ha.admin.operations.orders import Orders
+from osvc_ha.agents.orders import Orders
 from osvc_ha.cli.importing import choose_way, one_folder
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ConfigError, UnsafePlan

@@ -260,7 +260,7 @@ class Orders:
     def restore(self, path: str, config: Sections, start: bool) -> None:
         """Give a service an earlier config back."""
         if self.read().object(path).config != config:
-            self.install(path, config)
+            self.stop_and_configure(path, config)
         if start:
             self.start(path)
 
@@ -271,7 +271,7 @@ class Orders:
                 shlex.split(spelled(self.agent, "service_set", *(f"env.{key}={value}" for key, value in values.items()), path=path))
             )
 
-    def install(self, path: str, config: Sections) -> None:
+    def stop_and_configure(self, path: str, config: Sections) -> None:
         """Create a service, or stop it and replace its config."""
         cluster = self.read()
         if path not in cluster.objects:
