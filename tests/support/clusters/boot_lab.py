@@ -12,7 +12,7 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from pathlib import Path
-from typing import Any
+from typing import Any, Optional
 
 from osvc_ha.cluster.agent_words import spelled
 from osvc_ha.host import Completed
@@ -21,12 +21,14 @@ from tests.support.calls.pasted import NODES, Block, blocks, packages_in, page
 from tests.support.clusters import opensvc2
 from tests.support.clusters.agent_lab import CRASH, CRASH_FILE, Agent, Blueprint
 from tests.support.clusters.ha_lab import TEMPLATES, HaLab
+from tests.support.inputs import released
 from tests.support.nodes import boot_image
 from tests.support.nodes.booting import UNITS, BootingMachines
 from tests.support.nodes.far_machines import FarMachines
 from tests.support.nodes.namespaces import Contents
 
 PATIENCE = 300.0
+CLONE = "/root/osvc_ha"
 # What the vendor's package of agent 3 has in its unit, and a cluster notices: the order, the watchdog, and servers that outlive a stop.
 UNIT_3 = """[Unit]
 After=network-online.target multi-user.target
@@ -91,12 +93,16 @@ class FarBootingMachines(FarMachines, BootingMachines):
 
 
 class BootLab(HaLab):
-    """n1, n2 and n3 with the Redis of docs/start.md. n4 has no power yet. round_trip: in seconds. power_cuts: by time.monotonic."""
+    """n1, n2 and n3 with the Redis of docs/start.md. n4 has no power yet.
+
+    round_trip: in seconds. release: the commit that the nodes install; None for this tree. power_cuts: by time.monotonic.
+    """
 
     python = "/opt/osvc-ha/bin/python"
 
-    def __init__(self, agent: Agent, debian: str, round_trip: float = 0.0) -> None:
+    def __init__(self, agent: Agent, debian: str, round_trip: float = 0.0, release: Optional[str] = None) -> None:
         self._begin(agent, NODES)
+        self._release = release
         count, image = len(NODES) + 1, boot_image.image(debian)
         self.machines: BootingMachines = FarBootingMachines(count, round_trip, image) if round_trip else BootingMachines(count, image)
         self.power_cuts: list[float] = []
@@ -123,7 +129,19 @@ class BootLab(HaLab):
         """A new machine, with a clone in /root/osvc_ha."""
         self.boot(name)
         self.machines.run(name, ["systemctl", "is-system-running", "--wait"], PATIENCE)
-        boot_image.copy_tree(self.file(name, "/root/osvc_ha"))
+        if self._release is None:
+            self.update_clone(name)
+            return
+        clone = self.file(name, CLONE)
+        clone.mkdir()
+        released.unpack(".", clone, self._release)
+        # The releases cannot import a project where the nodes' image stores differ.
+        self.file(name, "/etc/docker/daemon.json").unlink(missing_ok=True)
+
+    def update_clone(self, name: str) -> None:
+        """Put this tree in the place of a node's clone, as `git pull` would."""
+        self.shell(name, f"rm -rf {CLONE}")
+        boot_image.copy_tree(self.file(name, CLONE))
 
     def boot(self, name: str, plugged: bool = True) -> None:
         """Power a node on. systemd starts its agent."""

@@ -181,6 +181,10 @@ class Machines:
         words = [f"{key}={value}" for key, value in variables.items()]
         return (*self._enter(name, "-m", "-u", "-i", "-n", "-p"), "env", "-i", *words)
 
+    def inside(self, name: str) -> tuple[str, ...]:
+        """The words before a command that is to run on a node."""
+        return self._on(name, {})
+
     def outside(self, argv: Sequence[str]) -> list[str]:
         """How a program of this machine is run as a client on the nodes' network, at the address ``OUTSIDER``."""
         return [*self._enter("switch", "-n"), *argv]
