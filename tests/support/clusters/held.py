@@ -15,7 +15,8 @@ import signal
 import subprocess
 import sys
 import traceback
-from contextlib import closing, suppress
+from collections.abc import Callable
+from contextlib import ExitStack, suppress
 from multiprocessing.connection import Listener
 from pathlib import Path
 
@@ -69,7 +70,7 @@ def carry_out(lab: BootLab, words: list[str]) -> tuple[int, str]:
     return 0, "" if result is None else repr(result)
 
 
-def serve_orders(lab: BootLab, directory: Path) -> None:
+def serve_orders(lab: BootLab, directory: Path, end_lab: Callable[[], None]) -> None:
     """Carry out the orders of `lab` until `quit`. A node ends with the thread that has booted it, so this thread does all of them."""
     address = directory / "socket"
     address.unlink(missing_ok=True)
@@ -83,7 +84,7 @@ def serve_orders(lab: BootLab, directory: Path) -> None:
             with listener.accept() as caller:
                 words = caller.recv()
                 if words == ["quit"]:
-                    lab.close()
+                    end_lab()
                     caller.send((0, ""))
                     return
                 answer = carry_out(lab, words)
@@ -120,15 +121,19 @@ def main() -> None:
 
 def hold_lab(lab: BootLab, directory: Path) -> None:
     """Start the nodes, and end them at `quit` or a signal."""
-    (directory / "ready").unlink(missing_ok=True)
-    try:
-        with closing(lab), suppress(KeyboardInterrupt):
-            lab.start()
-            subprocess.run(lab.machines.outside(["ip", "link", "set", "lo", "up"]), check=True)
-            serve_orders(lab, directory)
-    finally:
-        for name in ("ready", "on", "lab"):
-            (directory / name).unlink(missing_ok=True)
+    remove_programs(directory)
+    with ExitStack() as ends, suppress(KeyboardInterrupt):
+        ends.callback(lab.close)
+        ends.callback(remove_programs, directory)
+        lab.start()
+        subprocess.run(lab.machines.outside(["ip", "link", "set", "lo", "up"]), check=True)
+        serve_orders(lab, directory, ends.close)
+
+
+def remove_programs(directory: Path) -> None:
+    """Remove `on` and `lab`. The first has the ids of processes, which another process may get."""
+    for name in ("ready", "on", "lab"):
+        (directory / name).unlink(missing_ok=True)
 
 
 if __name__ == "__main__":
