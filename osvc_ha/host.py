@@ -20,7 +20,7 @@ from osvc_ha.machine.connect import LARGEST_ANSWER, connect
 from osvc_ha.machine.output import clean
 from osvc_ha.machine.ports import ask_kernel, sockets
 from osvc_ha.machine.whole_files import read_text
-from osvc_ha.planner.errors import ApplyError, ObserveError
+from osvc_ha.planner.errors import ApplyError, ObserveError, TimedOut
 
 RUN_SECONDS = 10.0
 SOCKET_SECONDS = 2.0
@@ -66,7 +66,7 @@ class Host:
                 out, err = child.communicate(text, timeout=seconds)
             except subprocess.TimeoutExpired as error:
                 if child.poll() is None:
-                    raise ApplyError(f"{argv[0]}: no answer within {seconds:g} s, killed") from error
+                    raise TimedOut(f"{argv[0]}: no answer within {seconds:g} s, killed") from error
                 raise ApplyError(
                     f"{argv[0]}: ended with exit code {child.returncode}, but a program it started kept its output open "
                     f"for {seconds:g} s; redirect the output of what is to stay"

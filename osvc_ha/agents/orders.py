@@ -10,7 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 from copy import copy
 from functools import partial
 from itertools import count
-from typing import Dict
+from typing import Dict, Optional
 
 from osvc_ha.agents.config_files import config_file, superseding
 from osvc_ha.agents.monitors import reports_in
@@ -25,6 +25,7 @@ from osvc_ha.cluster.stores import identity_of
 from osvc_ha.cluster.types import Cluster, Object, Sections
 from osvc_ha.host import Completed, Host
 from osvc_ha.machine.parallel import of_each
+from osvc_ha.machine.peers import Peer
 from osvc_ha.machine.ssh import ssh_to
 from osvc_ha.planner.errors import ApplyError, NotConverged, UnsafePlan
 
@@ -108,6 +109,10 @@ class Orders:
         own = copy(self)
         own.host = Host()
         return own
+
+    def reach(self, node: str, seconds: Optional[float] = None) -> Peer:
+        """Return a node that can be asked. seconds: in place of the time limit for each step."""
+        return Peer(node, node == self.local, self.host, seconds or self.seconds)
 
     def attempt(self, argv: Sequence[str], node: str = "", seconds: float = 0) -> Completed:
         """Run a program here, or on another node."""

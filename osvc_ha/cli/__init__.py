@@ -31,6 +31,11 @@ def _run_here(words: list[str]) -> None:
     filter_streams()
     # A process that ends need not search its imported code for garbage.
     atexit.register(gc.freeze)
+    if words[:1] == ["answer"]:
+        # Another node asks. This needs no click, and imports only the module of the function.
+        from osvc_ha.machine.peers import answer_request
+
+        return answer_request()
     if words[:1] == ["resource"]:
         # Nearly all objects of a driver are imported code, in which the collector finds nothing to free.
         gc.set_threshold(OBJECTS)
@@ -45,4 +50,4 @@ def _run_here(words: list[str]) -> None:
             sys.exit(driver.run(words[1], "status"))
     from osvc_ha.cli import tree
 
-    tree.run(words)
+    return tree.run(words)

@@ -21,6 +21,11 @@ def note(*secrets: str) -> None:
     _noted.update(dict.fromkeys(filter(None, map(str.strip, secrets))))
 
 
+def list_secrets() -> list[str]:
+    """Return the noted secrets, for another process that will print our words."""
+    return list(_noted)
+
+
 def note_names(names: Collection[str]) -> None:
     """Remember the names of the cluster's nodes and services. Output needs them, also if a password is such a name."""
     global _names

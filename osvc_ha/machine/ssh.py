@@ -1,10 +1,15 @@
-"""How root reaches another node."""
+"""The command lines by which root reaches another node. They are for streams; peers.py asks a question."""
 
 from __future__ import annotations
 
 import os
 import pwd
-from typing import Tuple
+import shlex
+from collections.abc import Sequence
+from typing import List, Tuple
+
+from osvc_ha import PROGRAM
+from osvc_ha.planner.errors import ConfigError
 
 OPTIONS = ("-o", "BatchMode=yes", "-o", "ConnectTimeout=5", "-o", "ServerAliveInterval=5")
 # `om cluster ssh trust` of agent 3 makes the first. A key that is named replaces ssh's usual ones, so these are named too.
@@ -24,3 +29,26 @@ def find_key_options() -> Tuple[str, ...]:
 def ssh_to(node: str, *options: str) -> Tuple[str, ...]:
     """Return the words before a remote command. ssh asks no question."""
     return ("ssh", *OPTIONS, *find_key_options(), *options, node)
+
+
+def spell_command(node: str, argv: Sequence[str], *options: str) -> List[str]:
+    """Return the command line that runs a program on another node. Each word arrives as it is."""
+    return [*ssh_to(node, *options), shlex.join(argv)]
+
+
+def spell_own_command(node: str, words: Sequence[str], via: str = "") -> List[str]:
+    """Return the command line that runs osvc-ha on another node. via: the option --via."""
+    route = split_via(via)
+    if not route:
+        return spell_command(node, [PROGRAM, *words])
+    if "ssh" in map(os.path.basename, route):
+        words = [shlex.quote(word) for word in words]
+    return [*(word.replace("{node}", node) for word in route), *words]
+
+
+def split_via(via: str) -> List[str]:
+    """Return the words of the option --via."""
+    try:
+        return shlex.split(via)
+    except ValueError as error:
+        raise ConfigError(f"--via {via}: {error}; quote it as in a shell") from error

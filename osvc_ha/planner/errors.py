@@ -43,6 +43,10 @@ class ApplyError(HaError):
     exit_code = 5
 
 
+class TimedOut(ApplyError):
+    """A program has not ended in time, and was killed."""
+
+
 class NotConverged(HaError):
     """All steps succeeded, but something is still to do."""
 
