@@ -52,7 +52,8 @@ class ConfigMemory:
         of = f"osvc_ha {_code()}, agent {agent}, cluster {cluster}" if cluster else ""
         if of == self._of:
             return {}
-        self._of, self._file = of, DIRECTORY / f"{agent}-{quote(cluster, safe='')}.json"
+        self._of = of
+        self._file = DIRECTORY / f"{agent}-{quote(cluster, safe='')}.json"
         found = self._read()
         self._kept = _marks(found)
         # A peer may not answer, and then an older config is better than none.

@@ -209,7 +209,8 @@ class Feed:
                     raise
                 # The old listeners stay: the config is unknown, not empty.
                 LOG.warning("%s; its last known config stays in use", error)
-                configs[path], timed_out = ("", before[1]), is_time_out(error)
+                configs[path] = ("", before[1])
+                timed_out = is_time_out(error)
         return configs
 
     def _config(self, agent_socket: AgentSocket, path: str, mark: str) -> Tuple[str, Sections]:
@@ -233,7 +234,8 @@ class StatusReader:
 
     def read(self, agent_socket: AgentSocket) -> Reading:
         """Return the cluster without its configs, and the configs' checksums. ObserveError when the agent does not answer."""
-        self._agent_socket, self._status = agent_socket, self._shared_status.status(agent_socket)
+        self._status = self._shared_status.status(agent_socket)
+        self._agent_socket = agent_socket
         return _parsed(agent_socket.agent, self._status, {}, self._objects), self._shared_status.marks(agent_socket, self._status)
 
     def leave(self) -> None:

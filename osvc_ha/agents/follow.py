@@ -320,8 +320,9 @@ class Pace:
         """Note that a check has ended."""
         # The minimum of the last costs counts: on a busy machine a check takes longer than its CPU time.
         self._costs.append(cost)
+        self._last = now
         # One check alone says nothing. The first is slow while a node starts its services, and events would wait twenty times as long.
-        self._last, self._least = now, max(CLOSEST, min(self._costs) / SHARE if len(self._costs) > 1 else 0.0)
+        self._least = max(CLOSEST, min(self._costs) / SHARE if len(self._costs) > 1 else 0.0)
         self._paid = min(max(self._paid, now), now + CREDIT) + self._least
         close = now - cost < self._close_until
         calm = min(LONGEST_BACKSTOP, max(BACKSTOP, self._least * SHARE / BACKSTOP_SHARE))

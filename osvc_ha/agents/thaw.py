@@ -111,7 +111,8 @@ class Thaw:
                 if (look.own or look.here.state in JOINING) and not has_agent:
                     # That takes a while, so the reading is old afterwards, and the rejoin may just have ended.
                     self._agent()
-                    has_agent, joined = True, host.monotonic()
+                    has_agent = True
+                    joined = host.monotonic()
                     continue
                 why = self._act(look)
                 if not look.own and heard - joined > AFTER:

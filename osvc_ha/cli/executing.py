@@ -45,7 +45,9 @@ def command(user: str, node: str, service: str, words: Tuple[str, ...]) -> None:
         paths, name = _find_container(service, "".join(words[:1]), paths, cluster)
         words = words[1:]
     found = cluster.object(paths[0])
-    argv = list(words[words[:1] == ("--",) :] or ("sh",))
+    if words[:1] == ("--",):
+        words = words[1:]
+    argv = list(words) or ["sh"]
     containers = {container.name: container.engine for container in list_containers(found)}
     if is_store := bool(find_store_system(found)):
         node = node or targets.find_target(found.path, "", None, None, "", "backup").state()[0]
@@ -61,9 +63,11 @@ def command(user: str, node: str, service: str, words: Tuple[str, ...]) -> None:
         chosen = max(reversed(running), key=lambda row: row.node == cluster.local)
         node = chosen.node
         engine = containers.get(chosen.container) or found.env.get("engine", DOCKER)
-        argv = [engine, "exec", "-it" if has_terminal else "-i", *([f"--user={user}"] if user else []), chosen.container, *argv]
+        as_user = [f"--user={user}"] if user else []
+        argv = [engine, "exec", "-it" if has_terminal else "-i", *as_user, chosen.container, *argv]
     if cluster.node(node).name != cluster.local:
-        argv = [*ssh_to(node, *("-qt",) * has_terminal), shlex.join(argv)]
+        options = ["-qt"] if has_terminal else []
+        argv = [*ssh_to(node, *options), shlex.join(argv)]
     os.execvp(argv[0], argv)  # noqa: S606
 
 

@@ -63,7 +63,8 @@ def prepare_container(needs: Needs, read: Callable[[], Cluster], poll: Callable[
     """Do the work of the command. poll: reads the cluster during a wait."""
     if needs.provision and host.environ.get("OPENSVC_LEADER") != "1":
         return
-    cluster, system = read(), load_system("application")
+    cluster = read()
+    system = load_system("application")
     service = cluster.object(needs.service)
     config = read_config(system, service)
     network = find_network(service)

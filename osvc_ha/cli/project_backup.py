@@ -174,7 +174,7 @@ def _list(project: str, settings: Settings, orders: Orders, form: str) -> None:
         rows.setdefault(point.name, row)["repositories"].append(name)
     lines: List[str] = [
         f"{page.written(row['time'])}  {row['backup']}  {spell_size(row['bytes'])}  {', '.join(row['repositories'])}"
-        + ("  (lacks the folders of a node that was down)" if not row["whole"] else "")
+        + ("" if row["whole"] else "  (lacks the folders of a node that was down)")
         for row in rows.values()
     ]
     notes = list(map(str, errors))

@@ -39,7 +39,7 @@ def command(service: str, delete_data: bool, seconds: int, yes: bool, form: str)
     orders = importing.make_orders(seconds, Host())
     cluster = orders.read()
     name, paths = _select_removal(service, cluster, orders.host)
-    project = name * ("/" not in name)
+    project = "" if "/" in name else name
     traces = removal.list_traces(name, paths, orders)
     removal.refuse_removal(paths, cluster)
     record, settings = (find_record(project, orders.host), find_settings(project, orders.host)) if project else (None, None)
@@ -61,7 +61,7 @@ def command(service: str, delete_data: bool, seconds: int, yes: bool, form: str)
         if settings and not settings.repository:
             removal.delete_objects([locate_object(project, OF_BACKUPS)], orders)
     document = {"services": list(traces), "data": [{"node": one.node, "path": one.path, "bytes": one.size} for one in left]}
-    shape.show(form, {**document, "messages": lines, "done": yes}, [*lines, *([shape.UNCONFIRMED] if not yes else [])])
+    shape.show(form, {**document, "messages": lines, "done": yes}, lines if yes else [*lines, shape.UNCONFIRMED])
 
 
 def _select_removal(word: str, cluster: Cluster, host: Host) -> Tuple[str, List[str]]:

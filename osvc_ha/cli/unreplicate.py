@@ -48,7 +48,7 @@ def command(service: str, seconds: int, yes: bool, form: str) -> None:
         lines = ask_node(node, ("unreplicate", found.path, f"--within={seconds}", *(["--yes"] if yes else [])), orders)["messages"]
     else:
         lines = _unreplicate(found.path, yes, orders)
-    shape.show(form, {"messages": lines, "done": yes}, [*lines, *([shape.UNCONFIRMED] if not yes else [])])
+    shape.show(form, {"messages": lines, "done": yes}, lines if yes else [*lines, shape.UNCONFIRMED])
 
 
 def _unreplicate(path: str, yes: bool, orders: Orders) -> list[str]:

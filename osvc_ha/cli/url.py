@@ -61,8 +61,11 @@ def urls_of(path: str, cluster: Cluster, revealed: bool, host: Host) -> Iterator
             password = store.password_file and (quote(logins.read_admin_password(store, host), safe="") if revealed else hidden)
             # redis-cli takes an empty user for a wrong one.
             yield listener.name, store.uri(at, store.admin or "default", password, store.database)
+        elif listener.check.takes_path:
+            scheme = "https" if listener.check_tls else "http"
+            yield listener.name, f"{scheme}://{joined(*at)}"
         else:
-            yield listener.name, f"{'http' + 's' * listener.check_tls if listener.check.takes_path else 'tcp'}://{joined(*at)}"
+            yield listener.name, f"tcp://{joined(*at)}"
     for binding in bindings_of(service)[0]:
         if binding.login and (login := logins.read_login(binding, host)):
             _, store, database, *_ = access_of(binding, cluster, stores)

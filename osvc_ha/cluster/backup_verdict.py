@@ -77,7 +77,8 @@ class Verdict(NamedTuple):
         found = []
         for word, task in self._tasks():
             last = f"the last good one was {self._ago(task.ended)}" if task.ended else "no good one is recorded on this node"
-            again = f"`osvc-ha backup {self.path}{' --verify' * (word == VERIFICATION)}`"
+            option = " --verify" if word == VERIFICATION else ""
+            again = f"`osvc-ha backup {self.path}{option}`"
             if self._has_failed(task):
                 found.append(f"the {word} failed {self._ago(task.failed)} ({task.error}); {last}; fix that, and run {again}")
             if task.pid and self.now > task.hangs_from:

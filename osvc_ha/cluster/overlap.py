@@ -56,13 +56,16 @@ def find_hindrance(old: Object, new: Object) -> str:
         return "it has a writable folder"
     if keys.get("type") != "docker" or not is_on(new, keys, "detach", True):
         return "it is no server in Docker"
-    if unknown := sorted(key for key in keys.keys() - KNOWN if keys[key]) or (
-        ["secrets_environment"] if "*" in keys.get("secrets_environment", "") else []
-    ):
+    unknown = sorted(key for key in keys.keys() - KNOWN if keys[key])
+    if unknown:
         return f"it has the keyword {unknown[0]}"
+    if "*" in keys.get("secrets_environment", ""):
+        return "it has the keyword secrets_environment"
     if not _read_options(new, rid).get("--net", [""])[0].startswith("osvc-ha."):
         return "it has no network of osvc_ha"
-    return "its ports or its labels for the proxies change" if _list_outer_facts(old, rid) != _list_outer_facts(new, rid) else ""
+    if _list_outer_facts(old, rid) != _list_outer_facts(new, rid):
+        return "its ports or its labels for the proxies change"
+    return ""
 
 
 def spell_twin(keys: Mapping[str, str], replaced: Mapping[str, str]) -> Tuple[List[str], List[str]]:

@@ -46,7 +46,8 @@ def expanded(value: str, look_up: Callable[[str], Optional[str]], deepest: int =
         return match[0] if found is None or added > MOST_ADDED else found
 
     for _ in range(deepest):
-        value, before = _REFERENCE.sub(fill, value), value
+        before = value
+        value = _REFERENCE.sub(fill, before)
         if added > MOST_ADDED:
             return written, MOST_ADDED + 1
         if value == before:

@@ -15,7 +15,8 @@ from osvc_ha.planner.errors import ApplyError
 ARP = 0x0806
 REQUEST = 1
 REPLY = 2
-EVERYBODY, NO_ADDRESS = b"\xff" * 6, "0.0.0.0"  # noqa: S104
+EVERYBODY = b"\xff" * 6
+NO_ADDRESS = "0.0.0.0"  # noqa: S104
 # Ethernet: target, source, type. ARP: two types, two lengths, the operation, and both addresses of the sender and of the target.
 FRAME = struct.Struct("!6s6sH HHBBH 6s4s6s4s")
 # A link may lose a packet.

@@ -156,5 +156,7 @@ class Idle:
             self._looked = self._host.monotonic()
             self.looks += 1
             if done and done != self._done:
-                self._done, self._since, self.looks = done, self._looked, 0
+                self._done = done
+                self._since = self._looked
+                self.looks = 0
         return self._host.monotonic() - self._since

@@ -146,11 +146,11 @@ class Reader:
             for file in sorted((*directory.glob("*.log"), *directory.glob("*/*.log"))):
                 is_new = file not in self._sizes
                 lines = self._read_end(directory, str(file.relative_to(directory)))
+                if is_new:
+                    lines = lines[max(0, len(lines) - self._tail) :]
                 with suppress(FileNotFoundError):
                     time = file.lstat().st_mtime_ns
-                    yield from (
-                        Line(time, f"{service.name}/{file.name}", text) for text in lines[max(0, len(lines) - self._tail) * is_new :]
-                    )
+                    yield from (Line(time, f"{service.name}/{file.name}", text) for text in lines)
 
     def _read_end(self, root: Path, name: str) -> List[str]:
         """Return the whole lines that a file has gained. A container may have put a link in its place."""

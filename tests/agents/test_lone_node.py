@@ -23,7 +23,7 @@ def deploy(lab):
         lab.install("n1")
     lab.order("n1", "quorum", value="true")
     of_each(lambda node: lab.shell(node, spelled(lab.agent.version, "node_set", "node.rejoin_grace_period=8s")), lab.names)
-    lab.file("n1", "/root/web.conf").write_text(CONFIG + NO_SYNC * (lab.agent.version == "2.1"))
+    lab.file("n1", "/root/web.conf").write_text(CONFIG + NO_SYNC if lab.agent.version == "2.1" else CONFIG)
     lab.make(WEB, "/root/web.conf")
     lab.wait(WEB, lambda: lab.placed(WEB))
 

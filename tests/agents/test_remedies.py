@@ -139,7 +139,7 @@ def test_after_the_remedies_a_container_has_all_it_needs_on_its_standby(lab):
     of_each(lambda node: containers.run_docker(lab.machines, node), ("n1", "n2"))
     lab.shell("n1", f"{containers.web_image('docker', 'localhost/shop:1')}; docker tag localhost/shop:1 localhost/shop")
     lab.shell("n1", "docker network create front; echo own >/etc/shop.ini; printf hush >/root/token")
-    lab.file("n1", "/root/shop.conf").write_text(SHOP_CONF + NO_SYNC * (lab.agent.version == "2.1"))
+    lab.file("n1", "/root/shop.conf").write_text(SHOP_CONF + NO_SYNC if lab.agent.version == "2.1" else SHOP_CONF)
     lab.order("n1", "create", path=SHOP, file="/root/shop.conf", values="")
     lab.shell("n1", "om prod/sec/keys create")
     until("the missing key", lambda: find(lab, lambda finding: "has no key token" in finding["cause"]), 60)

@@ -101,7 +101,9 @@ class EngineEvents:
     def _forget_subject(self, line: bytes) -> None:
         try:
             event = json.loads(line)
-            kind, name, action = event["Type"], event["Actor"]["Attributes"]["name"], event["Action"]
+            kind = event["Type"]
+            name = event["Actor"]["Attributes"]["name"]
+            action = event["Action"]
         except (ValueError, KeyError, TypeError):
             kind = ""
             name = ""

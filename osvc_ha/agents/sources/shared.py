@@ -33,7 +33,8 @@ class SharedSource:
         with self._lock:
             if self._last is None or self._began <= asked:
                 self._host.sleep(max(0.0, self._rested_at - self._host.monotonic()))
-                self._last, self._began = None, self._host.monotonic()
+                self._last = None
+                self._began = self._host.monotonic()
                 self._last = self.source.read()
                 took = self._host.monotonic() - self._began
                 self._rested_at = self._host.monotonic() + (min(LONGEST_REST, REST * took) if took > NOTICEABLE_SECONDS else 0.0)

@@ -111,7 +111,9 @@ def tried(bench: Bench, case: Case, report: Report) -> Verdict:
         expected = failure.expected
         seen = failure.seen
     except HaError as error:
-        result, expected, seen = FAIL, "the case can run", str(error)
+        result = FAIL
+        expected = "the case can run"
+        seen = str(error)
     verdict = Verdict(name_of(case), text_of(case), result, time.monotonic() - began, expected, seen, why)
     report(verdict)
     return verdict

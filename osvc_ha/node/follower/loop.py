@@ -215,7 +215,8 @@ class Watch:
         config = resource.config
         try:
             if actual is None:
-                began, actual = time.monotonic(), system.observe(config, cluster, self._host)
+                began = time.monotonic()
+                actual = system.observe(config, cluster, self._host)
             for reported in self._seen:
                 reported(resource, cluster, actual, began)
             health = report_health(system, config, cluster, actual, self._host)

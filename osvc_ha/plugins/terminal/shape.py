@@ -34,7 +34,8 @@ class Renamed(click.Option):
 
     def __init__(self, *arguments: Any, **named: Any) -> None:
         super().__init__(*arguments, **named)
-        self.opts, self.spellings = self.opts[:1], self.opts
+        self.spellings = self.opts
+        self.opts = self.opts[:1]
 
     def add_to_parser(self, parser: Any, ctx: click.Context) -> None:
         """Give the parser all spellings."""

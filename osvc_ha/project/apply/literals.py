@@ -34,7 +34,10 @@ def _refuse_deep_nesting(text: str) -> None:
     """The loader in C has no limit, and would overflow its stack."""
     depth = 0
     for event in yaml.parse(text, LOADER):
-        depth += isinstance(event, yaml.CollectionStartEvent) - isinstance(event, yaml.CollectionEndEvent)
+        if isinstance(event, yaml.CollectionStartEvent):
+            depth += 1
+        elif isinstance(event, yaml.CollectionEndEvent):
+            depth -= 1
         if depth > DEEPEST:
             line = event.start_mark.line + 1 if event.start_mark else 1
             raise ConfigError(f"line {line}: is nested more than {DEEPEST} levels deep; check its brackets")

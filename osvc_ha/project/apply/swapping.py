@@ -143,7 +143,7 @@ class Swap:
         expected = Expectation(bool(list_ports(self._old[container.name], self._host)) and not keys.get("netns"), may_end, PATIENCE)
         if self._own:
             config = read_config(load_system("application"), self._service)
-            page = config.health.partition("http:")[2] * (container == self._containers[0])
+            page = config.health.partition("http:")[2] if container == self._containers[0] else ""
             return expected._replace(patience=config.start_period, probe=(config.health_port, page))
         return expected
 
@@ -196,7 +196,7 @@ class Swap:
 
     def _join_network(self, container: Container, hosts: str) -> None:
         if (network := find_network(self._service)) and (described := self._inspect(container)).get("State", {}).get("Running"):
-            resolver = read_table(self._cluster.object(network)).resolver * (self._cluster.agent == "3")
+            resolver = read_table(self._cluster.object(network)).resolver if self._cluster.agent == "3" else ""
             try:
                 adjust_container(described, hosts, resolver, self._host)
             except ApplyError:

@@ -51,7 +51,9 @@ def read_version(service: Object, keys: Mapping[str, Collection[str]], now: floa
             argv = [*command_of(container.engine, orders.host), "container", "inspect", "--format={{.Id}} {{.Image}} {{.State.Running}}"]
             if len(words := orders.attempt([*argv, container.name], node).out.split()) == 3:
                 ids[filled(service.config[container.rid]["image"], service)] = words[1]
-                containers.setdefault(node, []).extend(words[:1] * (words[2] == "true"))
+                running = containers.setdefault(node, [])
+                if words[2] == "true":
+                    running.append(words[0])
     frozen = [node for node, instance in service.instances.items() if instance.frozen]
     return Version(service.path, {name: dict(keys) for name, keys in service.config.items()}, objects, ids, containers, now, frozen)
 

@@ -30,7 +30,13 @@ from .folder_layers import copy_file, save_folder
 from .points import POINT, name_image, name_place
 from .restic import Restic
 
-STEPS = BULK, LAST_CALL, PAUSE, MOMENT, RESUME, REST = "bulk", "last call", "pause", "moment", "resume", "rest"
+BULK = "bulk"
+LAST_CALL = "last call"
+PAUSE = "pause"
+MOMENT = "moment"
+RESUME = "resume"
+REST = "rest"
+STEPS = (BULK, LAST_CALL, PAUSE, MOMENT, RESUME, REST)
 # Each restic takes about 100 MB.
 AT_ONCE = 2
 SCRATCH = Path("/var/lib/osvc_ha/saving")
@@ -176,11 +182,9 @@ class Work:
         with self._changed:
             self._step = STEPS.index(REST)
             self._changed.notify_all()
-        return (
-            [f"{self._orders.local} has no cgroup v2 for its containers, so they were not paused; boot with cgroup v2"]
-            if "" in cgroups
-            else []
-        )
+        if "" in cgroups:
+            return [f"{self._orders.local} has no cgroup v2 for its containers, so they were not paused; boot with cgroup v2"]
+        return []
 
     def _find_writers(self, places: Sequence[Place]) -> set[str]:
         """Only those containers are paused that write to a folder. Without them no file comes or goes."""

@@ -192,8 +192,9 @@ def _spread_point(first: Opened, others: Sequence[Opened], keep: int, orders: Or
 
     def remove_outdated(number: int) -> str:
         opened = having[number]
+        snapshots = opened.snapshots if opened is first else [*opened.snapshots, *newest]
         try:
-            if ids := [one.id for one in points.list_outdated([*opened.snapshots, *newest * (opened is not first)], keep)]:
+            if ids := [one.id for one in points.list_outdated(snapshots, keep)]:
                 _despite_dead_locks(partial(opened.restic.run, "forget", "--quiet", "--prune", *ids), (opened,), orders)
         except HaError as error:
             return str(error)

@@ -190,7 +190,9 @@ def is_within(source: str, outer: str) -> bool:
 def target_of(kind: str, entry: Mapping[str, str]) -> str:
     """Return where a container sees one of its configs or secrets."""
     target = entry.get("target") or entry["source"]
-    return target if target.startswith("/") else f"{'/run/secrets' * (kind == 'secrets')}/{target}"
+    if target.startswith("/"):
+        return target
+    return f"/run/secrets/{target}" if kind == "secrets" else f"/{target}"
 
 
 def _file(kind: str, entry: Mapping[str, Any], project: Project) -> File:

@@ -282,9 +282,10 @@ def facts(actual: Actual, desired: Desired) -> Facts:
     here = actual.answers.get(desired.local)
     if here is None or not actual.pid:
         return ()
+    members = sorted(f"{member.node} (learner)" if member.learner else member.node for member in actual.members)
     return (
         ("leader", actual.leader or "none"),
-        ("members", " ".join(sorted(member.node + (" (learner)" if member.learner else "") for member in actual.members)) or "unknown"),
+        ("members", " ".join(members) or "unknown"),
         ("database", f"{here.size / MB:.1f} of {desired.config.quota_mb} MB"),
         ("alarms", " ".join(actual.alarms) or "none"),
     )

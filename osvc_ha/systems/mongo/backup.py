@@ -37,7 +37,8 @@ def read_all(peer: Peer) -> str:
                 if not reported["valid"]:
                     raise ApplyError(f"{database}.{name} is damaged: {'; '.join(reported['errors'])}")
                 if name != "system.views":
-                    collections, documents = collections + 1, documents + reported["nrecords"]
+                    collections += 1
+                    documents += reported["nrecords"]
     return f"{documents} documents in {collections} collections"
 
 

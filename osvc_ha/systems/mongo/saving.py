@@ -110,7 +110,7 @@ def save_data(config: Config, cluster: Cluster, saver: Saver, host: Host) -> Fac
     saver.add(saver.scratch)
     # Without OLD_SET, only its name tells that the old server was a replica set.
     renamed = config.replica_set != config.path.rpartition("/")[2]
-    logins = {"user": config.username, "auth_source": config.auth_source, "set": (config.replica_set if renamed else "")}
+    logins = {"user": config.username, "auth_source": config.auth_source, "set": config.replica_set if renamed else ""}
     return {"engine": config.engine, "program": config.mongod, "storage": json.dumps(settings.get("storage", {})), **logins}
 
 
@@ -201,7 +201,9 @@ def release_data(image: str, folder: Path, facts: Facts, parts: Sequence[str], h
         is_set = _restore_old_set(talk)
         held = read_all(talk.peer)
         talk.ask("fsync")
-    return held + (f"; with --replSet {facts['set']}, run rs.initiate() once" if facts["set"] and not is_set else "")
+    if facts["set"] and not is_set:
+        return f"{held}; with --replSet {facts['set']}, run rs.initiate() once"
+    return held
 
 
 def _keep_listed(folder: Path, user: str) -> None:

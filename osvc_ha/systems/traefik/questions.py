@@ -57,7 +57,9 @@ def _ask_route(
     name = route.host or simple[1]
     page = simple[2] or "/"
     secure = point.tls or route.tls is not None
+    scheme = "https" if secure else "http"
+    port = "" if point.port in (80, 443) else f":{point.port}"
     for node in nodes:
         if address := find_address(next(values_of(traefik, "traefikd", "bind", node), ""), node, cluster):
-            what = f"http{'s' * secure}://{name}{f':{point.port}' * (point.port not in (80, 443))}{page}"
+            what = f"{scheme}://{name}{port}{page}"
             yield Question(route.path, what, node, address, point.port, name if secure else None, (name, page))

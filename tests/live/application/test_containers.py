@@ -33,7 +33,7 @@ class Node:
     def sh(self, line, must=True):
         done = self.machines.run("n1", ["sh", "-c", line], 120)
         assert done.code == 0 or not must, (line, done)
-        return (done.out + done.err * (not must)).strip()
+        return (done.out if must else done.out + done.err).strip()
 
     def declare(self, name, env, sections=None):
         config = {"env": env, **(sections or {"container#1": {"name": name}})}

@@ -129,7 +129,8 @@ class User:
             last, missed = time.time(), False
             while not over.wait(0.25) or missed:
                 served = self.is_served(node, 2.0)
-                gaps.extend([(last, time.time())] * (served and missed))
+                if served and missed:
+                    gaps.append((last, time.time()))
                 last, missed = time.time() if served else last, not served and not over.is_set()
 
         thread = threading.Thread(target=watch)

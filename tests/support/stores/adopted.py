@@ -69,7 +69,7 @@ def read_config(lab, node="n1"):
 def start_old_server(lab, engine, image, *command, login=("", "")):
     """It has a spare port of the first node."""
     at = lab.addresses["n1"], lab.spare_ports[0]
-    where = f"--bind{'_ip' * (lab.system == 'mongo')}", at[0], "--port", at[1]
+    where = "--bind_ip" if lab.system == "mongo" else "--bind", at[0], "--port", at[1]
     engine.must("run", "--detach", "--name=old", "--network=host", image, *command, *where)
     wait_until("the old server", lambda: listening(*at), PATIENCE)
     lab.own_passwords("ours")

@@ -109,7 +109,9 @@ class Fence:
     def _update_duty(self) -> None:
         cluster = self._hosting.feed.last_settled
         if cluster is not None and cluster is not self._cluster:
-            self._cluster, earlier, self._duty = cluster, self._duty, find_duty(cluster, self._duty)
+            earlier = self._duty
+            self._duty = find_duty(cluster, earlier)
+            self._cluster = cluster
             if self._duty != earlier:
                 self._host.replace(DUTY_FILE, json.dumps(self._duty._asdict()))
 

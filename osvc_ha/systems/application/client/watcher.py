@@ -96,7 +96,8 @@ class Container:
             self.passed = False
             self.misses = 0
             self.excused = 0.0
-        self.pid, self.own_health = state["Pid"], (state.get("Health") or {}).get("Status", "")
+        self.pid = state["Pid"]
+        self.own_health = (state.get("Health") or {}).get("Status", "")
         self.address = networks.get(config.network, {}).get("IPAddress") or "127.0.0.1"
 
     def _probe(self, config: Config, host: Host) -> str:
@@ -138,7 +139,8 @@ class Retried:
             self.identity = found["Id"]
             self.restarts = 0
         state = found["State"]
-        self.pid, code = state.get("Pid", 0), 0 if state.get("Running") else state.get("ExitCode", 0)
+        self.pid = state.get("Pid", 0)
+        code = 0 if state.get("Running") else state.get("ExitCode", 0)
         self.verdict = f"{self.rid} has ended with exit code {code}" if code else HEALTHY
         if code and self.restarts != self.limit:
             return True

@@ -81,11 +81,13 @@ def files(actual: Actual, desired: Desired) -> Dict[str, str]:
     addresses = _addresses(prefix, actual, desired)
     found[HOSTS] = _render_hosts(addresses, actual.network, desired)
     if desired.accesses:
-        lua = not all(binding.password for binding in desired.bindings)
+        needs_lua = not all(binding.password for binding in desired.bindings)
+        lua = f"    lua-load {config.file(LUA)}\n" if needs_lua else ""
         lines = (
             line for name, access in desired.accesses.items() for line in _listen(access, logins.get(name), addresses[name], prefix, config)
         )
-        found.update({LUA: LOGIN, PROXY: HEAD.format(lua=(f"    lua-load {config.file(LUA)}\n" if lua else "")) + "\n".join((*lines, ""))})
+        found[LUA] = LOGIN
+        found[PROXY] = HEAD.format(lua=lua) + "\n".join((*lines, ""))
     return found
 
 

@@ -104,7 +104,8 @@ def _show(config: Config, host: Host) -> Tuple[Optional[Configured], str]:
     if found is None:
         return None, f"drbdsetup show: no resource {config.res}"
     last = memory(config, host)
-    last.shown, last.shape = found, shape_of(found, _sizes(found, host)) or last.shape
+    last.shape = shape_of(found, _sizes(found, host)) or last.shape
+    last.shown = found
     return found, ""
 
 

@@ -49,7 +49,9 @@ def _seed(config: Config, host: Host) -> bytes:
 
 def _stamp(desired: Desired, authority: str, member: str, host: Host) -> str:
     """Return the first line of the member's file. It changes with everything that calls for new certificates, damage included."""
-    facts = f"{desired.addresses[desired.local]} {desired.config.user} {authority} {member}" + (" logins" if desired.config.logins else "")
+    facts = f"{desired.addresses[desired.local]} {desired.config.user} {authority} {member}"
+    if desired.config.logins:
+        facts += " logins"
     return f"{MARK}{hashlib.sha256(_seed(desired.config, host) + facts.encode()).hexdigest()[:16]}"
 
 

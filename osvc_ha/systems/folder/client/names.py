@@ -34,5 +34,7 @@ def describe_left_out(reasons: Mapping[str, str]) -> str:
         return ""
     name = min(reasons)
     more = len(reasons) - 1
-    shown = repr(name if len(name) <= SHOWN else f"{name[:SHOWN]}...") + (f" and {more} more" if more else "")
+    shown = repr(name if len(name) <= SHOWN else f"{name[:SHOWN]}...")
+    if more:
+        shown += f" and {more} more"
     return f"it has all changes but those of {shown}: {''.join(filter(str.isprintable, reasons[name]))}"

@@ -61,7 +61,8 @@ class Report:
     def _write(self, error: str) -> None:
         if error != self._error:
             LOG.warning("%s on %s: %s", self._path, self._node, error or "its copy is current again")
-        self._error, worst = error, max((lag for _, lag in self._lags), default=0.0)
+        self._error = error
+        worst = max((lag for _, lag in self._lags), default=0.0)
         report = {"current": self._current, "worst": worst, "error": error, "failures": self.failures}
         with suppress(HaError):
             self._host.replace(self._file, json.dumps({**report, "aside": self.theirs.aside, "warnings": self.theirs.warnings}))

@@ -113,7 +113,8 @@ class Transfer:
     def _send_with_databases(self, names: Set[str]) -> None:
         """Take the snapshots, and send them with the entries that have changed until then."""
         with Outgoing(self._data, Path(self._link.config.directory, f"outgoing.{self._link.node}"), self._link.host) as outgoing:
-            rest, journals = self._hold_files(names, outgoing), set[str]()
+            rest = self._hold_files(names, outgoing)
+            journals: set[str] = set()
             for _ in range(PASSES):
                 while self._databases:
                     journals |= self._hold_database(self._databases.pop(), outgoing)

@@ -91,9 +91,11 @@ class FastPath(Attendant):
         self._cut_old_workers(others)
         if grant.node != self.holder:
             LOG.info("%s: %s", self.group.id, grant.reason)
-            self.holder, self.pushed_at = grant.node, time.monotonic()
+            self.pushed_at = time.monotonic()
+            self.holder = grant.node
         # Last, so that whoever sees the new count also sees the new holder.
-        self.pushes += not trouble
+        if not trouble:
+            self.pushes += 1
         self.say("the push to HAProxy failed, and its own checks will find the master", trouble)
 
     def _cut_old_workers(self, others: Sequence[str]) -> None:

@@ -88,7 +88,7 @@ def detours(config: Config, listener: Listener, backend: str, servers: Sequence[
     if not peers:
         return waits, ()
     relayed = f"backend {RELAY}:{backend}\n    retries 0\n{behind(listener, relayed=True)}{default_server(CUT)}"
-    relayed += "".join(_following(server.name, server, ("send-proxy-v2" if listener.send_proxy else "")) for server in servers)
+    relayed += "".join(_following(server.name, server, "send-proxy-v2" if listener.send_proxy else "") for server in servers)
     if not listener.check.single_writer:
         return _while_a_link_is_down(config, backend, servers, peers) + relayed, ()
     relays = tuple(Server(f"{VIA}{backend}", node, at, config.relay_port) for node, at in peers)

@@ -49,7 +49,8 @@ def disk(config: Config, name: str, others: Iterable[str], runs: bool, process: 
         mistake = ""
     except ConfigError as error:
         # The last good mongod.conf stays in force.
-        is_right, mistake = bool(text), str(error)
+        is_right = bool(text)
+        mistake = str(error)
     names = host.names(Path(config.data))
     return Disk(
         config=is_right,

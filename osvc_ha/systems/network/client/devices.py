@@ -35,7 +35,7 @@ def list_devices(config: Config) -> Dict[str, str]:
     """Map each of our interfaces to its alias; to "" if it is not on the bridge."""
     names = (name for _, name in socket.if_nameindex() if name.startswith(config.bridge) and name != config.bridge)
     found = {name: interface for name in names if (interface := read_interface(name))}
-    return {name: interface.alias * (interface.master == config.bridge) for name, interface in found.items()}
+    return {name: interface.alias if interface.master == config.bridge else "" for name, interface in found.items()}
 
 
 def create_network(config: Config, desired: Desired, host: Host) -> None:

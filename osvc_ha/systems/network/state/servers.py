@@ -86,7 +86,7 @@ def _render_resolver(port: int, view: View, table: Table, desired: Desired) -> D
     # No question for such a name leaves the node, but those for the names below it do. `domain-needed` covers the names without a dot.
     dotted = sorted({name for _, names in rows for name in names if "." in name})
     return {
-        stem + CONF: settings + ("no-resolv\n" if not view.forwards else ""),
+        stem + CONF: settings if view.forwards else f"{settings}no-resolv\n",
         stem + HOSTS: table.render_hosts(view.networks, desired.local),
         stem + DOMAINS: "".join(f"server=/{name}/\nserver=/*.{name}/#\n" for name in dotted),
     }

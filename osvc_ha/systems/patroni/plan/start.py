@@ -103,9 +103,9 @@ def start(actual: Actual, desired: Desired) -> Plan:
     if not why:
         return mark + upkeep(actual, desired)
     theirs = actual.paused or actual.age > config.ready_timeout
-    return mark + step(
-        "wait", desired.local, why + (error if theirs else ""), desired, patience=config.ready_timeout + MARGIN, theirs=theirs
-    )
+    if theirs:
+        why += error
+    return mark + step("wait", desired.local, why, desired, patience=config.ready_timeout + MARGIN, theirs=theirs)
 
 
 def _before_launch(actual: Actual, desired: Desired) -> Plan:

@@ -57,7 +57,7 @@ class Recovery:
             self._next_warning = self._host.monotonic() + TELL_SECONDS
             words = progress(self._config, self._children, self._host) or "it gets on"
             LOG.warning("postgres %s: the recovery takes longer than ready_timeout, and is waited for: %s", self._config.directory, words)
-        patience = max(self._config.ready_timeout, DISK_SECONDS * self._at_disk)
+        patience = max(self._config.ready_timeout, DISK_SECONDS if self._at_disk else 0)
         return self._idle.looks >= LEAST_LOOKS and seconds >= patience
 
     def is_left_alone(self) -> bool:

@@ -60,7 +60,8 @@ class OldMaster(Attendant):
         config = self.wanted.config
         # The Sentinel gives up each of its two waits for the replica after failover-timeout.
         give_up = time.monotonic() + 2 * config.failover_timeout / 1000
-        self._begun, self._led = set(), set()
+        self._begun = set()
+        self._led = set()
         if heard.speakers:
             # Only who has just spoken: others may hang, and the old master takes writes meanwhile.
             self._act((*heard.speakers, self._here), ())

@@ -107,7 +107,8 @@ OWN = ("bind ", "replica-announce-ip ", "replicaof ", "sentinel announce-ip ", "
 
 def announced(text: str) -> str:
     """Return the address of the node when the file was last written; "" when it does not say."""
-    return str(["", *ANNOUNCED.findall(text)][-1])
+    addresses = ANNOUNCED.findall(text)
+    return str(addresses[-1]) if addresses else ""
 
 
 def readdressed(text: str, former: str, now: str, others: Collection[str]) -> str:

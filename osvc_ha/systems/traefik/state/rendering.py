@@ -284,7 +284,7 @@ class _File:
             self._add_misdirected(name, route, common)
             return
         if route.via:
-            self.routers[f"{ALIVE}:{route.via.name}{':tls' * route.via.tls}"] = self._alive(route.via.name, route.via.tls)
+            self.routers[f"{ALIVE}:{_name_entry_point(route.via)}"] = self._alive(route.via.name, route.via.tls)
         steps = (*guards, *self._tries(route), self._mark(name, route))
         way = self._with_detours(route, self._way(route.nodes, route.sticky, route.grpc, route.sni, route.via))
         self.routers[name] = {"rule": f"({route.rule}) && !{self._marked}", **common, "middlewares": list(steps), "service": way}
@@ -392,7 +392,11 @@ class _File:
     def _way(self, wanted: Iterable[str], sticky: bool = False, grpc: bool = False, sni: str = "", via: Optional[EntryPoint] = None) -> str:
         """Return the service for these nodes. A node is checked, not each service: a thousand checks would make Traefik late for all."""
         nodes = [node for node in wanted if node in self._addresses]
-        kind = f"{'-grpc' if grpc else ''}{f'-{short(sni)}' if sni else ''}{f':{via.name}' + ':tls' * via.tls if via else ''}"
+        kind = "-grpc" if grpc else ""
+        if sni:
+            kind += f"-{short(sni)}"
+        if via:
+            kind += f":{_name_entry_point(via)}"
         port, tls = (via.port, via.tls) if via else (self._settings.port, self._settings.tls)
         names = [f"osvc-at-{node}{kind}" for node in nodes]
         for node, name in zip(nodes, names):
@@ -451,6 +455,10 @@ class _File:
         if self._settings.ca:
             entry["rootCAs"] = [self._settings.ca]
         return entry
+
+
+def _name_entry_point(point: EntryPoint) -> str:
+    return f"{point.name}:tls" if point.tls else point.name
 
 
 def _mark_like(pattern: str, of_version_2: bool) -> str:

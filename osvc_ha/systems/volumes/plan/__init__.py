@@ -45,7 +45,8 @@ def plan_start(actual: Actual, desired: Desired) -> Plan:
         return (resolve(config, f"{why}; unmount it, or choose another mount point"),)
     lacks = no_quorum(actual.volume)
     if actual.answer.hung:
-        return (resolve(config, f"{hangs(actual, config)}; {f'{lacks}; ' * bool(lacks)}start does not touch it, because it may recover"),)
+        why = f"{hangs(actual, config)}; {lacks}" if lacks else hangs(actual, config)
+        return (resolve(config, f"{why}; start does not touch it, because it may recover"),)
     reason = _spoiled(actual, config)
     if reason:
         kill = (("kill", "yes"),) if config.kills_at_start else ()
@@ -73,7 +74,8 @@ def _spoiled(actual: Actual, config: Config) -> str:
         return f"{actual.place.path} returns {answer.words!r}: {who}; it is mounted again"
     if mount.read_only and not config.read_only:
         cause = "after an error" if mount.struck else "although options does not say ro"
-        return f"{actual.place.path} is mounted read only {cause}; it is unmounted{', checked' * _checks(config)} and mounted again"
+        done = "unmounted, checked" if _checks(config) else "unmounted"
+        return f"{actual.place.path} is mounted read only {cause}; it is {done} and mounted again"
     return ""
 
 

@@ -94,7 +94,7 @@ def release(lab, image, layers, facts, parts=()):
 @contextmanager
 def run_plain(lab, engine, image, folder, old):
     """Run the old server's command on a folder, as Compose would."""
-    where = f"--bind{'_ip' * (lab.system == 'mongo')}", old.at[0], "--port", old.at[1]
+    where = "--bind_ip" if lab.system == "mongo" else "--bind", old.at[0], "--port", old.at[1]
     engine.must("run", "--detach", "--name=old", "--network=host", "--user=999:999", f"--volume={folder}:/data", image, *old.words, *where)
     try:
         wait_until("the plain container", lambda: listening(*old.at), PATIENCE)

@@ -362,4 +362,4 @@ def test_a_standby_without_the_memory_for_what_it_would_start_is_a_risk(availabl
     used = {SHOP: 500, "prod/svc/wiki": 400, "prod/svc/blog": 300, PG: 700}
     world.known["memory"] = {"n1": {"available": 1, **used}, "n2": {"available": available}, "n3": {"available": 300}}
     said = f"{SHOP}, prod/svc/wiki without n1: their containers use 900 MB now, and n2 has 899 MB available"
-    assert [finding.sentence for finding in world.report().findings if " MB " in finding.cause] == [said] * warned
+    assert [finding.sentence for finding in world.report().findings if " MB " in finding.cause] == ([said] if warned else [])

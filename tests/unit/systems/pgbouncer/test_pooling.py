@@ -26,4 +26,4 @@ def test_prepared_statements_work_or_the_status_says_so(version, keywords, mode,
     desired = Desired(Verb.START, parse({"path": "prod/svc/pooler", "password_file": "/etc/secret", **keywords}), "10.0.0.1")
     settings = dict(line.partition(" = ")[::2] for line in files(actual, desired)[INI].splitlines())
     assert (settings["pool_mode"], settings.get("max_prepared_statements")) == (mode, prepared)
-    assert ["prepared statements" in one for one in notes(actual, desired)] == [True] * warns
+    assert ["prepared statements" in one for one in notes(actual, desired)] == ([True] if warns else [])

@@ -72,7 +72,7 @@ class SnapshotDisk(Disk):
         if not self.image.is_mounted:
             return
         if not self.image.file.exists():
-            yield (f"{self.image.file} was removed; move {self.config.path} to another node" if active else "")
+            yield f"{self.image.file} was removed; move {self.config.path} to another node" if active else ""
             return
         yield warn_of_room(self.image.measure_room(), self.config.directory)
         if active:

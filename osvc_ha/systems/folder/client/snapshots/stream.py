@@ -64,7 +64,8 @@ class Stream:
             return self._transfer(snapshot, (), True)
 
     def _transfer(self, snapshot: str, parents: Sequence[str], may_be_full: bool) -> Record:
-        self._name, inner = os.urandom(8).hex(), os.statvfs(self._disk.image.root)
+        inner = os.statvfs(self._disk.image.root)
+        self._name = os.urandom(8).hex()
         theirs = self.ask("offer", stream=self._name, parents=parents, size=(inner.f_blocks - inner.f_bfree) * inner.f_frsize)
         parent = find_common(parents, theirs.snapshots)
         self._is_full = not parent
