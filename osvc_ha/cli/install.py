@@ -11,7 +11,7 @@ import click
 
 from osvc_ha import __version__
 from osvc_ha.admin import install
-from osvc_ha.admin.install import firewall, node_process
+from osvc_ha.admin.install import firewall, migrating, node_process
 from osvc_ha.admin.install.plan import summary
 from osvc_ha.agents.feed import local_name
 from osvc_ha.host import Host
@@ -49,6 +49,8 @@ def command(ctx: click.Context, check: bool, gone: bool, form: str) -> None:
     if os.geteuid() != 0:
         raise ConfigError("only root can read the agent's config and write to /usr/share; use sudo")
     node = install.find_node(Host())
+    # First of all, so that a node of a newer release is refused unchanged.
+    due = [] if gone else migrating.list_due(migrating.list_migrations(), node.host)
     answer = install.look(node, gone) if check else install.carry_out(node, gone, lambda _: None)
     of_process = tuple(node_process.plan_steps(gone, node.host)) if node.agent else ()
     for step in () if check else of_process:
@@ -57,7 +59,11 @@ def command(ctx: click.Context, check: bool, gone: bool, form: str) -> None:
     of_firewall = tuple(firewall.plan_steps(gone, node.host)) if node.agent else ()
     for step in () if check else of_firewall:
         firewall.take_step(step, node.host)
-    answer = replace(answer, steps=(*answer.steps, *of_process, *of_firewall))
+    # Last, when no node process of an earlier release is left to write the earlier form again.
+    migrated = migrating.run_migrations(due, bool(node.agent), check, node.host)
+    if gone and not check:
+        migrating.forget_migrations(node.host)
+    answer = replace(answer, steps=(*answer.steps, *of_process, *of_firewall, *migrated.steps), notes=(*answer.notes, *migrated.waiting))
     code = NotConverged.exit_code if answer.silent or answer.broken or (answer.foreign and not gone) or (check and answer.steps) else 0
     steps = [step.line for step in answer.steps] if check else summary(answer.steps, node.places)
     lines = (*steps, *_lines(node, answer, check, gone))

@@ -163,6 +163,7 @@ TOLD: Dict[str, str] = {
     "unlabel": "removed {on}",
     "executable": "made {on} executable",
     "recheck": "had the agent check {on} again, now with our drivers",
+    "migrate": "migrated {on}",
     "restart": "restarted {on}",
     "end": "ended {on}",
     "enable": "enabled {on}, which closes the servers' ports at a boot",
