@@ -99,7 +99,7 @@ def _reasons(name: str, found: Mapping[str, Subject]) -> str:
 
 def programs(text: str) -> str:
     """The page of the doctor: its table of programs."""
-    found = (one for name in SYSTEMS for one in load_system(name).programs if one.row)
+    found = (one for name in SYSTEMS for one in load_system(name).requires.programs if one.row)
     rows = (f"| {one.row} | {one.usual} | {'.'.join(map(str, one.oldest))} | {one.package} |\n" for one in found)
     return with_table(text, PROGRAMS, "".join(rows))
 

@@ -11,8 +11,6 @@ from dataclasses import dataclass, field
 from enum import Enum, IntEnum
 from typing import TYPE_CHECKING, Any, Generic, NamedTuple, Optional, Protocol, Tuple, TypeVar
 
-from .flat_fields import accepts_flat_fields
-
 if TYPE_CHECKING:
     from osvc_ha.cluster.types import Cluster
     from osvc_ha.host import Host
@@ -252,7 +250,6 @@ class Failover(NamedTuple):
     companions: Optional[Callable[[Host], Sequence[Companion]]] = None
 
 
-@accepts_flat_fields
 @dataclass(frozen=True, eq=False, repr=False)
 class System(Generic[ConfigT, ActualT, DesiredT]):
     """One system, as the functions of its parts.

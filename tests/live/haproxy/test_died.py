@@ -37,7 +37,7 @@ def here(front, avail: str, **more: object) -> None:
 
 def kill(front) -> None:
     """SIGKILL for the master process. Its workers may still live."""
-    (pid,) = SYSTEM.servers(SYSTEM.observe(front.config, front.cluster, front.host))
+    (pid,) = SYSTEM.failover.servers(SYSTEM.observe(front.config, front.cluster, front.host))
     os.kill(pid, signal.SIGKILL)
     wait_until("it has ended", lambda: not front.host.alive(pid), PATIENCE)
 

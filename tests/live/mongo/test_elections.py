@@ -8,7 +8,7 @@ from osvc_ha.systems.mongo import SYSTEM
 def test_every_member_tells_of_the_next_primary(running):
     """Also the old one. Nothing is said before it is there."""
     running.eventually(running.settled)
-    after = SYSTEM.neighbours.elections
+    after = SYSTEM.failover.neighbours.elections
 
     def wait(node, heard):
         return after(running.config(node), running.cluster(node), running.host, heard)

@@ -112,7 +112,10 @@ def test_a_server_that_a_person_started_is_watched_too(running):
     config = running.config("n3")
     with started([config.redis_server, running.directory / "n3" / "server" / "redis.conf"]) as server:
         running.eventually(lambda: running.look().servers["n3"].answers)
-        assert SYSTEM.servers(SYSTEM.observe(config, running.cluster("n3"), running.host)) == (server.pid, running.pid("n3", "sentinel"))
+        assert SYSTEM.failover.servers(SYSTEM.observe(config, running.cluster("n3"), running.host)) == (
+            server.pid,
+            running.pid("n3", "sentinel"),
+        )
 
 
 def test_the_master_and_a_replica_die_at_once(settled):
@@ -226,9 +229,9 @@ def test_a_server_in_a_container_is_watched_by_its_pid_on_the_node(make_group):
     with started(argv, stdout=subprocess.DEVNULL) as container:
         group.eventually(lambda: group.look().servers["n1"].answers)
         assert group.look().servers["n1"].pid == 1
-        pid, sentinel = SYSTEM.servers(SYSTEM.observe(config, group.cluster("n1"), group.host))
+        pid, sentinel = SYSTEM.failover.servers(SYSTEM.observe(config, group.cluster("n1"), group.host))
         assert (Path("/proc") / str(pid) / "comm").read_text().strip() == "redis-server"
         assert sentinel == 0
         os.kill(pid, signal.SIGKILL)
         container.wait()
-    assert SYSTEM.servers(SYSTEM.observe(config, group.cluster("n1"), group.host)) == (0, 0)
+    assert SYSTEM.failover.servers(SYSTEM.observe(config, group.cluster("n1"), group.host)) == (0, 0)

@@ -17,7 +17,7 @@ from osvc_ha.host import Host
 from osvc_ha.lab.testing import FakeHost
 from osvc_ha.planner.errors import ConfigError, NotConverged, ObserveError, UnsafePlan
 from osvc_ha.planner.registry import load_system
-from osvc_ha.planner.types import Follows, Keyword, Status, Step, System, Verb
+from osvc_ha.planner.types import Execution, Follows, Keyword, Status, Step, System, Verb
 
 PATH = "prod/svc/lamp"
 KEYWORDS = (Keyword("path", "", required=True), Keyword("colour", "", "white"))
@@ -171,7 +171,7 @@ def test_what_needs_no_cluster_is_stopped_without_one() -> None:
     lamp = Lamp()
     lamp.on = True
     resource = lamp.resource()
-    alone = replace(resource, read=unread, system=replace(resource.system, stops_alone=True))
+    alone = replace(resource, read=unread, system=replace(resource.system, execution=Execution(stops_alone=True)))
     assert [step.do for step in alone.steps(Verb.STOP)] == ["switch off"]
     alone.do(Verb.STOP)
     assert not lamp.on
@@ -192,7 +192,7 @@ def test_a_stop_that_needs_the_cluster_names_the_way_out() -> None:
 @pytest.mark.parametrize(("name", "alone"), [("haproxy", True), ("follow", True), ("redis", False)])
 def test_only_what_hands_over_needs_the_cluster_to_stop(name: str, alone: bool) -> None:
     """HAProxy and the follower are this node's own; Redis gives its role away first."""
-    assert load_system(name).stops_alone is alone
+    assert load_system(name).execution.stops_alone is alone
 
 
 @pytest.fixture

@@ -12,7 +12,7 @@ from osvc_ha.cluster.types import Cluster, Node
 from osvc_ha.host import Host
 from osvc_ha.planner.diff import diff
 from osvc_ha.planner.errors import ApplyError, ObserveError
-from osvc_ha.planner.types import Follows, Plan, Step, System, Verb, no_guard
+from osvc_ha.planner.types import Failover, Follows, Plan, Step, System, Verb, no_guard
 
 Values = dict[str, int]
 
@@ -40,7 +40,18 @@ class World:
 
     def system(self) -> System[Values, Values, Values]:
         """The toy, as the record of functions a slice is."""
-        return System("toy", self.follows, (), self.parse, self.observe, self.desired, self.plan, self.apply, self.guard, takes_over=True)
+        return System(
+            "toy",
+            self.follows,
+            (),
+            self.parse,
+            self.observe,
+            self.desired,
+            self.plan,
+            self.apply,
+            self.guard,
+            failover=Failover(takes_over=True),
+        )
 
     def parse(self, keywords: Mapping[str, str]) -> Values:
         return {name: int(value) for name, value in keywords.items()}

@@ -14,7 +14,7 @@ from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ApplyError, NotConverged, ObserveError, UnsafePlan
 from osvc_ha.planner.reconcile import look, reconcile, status
-from osvc_ha.planner.types import Follows, Status, Step, Verb
+from osvc_ha.planner.types import Execution, Follows, Status, Step, Verb
 
 values = st.dictionaries(st.sampled_from("abcdefgh"), st.integers(0, 2), max_size=8)
 verbs = st.sampled_from(Verb)
@@ -159,7 +159,7 @@ def test_a_transaction_gets_the_whole_plan(world: Make, cluster: Cluster, machin
         for step in plan:
             toy.apply(config, step, host)
 
-    system = replace(toy.system(), apply_all=apply_all)
+    system = replace(toy.system(), execution=Execution(apply_all=apply_all))
     with pytest.raises(ApplyError, match="^toy: toyctl: transaction refused: READONLY$"):
         reconcile(system, {"a": 1, "b": 1}, cluster, Verb.START, machine, lambda step: told.append(step.on))
     assert (told, handed, toy.values) == (["a", "b", "old"], [("a", "b", "old")], {"old": 1})

@@ -11,7 +11,7 @@ from osvc_ha.node.follower import elections
 from osvc_ha.node.follower.elections import Elections
 from osvc_ha.node.follower.loop import Followed
 from osvc_ha.planner.errors import ObserveError
-from osvc_ha.planner.types import Follows, Neighbours, System
+from osvc_ha.planner.types import Failover, Follows, Neighbours, System
 
 CLUSTER = Cluster("id", "calm", "n1", {"n1": Node("n1", True)}, {})
 PATIENCE = 10
@@ -42,7 +42,7 @@ def member():
 
 def followed(member):
     neighbours = Neighbours(None, None, None, member.after)
-    return Followed(System("toy", Follows.NOTHING, (), dict, *(None,) * 4, neighbours=neighbours), None)
+    return Followed(System("toy", Follows.NOTHING, (), dict, *(None,) * 4, failover=Failover(neighbours=neighbours)), None)
 
 
 def test_each_election_wakes_the_loop_once(member):

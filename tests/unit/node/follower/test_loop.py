@@ -16,7 +16,7 @@ from osvc_ha.host import Host
 from osvc_ha.machine.wakeups import follow_file
 from osvc_ha.node.follower.loop import Followed, StoppableHost, Watch
 from osvc_ha.planner.errors import ApplyError, ObserveError
-from osvc_ha.planner.types import Follows, Step, System
+from osvc_ha.planner.types import Follows, Reporting, Step, System
 
 
 def cluster(name: str = "test") -> Cluster:
@@ -42,7 +42,7 @@ class Follower:
         """As the watch takes it."""
         found: System[Any, Any, Any] = System(
             self.name, Follows.EVERYTHING, (), dict, self.observe, lambda config, cluster, verb: cluster.name, self.plan, self.apply,
-            notes=lambda actual, desired: self.notes,
+            reporting=Reporting(notes=lambda actual, desired: self.notes),
         )  # fmt: skip
         return Followed(found, None)
 

@@ -16,7 +16,7 @@ from osvc_ha.host import Host
 from osvc_ha.node.follower.loop import Followed
 from osvc_ha.node.follower.takeover import Takeovers
 from osvc_ha.planner.errors import ObserveError
-from osvc_ha.planner.types import Follows, Step, System, Verb
+from osvc_ha.planner.types import Failover, Follows, Step, System, Verb
 
 NODES = {name: Node(name, True, labels={"osvc_ha_address": f"10.0.0.{name[1]}"}) for name in ("n1", "n2")}
 CLUSTER = Cluster("id", "calm", "n1", NODES, {})
@@ -31,8 +31,10 @@ class Group:
     pids: tuple = ()
 
     def followed(self, **more):
-        return Followed(System("toy", Follows.NOTHING, (), dict, self.observe, self.desired, self.plan, self.apply,
-                               servers=lambda actual: self.pids, **{"takes_over": True, **more}), None)  # fmt: skip
+        failover = Failover(servers=lambda actual: self.pids, takes_over=True)._replace(**more)
+        return Followed(
+            System("toy", Follows.NOTHING, (), dict, self.observe, self.desired, self.plan, self.apply, failover=failover), None
+        )
 
     def observe(self, config, cluster, host):
         return len(self.asked)

@@ -15,7 +15,7 @@ from osvc_ha.host import Host
 from osvc_ha.node.follower import unfollowed
 from osvc_ha.node.follower.unfollowed import Unfollowed
 from osvc_ha.planner.errors import ObserveError
-from osvc_ha.planner.types import Follows, Status, Step, System, Verb
+from osvc_ha.planner.types import Failover, Follows, Status, Step, System, Verb
 
 SERVICE = "prod/svc/pg"
 CLUSTER = Cluster("id", "lab", "n1", {"n1": Node("n1", True)}, {SERVICE: Object(SERVICE, ("n1",), {"n1": Instance("n1", "up")})})
@@ -32,7 +32,7 @@ class Program:
 
     def system(self, follows: Follows = Follows.NOTHING) -> System:
         return System("toy", follows, (), dict, self.observe, lambda config, cluster, verb: verb, self.plan, self.apply,
-                      servers=lambda actual: (actual,) if actual else ())  # fmt: skip
+                      failover=Failover(servers=lambda actual: (actual,) if actual else ()))  # fmt: skip
 
     def observe(self, config, cluster, host):
         return self.child.pid if self.child and host.alive(self.child.pid) else 0

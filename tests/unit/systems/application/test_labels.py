@@ -102,4 +102,4 @@ def test_the_own_name_is_left_to_an_engine_that_knows_it(engine, dns, run_args, 
 def test_a_wrong_number_of_restarts_is_a_warning(index, value, said):
     """The container is then not watched."""
     desired = make_desired(make_cluster({f"osvc.on_failure.{index}": value}))
-    assert not desired.retried and said in SYSTEM.notes(Actual(), desired)[0]
+    assert not desired.retried and said in SYSTEM.reporting.notes(Actual(), desired)[0]

@@ -58,7 +58,7 @@ def test_a_wrong_binding_refuses_a_first_start_and_changes_nothing_later(labels,
     desired, running = wanted(labels), Actual({"db": Bound()}, {"env": "DB_URL=old", "started": ""})
     first = SYSTEM.plan(Actual({"db": Bound()}), desired)
     assert {step.do for step in first} == {"resolve"} and said in first[0].why
-    assert SYSTEM.plan(running, desired) == () and said in SYSTEM.notes(running, desired)[0]
+    assert SYSTEM.plan(running, desired) == () and said in SYSTEM.reporting.notes(running, desired)[0]
 
 
 def test_a_store_may_allow_another_namespace():

@@ -106,7 +106,7 @@ class World:
 
     def notes(self, verb: Verb = Verb.FOLLOW) -> list[str]:
         """What an operator reads."""
-        return list(SYSTEM.notes(self.look(), self.desired(verb)))
+        return list(SYSTEM.reporting.notes(self.look(), self.desired(verb)))
 
     def converge(self, verb: Verb = Verb.FOLLOW) -> Plan:
         """Do it; and then nothing is left to do."""

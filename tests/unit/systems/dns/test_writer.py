@@ -122,12 +122,12 @@ def test_c3_a_mark_that_is_taken_away_stops_a_write_under_way(stage) -> None:
     """Between the plan and the write OpenSVC stopped the service: nothing is written, and the message says so."""
     resource = stage.resource("n1")
     config = resource.config()
-    SYSTEM.apply_all(config, look(SYSTEM, config, resource.read(), Verb.START, resource.host).steps, resource.host)
+    SYSTEM.execution.apply_all(config, look(SYSTEM, config, resource.read(), Verb.START, resource.host).steps, resource.host)
     plan = look(SYSTEM, config, resource.read(), Verb.START, resource.host).steps
     assert [step.do for step in plan] == ["create"] * 6
     config.mark_file.unlink()
     with pytest.raises(ApplyError, match="nothing was written: .* OpenSVC stopped the writer"):
-        SYSTEM.apply_all(config, plan, resource.host)
+        SYSTEM.execution.apply_all(config, plan, resource.host)
     assert stage.names() == []
 
 
@@ -136,10 +136,10 @@ def test_a_follower_and_a_start_side_by_side_write_once(stage) -> None:
     stage.place("n1")
     first, second = stage.resource("n1"), stage.resource("n1")
     config = first.config()
-    SYSTEM.apply_all(config, look(SYSTEM, config, first.read(), Verb.START, first.host).steps, first.host)
+    SYSTEM.execution.apply_all(config, look(SYSTEM, config, first.read(), Verb.START, first.host).steps, first.host)
     plans = [look(SYSTEM, config, one.read(), Verb.FOLLOW, one.host).steps for one in (first, second)]
     for plan in plans:
-        SYSTEM.apply_all(config, plan, first.host)
+        SYSTEM.execution.apply_all(config, plan, first.host)
     assert stage.names() == NAMES
     assert look(SYSTEM, config, second.read(), Verb.FOLLOW, second.host).steps == ()
 

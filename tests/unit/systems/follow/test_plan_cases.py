@@ -41,9 +41,9 @@ def test_a_follower_becomes_steps(case: Case) -> None:
     actual = actual_of(case.told.get("actual", {}), config.argv)
     steps = SYSTEM.plan(actual, desired)
     assert [[step.do, step.why] for step in steps] == case.told["steps"]
-    assert list(SYSTEM.notes(actual, desired)) == case.told.get("notes", [])
+    assert list(SYSTEM.reporting.notes(actual, desired)) == case.told.get("notes", [])
     if "facts" in case.told:
-        assert [list(fact) for fact in SYSTEM.facts(actual, desired)] == case.told["facts"]
+        assert [list(fact) for fact in SYSTEM.reporting.facts(actual, desired)] == case.told["facts"]
 
 
 @pytest.mark.parametrize("verb", Verb)

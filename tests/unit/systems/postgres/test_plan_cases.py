@@ -29,7 +29,7 @@ def test_case(case, read, keeps_args) -> None:
     else:
         SYSTEM.guard(actual, desired, steps)
     if "notes" in case.told:
-        notes = SYSTEM.notes(actual, desired)
+        notes = SYSTEM.reporting.notes(actual, desired)
         assert len(notes) == len(case.told["notes"]), notes
         assert all(words in note for words, note in zip(case.told["notes"], notes)), notes
     if desired.verb is Verb.START:

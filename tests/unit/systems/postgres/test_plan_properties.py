@@ -99,5 +99,5 @@ def test_every_sentence_says_something(actual: Actual, verb: Verb) -> None:
     """No step, warning or fact is empty, whatever is missing."""
     wanted = Desired(verb, CONFIG)
     assert all(len(step.why) > 10 and "None" not in step.why for step in SYSTEM.plan(actual, wanted))
-    assert all(SYSTEM.notes(actual, wanted))
-    assert all(name and value and ":" not in name for name, value in SYSTEM.facts(actual, wanted))
+    assert all(SYSTEM.reporting.notes(actual, wanted))
+    assert all(name and value and ":" not in name for name, value in SYSTEM.reporting.facts(actual, wanted))

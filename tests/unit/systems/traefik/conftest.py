@@ -35,7 +35,7 @@ class World:
 
     def notes(self, verb: Verb = Verb.FOLLOW) -> list[str]:
         """What an operator would read."""
-        return list(SYSTEM.notes(self.actual, SYSTEM.desired(self.config, self.cluster, verb)))
+        return list(SYSTEM.reporting.notes(self.actual, SYSTEM.desired(self.config, self.cluster, verb)))
 
     def converge(self, verb: Verb = Verb.START) -> str:
         """Do it, and return the file."""

@@ -33,9 +33,9 @@ def test_a_volume_becomes_steps(case: Case, world: Any, keeps_args: Any) -> None
     assert [[step.do, step.why] for step in steps] == told["steps"]
     keeps_args("volumes", steps)
     if "notes" in told:
-        assert list(SYSTEM.notes(made.actual, made.desired)) == told["notes"]
+        assert list(SYSTEM.reporting.notes(made.actual, made.desired)) == told["notes"]
     if "facts" in told:
-        assert [list(fact) for fact in SYSTEM.facts(made.actual, made.desired)] == told["facts"]
+        assert [list(fact) for fact in SYSTEM.reporting.facts(made.actual, made.desired)] == told["facts"]
 
 
 MOUNTS = st.one_of(
