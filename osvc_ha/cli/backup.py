@@ -151,7 +151,9 @@ def _verify(target: Target, request: Request) -> Document:
 def _ask(target: Target, node: str, words: Sequence[str], request: Request, here: Callable[[Target, Request], Document]) -> Document:
     if node == target.read().local:
         return here(target, request)
-    given = [f"--{name}={value}" for name, value in request._asdict().items() if value is not None]
+    values = request._asdict()
+    values["within"] = values.pop("seconds")
+    given = [f"--{name}={value}" for name, value in values.items() if value is not None]
     argv = target.command(node, ("backup", target.path, *words, *given, "--here", "--format=json"))
     done = target.host.run(argv, request.seconds + STEP_SECONDS)
     return read_answer(node, done.out, done.words)

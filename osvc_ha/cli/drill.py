@@ -23,15 +23,7 @@ from osvc_ha.plugins.terminal.targets import PATIENCE, of_service
 @click.option("--fault", type=click.Choice(list(FAULTS)), default="move", show_default=True, help="What happens.")
 @click.option("--on", default="", metavar="NODE", help="Where. Default: on the leader's node.")
 @click.option("--from", "peers", multiple=True, metavar="NODE", help="The other side of `partition` and `slow`. Default: all others.")
-@click.option(
-    "--listener",
-    "--door",
-    "listener",
-    cls=shape.Renamed,
-    default="",
-    metavar="HOST:PORT",
-    help="Where the clients connect. Default: the listener on another node.",
-)
+@click.option("--listener", default="", metavar="HOST:PORT", help="Where the clients connect. Default: the listener on another node.")
 @click.option("--mount", type=click.Path(path_type=Path), help="Write to a file on the volume that the service mounts there.")
 @click.option("--url", default="", help="Read this page, and write nothing.")
 @click.option("--rate", type=click.IntRange(1, 5000), default=100, show_default=True, help="Operations a second of each client.")

@@ -22,14 +22,7 @@ from osvc_ha.plugins.terminal import shape
 
 
 @click.command()
-@click.option(
-    "--dry-run",
-    "--check",
-    "check",
-    cls=shape.Renamed,
-    is_flag=True,
-    help="Only show what would be done. Exit code 6 if there is something.",
-)
+@click.option("--dry-run", "check", is_flag=True, help="Only show what would be done. Exit code 6 if there is something.")
 @click.option("--uninstall", "gone", is_flag=True, help="Remove everything that an install has created.")
 @shape.output
 @click.pass_context
@@ -37,14 +30,14 @@ def command(ctx: click.Context, check: bool, gone: bool, form: str) -> None:
     """Link hooks, templates, the program and (for agent 2.1) drivers to where the agent looks for them, and configure the agent.
 
     \b
-    osvc-ha install --check
+    osvc-ha install --dry-run
     osvc-ha install
     osvc-ha install --uninstall
 
     Run it on each node, because the agents do not copy these files. It may be repeated. docs/install.md lists what is
     installed where.
 
-    Exit code: 0 done or nothing to do, 6 with --check there is something to do, or a file is in the way, 5 a step failed.
+    Exit code: 0 done or nothing to do, 6 with --dry-run there is something to do, or a file is in the way, 5 a step failed.
     """
     if os.geteuid() != 0:
         raise ConfigError("only root can read the agent's config and write to /usr/share; use sudo")

@@ -55,7 +55,6 @@ def _about(keyword: Keyword) -> str:
     "--service",
     "--path",
     "path",
-    cls=shape.Renamed,
     default="",
     metavar="PATH",
     help="The service. Default: the one that the agent is running this for.",

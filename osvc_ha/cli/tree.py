@@ -111,15 +111,10 @@ class Lazy(click.Group):
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> Optional[click.Command]:
         """Import the command's module."""
-        command = None
-        if cmd_name in (*COMMANDS, *HANDLERS):
-            module, name = PLACES.get(cmd_name, (f"cli.{cmd_name}", "command"))
-            command = getattr(importlib.import_module(f"osvc_ha.{module}"), name)
-        if cmd_name in find_systems("operations"):
-            from osvc_ha.cli.former import add_former
-
-            command = command or click.Group(cmd_name, help="The commands for this system are `osvc-ha VERB SERVICE`.", hidden=True)
-            add_former(command, cmd_name)
+        if cmd_name not in (*COMMANDS, *HANDLERS):
+            return None
+        module, name = PLACES.get(cmd_name, (f"cli.{cmd_name}", "command"))
+        command: click.Command = getattr(importlib.import_module(f"osvc_ha.{module}"), name)
         return command
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:

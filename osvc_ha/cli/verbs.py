@@ -105,12 +105,9 @@ def rotate_password(target: Target, file: str, finish: bool, step: str, seconds:
             raise ConfigError(f"--new: the passwords of {target.path} are generated; leave the option out")
         rotate, use = logins
         return use(target, sys.stdin.read()) if step else show(form, rotate(target, finish, yes, seconds, shape.progress()), yes)
-    # The former spelling names the system.
-    named = click.get_current_context().command_path.split()[1:-1]
-    own = operations_of(target.system.name).rotation if target.system and named in ([], [target.system.name]) else None
+    own = operations_of(target.system.name).rotation if target.system else None
     if not own or not target.config.password_file:
-        able = named or offering("rotation")
-        raise ConfigError(f"{target.path}: is no service of {' or '.join(able)} with a password_file; name another")
+        raise ConfigError(f"{target.path}: is no service of {' or '.join(offering('rotation'))} with a password_file; name another")
     if step:
         return rotation.step_here(target, step, own, rotation.checked(sys.stdin.read()))
     if wrong := trouble("--new", str(file), target.host) if file else "--new is missing; name a file with the new password":

@@ -32,7 +32,7 @@ def test_a_generated_password_stays_rotated_after_a_restart(serving):
     path, ports = "prod/svc/closed", "--env port=7001 --env sentinel_port=7002 --env osvc.l4.port=7000"
     serving.make(path, f"{TEMPLATES}/{serving.agent.version}/redis.conf", f"--env nodes=n1 {ports}", width=1)
     serving.wait(f"{path} up", lambda: serving.placed(path))
-    serving.shell("n1", f"umask 077; echo rotated >/run/new; {OSVC_HA} redis rotate-password {path} --new /run/new --finish --yes")
+    serving.shell("n1", f"umask 077; echo rotated >/run/new; {OSVC_HA} rotate-password {path} --new /run/new --finish --yes")
     for word in ("stop", "start"):
         serving.order("n1", word, seconds=90.0, path=path)
     assert serving.shell("n1", f"{OSVC_HA} password {path}") == "rotated\n"

@@ -1,7 +1,7 @@
 """A backup of 1 GB is restored.
 
-A million values of 1,000 bytes, on one node. Redis: from `osvc-ha redis restore` to the end of the start. By hand: copy the file, start
-redis-server, and turn its append-only file on. MongoDB: `osvc-ha mongo restore`, against mongorestore, into the same empty set.
+A million values of 1,000 bytes, on one node. Redis: from `osvc-ha restore` to the end of the start. By hand: copy the file, start
+redis-server, and turn its append-only file on. MongoDB: `osvc-ha restore`, against mongorestore, into the same empty set.
 """
 
 from __future__ import annotations
@@ -46,8 +46,8 @@ def _run(lab: Lab, *argv: object) -> None:
     lab.finish([lab.run.start("command", list(map(str, argv)))], SECONDS)
 
 
-def _ours(lab: Lab, *words: object) -> None:
-    _run(lab, *lab.program("n1"), lab.system, *words, *lab.source("n1"))
+def _ours(lab: Lab, verb: str, *words: object) -> None:
+    _run(lab, *lab.program("n1"), verb, lab.path, *words, "--here", *lab.source("n1"))
 
 
 def _backup(lab: Lab) -> Path:

@@ -82,7 +82,7 @@ def run(target: Target, order: Order, load: Load, rate: float, say: Say) -> Verd
     """Raise HaError when no fault was made."""
     host = target.host
     _refuse_second(target, load)
-    words = ["drill", target.path, "--hold", f"--fault={order.kind}", f"--on={order.node}", f"--seconds={order.seconds}"]
+    words = ["drill", target.path, "--hold", f"--fault={order.kind}", f"--on={order.node}", f"--within={order.seconds}"]
     words += [*(f"--from={peer}" for peer in order.peers), *((load.option, load.where) if load.writes else ())]
     with start_holder(target, order.node, words) as go_on:
         with load.opened() as store:

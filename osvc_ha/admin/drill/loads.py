@@ -51,7 +51,7 @@ def of_database(target: Target, listener: Endpoint) -> Load:
     """Return the load for a database, with the resource's own login."""
     assert target.system
     drill = load_drill(target.system.name)
-    return Load("--door", joined(*listener), lambda seconds: drill.store(target.config, *listener, seconds, target.host), drill.errors)
+    return Load("--listener", joined(*listener), lambda seconds: drill.store(target.config, *listener, seconds, target.host), drill.errors)
 
 
 def of_page(url: str) -> Load:

@@ -60,9 +60,7 @@ def checked(password: str) -> str:
 
 
 def _step_everywhere(target: Target, step: str, password: str, seconds: int) -> None:
-    assert target.system
-    # Nodes with an older release know only this spelling.
-    words = (target.system.name, "rotate-password", target.path, "--step", step)
+    words = ("rotate-password", target.path, "--step", step)
     if step == "store" and _is_generated(target):
         # First, because each start writes the files anew from there.
         service_login.change(target.path, password, target.host)

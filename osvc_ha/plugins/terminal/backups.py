@@ -1,4 +1,4 @@
-"""A backup or a verification on this node: its time limit, and its entry in the status. Also the older commands ``SYSTEM backup``."""
+"""A backup or a verification on this node: its time limit, and its entry in the status."""
 
 from __future__ import annotations
 
@@ -9,8 +9,6 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any, Optional, Tuple
 
-import click
-
 from osvc_ha.cluster.agent_words import without_secrets
 from osvc_ha.cluster.backup_verdict import BACKUP
 from osvc_ha.cluster.types import full_path, short_name
@@ -20,43 +18,15 @@ from osvc_ha.machine.processes import identity
 from osvc_ha.planner.errors import ApplyError, HaError
 from osvc_ha.planner.measures import render
 from osvc_ha.planner.types import Follows
-from osvc_ha.plugins.backups.kinds import Storage, backup_of
-from osvc_ha.plugins.terminal import options, shape
+from osvc_ha.plugins.backups.kinds import backup_of
+from osvc_ha.plugins.terminal import options
 
 SECONDS = 86400
 LONGEST_ERROR = 300
-HELP = """Save a backup, if it is this node's turn. Other nodes do nothing, so all can have it on a schedule.
-
-\b
-osvc-ha {system} backup
-osvc-ha {system} backup --command /usr/local/bin/upload
-
-`osvc-ha backup SERVICE` takes one from any node. docs/backups.md says which node takes it, and how to restore it.
-"""
 
 
 class Interrupted(BaseException):
     """A signal has ended the task. Not an Exception, so that no wait on the way takes it for a server that is not ready."""
-
-
-def make_backup_command(system: str) -> click.Command:
-    """Return the command ``SYSTEM backup``."""
-    usual = Storage()
-
-    @click.command(help=HELP.format(system=system), hidden=True)
-    @click.option(
-        "--to", type=click.Path(path_type=Path, resolve_path=True), default=usual.folder, show_default=True, help="The directory."
-    )
-    @click.option(
-        "--keep", type=click.IntRange(1), default=usual.keep, show_default=True, help="How many backups of this service stay there."
-    )
-    @click.option("--command", default="", help="A shell command that copies the backup elsewhere. The file is added as its last argument.")
-    @options.of_system(system)
-    def backup(asked: options.Asked, to: Path, keep: int, command: str) -> None:
-        node, file = take_here(asked, lambda: backup_of(system).take(asked.config, asked.cluster, Storage(to, keep, command), asked.host))
-        shape.show(asked.form, {"node": node, "file": file}, [f"{file} is complete" if file else describe_turn(node, asked.config.path)])
-
-    return backup
 
 
 def describe_turn(node: str, path: str) -> str:

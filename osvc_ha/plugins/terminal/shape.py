@@ -29,26 +29,9 @@ via = click.option("--via", default="", metavar="COMMAND", help="The command tha
 forwarded = click.option("--forwarded", type=int, hidden=True)
 
 
-class Renamed(click.Option):
-    """An option whose further names are former spellings. They are accepted, and shown nowhere."""
-
-    def __init__(self, *arguments: Any, **named: Any) -> None:
-        super().__init__(*arguments, **named)
-        self.spellings = self.opts
-        self.opts = self.opts[:1]
-
-    def add_to_parser(self, parser: Any, ctx: click.Context) -> None:
-        """Give the parser all spellings."""
-        self.opts = self.spellings
-        super().add_to_parser(parser, ctx)
-        self.opts = self.spellings[:1]
-
-
 def within(default: int, text: str, kind: click.IntRange) -> Callable[[F], F]:
     """Add --within, the time limit. The function gets it as ``seconds``."""
-    return click.option(
-        "--within", "--seconds", "seconds", cls=Renamed, type=kind, default=default, show_default=True, metavar="SECONDS", help=text
-    )
+    return click.option("--within", "seconds", type=kind, default=default, show_default=True, metavar="SECONDS", help=text)
 
 
 def confirmed(function: Callable[..., Any]) -> Callable[..., Any]:

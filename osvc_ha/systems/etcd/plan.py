@@ -111,7 +111,7 @@ def _refusal(actual: Actual, desired: Desired) -> str:
     if not config.tls_files and not config.allow_no_password:
         return "everybody could read and write all keys; set password_file or tls_cert, or allow_no_password=true"
     if actual.has_data and actual.identity is None:
-        return f"{config.file(DATA)} was not made by osvc_ha; `osvc-ha etcd restore` takes it over"
+        return f"{config.file(DATA)} was not made by osvc_ha; `osvc-ha restore {config.path}` takes it over"
     return actual.unfit
 
 

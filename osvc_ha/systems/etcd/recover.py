@@ -1,4 +1,4 @@
-"""etcd goes on with a minority, by `osvc-ha etcd restore` of a survivor's own keys."""
+"""etcd goes on with a minority, by `osvc-ha restore` of a survivor's own keys."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ def orders(config: Config, cluster: Cluster, survivors: Sequence[str]) -> Iterat
         if any(full_path(named or usual) == full_path(config.path) for named in values_of(service, "patroni", "etcd")):
             yield from by_om("stop_instance", path, cluster, [node for node in survivors if node in service.scope])
     yield from by_om("stop_instance", config.path, cluster, survivors)
-    yield by_us(survivors[0], "etcd", "restore", "--service", config.path, "--yes")
+    yield by_us(survivors[0], "restore", config.path, "--yes")
     yield from (set_aside(node, config.file(DATA)) for node in survivors[1:])
     yield from by_om("start_instance", config.path, cluster, survivors)
 

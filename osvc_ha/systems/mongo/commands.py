@@ -106,14 +106,7 @@ NO_TLS = "if the set speaks TLS, give tls=true, tls_ca and tls_cert_key"
 NO_PRIMARY = "see `osvc-ha status mongo` for the missing members"
 
 
-SERVICE = click.option(
-    "--service",
-    "--path",
-    "path",
-    cls=shape.Renamed,
-    default="",
-    help="Take the keywords (port, login, TLS) from this service's resource.",
-)
+SERVICE = click.option("--service", "--path", "path", default="", help="Take the keywords (port, login, TLS) from this service's resource.")
 
 
 @click.group(commands=[rotate_keyfile])

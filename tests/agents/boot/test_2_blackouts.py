@@ -102,7 +102,7 @@ def blackout(cluster):
 @pytest.mark.only_on("3")
 def test_a_power_cut_during_a_rotation(cluster):
     """The same command ends it afterwards. The power fails when the first node has the new password in its file."""
-    rotate = "osvc-ha redis rotate-password prod/svc/redis --new /root/new --yes --finish"
+    rotate = "osvc-ha rotate-password prod/svc/redis --new /root/new --yes --finish"
     new = cluster.shell("n1", "umask 077; openssl rand -hex 20 | tee /root/new; sync /root/new /root")
     running = cluster.machines.spawn("n1", ["sh", "-c", rotate])
     assert Host().wait(lambda: cluster.file("n1", "/etc/osvc_ha/secrets/prod.redis/password").read_text() == new, 120)
@@ -123,7 +123,7 @@ def test_a_power_cut_during_a_restore_and_during_a_deploy(cluster):
     cluster.order("n1", "create", path="prod/svc/cache", file=cluster.template("redis"), values=ports)
     cluster.wait("its order", lambda: cluster.machines.run("n1", ["om", "prod/svc/cache", "provision"]).code == 0)
     for name in cluster.names:
-        cluster.shell(name, f"osvc-ha redis restore --service prod/svc/redis --yes {'/root/backup.rdb' if name == 'n1' else '--empty'}")
+        cluster.shell(name, f"osvc-ha restore prod/svc/redis --here --yes {'/root/backup.rdb' if name == 'n1' else '--empty'}")
     blackout(cluster)
 
     def follows_the_advice():

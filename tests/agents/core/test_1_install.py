@@ -61,7 +61,7 @@ def test_links_come_before_the_agent(lab: Lab) -> None:
 
 def test_an_install_is_done_once_for_all(lab: Lab) -> None:
     """Each node gets its links and its label, the cluster one hook section; a second run finds nothing to do."""
-    assert len(install(lab, "n1", "--check", code=6)["steps"]) > 5
+    assert len(install(lab, "n1", "--dry-run", code=6)["steps"]) > 5
     told = [install(lab, "n1"), *of_each(lambda name: install(lab, name), ("n2", "n3")).values()]
     did = [[step["do"] for step in one["steps"]] for one in told]
     lab.wait("all labelled", lambda: set(labels(lab, "n1").values()) == {__version__})
@@ -70,7 +70,7 @@ def test_an_install_is_done_once_for_all(lab: Lab) -> None:
     assert did[0].count("hook") == 1
     for name in lab.names:
         assert install(lab, name)["steps"] == []
-        assert install(lab, name, "--check")["steps"] == []
+        assert install(lab, name, "--dry-run")["steps"] == []
         assert lab.machines.run(name, [f"{STABLE}/bin/osvc-ha", "--version"]).code == 0
     drivers = told[0]["drivers"]
     if lab.agent.version == "3":
@@ -120,4 +120,4 @@ def test_uninstall_leaves_nothing(lab: Lab) -> None:
         for path in (STABLE, "/usr/share/opensvc/osvc_ha", "/usr/share/opensvc/site_opensvc"):
             assert not there(lab, name, path), f"{name}: {path}"
         lab.wait(f"no hook section on {name}", lambda name=name: not has_hook(lab, name))
-        assert install(lab, name, "--uninstall", "--check")["steps"] == []
+        assert install(lab, name, "--uninstall", "--dry-run")["steps"] == []

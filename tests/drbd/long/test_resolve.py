@@ -46,7 +46,7 @@ def test_the_named_side_stays_and_the_other_is_saved(split: DrbdLab, typed: Call
     assert shown.code == 0 and "both nodes wrote while disconnected" in shown.out
     assert split.drbd("n2", "role") == "Primary/Unknown"
     second.must("drbdadm secondary r0")
-    split_here = typed("n2", "check r0 --fencing off --wait 0")
+    split_here = typed("n2", "check r0 --fencing off --within 0")
     assert (split_here.code, "split brain" in split_here.err) == (1, True)
     done = typed("n2", from_manual("Split brain").replace("--dry-run", "--yes").replace("/var/tmp/r0", "/tmp/saved"))
     assert done.code == 0, done.err

@@ -17,8 +17,9 @@ pytestmark = pytest.mark.timeout(400)
 
 def backups(lab, *more):
     """The schedule runs on every node: node -> its file."""
-    told = [json.loads(lab.must(node, f"{lab.system} backup --format json --to {lab.run.directory}/saved", *more)) for node in lab.nodes]
-    return {one["node"]: Path(one["file"]) for one in told if one["file"]}
+    words = f"backup {lab.path} --here --format json --to {lab.run.directory}/saved"
+    told = [json.loads(lab.must(node, words, *more)) for node in lab.nodes]
+    return {one["node"]: Path(one["backup"]) for one in told if one["backup"]}
 
 
 def cut_off(file):
@@ -39,16 +40,16 @@ def test_redis_is_restored_from_the_backup_of_a_replica(redis):
     assert (node, others, file.stat().st_mode & 0o777) == ("n2", [], 0o600)
     file = redis.run.directory / file.name
     master.set("order", "spoilt")
-    assert "stop demo/svc/redis on all nodes" in redis.cli("n1", "redis restore --yes", file).err
+    assert "stop demo/svc/redis on all nodes" in redis.cli("n1", f"restore {redis.path} --here --yes", file).err
 
     redis.give("redis", allow_stop_without_handover=True)
     redis.stop("n3", "n2", "n1")
-    assert "is cut off" in redis.cli("n1", "redis restore --yes", cut_off(file)).err
-    assert "its data moves to" in redis.must("n2", "redis restore", file)
+    assert "is cut off" in redis.cli("n1", f"restore {redis.path} --here --yes", cut_off(file)).err
+    assert "its data moves to" in redis.must("n2", f"restore {redis.path} --here", file)
     assert not list(redis.run.directory.glob("n*/redis/before-restore-*"))
     shutil.rmtree(redis.directory("n1") / "redis")
     for node in redis.nodes:
-        redis.must(node, "redis restore --yes", file if node == "n1" else "--empty")
+        redis.must(node, f"restore {redis.path} --here --yes", file if node == "n1" else "--empty")
     redis.start(*redis.nodes)
     assert [redis.at(node).get("order") for node in redis.nodes] == ["7"] * 3
     assert any(b"spoilt" in one.read_bytes() for one in redis.directory("n2").glob("redis/before-restore-*/**/*.aof"))
@@ -60,7 +61,7 @@ def test_a_backup_that_fails_costs_no_older_one(redis):
     redis.start("n1")
     future, theirs = (redis.write(f"saved/demo.redis-{name}.rdb", "old") for name in ("000001-29990101T000000Z", "monday"))
     redis.at("n1").set("large", os.urandom(100_000))
-    words = f"redis backup --keep 1 --to {future.parent}"
+    words = f"backup {redis.path} --here --keep 1 --to {future.parent}"
     redis.inside = lambda node: ["prlimit", "--fsize=50000", "env", "PYTHONDONTWRITEBYTECODE=1"]
     assert "the older backups stay" in redis.cli("n1", words).err
     del redis.inside
@@ -86,7 +87,7 @@ def test_any_node_takes_lists_and_verifies_and_the_status_knows(redis):
         return line.split("`")[-2].removeprefix("osvc-ha ")
 
     backup = f"backup {redis.path}"
-    assert "has not ended within 1 s" in redis.cli("n2", backup, "--seconds=1", "--command=sleep 600 #").err
+    assert "has not ended within 1 s" in redis.cli("n2", backup, "--within=1", "--command=sleep 600 #").err
     assert "on n2 is complete" in redis.must("n1", advice(), via)
     assert "none was taken here" in redis.must("n1", backup, "--here")
     assert "did not take" in redis.must("n1", backup, "--here", "--verify")
@@ -123,13 +124,13 @@ def test_mongo_is_restored_into_a_new_service_with_another_password(mongo):
         client.shop.command("createUser", "shop", pwd="own", roles=["readWrite"])
         client.shop.orders.with_options(write_concern=pymongo.WriteConcern(2)).insert_one({"_id": 7})
     ((node, file),) = backups(mongo).items()
-    assert node == "n2" and "has databases (shop)" in mongo.cli("n1", "mongo restore --yes", file).err
+    assert node == "n2" and "has databases (shop)" in mongo.cli("n1", f"restore {mongo.path} --here --yes", file).err
     assert "restores: 1 documents in 1 collections" in mongo.must("n2", f"backup {mongo.path} --here --verify")
     for node in mongo.nodes:
         mongo.server(node).kill()
     begin("thesecond", "n3")
-    assert "is cut off" in mongo.cli("n3", "mongo restore --yes", cut_off(file)).err
-    assert "nothing was changed" in mongo.must("n3", "mongo restore", file)
+    assert "is cut off" in mongo.cli("n3", f"restore {mongo.path} --here --yes", cut_off(file)).err
+    assert "nothing was changed" in mongo.must("n3", f"restore {mongo.path} --here", file)
     mongo.must("n3", f"restore {mongo.path} --yes", file)
     with pymongo.MongoClient(mongo.uri, username="shop", password="own", authSource="shop") as client:
         assert list(client.shop.orders.find()) == [{"_id": 7}]

@@ -62,6 +62,6 @@ def test_mongod_takes_a_renewal_and_refuses_a_wrong_name(mongo):
     assert mongo.shows_its_file("n1", mongo.port) and mongo.server("n1").pid == pid
     with pymongo.MongoClient(mongo.uri, tlsCAFile=str(ca)) as client:
         client.shop.orders.insert_one({})
-    assert why_missing("mongodump") or "is complete" in mongo.must("n1", f"mongo backup --to {mongo.run.directory}/saved")
+    assert why_missing("mongodump") or "is complete" in mongo.must("n1", f"backup {mongo.path} --here --to {mongo.run.directory}/saved")
     write_pem(ca, issue("ca", 3))
     assert f"the certificate ca of {ca} expires on" in mongo.cli("n1", "status mongo --format json").out

@@ -70,7 +70,7 @@ def test_a_group_that_loses_its_majority_raises_the_alerts(redis):
     firing(
         page_with("leader.* 1", "members_healthy.* 3", "listener_closed.*main.* 0", "warnings.*redis.* 0", "warnings.*haproxy.* 0"), folder
     )
-    redis.must("n1", f"redis backup --to {folder}")
+    redis.must("n1", f"backup {redis.path} --here --to {folder}")
     page_with('backup_failed.*task="backup". 0')
     wait_until("n2's file", lambda: any(re.search("^osvc_ha_leader.* 0$", one.read_text(), re.M) for one in folder.glob("*.prom")), 60)
     second.terminate(30)

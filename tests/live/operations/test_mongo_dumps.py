@@ -98,5 +98,5 @@ def test_a_dump_restores_whatever_the_application_did(mongo):
         before = content(client)
         for database in ("a", "shop"):
             client.drop_database(database)
-        mongo.must("n1", "mongo restore --yes", file)
+        mongo.must("n1", f"restore {mongo.path} --yes", file)
         assert not application.deeds and content(client) == before

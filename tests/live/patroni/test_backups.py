@@ -38,7 +38,7 @@ def test_a_backup_and_its_wal_are_restored(lab, repository):
     later = lab.sql("n1", f"UPDATE late SET n = 8; {NOW}")
     lab.sql("n1", "DROP TABLE late")
     lab.stop("n1")
-    assert "never overwritten" in lab.cli("n1", "patroni restore --yes").err
+    assert "never overwritten" in lab.cli("n1", f"restore {lab.path} --yes").err
     for time, value in ((early, "7"), (later, "8")):
         shutil.rmtree(lab.data("n1"))
         assert "follows timeline 1 " in lab.must("n1", f"restore {lab.path} --yes --time", time)
@@ -46,15 +46,16 @@ def test_a_backup_and_its_wal_are_restored(lab, repository):
         assert lab.sql("n1", "TABLE late; UPDATE late SET n = n + 10") == value
         archive(lab, "n1")
         lab.stop("n1")
-    assert "follows timeline 2 " in lab.must("n1", "patroni restore --timeline 2 --set", f"directory={lab.run.directory}/empty")
+    lab.give("patroni", "n1", directory=lab.run.directory / "empty")
+    assert "follows timeline 2 " in lab.must("n1", f"restore {lab.path} --timeline 2")
 
     lab.others["demo/svc/trial"] = {"scope": ["n2"], "instances": {"n2": {"avail": "up"}}}
     lab.publish()
     lab.give("patroni", "n2", path="demo/svc/trial", stanza="demo.pg")
-    assert re.search("belongs to demo/svc/pg .* add --from demo.pg", lab.cli("n2", "patroni restore --yes").err)
-    assert "nothing was changed" in lab.must("n2", "patroni restore --take-over")
+    assert re.search("belongs to demo/svc/pg .* add --from demo.pg", lab.cli("n2", "restore demo/svc/trial --yes").err)
+    assert "nothing was changed" in lab.must("n2", "restore demo/svc/trial --take-over")
     lab.give("patroni", "n2", stanza="trial")
-    lab.must("n2", "patroni restore --yes --from demo.pg")
+    lab.must("n2", "restore demo/svc/trial --yes --from demo.pg")
     original = {file: file.stat().st_mtime_ns for file in repository.glob("*/demo.pg/**/*")}
     last = max(repository.glob("archive/demo.pg/*/*/*.lz4"))
     last.chmod(0)
@@ -88,7 +89,8 @@ def test_a_gap_after_a_failover_is_a_warning_until_the_next_backup(lab, reposito
 
     lab.others["demo/svc/trial"] = {"scope": [old], "instances": {}}
     lab.publish()
-    trial = f"patroni restore --from demo.pg --set path=demo/svc/trial --set directory={lab.run.directory}/trial"
+    lab.give("patroni", old, path="demo/svc/trial", directory=lab.run.directory / "trial")
+    trial = "restore demo/svc/trial --from demo.pg"
     assert "has a gap at 00000001" in lab.cli(old, trial).err
     assert "later commits are lost" in lab.must(old, trial, "--accept-gap")
 

@@ -28,9 +28,9 @@ def test_etcd_keeps_its_keys_when_members_lose_their_data(lab):
     assert "kept" in lab.etcdctl("n1", "get", "key")
     after = set(lab.etcdctl("n1", "member", "list").splitlines())
     assert len(after) == 3 and not any("@n1" in line for line in before & after)
-    assert lab.cli("n2", "etcd restore --yes").code == 4
+    assert lab.cli("n2", f"restore {ETCD} --yes").code == 4
     for node in lab.nodes:
-        lab.must(node, "etcd backup --to", lab.run.directory)
+        lab.must(node, f"backup {ETCD} --here --to", lab.run.directory)
     assert "restores: 1 keys" in lab.must("n1", f"backup {ETCD} --verify --to", lab.run.directory, lab.via())
 
     lab.finish([lab.driver(node, "etcd", "stop") for node in lab.nodes])
@@ -38,7 +38,7 @@ def test_etcd_keeps_its_keys_when_members_lose_their_data(lab):
     lab.publish()
     shutil.rmtree(lab.directory("n1") / "etcd/data")
     assert "no member leads" in lab.cli("n1", "apply etcd start --set ready_timeout=1").err
-    assert "nothing was changed" in lab.must("n2", "etcd restore", next(lab.run.directory.glob("demo.etcd-*.db")))
+    assert "nothing was changed" in lab.must("n2", f"restore {ETCD}", next(lab.run.directory.glob("demo.etcd-*.db")))
     lab.must("n2", f"restore {ETCD} --yes")
     lab.must("n2", "apply etcd start")
     assert "kept" in lab.etcdctl("n2", "get", "key")
@@ -49,7 +49,7 @@ def test_etcd_keeps_its_keys_when_members_lose_their_data(lab):
 def test_e1_old_data_does_not_lead(lab):
     """The replica that missed a commit is not promoted. etcd is not restored beside it, and afterwards it waits for the newer data."""
     new, old = lab.begin("n1", "n2")
-    lab.must("n1", "etcd backup --to", lab.run.directory)
+    lab.must("n1", f"backup {ETCD} --here --to", lab.run.directory)
     lab.stop(old)
     lab.sql(new, "CREATE TABLE late AS SELECT 7")
     lab.stop(new)
@@ -59,7 +59,7 @@ def test_e1_old_data_does_not_lead(lab):
     lab.must("n1", "apply etcd stop")
     lab.others[ETCD]["instances"] = {}
     lab.publish()
-    restore = "etcd restore --yes", next(lab.run.directory.glob("demo.etcd-*.db"))
+    restore = f"restore {ETCD} --yes", next(lab.run.directory.glob("demo.etcd-*.db"))
     assert f"runs on {old}, and a replica that is behind could become its leader; stop {lab.path}" in lab.cli("n1", *restore).err
     lab.stop(old)
     assert "/service/demo.pg/ are left out" in lab.must("n1", *restore)

@@ -41,7 +41,8 @@ def test_with_tls_nothing_is_plain_and_a_renewal_is_taken(lab):
 
 def test_postgresql_15_becomes_17_from_the_last_leaders_data(lab):
     """The leader before it is refused. Settings stay, those of a person in etcd too, and so does the old data."""
-    newer, command = other_version("postgresql-17"), f"patroni upgrade --from {find_programs()}"
+    newer = other_version("postgresql-17")
+    command = f"upgrade {lab.path} --here --from {find_programs()}"
     first, last = lab.begin("n1", "n2")
     lab.patronictl(first, "edit-config", "--force", "--pg", "work_mem=7MB")
     lab.stop(first)
@@ -52,7 +53,7 @@ def test_postgresql_15_becomes_17_from_the_last_leaders_data(lab):
     lab.stop(last)
     assert f"run this on {last} first" in lab.cli(first, command, "--yes").err
     assert "nothing was changed" in lab.must(last, command)
-    assert f"{last}: pg_upgrade" in lab.must(first, command.replace("patroni upgrade", f"upgrade {lab.path}"), "--yes", lab.via())
+    assert f"{last}: pg_upgrade" in lab.must(first, command.replace(" --here", ""), "--yes", lab.via())
     assert "has version 17" in lab.cli(last, command, "--yes").err
     lab.start(*lab.nodes)
     lab.stop(last)
@@ -70,7 +71,7 @@ def test_a_failed_upgrade_names_its_cause_and_the_old_version_serves_again(lab):
     lab.sql(lab.await_master(), f"CREATE TABLE orders AS SELECT 7; {unknown}")
     lab.stop("n1")
     lab.give("patroni", programs=newer)
-    said = lab.cli("n1", f"patroni upgrade --from {find_programs()} --yes").err
+    said = lab.cli("n1", f"upgrade {lab.path} --here --from {find_programs()} --yes").err
     assert 'unrecognized parameter "later"' in said and "newest minor release" in said
     lab.give("patroni", programs=find_programs())
     lab.start("n1")

@@ -68,7 +68,7 @@ def test_a_member_reaches_only_its_own_keys(lab):
     lab.finish([lab.driver(node, "etcd", "stop") for node in lab.nodes])
     lab.others[ETCD]["instances"] = {}
     lab.publish()
-    assert "Patroni's keys below /service/demo.pg/ are left out" in lab.must("n1", "etcd restore --yes")
+    assert "Patroni's keys below /service/demo.pg/ are left out" in lab.must("n1", f"restore {ETCD} --yes")
     lab.password_file.write_text("another password of at least 32 characters")
     lab.start_etcd("n1")
     assert "theirs" in ask_as_root(lab, "get", OTHER)

@@ -107,7 +107,8 @@ class Operated(Lab):
         """dies_at: the step before which the command is killed on its way to n2."""
         guard = f"sh -c 'case $0$* in */n2/*step?{dies_at}) kill -9 $PPID;; *) exec $0 $*;; esac' "
         new = self.write("new", password, 0o600)
-        return self.cli("n1", f"{self.system} rotate-{what} {self.path} --yes --new {new}", self.via().replace("=", f"={guard}"), *more)
+        verb = "rotate-password" if what == "password" else "mongo rotate-keyfile"
+        return self.cli("n1", f"{verb} {self.path} --yes --new {new}", self.via().replace("=", f"={guard}"), *more)
 
     def rotate_interrupted(self, password, *steps):
         for step in (*steps, "never"):

@@ -137,7 +137,7 @@ def test_an_invalidated_copy_waits_for_its_source_only_so_long(osvc_ha: Command,
     dies = f"invalidate) rm {tmp_path}/state; ln -s {SAMPLES}/connecting_inconsistent {tmp_path}/state ;;"
     program = tmp_path / "bin" / "drbdadm"
     program.write_text(program.read_text().replace("case $1 in", f"case $1 in\n{dies}"))
-    done = osvc_ha("drbd", "invalidate", "r0", "--yes", "--patience", "0.5")
+    done = osvc_ha("drbd", "invalidate", "r0", "--yes", "--within", "0.5")
     assert done.code == 6 and "n1, which has the only copy of r0, was lost during the resync" in done.err
 
 

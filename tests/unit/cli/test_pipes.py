@@ -66,10 +66,9 @@ def test_a_command_that_looks_again_keeps_the_snapshot_of_a_pipe(pipe, document,
     assert filed.read().name == "renamed"
 
 
-@pytest.mark.parametrize("system", ["redis", "mongo", "etcd"])
-def test_a_backup_from_a_pipe_is_refused(osvc_ha, pipe, snapshot, system: str) -> None:
+def test_a_backup_from_a_pipe_is_refused(osvc_ha, pipe, snapshot) -> None:
     """The check of the file would consume its beginning."""
-    done = osvc_ha(system, "restore", pipe("REDIS0011"), "--snapshot", snapshot())
+    done = osvc_ha("restore", "prod/svc/redis", pipe("REDIS0011"), "--snapshot", snapshot())
     assert done.code == 2
     assert "is a pipe, and this command reads it more than once; save it to a file" in done.err
 

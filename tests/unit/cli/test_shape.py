@@ -1,8 +1,7 @@
-"""Every command spells the same things alike, and everything that a release accepted is still accepted."""
+"""Every command spells the same things alike."""
 
 import json
 import re
-import subprocess
 import sys
 
 import click
@@ -13,11 +12,10 @@ from click.testing import CliRunner
 from osvc_ha.cli.tree import group
 from osvc_ha.plugins.terminal import shape
 from osvc_ha.systems.drbd.commands.reaching import reaching
-from tests.support.inputs.released import RELEASES, unpack
 
 VERBS = ("switchover", "restart", "backup", "restore", "recover", "rotate-password", "upgrade", "drill", "timeline", "password")
 HARMLESS = {"backup", "timeline", "password"}
-# Other words for --dry-run, --yes, --within, --via, --format and --service.
+# Other words for --dry-run, --yes, --within, --via and --format.
 SYNONYMS = {
     "--check",
     "--preview",
@@ -30,25 +28,10 @@ SYNONYMS = {
     "--remote",
     "--ssh",
     "--json",
-    "--path",
 }
 # Their output is a file for another program. The node process prints no result, and each follower's log has its own format.
 # The output of `exec` is its command's.
 NO_JSON = {"completion", "man", "node", "exec"}
-# Prints the commands of the package in the current directory, with their options.
-WALK = """
-import click, json
-try:
-    from osvc_ha.cli import group
-except ImportError:
-    from osvc_ha.cli.tree import group
-def walk(command, path):
-    if not isinstance(command, click.Group):
-        return [(path, [word for option in command.params for word in option.opts if word[0] == "-"])]
-    context = click.Context(command)
-    return [row for name in command.list_commands(context) for row in walk(command.get_command(context, name), [*path, name])]
-print(json.dumps(walk(group, [])))
-"""
 
 
 def shown(command=group, path=()):
@@ -86,27 +69,11 @@ def test_a_command_of_another_shape_is_found():
     assert list(faults("redis restore", command)) == ["a verb stands behind a system", "lacks --dry-run", "lacks --format", "has --seconds"]
 
 
-def test_help_hides_handlers_and_former_spellings():
+def test_help_hides_handlers():
     """They still run."""
-    pages = "".join(CliRunner().invoke(group, [*words, "--help"]).output for words in ([], ["drbd"], ["mongo"], ["restart"]))
-    assert [word for word in ("thaw", "fence-peer", "witness", "finish-upgrade", "--seconds", "  redis ") if word in pages] == []
+    pages = "".join(CliRunner().invoke(group, [*words, "--help"]).output for words in ([], ["drbd"]))
+    assert [word for word in ("thaw", "fence-peer", "witness") if word in pages] == []
     assert "Maintain a service:" in pages
-
-
-@pytest.mark.parametrize("release", RELEASES)
-def test_every_command_and_option_of_a_release_is_accepted(release, tmp_path):
-    """Scripts that were written for it need no change."""
-    unpack("osvc_ha", tmp_path, release)
-    rows = json.loads(subprocess.check_output([sys.executable, "-c", WALK], cwd=tmp_path))
-    assert len(rows) > 20
-    for path, options in rows:
-        command = group
-        for name in path:
-            command = command.get_command(None, name)
-        assert command, path
-        for option in options:
-            with pytest.raises(click.NoSuchOption, match="--the-end"):
-                command.make_context("osvc-ha", [option, "1", "--the-end"])
 
 
 @pytest.mark.parametrize(("words", "done"), [("", False), ("--yes", True), ("--yes --dry-run", False)])

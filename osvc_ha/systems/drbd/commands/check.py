@@ -21,15 +21,7 @@ EVERY = 0.2
 
 @click.command()
 @click.argument("res")
-@click.option(
-    "--within",
-    "--wait",
-    "wait",
-    cls=shape.Renamed,
-    default=10.0,
-    show_default=True,
-    help="Seconds to wait for peers that may still connect.",
-)
+@click.option("--within", "wait", default=10.0, show_default=True, help="Seconds to wait for peers that may still connect.")
 @click.option("--fencing", type=click.Choice(["auto", "off"]), default="auto", help="off: neither fencing nor quorum is asked for.")
 @click.option("--config-dir", default="/etc/drbd.d", show_default=True, help="Where the .res files are.")
 @shape.output_as_lines

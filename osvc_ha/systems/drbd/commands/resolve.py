@@ -29,9 +29,7 @@ from .reaching import reaching
 @click.option("--keep", required=True, metavar="NODE", help="The node whose copy stays.")
 @click.option("--save", default="", metavar="DIR", help="First save this node's copy there: a sparse image for each volume.")
 @click.option("--peer-gi", multiple=True, metavar="WORDS", help="What `drbdadm get-gi` prints on NODE, if it cannot be asked from here.")
-@click.option(
-    "--within", "--patience", "patience", cls=shape.Renamed, default=30.0, show_default=True, help="Seconds to wait for NODE to connect."
-)
+@click.option("--within", "patience", default=30.0, show_default=True, help="Seconds to wait for NODE to connect.")
 @confirmed
 @reaching
 @shape.output_as_lines

@@ -62,15 +62,7 @@ def _verified(config: Config, local: str, tell: Tell, host: Host) -> Actual:
 
 @click.command()
 @click.argument("res")
-@click.option(
-    "--within",
-    "--patience",
-    "patience",
-    cls=shape.Renamed,
-    default=30.0,
-    show_default=True,
-    help="Seconds to wait for the peer when it is lost meanwhile.",
-)
+@click.option("--within", "patience", default=30.0, show_default=True, help="Seconds to wait for the peer when it is lost meanwhile.")
 @confirmed
 @shape.output_as_lines
 def invalidate(res: str, patience: float, yes: bool, dry_run: bool) -> None:

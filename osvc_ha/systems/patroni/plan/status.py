@@ -93,7 +93,7 @@ def _of_archive(actual: Actual, desired: Desired) -> Iterator[str]:
     if checked.gap and desired.scheduled:
         yield f"{checked.gap}; the follower takes a new base backup, and logs it in {config.file(BACKUP_LOG)}"
     elif checked.gap:
-        yield f"{checked.gap}; take a new base backup on {desired.local}: `osvc-ha patroni backup --service {config.path}`"
+        yield f"{checked.gap}; take a new base backup on {desired.local}: `osvc-ha backup {config.path} --here`"
 
 
 def facts(actual: Actual, desired: Desired) -> Facts:

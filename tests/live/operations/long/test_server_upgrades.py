@@ -39,11 +39,11 @@ def test_mongodb_7_becomes_8_and_no_write_is_lost(mongo):
     mongo.give("mongo", "n3", mongod=find_mongod())
     mongo.start(*mongo.nodes)
     mongo.await_whole()
-    assert "runs 7.0" in mongo.cli("n1", "mongo finish-upgrade --yes").err
+    assert "runs 7.0" in mongo.cli("n1", f"upgrade {mongo.path} --finish --yes").err
     mongo.give("mongo", mongod=find_mongod())
     client = mongo.client("writer", 20)
     [ledger] = run_under([client], lambda: mongo.must("n2", f"upgrade {mongo.path} --yes", mongo.via()))
-    assert "from 7.0 to 8.0" in mongo.must("n2", "mongo finish-upgrade")
+    assert "from 7.0 to 8.0" in mongo.must("n2", f"upgrade {mongo.path} --finish")
     mongo.must("n2", f"upgrade {mongo.path} --finish --yes")
     with pymongo.MongoClient(mongo.uri) as admin:
         assert admin.admin.command("getParameter", featureCompatibilityVersion=1)["featureCompatibilityVersion"] == {"version": "8.0"}
