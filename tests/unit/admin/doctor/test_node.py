@@ -125,7 +125,7 @@ def test_podman_counts_where_it_is_used() -> None:
 
 def test_both_agents_tell_which_arbitrators_have_a_vote() -> None:
     """Which the configuration does not: 2.1 leaves out one without a secret."""
-    samples = TREE / "tests" / "cluster" / "samples"
+    samples = TREE / "tests/unit/cluster/samples"
     old, new = (json.loads((samples / name).read_text()) for name in ("v2_failover.json", "opensvc3/settled.json"))
     old["monitor"]["nodes"]["n1"]["arbitrators"] = {"arbitrator#a": {"name": "x", "status": "down"}}
     cluster = cluster_of({})
