@@ -58,7 +58,7 @@ class Memory(NamedTuple):
             if unquote(name) not in (services or ()):
                 self.host.remove_tree(DIRECTORY / name)
         try:
-            self.host.replace(self._file, json.dumps(dict(given), indent=1, sort_keys=True), 0o600, 0o700)
+            self.host.replace(self._keywords_file, json.dumps(dict(given), indent=1, sort_keys=True), 0o600, 0o700)
         except ApplyError as error:
             LOG.debug("%s", error)
 
@@ -70,13 +70,13 @@ class Memory(NamedTuple):
         self.host.remove_directory(self.folder)
 
     @property
-    def _file(self) -> Path:
+    def _keywords_file(self) -> Path:
         return self.folder / f"{self.system.name}@{quote(self.rid, safe='')}.json"
 
     def read(self) -> Optional[Dict[str, str]]:
         """Return the remembered keywords; None without valid ones."""
         try:
-            found = json.loads(self.host.read(self._file) or "null")
+            found = json.loads(self.host.read(self._keywords_file) or "null")
         except (ObserveError, ValueError):
             return None
         if not isinstance(found, dict):

@@ -53,7 +53,7 @@ class LastStart(NamedTuple):
         """Return why it has failed; "" if it has not."""
         return self._text().partition("\n")[2]
 
-    def is_of_this_action(self) -> bool:
+    def has_ended_in_this_action(self) -> bool:
         """Has it ended well, in the same process of the agent that runs this command?"""
         return self._text() == f"{self._caller()}\n"
 

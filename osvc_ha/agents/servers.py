@@ -59,8 +59,8 @@ def _name(service: str, rid: str, found: Iterable[Tuple[int, str]], host: Host) 
     try:
         if not text:
             forget(service, rid, host)
-        elif host.read(_file(service, rid)) != text:
-            host.replace(_file(service, rid), text, 0o600, 0o700)
+        elif host.read(_locate_record(service, rid)) != text:
+            host.replace(_locate_record(service, rid), text, 0o600, 0o700)
     except (ApplyError, ObserveError) as error:
         LOG.debug("%s", error)
 
@@ -69,7 +69,7 @@ def forget(service: str, rid: str, host: Host) -> None:
     """Name none: the resource is being stopped, or has no process. A file that stays must not keep a server from being stopped."""
     if rid:
         with contextlib.suppress(ApplyError):
-            host.remove(_file(service, rid))
+            host.remove(_locate_record(service, rid))
 
 
 def forget_service(service: str, host: Host) -> None:
@@ -90,5 +90,5 @@ def named(host: Host) -> Tuple[Server, ...]:
     return tuple(found)
 
 
-def _file(service: str, rid: str) -> Path:
+def _locate_record(service: str, rid: str) -> Path:
     return DIRECTORY / f"{quote(service, safe='')}@{quote(rid, safe='')}"

@@ -41,7 +41,7 @@ def pass_log_on(emit: Emit) -> None:
     logging.getLogger("osvc_ha").addHandler(LogEvents(emit))
 
 
-def serve(system: str, word: str, request: Mapping[str, Any], read: Callable[[], Cluster], host: Host, emit: Emit) -> None:
+def answer_request(system: str, word: str, request: Mapping[str, Any], read: Callable[[], Cluster], host: Host, emit: Emit) -> None:
     """Do one verb. Every error becomes one sentence without secrets."""
     try:
         resource = Resource(load_system(system), request["keywords"], request["path"], read, host, request["rid"])

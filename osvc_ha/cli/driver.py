@@ -136,7 +136,7 @@ def serve_agent_2(system_name: str, word: str) -> int:
     late = f"{system_name} {word}: timed out after {QUESTION_SECONDS:g} s"
     try:
         with nullcontext() if word in {verb.value for verb in Verb} else alarm(QUESTION_SECONDS, late, ApplyError.exit_code):
-            v2_program.serve(system_name, word, request, _reader(None, "", host), host, emit)
+            v2_program.answer_request(system_name, word, request, _reader(None, "", host), host, emit)
     except TooLate:
         emit({"error": late})
     except KeyboardInterrupt:
@@ -190,5 +190,5 @@ def _report_status(resource: Resource, warnings: tuple[str, ...], printer: Print
     for sentence in (*warnings, *health.lines):
         printer.print_error(v3.line(sentence, environ))
     # Agent 3 calls a start failed unless it ends as up. A START that has ended well has done its part, and the warnings say what is left.
-    started = health.status is Status.WARN and "OPENSVC_RID" in environ and resource.last_start.is_of_this_action()
+    started = health.status is Status.WARN and "OPENSVC_RID" in environ and resource.last_start.has_ended_in_this_action()
     return v3.EXIT[Status.UP if started else health.status]

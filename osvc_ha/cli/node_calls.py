@@ -123,7 +123,7 @@ def _plan_for_agent_2(call: Call, feed: NodeFeed, turns: Locks) -> Task:
         handler = v2_program.LogEvents(emit)
         handler.setLevel(logging.WARNING)
         with logging_to([] if word == "status" else [handler]), _taking_turn(word, request["path"], turns, host):
-            v2_program.serve(system, word, request, _choose_reader(word, request["path"], feed, host), host, emit)
+            v2_program.answer_request(system, word, request, _choose_reader(word, request["path"], feed, host), host, emit)
         return 0
 
     return Task(run, seconds, driver.GRACE, lambda output: send_event({"error": f"{system} {word}: timed out after {seconds:g} s"}, output))

@@ -20,7 +20,7 @@ from osvc_ha.host import Host
 from osvc_ha.planner.errors import ObserveError
 from osvc_ha.planner.measures import spoken
 from osvc_ha.planner.registry import find_systems, load_part
-from osvc_ha.plugins.sentinel.authority import View, named
+from osvc_ha.plugins.sentinel.authority import View, find_named_master
 from osvc_ha.plugins.terminal import listing
 
 # The age of the agent's statuses: when each node last evaluated its instances.
@@ -98,7 +98,7 @@ def group_rows(cluster: Cluster, evaluated: Evaluated, credentials: Path, host: 
 def _group_row(name: str, view: View) -> dict[str, Any]:
     return {
         "group": name,
-        "master": named(view),
+        "master": find_named_master(view),
         "servers": {claim.node: claim.role or "silent" for claim in view.claims},
         "sentinels": {vote.sentinel: (vote.master or "nobody") if vote.answered else "silent" for vote in view.votes},
     }

@@ -108,7 +108,7 @@ def command(
         return document, _with_systems(document, systems, cluster, host) or (ObserveError.exit_code if unknown else 0)
 
     def text(document: dict[str, Any]) -> str:
-        return listing.render_page(lambda console: page.fill_page(console, document, _taken(reader.taken, host)))
+        return listing.render_page(lambda console: page.fill_page(console, document, _describe_snapshot_time(reader.taken, host)))
 
     if watch:
         shape.watch_page(lambda: look()[0], text, form)
@@ -231,7 +231,7 @@ def _health(system: System[Any, Any, Any], config: Any, cluster: Cluster, host: 
 
 
 @lru_cache(maxsize=1)
-def _taken(taken: str, host: Host) -> str:
+def _describe_snapshot_time(taken: str, host: Host) -> str:
     """Return the time and age of a snapshot; "" without a time.
 
     Computed once for each snapshot, or --watch would print a page every second.

@@ -117,10 +117,10 @@ def networks(text: str) -> Tuple[str, ...]:
 
 def places(text: str) -> Tuple[str, ...]:
     """Return where to listen: IP addresses, and names of node labels that hold one."""
-    return words(text, _place)
+    return words(text, _parse_place)
 
 
-def _place(word: str) -> str:
+def _parse_place(word: str) -> str:
     if is_address(word):
         if is_unspecified(word):
             raise ConfigError("is every address; name the right ones, or remove the label")
@@ -171,7 +171,7 @@ SHORTEST_TTL = 5
 LONGEST_TTL = 86400
 
 
-def names(text: str) -> Tuple[str, ...]:
+def parse_names(text: str) -> Tuple[str, ...]:
     """Parse DNS names, with commas or spaces between them."""
     return words(text, str)
 
@@ -190,4 +190,4 @@ def ttl(text: str) -> int:
     return int(text)
 
 
-DNS_OPTIONS: Mapping[str, Callable[[str], Any]] = MappingProxyType({"name": names, "target": target, "ttl": ttl, "proxied": truth})
+DNS_OPTIONS: Mapping[str, Callable[[str], Any]] = MappingProxyType({"name": parse_names, "target": target, "ttl": ttl, "proxied": truth})

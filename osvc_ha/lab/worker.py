@@ -14,23 +14,23 @@ from dataclasses import dataclass
 from typing import Optional, Protocol, Tuple, Type
 
 from osvc_ha.admin.drill.ledger import Op, Outcome
-from osvc_ha.plugins.drills import Store
+from osvc_ha.plugins.drills import DrillClient
 
 
 @dataclass
 class Worker:
-    """Writes numbers to a Store.
+    """Writes numbers to a DrillClient.
 
     judge: (one of the errors, whether there was a connection) -> the outcome, and whether the write may have been done.
     persistent: keep the connection after a success. recovers: keep it after an error too, because the library connects again.
     """
 
-    connect: Callable[[], Store]
+    connect: Callable[[], DrillClient]
     errors: Tuple[Type[Exception], ...]
     judge: Callable[[Exception, bool], Tuple[Outcome, bool]]
     persistent: bool = True
     recovers: bool = False
-    _store: Optional[Store] = None
+    _store: Optional[DrillClient] = None
 
     def operate(self, number: int) -> Op:
         """Do one operation. Its time includes connecting."""

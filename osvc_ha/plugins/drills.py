@@ -19,7 +19,7 @@ Entry = Tuple[float, str, str]
 STARTED = "started"
 
 
-class Store(Protocol):
+class DrillClient(Protocol):
     """A client of a listener, for one thread. After an error it is closed, and another is made."""
 
     def prepare(self) -> None:
@@ -45,7 +45,7 @@ class Drill(NamedTuple):
     log: config -> the log that tells of elections. stages: a pattern in its lines -> the stage. parse: such a line -> time and text.
     """
 
-    store: Callable[[Any, str, int, float, Host], Store]
+    store: Callable[[Any, str, int, float, Host], DrillClient]
     errors: Tuple[Type[Exception], ...]
     log: Callable[[Any], Path]
     stages: Mapping[str, str]

@@ -10,7 +10,7 @@ from typing import List, Optional
 
 from osvc_ha.admin.drill.ledger import Ledger, Op, Outcome
 from osvc_ha.planner.errors import ApplyError, HaError, UnsafePlan
-from osvc_ha.plugins.drills import LONG, SHORT, Store
+from osvc_ha.plugins.drills import LONG, SHORT, DrillClient
 from osvc_ha.plugins.holder import start_holder
 from osvc_ha.plugins.target import Target
 
@@ -51,15 +51,15 @@ class Traffic:
         """Has the last operation of each succeeded, and begun after that time?"""
         return all(ops and ops[-1].ok and ops[-1].at >= since for _, ops in self._jobs)
 
-    def _write(self, store: Store, number: int) -> None:
+    def _write(self, store: DrillClient, number: int) -> None:
         store.write(number)
         self._acknowledged = number
 
-    def _read(self, store: Store, number: int) -> None:
+    def _read(self, store: DrillClient, number: int) -> None:
         due = self._acknowledged
         self.stale += max(store.newest(1), default=0) < due
 
-    def _work(self, operate: Callable[[Store, int], None], ops: List[Op]) -> None:
+    def _work(self, operate: Callable[[DrillClient, int], None], ops: List[Op]) -> None:
         while not self._ended.wait(self._pause):
             began = time.monotonic()
             try:

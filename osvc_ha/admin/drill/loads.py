@@ -10,7 +10,7 @@ from typing import NamedTuple, TextIO, Tuple, Type
 
 from osvc_ha.planner.errors import ApplyError, ConfigError, HaError
 from osvc_ha.planner.values import joined
-from osvc_ha.plugins.drills import LONG, SCRATCH, Store, load_drill
+from osvc_ha.plugins.drills import LONG, SCRATCH, DrillClient, load_drill
 from osvc_ha.plugins.holder import Remote
 from osvc_ha.plugins.target import Endpoint, Target
 
@@ -26,12 +26,12 @@ class Load(NamedTuple):
 
     option: str
     where: str
-    open: Callable[[float], Store]
+    open: Callable[[float], DrillClient]
     errors: Tuple[Type[Exception], ...] = ()
     writes: bool = True
 
     @contextmanager
-    def opened(self, seconds: float = LONG) -> Iterator[Store]:
+    def opened(self, seconds: float = LONG) -> Iterator[DrillClient]:
         """Yield a client. HaError for whatever fails in the context."""
         try:
             with closing(self.open(seconds)) as store:
@@ -64,7 +64,7 @@ def of_page(url: str) -> Load:
 def of_volume(target: Target, mount: Path, victim: str) -> Load:
     """Return the load for a volume. It writes on a node that runs the service; on the victim only while no other does."""
 
-    def opened(seconds: float) -> Store:
+    def opened(seconds: float) -> DrillClient:
         cluster = target.read()
         nodes = [node for node in cluster.object(target.path).placed() if cluster.node(node).alive]
         if not nodes:

@@ -57,7 +57,7 @@ def parse_settings(text: str) -> Settings:
     return settings
 
 
-class Store(Protocol):
+class StoredText(Protocol):
     """Keeps one text. Both methods raise an HaError."""
 
     def read_text(self, fresh: bool = False) -> str:

@@ -23,7 +23,7 @@ from osvc_ha.node.alerts.findings import Clients, Ending, Finding, Observer, fin
 from osvc_ha.node.alerts.ledger import Ledger, Timers, Turn, add_changes, find_turn, format_ledger, list_changes, parse_ledger
 from osvc_ha.node.alerts.messages import compose_message, defuse_text
 from osvc_ha.node.alerts.sending import name_url, send_message, send_ping
-from osvc_ha.node.alerts.stored import Settings, Store, is_ledger_behind, parse_settings
+from osvc_ha.node.alerts.stored import Settings, StoredText, is_ledger_behind, parse_settings
 from osvc_ha.planner.errors import HaError
 
 LOG = logging.getLogger("osvc_ha.alerts")
@@ -49,7 +49,7 @@ AskClients = Callable[[Cluster, Host], Clients]
 class Teller:
     """Tells people the differences between findings and one ledger. is_pending: something waits to be told, sent or stored."""
 
-    def __init__(self, store: Store, host: Host) -> None:
+    def __init__(self, store: StoredText, host: Host) -> None:
         self.is_pending = False
         self._store = store
         self._host = host
@@ -116,7 +116,7 @@ class Teller:
 
 
 class Alerts:
-    """The alerts of one node. read: returns a settled reading with the agent's document. open_store: returns a sec object's Store."""
+    """The alerts of one node. read: returns a settled reading with the agent's document. open_store: returns a sec object's StoredText."""
 
     def __init__(
         self,
@@ -124,7 +124,7 @@ class Alerts:
         list_warnings: ListWarnings,
         ask_clients: AskClients,
         host: Host,
-        open_store: Optional[Callable[[str], Store]] = None,
+        open_store: Optional[Callable[[str], StoredText]] = None,
     ) -> None:
         open_store = open_store or partial(stored.SharedStore, host=host)
         self._read = read

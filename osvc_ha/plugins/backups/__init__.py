@@ -1,1 +1,1 @@
-"""Backups: what a system offers in its ``backup.py`` (kinds), their files (files), and what became of the last ones (history, verdict)."""
+"""Backups: what a system offers in its ``backup.py`` (kinds) and its ``recover.py`` (recovery), and the backups' files (files)."""

@@ -53,9 +53,9 @@ def in_files(
         to = storage.folder
         durable.make_folders(to, 0o700)
         with host.lock(to / f".{name}.lock", 1.0):
-            older = _numbered(to, name, suffix, host)
+            older = _list_numbered(to, name, suffix, host)
             file = to / f"{name}-{max(older, default=0) + 1:06}-{datetime.now(timezone.utc):{TIME}}Z.{suffix}"
-            _whole(to / f".{name}.part", file, lambda part: save(wanted, part, host))
+            _write_whole(to / f".{name}.part", file, lambda part: save(wanted, part, host))
             for number in sorted(older, reverse=True)[storage.keep - 1 :]:
                 older[number].unlink()
             done = host.run(["sh", "-c", f'{storage.command} "$1"', "sh", str(file)], SECONDS) if storage.command.strip() else None
@@ -64,14 +64,14 @@ def in_files(
         return str(file)
 
     def saved(config: Any, storage: Storage, host: Host) -> List[Saved]:
-        files = (file for _, file in sorted(_numbered(storage.folder, short_name(config.path), suffix, host).items()))
+        files = (file for _, file in sorted(_list_numbered(storage.folder, short_name(config.path), suffix, host).items()))
         return [Saved(str(path), datetime.strptime(path.stem[-16:], f"{TIME}%z").timestamp(), path.stat().st_size) for path in files]
 
     return Backup(source, take, saved, lambda config, name, folder, host: verify(config, Path(name), folder, host))
 
 
 def take_cold(system: System[Any, Any, Any], config: Any, cluster: Cluster, to: Path, host: Host) -> Path:
-    """Return the keyword `directory` of a stopped instance, as a tar file. It is not among the numbered backups, and is never removed."""
+    """Pack the keyword `directory` of a stopped instance as a tar file. It is not among the numbered backups, and is never removed."""
     folder = Path(config.directory)
     name = short_name(config.path)
     if system.failover.servers and any(system.failover.servers(system.observe(config, cluster, host))):
@@ -81,9 +81,8 @@ def take_cold(system: System[Any, Any, Any], config: Any, cluster: Cluster, to: 
         raise ConfigError(f"{folder}: is missing or empty on {cluster.local}; run this on a node that has the data")
     # A server of the node may have its log or its WAL behind a link. A container's link could lead to any file of the node.
     follows_links = getattr(config, "launch", True)
-    for entry, facts in () if follows_links else untrusted.walk_entries(folder):
-        if stat.S_ISLNK(facts.st_mode):
-            raise UnsafePlan(f"{folder}: {entry!r} is a symbolic link, which a container may have made; put its target in its place")
+    if not follows_links:
+        _refuse_links(folder)
     members = ("--dereference", folder.name) if follows_links else (f"{folder.name}/.",)
 
     def pack(part: Path) -> None:
@@ -95,18 +94,24 @@ def take_cold(system: System[Any, Any, Any], config: Any, cluster: Cluster, to: 
     durable.make_folders(to, 0o700)
     file = to / f"{name}-cold-{datetime.now(timezone.utc):{TIME}}Z.tar"
     with host.lock(to / f".{name}.lock", 1.0):
-        _whole(to / f".{name}.part", file, pack)
+        _write_whole(to / f".{name}.part", file, pack)
     return file
 
 
-def _numbered(folder: Path, name: str, suffix: str, host: Host) -> Dict[int, Path]:
-    """The backups have numbers, because after a jump of the clock their times would not say which is the oldest."""
+def _refuse_links(folder: Path) -> None:
+    for entry, facts in untrusted.walk_entries(folder):
+        if stat.S_ISLNK(facts.st_mode):
+            raise UnsafePlan(f"{folder}: {entry!r} is a symbolic link, which a container may have made; put its target in its place")
+
+
+def _list_numbered(folder: Path, name: str, suffix: str, host: Host) -> Dict[int, Path]:
+    """Map each backup's number to its file. After a jump of the clock, their times would not say which is the oldest."""
     found = (re.fullmatch(rf"{re.escape(name)}-(\d{{6,}})-\d{{8}}T\d{{6}}Z\.{suffix}", other) for other in host.names(folder))
     return {int(match[1]): folder / match[0] for match in found if match}
 
 
-def _whole(part: Path, file: Path, write: Callable[[Path], None]) -> None:
-    """The file gets its name when all of it is on disk."""
+def _write_whole(part: Path, file: Path, write: Callable[[Path], None]) -> None:
+    """Write a file, and give it its name when all of it is on disk."""
     try:
         part.unlink(missing_ok=True)
         part.touch(0o600, exist_ok=False)

@@ -32,7 +32,7 @@ class Saved(NamedTuple):
 
 
 class Backup(NamedTuple):
-    """Each function gets the system's Config first.
+    """Holds the functions for a system's backups. Each function gets the system's Config first.
 
     source: the node whose turn it is; "" when none has current data. take: on that node; returns the name. saved: those that this node can
     read, the oldest first. verify: restores the named one below an empty folder, reads all of it, and says what it holds.

@@ -49,11 +49,12 @@ def load_dialect(store: Store) -> Dialect:
 
 def read_admin_password(store: Store, host: Host) -> str:
     """Return the store's own password. The agents have a generated one also on nodes where the store does not run."""
-    generated = store.password_file in service_login.files_of(store.path)
-    kept = generated and service_login.Sec(service_login.kept_at(store.path), host).read(service_login.PASSWORD)
-    if generated and not kept:
+    if store.password_file not in service_login.files_of(store.path):
+        return read_password(store.password_file, host)
+    generated = service_login.Sec(service_login.kept_at(store.path), host).read(service_login.PASSWORD)
+    if not generated:
         raise ApplyError("it has no password yet, because it has never started")
-    return kept or read_password(store.password_file, host)
+    return generated
 
 
 def read_login(binding: Binding, host: Host) -> Optional[Login]:

@@ -28,7 +28,8 @@ def open_client(store: Store, user: str, password: str, source: str, seconds: fl
     """Yield a client at the store's listener. Its errors become ApplyError."""
     limit = int(1000 * distance.allow(seconds, 4, *(address for address, _ in store.members.values())))
     options: Any = {"socketTimeoutMS": limit, **dict.fromkeys(("connectTimeoutMS", "serverSelectionTimeoutMS"), min(limit, 30_000))}
-    options.update({"username": user, "password": password, "authSource": source} if user else {})
+    if user:
+        options.update(username=user, password=password, authSource=source)
     try:
         client: Any = MongoClient(joined(*store.at), directConnection=True, **options)
         with client:
@@ -73,7 +74,8 @@ def grant_login(access: Access, user: str, password: str, admin: str, host: Host
         roles = list(_list_roles(access))
         owners = {part.database: _read_owner(client[part.database]) for part in access.parts}
         for part in access.parts:
-            if (owner := owners[part.database]) != part.owner and (owner or client[part.database].list_collection_names()):
+            owner = owners[part.database]
+            if owner != part.owner and (owner or client[part.database].list_collection_names()):
                 raise part.taken(owner)
         if maker not in (None, access.binding.key):
             raise access.foreign(user)
@@ -101,7 +103,8 @@ def _list_roles(access: Access) -> Iterator[Dict[str, str]]:
     """Yield the user's roles. One without @DATABASE holds in each database of the binding."""
     for right in ("read" if access.binding.read_only else "readWrite", *access.binding.rights):
         role, _, named = right.partition("@")
-        for database in [named] if named else [part.database for part in access.parts]:
+        databases = [named] if named else [part.database for part in access.parts]
+        for database in databases:
             yield {"role": role, "db": database}
 
 

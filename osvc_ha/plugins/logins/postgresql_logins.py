@@ -38,7 +38,7 @@ PLAIN = "^[A-Za-z0-9_.-]+$"
 
 
 def _make_login(store: Store, user: str, password: str, database: str, host: Host) -> Login:
-    """A node whose stores all run in images needs no package of PostgreSQL."""
+    """Return a login by the node's psql, or else by the image's. A node whose stores all run in images needs no package of PostgreSQL."""
     if not store.client or shutil.which(PSQL, path=PATH):
         return Login(PSQL, user, password, database)
     engine, reference = store.client
@@ -89,12 +89,12 @@ class _Admin:
         login = _make_login(store, store.admin, self._password, database, self._host)
         return login.ask(*store.members.get(node, store.at), safe, self._host, SECONDS)
 
-    def maker_of(self, role: str) -> str | None:
+    def read_maker(self, role: str) -> str | None:
         """Return whose mark a role has; "" for a person's role, and None without the role."""
         row = self.ask(f"SELECT 1, shobj_description(oid, 'pg_authid') FROM pg_roles WHERE rolname = '{role}'")
         return row.partition(f"1|{MARK}")[2] if row else None
 
-    def database_owner(self) -> str:
+    def read_database_owner(self) -> str:
         return self.ask(f"SELECT pg_get_userbyid(datdba) FROM pg_database WHERE datname = '{self._access.database}'")
 
 
@@ -103,14 +103,14 @@ def grant_login(access: Access, user: str, password: str, admin: str, host: Host
     session = _Admin(access, admin, host)
     sessions = {part.database: _Admin(part, admin, host) for part in access.parts}
     databases = "".join(_draft_database(part, sessions[part.database]) for part in access.parts)
-    maker = session.maker_of(user)
+    maker = session.read_maker(user)
     if maker not in (None, access.binding.key):
         raise access.foreign(user)
     _refuse_lacking(access, session)
     rights = access.binding.rights
     roles = [each.acts_as for each in sessions.values()]
     for right in rights:
-        if right not in ATTRIBUTES and session.maker_of(right) is None:
+        if right not in ATTRIBUTES and session.read_maker(right) is None:
             raise access.refuse_rights(f"there is no role {right}")
     switches = (f"""ALTER ROLE "{user}" IN DATABASE "{name}" SET role = '{sessions[name].acts_as}';""" for name, _ in access.more)
     session.ask(rf"""
@@ -138,10 +138,10 @@ def _draft_role(role: str, maker: str) -> str:
 def _draft_database(access: Access, session: _Admin) -> str:
     """Return the statements that make one database and its roles. ConfigError if it is somebody else's."""
     database = access.database
-    owner = session.database_owner()
+    owner = session.read_database_owner()
     if owner not in ("", session.writer):
         raise access.taken("")
-    makers = {role: session.maker_of(role) for role in (session.writer, session.reader)}
+    makers = {role: session.read_maker(role) for role in (session.writer, session.reader)}
     for role, maker in makers.items():
         if maker not in (None, access.owner):
             raise access.taken(maker) if maker else access.foreign(role)
@@ -198,7 +198,10 @@ def _prepare_database(access: Access, session: _Admin) -> None:
 
 
 def _refuse_lacking(access: Access, session: _Admin) -> None:
-    """A replica copies an extension's objects without its files, and would fail only after a failover."""
+    """Raise ConfigError if a member lacks an extension.
+
+    A replica copies an extension's objects without its files, and would fail only after a failover.
+    """
     if not access.binding.extensions:
         return
     for node in access.store.members:
@@ -221,7 +224,7 @@ def _hash_password(password: str, salt: bytes = b"") -> str:
 def revoke_login(access: Access, user: str, admin: str, host: Host) -> None:
     """Remove a login. What it has made after RESET ROLE passes to the owner."""
     session = _Admin(access, admin, host)
-    if session.maker_of(user) == access.binding.key:
+    if session.read_maker(user) == access.binding.key:
         # Also the databases that the binding had earlier, and those that the application has made.
         used = session.ask(f"""
             BEGIN; {_draft_withdrawal(user, session)} ALTER ROLE "{user}" NOLOGIN; COMMIT;
@@ -239,7 +242,7 @@ def revoke_login(access: Access, user: str, admin: str, host: Host) -> None:
 def drop_database(access: Access, admin: str, host: Host) -> None:
     """Drop the database and its roles. Databases that the application has made itself stay, and so do the roles then."""
     session = _Admin(access, admin, host)
-    if session.maker_of(session.writer) == access.owner and session.database_owner() in ("", session.writer):
+    if session.read_maker(session.writer) == access.owner and session.read_database_owner() in ("", session.writer):
         session.ask(f'DROP DATABASE IF EXISTS "{access.database}" (FORCE)')
         if not session.ask(f"SELECT 1 FROM pg_database WHERE pg_get_userbyid(datdba) IN ('{session.reader}', '{session.writer}')"):
             session.ask(f'DROP ROLE IF EXISTS "{session.reader}", "{session.writer}"')

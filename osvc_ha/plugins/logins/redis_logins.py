@@ -57,8 +57,9 @@ def grant_login(access: Access, user: str, password: str, admin: str, host: Host
             raise ConfigError(
                 f"{access.binding.label}: {access.store.path} has the numbers 1 to {count - 1}, and no database {part.database}"
             )
-        for owner in _list_rivals(part, master):
-            raise part.taken(owner)
+        rival = next(_list_rivals(part, master), None)
+        if rival is not None:
+            raise part.taken(rival)
     _check_rights(access, master)
     rules = _list_rules(access, "\nredis_version:6." in call(master, SECONDS, "INFO", "server"))
     for part in access.parts:
@@ -128,7 +129,7 @@ def _list_marks(master: Peer) -> Iterator[Tuple[str, str, str]]:
 
 
 def _list_rivals(access: Access, master: Peer) -> Iterator[str]:
-    """A binding without a number has all databases."""
+    """Yield the other owners of a binding's database. A binding without a number has all databases."""
     for _, database, owner in _list_marks(master):
         if owner != access.owner and (database == access.database or "" in (database, access.database)):
             yield owner

@@ -1,4 +1,4 @@
-"""Who may take writes now: ``authority``. Pure.
+"""Who may take writes now: ``find_grant``. Pure.
 
 HAProxy's own checks decide this by themselves: the node says role:master, and a majority of the Sentinels names it. A grant only makes
 HAProxy faster, so it must never go further than what the Sentinels cannot take back any more. For a grant the node must say ROLE master,
@@ -33,7 +33,7 @@ and one of these must hold:
     failover up only if it cannot read that INFO for failover-timeout. If it dies within that second, the next failover begins anew. It may
     choose another replica, which has copied this node's writes until then.
 
-When two nodes qualify, the answers are from different moments, and there is no grant. The epoch is read before the name (``questions``
+When two nodes qualify, the answers are from different moments, and there is no grant. The epoch is read before the name (``list_questions``
 in groups.py). So after a switch in between, the new name comes with the old epoch, which (b) refuses, and never the other way round.
 """
 
@@ -86,9 +86,10 @@ class Grant:
     revoked: Tuple[str, ...] = ()
 
 
-def authority(view: View) -> Optional[Grant]:
+def find_grant(view: View) -> Optional[Grant]:
     """Return the one node that may take writes, or None when that is not certain. The module's text has the rules."""
-    entitled = {claim.node: why for claim in view.claims if claim.role == "master" for why in (_entitled(claim.node, view),) if why}
+    reasons = {claim.node: _explain_entitlement(claim.node, view) for claim in view.claims if claim.role == "master"}
+    entitled = {node: reason for node, reason in reasons.items() if reason is not None}
     if len(entitled) != 1:
         return None
     node, reason = next(iter(entitled.items()))
@@ -97,61 +98,61 @@ def authority(view: View) -> Optional[Grant]:
     return Grant(node, reason, tuple(sorted(others)))
 
 
-def named(view: View) -> str:
+def find_named_master(view: View) -> str:
     """Return the node, or unknown address, that a majority of the configured Sentinels names, unless another is named under a higher config
     epoch; "" when there is none."""
-    counted = Counter(vote.master for vote in _answered(view) if vote.master)
+    counted = Counter(vote.master for vote in _list_answers(view) if vote.master)
     for node, count in counted.items():
-        if 2 * count > len(view.votes) and not _outranked(node, view):
+        if 2 * count > len(view.votes) and not _is_outranked(node, view):
             return node
     return ""
 
 
-def _entitled(node: str, view: View) -> str:
-    if named(view) == node and not _contested(node, view):
+def _explain_entitlement(node: str, view: View) -> Optional[str]:
+    if find_named_master(view) == node and not _is_contested(node, view):
         return f"{node} says it is the master and a majority of the Sentinels names it"
-    if _by_epoch(node, view):
+    if _wins_by_epoch(node, view):
         return f"{node} says it is the master and the elected Sentinel names it under the highest config epoch"
-    if _by_abdication(node, view):
+    if _wins_by_abdication(node, view):
         return f"{node} says it is the master and the one the Sentinels still name has become its replica"
-    if _by_succession(node, view):
+    if _wins_by_succession(node, view):
         return f"{node} is the only master, a Sentinel is replacing the one before it, and a replica follows {node} already"
-    return ""
+    return None
 
 
-def _contested(node: str, view: View) -> bool:
-    return _deposed(node, view) or any(claim.role == "master" and claim.node != node for claim in view.claims)
+def _is_contested(node: str, view: View) -> bool:
+    return _is_deposed(node, view) or any(claim.role == "master" and claim.node != node for claim in view.claims)
 
 
-def _deposed(node: str, view: View) -> bool:
-    return any(vote.deposing for vote in _answered(view) if vote.master == node)
+def _is_deposed(node: str, view: View) -> bool:
+    return any(vote.deposing for vote in _list_answers(view) if vote.master == node)
 
 
-def _answered(view: View) -> Tuple[Vote, ...]:
+def _list_answers(view: View) -> Tuple[Vote, ...]:
     return tuple(vote for vote in view.votes if vote.answered)
 
 
-def _outranked(node: str, view: View) -> bool:
-    own = max((vote.epoch for vote in _answered(view) if vote.master == node), default=-1)
-    return any(vote.epoch > own for vote in _answered(view) if vote.master and vote.master != node)
+def _is_outranked(node: str, view: View) -> bool:
+    own = max((vote.epoch for vote in _list_answers(view) if vote.master == node), default=-1)
+    return any(vote.epoch > own for vote in _list_answers(view) if vote.master and vote.master != node)
 
 
-def _by_epoch(node: str, view: View) -> bool:
-    answered = _answered(view)
-    if 2 * len(answered) <= len(view.votes) or _deposed(node, view):
+def _wins_by_epoch(node: str, view: View) -> bool:
+    answered = _list_answers(view)
+    if 2 * len(answered) <= len(view.votes) or _is_deposed(node, view):
         return False
     own = max((vote.epoch for vote in answered if vote.master == node), default=-1)
     replaced = [vote for vote in answered if vote.master not in ("", node)]
     return own >= 0 and bool(replaced) and all(vote.epoch < own for vote in answered if vote.master != node)
 
 
-def _by_abdication(node: str, view: View) -> bool:
-    before = named(view)
+def _wins_by_abdication(node: str, view: View) -> bool:
+    before = find_named_master(view)
     return bool(before) and any(claim.node == before and claim.role == "slave" and claim.follows == node for claim in view.claims)
 
 
-def _by_succession(node: str, view: View) -> bool:
-    before = named(view)
+def _wins_by_succession(node: str, view: View) -> bool:
+    before = find_named_master(view)
     alone = not any(claim.role == "master" and claim.node != node for claim in view.claims)
     followed = any(claim.role == "slave" and claim.follows == node for claim in view.claims)
-    return before not in ("", node) and _deposed(before, view) and alone and followed
+    return before not in ("", node) and _is_deposed(before, view) and alone and followed

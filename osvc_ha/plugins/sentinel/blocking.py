@@ -14,7 +14,7 @@ from osvc_ha.machine import distance
 from osvc_ha.machine.connect import connect
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.plugins.sentinel.connections import Command, Peer
-from osvc_ha.plugins.sentinel.endpoints import context
+from osvc_ha.plugins.sentinel.endpoints import load_context
 
 # Telling the server the library's name would cost each connection a round trip.
 NAMELESS = ("driver_info",) if "driver_info" in inspect.signature(redis.Redis).parameters else ("lib_name", "lib_version")
@@ -42,10 +42,10 @@ class _Connection(redis.Connection):
             return self._connect_to_file()
         plain: socket.socket = super()._connect()  # type: ignore[no-untyped-call]
         distance.note(self.peer.host, distance.of_connection(plain))
-        return context(self.peer.tls).wrap_socket(plain, server_hostname=self.peer.host) if self.peer.tls else plain
+        return load_context(self.peer.tls).wrap_socket(plain, server_hostname=self.peer.host) if self.peer.tls else plain
 
     def _connect_to_file(self) -> socket.socket:
-        """Without a port, the host is the path of a unix socket."""
+        """Connect to a unix socket. Without a port, the host is its path."""
         return connect(self.peer.host, self.socket_timeout or 0.0)
 
 
@@ -53,11 +53,14 @@ class Session:
     """A connection that has logged in. Each call raises Failure after these seconds of silence."""
 
     def __init__(self, peer: Peer, seconds: float) -> None:
-        options: Any = {"username": (peer.secret and peer.username) or None, "password": peer.secret or None, **dict.fromkeys(NAMELESS)}
+        options: Any = dict.fromkeys(NAMELESS)
+        if peer.secret:
+            options.update(username=peer.username or None, password=peer.secret)
         options.update(dict.fromkeys(("socket_timeout", "socket_connect_timeout"), distance.allow(seconds, 1, peer.host)))
         options.update(protocol=2, decode_responses=True, encoding_errors="replace")
         self._connection: Any = _Connection(peer.host, peer.port, **options)  # type: ignore[no-untyped-call]
-        self.peer = self._connection.peer = peer
+        self._connection.peer = peer
+        self.peer = peer
         try:
             self._connection.connect()  # type: ignore[no-untyped-call]
         except redis.RedisError as error:
@@ -69,9 +72,10 @@ class Session:
         try:
             self._connection.send_packed_command(self._connection.pack_commands(commands))
             sent = True
-            return [self._reply() for _ in commands]
+            return [self._read_reply() for _ in commands]
         except redis.RedisError as error:
-            raise Failure(self.peer, error, sent and not isinstance(error, (redis.AuthenticationError, redis.BusyLoadingError))) from error
+            is_refused = isinstance(error, (redis.AuthenticationError, redis.BusyLoadingError))
+            raise Failure(self.peer, error, sent and not is_refused) from error
 
     def call(self, *command: str) -> Any:
         """Return the reply to one command. A refusal raises Failure, too."""
@@ -80,7 +84,7 @@ class Session:
             raise Failure(self.peer, reply)
         return reply
 
-    def _reply(self) -> Any:
+    def _read_reply(self) -> Any:
         try:
             return self._connection.read_response()
         except redis.ResponseError as refusal:
@@ -105,4 +109,7 @@ def change_users(peer: Peer, seconds: float, *commands: Command) -> None:
     with closing(Session(peer, seconds)) as session:
         for command in commands:
             session.call(*command)
-        session.call(*(("ACL", "SAVE") if session.call("CONFIG", "GET", "aclfile")[1] else ("CONFIG", "REWRITE")))
+        if session.call("CONFIG", "GET", "aclfile")[1]:
+            session.call("ACL", "SAVE")
+        else:
+            session.call("CONFIG", "REWRITE")

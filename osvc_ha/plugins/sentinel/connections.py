@@ -20,13 +20,11 @@ from osvc_ha.machine import distance
 from osvc_ha.planner.errors import ObserveError
 from osvc_ha.planner.values import Tls, joined
 
-from .endpoints import resolve, secured, waits_to
+from .endpoints import find_pending_action, resolve, wrap_in_tls
 from .protocol import Incomplete, Refusal, Reply, encode, parse
 
 if TYPE_CHECKING:
     import ssl
-
-# One connection to a Redis server or a Sentinel, which never blocks.
 
 Command = Tuple[str, ...]
 
@@ -93,8 +91,9 @@ class Link:
         self._replies = []
         login: List[Command] = []
         # With half a round trip for jitter.
-        self._trips = 1.5 if self._socket else 4.5 if self.peer.tls else 2.5
+        self._trips = 1.5
         if self._socket is None:
+            self._trips = 4.5 if self.peer.tls else 2.5
             self._connect()
             if self.peer.secret:
                 login = [("AUTH", *filter(None, (self.peer.username, self.peer.secret)))]
@@ -105,7 +104,7 @@ class Link:
         if self.connected and self._secured:
             self.advance()
 
-    def due(self, give_up: float) -> float:
+    def find_deadline(self, give_up: float) -> float:
         """Return when this exchange is given up, if a near one is at ``give_up``."""
         return distance.allow(give_up, self._trips, self.peer.host)
 
@@ -146,7 +145,7 @@ class Link:
             while self._outgoing:
                 self._outgoing = self._outgoing[self._socket.send(self._outgoing) :]
         except OSError as error:
-            waits = waits_to(error, self.peer.tls)
+            waits = find_pending_action(error, self.peer.tls)
             if waits:
                 self.wants_to_write = waits == "write" or (self._secured and bool(self._outgoing))
             else:
@@ -159,7 +158,8 @@ class Link:
         if self._tls is None:
             # After the connection, because a refused one must be reported even when our TLS files are missing.
             assert self.peer.tls is not None
-            self._socket = self._tls = secured(self._socket, self.peer.tls, self.peer.host)
+            self._tls = wrap_in_tls(self._socket, self.peer.tls, self.peer.host)
+            self._socket = self._tls
         self._tls.do_handshake()
         self._secured = True
 
@@ -235,19 +235,19 @@ class Links:
         answers: Dict[Peer, Answer] = {}
         left = list(questions)
         for _ in range(TRIES):
-            answers.update(self._exchange({peer: (self._link(peer), questions[peer]) for peer in left}, give_up))
-            left = [peer for peer in left if _closed(answers[peer])]
+            answers.update(self._exchange({peer: (self._take_link(peer), questions[peer]) for peer in left}, give_up))
+            left = [peer for peer in left if _was_closed(answers[peer])]
             give_up = distance.allow(give_up, 1, *(peer.host for peer in left))
             if not left or time.monotonic() >= give_up:
                 break
         return answers
 
-    def _link(self, peer: Peer) -> Link:
+    def _take_link(self, peer: Peer) -> Link:
         known = self._open.pop(peer, None)
         return Link(peer) if known is None else known
 
     def call(self, peer: Peer, *command: str, seconds: float) -> Reply:
-        """Return one command to one peer. ObserveError when it does not answer; an error reply is returned as a Refusal."""
+        """Send one command to one peer. ObserveError when it does not answer; an error reply is returned as a Refusal."""
         answer = self.ask({peer: [command]}, seconds)[peer]
         if isinstance(answer, Silence):
             raise ObserveError(f"{peer}: {answer.words}")
@@ -274,10 +274,10 @@ class Links:
             else:
                 waiting[link.fileno()] = link
         while waiting:
-            for number in _ready(waiting, min(link.due(give_up) for link in waiting.values())):
+            for number in _wait_until_ready(waiting, min(link.find_deadline(give_up) for link in waiting.values())):
                 waiting[number].advance()
             for number, link in tuple(waiting.items()):
-                if not link.done and time.monotonic() >= link.due(give_up):
+                if not link.done and time.monotonic() >= link.find_deadline(give_up):
                     distance.note_silence(link.peer.host)
                     link.fail("connected, but no answer in time" if link.connected else "no connection in time")
                 if link.done:
@@ -293,11 +293,11 @@ class Links:
         return answer
 
 
-def _closed(answer: Answer) -> bool:
+def _was_closed(answer: Answer) -> bool:
     return isinstance(answer, Silence) and answer.closed
 
 
-def _ready(waiting: Mapping[int, Link], give_up: float) -> List[int]:
+def _wait_until_ready(waiting: Mapping[int, Link], give_up: float) -> List[int]:
     watch = select.poll()
     for number, link in waiting.items():
         watch.register(number, select.POLLOUT if link.wants_to_write else select.POLLIN)

@@ -24,24 +24,24 @@ RESOLVE_SECONDS = 2.0
 Address = Tuple[int, Tuple[object, ...]]
 
 
-def context(tls: Tls) -> ssl.SSLContext:
-    """Convert (ca, cert, key) files -> a client context. ObserveError names the files that cannot be read.
+def load_context(tls: Tls) -> ssl.SSLContext:
+    """Return a client context for the files (ca, cert, key). ObserveError names the files that cannot be read.
 
     Without a CA no server's certificate is verified, and without a certificate none is shown, as in HAProxy's checks.
     """
     # A follower outlives its certificate, so a file that has changed is read again.
-    return _context(tls, tuple(map(_changed, tls)))
+    return _make_context(tls, tuple(map(_read_change_time, tls)))
 
 
-def _changed(file: str) -> int:
+def _read_change_time(file: str) -> Optional[int]:
     try:
         return os.stat(file).st_ctime_ns
     except OSError:
-        return 0
+        return None
 
 
 @lru_cache(maxsize=8)
-def _context(tls: Tls, changed: Tuple[int, ...]) -> ssl.SSLContext:
+def _make_context(tls: Tls, changed: Tuple[Optional[int], ...]) -> ssl.SSLContext:
     import ssl
 
     authority, certificate, key = tls
@@ -56,22 +56,22 @@ def _context(tls: Tls, changed: Tuple[int, ...]) -> ssl.SSLContext:
     return made
 
 
-def secured(raw: socket.socket, tls: Tls, host: str) -> ssl.SSLSocket:
+def wrap_in_tls(raw: socket.socket, tls: Tls, host: str) -> ssl.SSLSocket:
     """Return the connection with TLS, before the handshake."""
-    return context(tls).wrap_socket(raw, do_handshake_on_connect=False, server_hostname=host)
+    return load_context(tls).wrap_socket(raw, do_handshake_on_connect=False, server_hostname=host)
 
 
-def waits_to(error: OSError, tls: Optional[Tls]) -> str:
-    """Return what a socket that does not block waits to do, "read" or "write"; "" when the connection has failed."""
+def find_pending_action(error: OSError, tls: Optional[Tls]) -> Optional[str]:
+    """Return what a socket that does not block waits to do, "read" or "write"; None when the connection has failed."""
     if isinstance(error, BlockingIOError):
         return "read"
     if tls is None:
-        return ""
+        return None
     import ssl
 
     if isinstance(error, ssl.SSLWantReadError):
         return "read"
-    return "write" if isinstance(error, ssl.SSLWantWriteError) else ""
+    return "write" if isinstance(error, ssl.SSLWantWriteError) else None
 
 
 def resolve(host: str, port: int) -> Address:

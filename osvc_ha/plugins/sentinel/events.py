@@ -13,7 +13,7 @@ from osvc_ha.machine import distance
 from osvc_ha.planner.errors import ObserveError
 from osvc_ha.planner.values import Tls
 from osvc_ha.plugins.sentinel.connections import Peer
-from osvc_ha.plugins.sentinel.endpoints import resolve, secured, waits_to
+from osvc_ha.plugins.sentinel.endpoints import find_pending_action, resolve, wrap_in_tls
 from osvc_ha.plugins.sentinel.protocol import Incomplete, Refusal, Reply, encode, parse
 
 if TYPE_CHECKING:
@@ -43,7 +43,7 @@ class Subscription:
         self._incoming = bytearray()
         self._retry_at = 0.0
         self._heard_at = 0.0
-        self._answer_by = 0.0
+        self._answer_by: Optional[float] = None
 
     @property
     def is_open(self) -> bool:
@@ -65,9 +65,10 @@ class Subscription:
         if self._socket is None:
             if now >= self._retry_at:
                 self._connect(now)
-        elif self._answer_by and now >= self._answer_by:
-            self._drop(RETRY)
-        elif not self._answer_by and now >= self._heard_at + PING_AFTER:
+        elif self._answer_by is not None:
+            if now >= self._answer_by:
+                self._drop(RETRY)
+        elif now >= self._heard_at + PING_AFTER:
             self._send(("PING",))
 
     def advance(self) -> List[str]:
@@ -80,7 +81,7 @@ class Subscription:
                 return []
             chunk = self._socket.recv(65536)
         except OSError as error:
-            if waits_to(error, self._sentinel.tls):
+            if find_pending_action(error, self._sentinel.tls):
                 return []
             chunk = b""
         except ObserveError as error:
@@ -91,9 +92,9 @@ class Subscription:
             self._drop(RETRY)
             return []
         self._heard_at = time.monotonic()
-        self._answer_by = 0.0
+        self._answer_by = None
         self._incoming += chunk
-        return self._events()
+        return self._parse_events()
 
     def close(self) -> None:
         """Close the connection. ``tend`` would open it again."""
@@ -127,7 +128,8 @@ class Subscription:
         """Go on with the handshake. SSLWantReadError when the Sentinel has to answer first."""
         assert self._socket is not None
         if self._tls is None:
-            self._socket = self._tls = secured(self._socket, tls, self._sentinel.host)
+            self._tls = wrap_in_tls(self._socket, tls, self._sentinel.host)
+            self._socket = self._tls
         self._tls.do_handshake()
 
     def _send(self, command: Sequence[str]) -> None:
@@ -143,7 +145,7 @@ class Subscription:
         if not whole:
             self._drop(RETRY)
 
-    def _events(self) -> List[str]:
+    def _parse_events(self) -> List[str]:
         events: List[str] = []
         position = 0
         try:
@@ -153,14 +155,14 @@ class Subscription:
                     self.trouble = reply.words
                     self._drop(RETRY_DENIED)
                     return events
-                events += self._event(reply)
+                events += self._read_event(reply)
         except Incomplete:
             del self._incoming[:position]
         except ValueError:
             self._drop(RETRY)
         return events
 
-    def _event(self, reply: Reply) -> List[str]:
+    def _read_event(self, reply: Reply) -> List[str]:
         if not isinstance(reply, list) or len(reply) < 2:
             return []
         if reply[0] == "subscribe":
@@ -176,5 +178,5 @@ class Subscription:
         self._connected = False
         self.confirmed = False
         self._incoming.clear()
-        self._answer_by = 0.0
+        self._answer_by = None
         self._retry_at = time.monotonic() + retry

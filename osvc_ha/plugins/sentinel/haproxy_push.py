@@ -27,7 +27,7 @@ def backends_of(host: Host, socket: str, group: str) -> Dict[str, Tuple[str, ...
     text = host.exchange(socket, "show servers state\n", SOCKET_SECONDS)
     lines = text.splitlines()
     if not lines or lines[0].strip() != "1":
-        raise ObserveError(f"{socket}: this is not HAProxy's runtime API, it answered {_brief(text)!r}")
+        raise ObserveError(f"{socket}: this is not HAProxy's runtime API, it answered {_shorten_answer(text)!r}")
     found: Dict[str, List[str]] = {}
     for line in lines[1:]:
         words = line.split()
@@ -45,7 +45,7 @@ def grant(
     because that closes their sessions (on-marked-down shutdown-sessions), and clients that connect again at once must find a server.
     ApplyError with HAProxy's words for a refused command.
     """
-    refused = _brief(host.exchange(socket, "; ".join(commands(group, node, others, backends)) + "\n", seconds))
+    refused = _shorten_answer(host.exchange(socket, "; ".join(commands(group, node, others, backends)) + "\n", seconds))
     if refused:
         raise ApplyError(f"{socket}: {refused}")
 
@@ -65,7 +65,7 @@ def cut_old_workers(host: Host, master_socket: str, backend: str, server: str) -
 
 
 def cut_sessions(host: Host, master_socket: str, servers: Collection[Tuple[str, str]]) -> int:
-    """Do the same for several servers, each (backend, server).
+    """End the sessions that old workers still have to these servers, each (backend, server). Return their number.
 
     An old worker checks no servers any more (haproxy: stop_proxy), so these sessions would stay with a former master until
     hard-stop-after. ObserveError when the master process does not answer; a worker that ends meanwhile is no error.
@@ -74,14 +74,14 @@ def cut_sessions(host: Host, master_socket: str, servers: Collection[Tuple[str, 
     for pid in old_workers(host.exchange(master_socket, "show proc\nquit\n", SOCKET_SECONDS)):
         text = host.exchange(master_socket, f"@!{pid} show sess\nquit\n", SOCKET_SECONDS)
         # One by one: there, `shutdown sessions server` answers "Proxy is disabled."
-        found = [line.partition(":")[0] for line in text.splitlines() if _leads_to(line) in servers]
+        found = [line.partition(":")[0] for line in text.splitlines() if _parse_destination(line) in servers]
         for session in found:
             host.exchange(master_socket, f"@!{pid} shutdown session {session}\nquit\n", SOCKET_SECONDS)
         cut += len(found)
     return cut
 
 
-def _leads_to(session: str) -> Tuple[str, str]:
+def _parse_destination(session: str) -> Tuple[str, str]:
     _, _, rest = session.partition(" be=")
     backend, _, rest = rest.partition(" srv=")
     return backend, rest.partition(" ")[0]
@@ -94,6 +94,6 @@ def old_workers(text: str) -> Tuple[int, ...]:
     return tuple(int(row[0]) for row in rows if row and row[0].isdecimal())
 
 
-def _brief(text: str) -> str:
-    """HAProxy's answer on one line. After a command that worked it is empty."""
+def _shorten_answer(text: str) -> str:
+    """Return HAProxy's answer on one line. After a command that worked it is empty."""
     return " ".join(text.split())[:300]

@@ -33,7 +33,7 @@ def find_redis_groups(cluster: Cluster) -> Tuple[RedisGroup, ...]:
 
 
 def collect_groups(listeners: Iterable[Listener], addresses: Mapping[str, str]) -> Tuple[RedisGroup, ...]:
-    """Return the same, where the listeners and the nodes' addresses are known."""
+    """Return the Redis groups behind these listeners. addresses: of the nodes."""
     found: dict[str, RedisGroup] = {}
     for listener in listeners:
         if not listener.check.has_sentinels:
@@ -56,7 +56,8 @@ def name_group(listener: Listener) -> str:
 def name_backend(listener: Listener) -> str:
     """Return HAProxy's name for the backend of a listener."""
     group = name_group(listener)
-    return f"l4:{name_section(listener.key)}" + (f":rw:{group}" if group else "")
+    backend = f"l4:{name_section(listener.key)}"
+    return f"{backend}:rw:{group}" if group else backend
 
 
 def make_group_id(path: str, group: str) -> str:

@@ -53,13 +53,13 @@ def parse(buffer: bytearray, position: int, depth: int = 0) -> Tuple[Reply, int]
     if kind == b":":
         return int(text), position
     if kind == b"$":
-        return _bulk(buffer, position, int(text))
+        return _parse_bulk(buffer, position, int(text))
     if kind == b"*" and depth < DEEPEST:
-        return _array(buffer, position, int(text), depth)
+        return _parse_array(buffer, position, int(text), depth)
     raise ValueError(f"unexpected {bytes(kind)!r}")
 
 
-def _bulk(buffer: bytearray, position: int, size: int) -> Tuple[Reply, int]:
+def _parse_bulk(buffer: bytearray, position: int, size: int) -> Tuple[Reply, int]:
     if size < 0:
         return None, position
     if size > LONGEST:
@@ -69,7 +69,7 @@ def _bulk(buffer: bytearray, position: int, size: int) -> Tuple[Reply, int]:
     return buffer[position : position + size].decode("utf-8", "replace"), position + size + 2
 
 
-def _array(buffer: bytearray, position: int, size: int, depth: int) -> Tuple[Reply, int]:
+def _parse_array(buffer: bytearray, position: int, size: int, depth: int) -> Tuple[Reply, int]:
     if size < 0:
         return None, position
     items = []
@@ -79,7 +79,7 @@ def _array(buffer: bytearray, position: int, size: int, depth: int) -> Tuple[Rep
     return items, position
 
 
-def spelled(host: str) -> str:
+def normalize_host(host: str) -> str:
     """Return a host in the one spelling by which two can be compared."""
     try:
         return one_spelling(host)

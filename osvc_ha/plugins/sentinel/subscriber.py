@@ -19,7 +19,7 @@ from osvc_ha.machine.threads import Thread
 from osvc_ha.planner.errors import HaError
 from osvc_ha.plugins.sentinel.connections import Answer, Peer, Silence, links
 from osvc_ha.plugins.sentinel.events import Subscription
-from osvc_ha.plugins.sentinel.groups import Group, questions
+from osvc_ha.plugins.sentinel.groups import Group, list_questions
 
 LOOK_SECONDS = 0.08
 POKED_EVERY = 0.1
@@ -31,7 +31,10 @@ END_SECONDS = 1.0
 
 
 def is_about(event: str, master: str) -> bool:
-    """Sentinels may serve several groups. Each event has the master's name as a word (sentinel.c, sentinelEvent)."""
+    """Is this event about the group?
+
+    Sentinels may serve several groups. Each event has the master's name as a word (sentinel.c, sentinelEvent).
+    """
     return master in event.split()
 
 
@@ -57,7 +60,7 @@ class Attendant(Thread):
         self.group = group
         self.looks = 0
         self.ended = threading.Event()
-        self.questions = questions(group)
+        self.questions = list_questions(group)
         self._log = logging.getLogger(type(self).__module__)
         self._said: Dict[str, str] = {}
         self._ear, self._mouth = socket.socketpair()
@@ -116,7 +119,8 @@ class Attendant(Thread):
                 poller.register(subscription, select.POLLOUT if subscription.wants_to_write else select.POLLIN)
         before = self.listening
         began = time.monotonic()
-        ready = [by_number[number] for number, _ in poller.poll(1000 * min(TICK, muted if muted > 0 else TICK)) if number in by_number]
+        seconds = min(TICK, muted) if muted > 0 else TICK
+        ready = [by_number[number] for number, _ in poller.poll(1000 * seconds) if number in by_number]
         stalled = time.monotonic() - began > TICK + STALL_SECONDS
         speakers = [sentinel for sentinel in ready if self._has_news(self._subscriptions[sentinel])]
         return Heard(tuple(speakers), self._is_poked(), self.listening > before, stalled)
@@ -137,7 +141,7 @@ class Attendant(Thread):
         return True
 
     def ask(self, only: Collection[Peer] = (), suspects: Collection[Peer] = ()) -> Mapping[Peer, Answer]:
-        """Return one check, of ``only`` these members or of all.
+        """Ask ``only`` these members, or all, and return their answers.
 
         A server that hangs costs LOOK_SECONDS, so it is left out of the looks at all for a while, and longer each time.
         suspects: if all of these hang, they are left out for the longest time at once.

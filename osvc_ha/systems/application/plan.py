@@ -92,7 +92,7 @@ def _prepare(actual: Actual, desired: Desired) -> Plan:
     # After a mistake, a node goes on with the files that it has.
     if desired.mistakes and ENV not in actual.files:
         return tuple(Step("resolve", "bindings", mistake) for mistake in desired.mistakes)
-    first = (*(() if desired.mistakes else _logins(actual, desired)), *(() if desired.joins else _network(actual, desired.config)))
+    first = (*(() if desired.mistakes else _plan_logins(actual, desired)), *(() if desired.joins else _network(actual, desired.config)))
     return first or (*_files(actual, desired), *_close_ports(actual, desired), *_admit(actual, desired))
 
 
@@ -117,7 +117,7 @@ def _admit(actual: Actual, desired: Desired) -> Iterator[Step]:
         yield Step("admit", "network", why, payload=json.dumps([desired.hosts, actual.network.bridge]))
 
 
-def _logins(actual: Actual, desired: Desired) -> Iterator[Step]:
+def _plan_logins(actual: Actual, desired: Desired) -> Iterator[Step]:
     for name, access in desired.with_login.items():
         binding = access.binding
         (login, published, refused, _) = actual.bound[name]

@@ -115,7 +115,7 @@ def _ingress(text: str) -> str:
     return text if text == AUTO else full_path(text)
 
 
-def _place(text: str) -> Path:
+def _parse_path(text: str) -> Path:
     return Path(_path(text))
 
 
@@ -205,10 +205,14 @@ class Config:
     )
     timeout: float = keyword.seconds("Seconds one call may take.", 10, 1, 300)
     seedlists: Path = keyword.value(
-        "The directory where services on this node tell the members of their replica sets.", _place, str(SEEDLISTS), type="file"
+        "The directory where services on this node tell the members of their replica sets.", _parse_path, str(SEEDLISTS), type="file"
     )
     runtime_dir: Path = keyword.value(
-        "The writer's mark and what it remembers live here.", _place, "/run/osvc_ha/<namespace>.<service>.dns", type="file", derived=True
+        "The writer's mark and what it remembers live here.",
+        _parse_path,
+        "/run/osvc_ha/<namespace>.<service>.dns",
+        type="file",
+        derived=True,
     )
 
     @property

@@ -17,7 +17,7 @@ def verify(config: Config, file: Path, folder: Path, host: Host) -> str:
     """Verify a snapshot. The restore compares the file's checksum, and the hash reads every revision."""
     with copies.opened(config, file, host, folder) as copy:
         copy.ask("endpoint", "hashkv")
-        return f"{len(copy.names())} keys"
+        return f"{len(copy.list_keys())} keys"
 
 
 def _source(actual: Actual, desired: Desired) -> str:

@@ -24,7 +24,7 @@ def _service(written: str) -> str:
     return written
 
 
-def _place(written: str) -> Path:
+def _parse_runtime_dir(written: str) -> Path:
     if not written.startswith("/") or len(written) > LONGEST_RUNTIME_DIR:
         raise Unfit(f"is not an absolute path of at most {LONGEST_RUNTIME_DIR} characters")
     return Path(written)
@@ -60,7 +60,11 @@ class Config:
     )
     settings: str = keyword.value("A YAML file with their keywords by system.", str, type="file")
     runtime_dir: Path = keyword.value(
-        "Its socket, its log and what it saw last live here.", _place, "/run/osvc_ha/<namespace>.<service>", type="file", derived=True
+        "Its socket, its log and what it saw last live here.",
+        _parse_runtime_dir,
+        "/run/osvc_ha/<namespace>.<service>",
+        type="file",
+        derived=True,
     )
     resync: int = keyword.number("Seconds after which to check even if nothing woke it.", 60, 1, 86_400, unit="s")
     program: str = keyword.value(
@@ -111,5 +115,5 @@ def parse(keywords: Mapping[str, str]) -> Config:
     if not config.path:
         raise ConfigError("follow: path is missing; it is the service that the follower is in, such as prod/svc/ingress")
     namespace, _, name = config.path.split("/")
-    place = config.runtime_dir or _place(f"/run/osvc_ha/{namespace}.{name}")
+    place = config.runtime_dir or _parse_runtime_dir(f"/run/osvc_ha/{namespace}.{name}")
     return replace(config, systems=_systems(config.like, config.systems), runtime_dir=place)

@@ -50,7 +50,7 @@ class Resolver(NamedTuple):
     storage: str
 
 
-class Store(NamedTuple):
+class AcmeStorage(NamedTuple):
     """Describes what a resolver has stored. origin: the CA that it is from. settled: a start has prepared it for the resolver's CA.
 
     has_staging: it has certificates of Let's Encrypt's staging CA, and the resolver has the real one. names: of its certificates.
@@ -80,7 +80,7 @@ class Actual:
     engine: bool = True
     unissued: Optional[float] = None
     now: float = 0.0
-    stores: Tuple[Store, ...] = ()
+    stores: Tuple[AcmeStorage, ...] = ()
     refused: Optional[str] = None
 
 

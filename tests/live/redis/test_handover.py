@@ -7,7 +7,7 @@ import pytest
 
 from osvc_ha.planner.errors import ApplyError, UnsafePlan
 from osvc_ha.planner.types import Status, Verb
-from osvc_ha.plugins.sentinel.authority import authority
+from osvc_ha.plugins.sentinel.authority import find_grant
 from osvc_ha.systems.redis.client import apply, observe, observe_authority
 from osvc_ha.systems.redis.plan import desired, handover_plan
 
@@ -84,7 +84,7 @@ def test_r19_a_crash_grants_the_new_master_before_a_majority_names_it(running):
 
     def moved():
         view = observe_authority(config, addresses, running.host)
-        grant = authority(view)
+        grant = find_grant(view)
         if grant is not None:
             granted.append((grant.node, {claim.node: claim.role for claim in view.claims}[grant.node]))
         return bool(granted)
@@ -101,5 +101,5 @@ def test_a_paused_master_that_returns_gets_no_grant(running):
     running.kill("n1", number=signal.SIGCONT)
     give_up = time.monotonic() + 3
     while time.monotonic() < give_up:
-        grant = authority(observe_authority(running.config("n2"), running.addresses, running.host))
+        grant = find_grant(observe_authority(running.config("n2"), running.addresses, running.host))
         assert grant is None or grant.node == heir

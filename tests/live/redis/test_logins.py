@@ -10,7 +10,7 @@ import pytest
 
 from osvc_ha.planner.errors import ApplyError, UnsafePlan
 from osvc_ha.planner.types import Status, Verb
-from osvc_ha.plugins.sentinel.authority import named
+from osvc_ha.plugins.sentinel.authority import find_named_master
 from osvc_ha.plugins.sentinel.connections import Peer, links
 from osvc_ha.plugins.sentinel.groups import read_answers, view_of
 from osvc_ha.systems.redis.groups import list_groups
@@ -166,7 +166,7 @@ def asked_as_a_page_does(group, folder):
     known = dataclasses.replace(service, config={"app#1member": section, "env": env})
     cluster = dataclasses.replace(cluster, objects={group.path: known})
     (found,) = list_groups(cluster, lambda path, rid: known.config[rid], folder, group.host)
-    return named(view_of(found, read_answers(links(), found, 2)))
+    return find_named_master(view_of(found, read_answers(links(), found, 2)))
 
 
 def needed(what):

@@ -54,7 +54,7 @@ def test_a_ca_without_key_usage_is_accepted_with_the_defaults_of_python_3_13(pem
     monkeypatch.setattr(ssl, "create_default_context", strict)
     with pytest.raises(ssl.SSLError, match="key usage"):
         shake_hands(strict(cafile=pem / "ca"), pem)
-    assert shake_hands(client_context(str(pem / ca)), pem) and shake_hands(endpoints.context((str(pem / ca), "", "")), pem)
+    assert shake_hands(client_context(str(pem / ca)), pem) and shake_hands(endpoints.load_context((str(pem / ca), "", "")), pem)
     with pytest.raises(ssl.SSLCertVerificationError):
         shake_hands(client_context(""), pem)
 

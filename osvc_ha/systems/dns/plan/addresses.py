@@ -37,12 +37,12 @@ def _publics(cluster: Cluster, name: str, allow_private: bool) -> Publics:
         found, wrong = _labelled(label, allow_private)
         return Publics(found, "" if found and not wrong else f"node {name}: {LABEL}={shown(label)}: {wrong or 'contains no address'}")
     if name == cluster.local:
-        return Publics(trouble=unknown(name), ask=True)
+        return Publics(trouble=describe_unknown_address(name), ask=True)
     found = publishable([cluster.resolved[name]] if name in cluster.resolved else [], allow_private)
-    return Publics(found, "" if found else unknown(name))
+    return Publics(found, "" if found else describe_unknown_address(name))
 
 
-def unknown(node: str) -> str:
+def describe_unknown_address(node: str) -> str:
     """Return the note for a node without a known public address."""
     return f"node {node}: no public address known; run there: om node set --kw labels.{LABEL}=<address>"
 

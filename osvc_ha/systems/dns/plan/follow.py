@@ -152,12 +152,12 @@ class _Lists:
     ends: List[Reasoned] = field(default_factory=list)
 
     def ordered(self) -> Tuple[Reasoned, ...]:
-        makes = sorted(self.makes, key=_place)
-        ends = sorted(self.ends, key=_place, reverse=True)
+        makes = sorted(self.makes, key=_rank_record)
+        ends = sorted(self.ends, key=_rank_record, reverse=True)
         return (*self.swaps, *makes, *ends)
 
 
-def _place(reasoned: Reasoned) -> Tuple[int, int, str, bool, str, str]:
+def _rank_record(reasoned: Reasoned) -> Tuple[int, int, str, bool, str, str]:
     record = reasoned[0].record
     bare = record.name[2:] if is_wildcard(record.name) else record.name
     return RANK.get(record.type, 0), bare.count("."), bare, bare != record.name, record.type, record.value

@@ -133,7 +133,7 @@ def _of_nodes(draft: Draft, want: Want, entry: Entry, nodes: Reasons) -> Entry:
         draft.note(f"{want.name}: {want.empty}; {stays}")
         return replace(entry, keep=True)
     if want.balanced:
-        return replace(entry, records=_balancer(draft, want, found), keep=unknown)
+        return replace(entry, records=_draft_balancer(draft, want, found), keep=unknown)
     return replace(entry, records=_records(draft, want, tuple((address, why) for _, address, why in found)), keep=unknown)
 
 
@@ -179,8 +179,8 @@ def _proxied(draft: Draft, want: Want, addresses: Sequence[str]) -> Want:
     return want
 
 
-def _balancer(draft: Draft, want: Want, found: List[Tuple[str, str, str]]) -> Tuple[Tuple[Record, str], ...]:
-    """Cloudflare's load balancer: its monitor, and one origin per address (nodes behind one router may share an address)."""
+def _draft_balancer(draft: Draft, want: Want, found: List[Tuple[str, str, str]]) -> Tuple[Tuple[Record, str], ...]:
+    """Return Cloudflare's load balancer: its monitor, and one origin per address (nodes behind one router may share an address)."""
     if not found:
         return ()
     first = {address: node for node, address, _ in reversed(found)}

@@ -104,7 +104,7 @@ def _write(sink: int, chunk: bytes, at: int) -> None:
         done += os.pwrite(sink, chunk[done:], at + done)
 
 
-def names(directory: Path, res: str, node: str, stamp: str, number: int) -> Tuple[Path, Path]:
+def name_files(directory: Path, res: str, node: str, stamp: str, number: int) -> Tuple[Path, Path]:
     """Return the files for a volume: its image, and a description beside it."""
     image = directory / f"{res}-{number}-{node}-{stamp}.img"
     return image, image.with_suffix(".json")
@@ -261,7 +261,7 @@ class Resolver:
         stamp = datetime.fromtimestamp(self._host.now(), timezone.utc).strftime("%Y%m%dT%H%M%SZ")
         lines = []
         for at, volume in enumerate(resource.volumes):
-            image, note = names(directory, resource.name, self._actual.local, stamp, volume.number)
+            image, note = name_files(directory, resource.name, self._actual.local, stamp, volume.number)
 
             def tell(done: int, size: int, image: Path = image) -> None:
                 self._tell(f"saving {image}", 100.0 * done / size)

@@ -14,7 +14,7 @@ from osvc_ha.systems.drbd.client.split_brain import moving
 from osvc_ha.systems.drbd.client.steps import drbdadm
 from osvc_ha.systems.drbd.commands.shared import Tell, config_of, confirmed, go_on, local_host, progress
 from osvc_ha.systems.drbd.config import Config
-from osvc_ha.systems.drbd.plan.copies import differing, invalidate_refusal, source, verify_refusal, verify_result, verifying
+from osvc_ha.systems.drbd.plan.copies import invalidate_refusal, source, sum_out_of_sync, verify_refusal, verify_result, verifying
 from osvc_ha.systems.drbd.plan.split_brain import Course, course
 from osvc_ha.systems.drbd.state import Actual
 
@@ -46,7 +46,7 @@ def verify(ctx: click.Context, res: str) -> None:
     with progress() as tell:
         found = _verified(config, local, tell, host)
     click.echo(verify_result(found))
-    ctx.exit(DIFFERENT if found.resource and differing(found.resource) else 0)
+    ctx.exit(DIFFERENT if found.resource and sum_out_of_sync(found.resource) else 0)
 
 
 def _verified(config: Config, local: str, tell: Tell, host: Host) -> Actual:

@@ -128,7 +128,7 @@ def verifying(resource: Resource) -> bool:
     return any(volume.replication in VERIFYING for peer in resource.peers for volume in peer.volumes)
 
 
-def differing(resource: Resource) -> int:
+def sum_out_of_sync(resource: Resource) -> int:
     """Return the KiB known to be out of sync, over all volumes and peers."""
     return sum(volume.out_of_sync for peer in resource.peers for volume in peer.volumes)
 
@@ -138,7 +138,7 @@ def verify_result(actual: Actual) -> str:
     resource = actual.resource
     assert resource is not None
     name = resource.name
-    count = differing(resource)
+    count = sum_out_of_sync(resource)
     if not count:
         return f"identical: both copies of {name} hold the same data"
     stale = next((peer.name for peer in resource.peers if peer.connected), "the peer") if resource.primary else actual.local

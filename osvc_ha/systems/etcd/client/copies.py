@@ -41,7 +41,7 @@ class Copy(NamedTuple):
         program = shutil.which(self.config.etcdctl) or self.config.etcdctl
         return run(self.host, "/usr/bin/env", "-C", str(self.home), program, *self.login, "--command-timeout=100s", *words)
 
-    def names(self) -> List[str]:
+    def list_keys(self) -> List[str]:
         """Return all keys."""
         return [_text(pair["key"]) for pair in self._get("", "--keys-only")]
 
@@ -108,7 +108,7 @@ SECONDS = 3.0
 
 def clusters(copy: Copy) -> List[str]:
     """Return the prefix of each cluster's keys. Patroni keeps the identifier of the database in `initialize`."""
-    names = set(copy.names())
+    names = set(copy.list_keys())
     found = sorted(name.removesuffix("initialize") for name in names if name.endswith("/initialize"))
     return [scope for scope in found if f"{scope}config" in names and copy.below(scope)["initialize"].isdecimal()]
 

@@ -49,13 +49,13 @@ def credentials(config: Config, host: Host) -> Tuple[Mapping[str, str], Mapping[
             elif "-----BEGIN " in text:
                 refused[name] = "has only a certificate or only a key; write both into it, as PEM"
             else:
-                logins.update(_logins(name, *login_in(text)))
+                logins.update(_render_logins(name, *login_in(text)))
         except HaError as error:
             refused[name] = str(error).replace(f"{name}: ", "", 1)
     return logins, certificates, refused
 
 
-def _logins(name: str, user: str, password: str) -> Dict[str, str]:
+def _render_logins(name: str, user: str, password: str) -> Dict[str, str]:
     if not password:
         raise ConfigError("is not `user:password`; for a server without users write a colon and the password")
     login = encode(("AUTH", user, password) if user else ("AUTH", password))

@@ -18,7 +18,7 @@ from osvc_ha.host import Host
 from osvc_ha.planner.errors import HaError
 from osvc_ha.planner.types import Followed
 from osvc_ha.plugins.sentinel import haproxy_push
-from osvc_ha.plugins.sentinel.authority import Grant, View, authority, named
+from osvc_ha.plugins.sentinel.authority import Grant, View, find_grant, find_named_master
 from osvc_ha.plugins.sentinel.groups import Group, group_of, view_of
 from osvc_ha.plugins.sentinel.listeners import find_redis_groups
 from osvc_ha.plugins.sentinel.subscriber import Attendant, Attendants, Heard
@@ -36,7 +36,7 @@ def is_settled(view: View, grant: Grant) -> bool:
     """Does a majority name it, with no failover and no rival? Then HAProxy's own checks come to the same result."""
     failing_over = any(vote.deposing for vote in view.votes)
     rival = any(claim.role == "master" and claim.node != grant.node for claim in view.claims)
-    return named(view) == grant.node and not failing_over and not rival
+    return find_named_master(view) == grant.node and not failing_over and not rival
 
 
 class FastPath(Attendant):
@@ -64,7 +64,7 @@ class FastPath(Attendant):
         old = [peer for node, peer in (*self.group.servers, *self.group.sentinels) if node == self.holder]
         while True:
             view = view_of(self.group, self.ask(suspects=old))
-            grant = authority(view)
+            grant = find_grant(view)
             now = time.monotonic()
             if grant is not None and not self.holder and not seconds:
                 # It was so before this thread began, so HAProxy knows it.

@@ -58,7 +58,7 @@ LOOK_SECONDS = 0.1
 def grant_at_start(groups: Sequence[RedisGroup], config: Config, host: Host) -> None:
     """Open each group's master for ``lease`` seconds, if its Sentinels agree on it now. A failure only leaves it to the checks."""
     # Not at the top: both import this system.
-    from osvc_ha.plugins.sentinel.authority import authority
+    from osvc_ha.plugins.sentinel.authority import find_grant
     from osvc_ha.plugins.sentinel.connections import Links
     from osvc_ha.plugins.sentinel.groups import group_of, read_answers, view_of
     from osvc_ha.plugins.sentinel.haproxy_push import grant
@@ -66,7 +66,7 @@ def grant_at_start(groups: Sequence[RedisGroup], config: Config, host: Host) -> 
     for found in groups:
         with contextlib.suppress(HaError), contextlib.closing(Links()) as links:
             group = group_of(found, config.credentials_dir, host)
-            entitled = authority(view_of(group, read_answers(links, group, LOOK_SECONDS)))
+            entitled = find_grant(view_of(group, read_answers(links, group, LOOK_SECONDS)))
             if entitled is not None:
                 others = [node for node, _ in group.servers if node != entitled.node]
                 grant(host, str(config.runtime_socket), group.id, entitled.node, others, group.backends)

@@ -18,7 +18,7 @@ from osvc_ha.planner.types import Followed
 from osvc_ha.plugins.sentinel.haproxy_push import cut_sessions, old_workers
 from osvc_ha.systems.haproxy.client.process import LOOK, PROCESSES
 from osvc_ha.systems.haproxy.config import Config
-from osvc_ha.systems.haproxy.plan.listeners import electing
+from osvc_ha.systems.haproxy.plan.listeners import list_electing_backends
 from osvc_ha.systems.haproxy.state import parse_runtime
 
 LOG = logging.getLogger("osvc_ha.follower.old_workers")
@@ -75,7 +75,7 @@ class OldWorkers:
         workers = old_workers(self._host.exchange(str(config.master_socket), PROCESSES))
         if not workers:
             return False
-        backends = electing(self._host.read(config.config_file) or "")
+        backends = list_electing_backends(self._host.read(config.config_file) or "")
         down = {server for server in parse_runtime(self._host.exchange(str(config.runtime_socket), LOOK))[2] if server[0] in backends}
         due = frozenset((pid, *server) for pid in workers for server in down)
         if due - self._cut and (count := cut_sessions(self._host, str(config.master_socket), down)):

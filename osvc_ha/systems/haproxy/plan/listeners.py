@@ -80,7 +80,7 @@ def fragments_of(
 
 
 @lru_cache(maxsize=1)
-def electing(config: str) -> frozenset[str]:
+def list_electing_backends(config: str) -> frozenset[str]:
     """Return the backends of a config in which a server that goes down loses its sessions."""
     return frozenset(part.partition("\n")[0] for part in config.split("\nbackend ")[1:] if CUT in part)
 

@@ -17,7 +17,7 @@ from osvc_ha.host import Host
 from osvc_ha.machine.secret_files import read_password
 from osvc_ha.planner.errors import ApplyError, ConfigError
 from osvc_ha.systems.mongo.config import Config
-from osvc_ha.systems.mongo.plan.problems import electing
+from osvc_ha.systems.mongo.plan.problems import can_elect_primary
 from osvc_ha.systems.mongo.plan.topology import lag, primary
 from osvc_ha.systems.mongo.state import Actual, Desired
 
@@ -40,7 +40,7 @@ IDLE_SECONDS = 25.0
 def source(actual: Actual, desired: Desired) -> str:
     """Return the last secondary that is close to the primary, else the primary. Without a majority, the survivor with the newest data."""
     head = primary(actual, desired)
-    if not head and not electing(actual, desired):
+    if not head and not can_elect_primary(actual, desired):
         survivors = [node for node in desired.scope if actual.views[node].state == "SECONDARY"]
         return max(survivors, key=lambda node: actual.views[node].optime, default="")
     lags = ((node, lag(node, actual, desired)) for node in reversed(desired.members) if head and actual.views[node].state == "SECONDARY")

@@ -358,7 +358,7 @@ def session(peer: Peer, seconds: float = LOOK_SECONDS, login: bool = True) -> It
         old = take(peer) if keeps else None
         keeps = keeps and (login or old is not None or not peer.username)
         patience = distance.allow(LOOK_SECONDS, TO_BEGIN, peer.host) if keeps else max(0.05, give_up - time.monotonic())
-        pooled = old or Kept(peer, _client(peer, ends.enter_context(_place(peer)), patience, login, keeps), time.monotonic())
+        pooled = old or Kept(peer, _client(peer, ends.enter_context(_name_in_uri(peer)), patience, login, keeps), time.monotonic())
     except Trouble:
         distance.note_silence(peer.host)
         aside.end(ends.close)
@@ -376,8 +376,8 @@ def session(peer: Peer, seconds: float = LOOK_SECONDS, login: bool = True) -> It
 
 
 @contextlib.contextmanager
-def _place(peer: Peer) -> Iterator[str]:
-    """How a URI names it. A socket by a short path: pymongo gives the path to TLS as a host name, whose parts may have 63 characters."""
+def _name_in_uri(peer: Peer) -> Iterator[str]:
+    """Yield its name in a URI. A socket gets a short path: pymongo gives it to TLS as a host name, whose parts may have 63 characters."""
     if not peer.host.startswith("/"):
         yield str(peer)
         return

@@ -91,7 +91,7 @@ def look(config: Config, wanted: Desired, host: Host, parameters: bool = False, 
         local=wanted.local,
         now=now,
         views={node: here if node == wanted.local else found[node].view for node in hosts},
-        disk=replace(own, taken=_taken(here, config, host)),
+        disk=replace(own, taken=_describe_port_holder(here, config, host)),
         unreached={hosts[node]: found[node].misled for node in hosts if found[node].misled},
         late=own_name.late,
         pid=pid,
@@ -106,8 +106,8 @@ def _gone(here: MemberView, config: Config, host: Host) -> MemberView:
     return here
 
 
-def _taken(here: MemberView, config: Config, host: Host) -> str:
-    """That a mongod without a set, such as the one of a distribution's own unit, has the port, and how to free it; or ""."""
+def _describe_port_holder(here: MemberView, config: Config, host: Host) -> str:
+    """Say that a mongod without a set, such as that of a distribution's own unit, has the port, and how to free it; else ""."""
     alone = here.health in (Health.ANSWERS, Health.DENIED) and here.initiated is False
     return who_listens(config.port, host) if config.launch and alone and not find_process(config, host) else ""
 

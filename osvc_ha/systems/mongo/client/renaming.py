@@ -107,10 +107,10 @@ def _ask(config: Config, at: str, host: Host) -> Found:
             document = talk.ask("replSetGetConfig")["config"]
             last = talk.ask("find", "oplog.rs", "local", sort={"$natural": -1}, limit=1)["cursor"]["firstBatch"]
             process = str(hello.get("topologyVersion", {}).get("processId", ""))
-            return Found(at, "", is_writable(hello), _moment(last[0] if last else None), document, process)
+            return Found(at, "", is_writable(hello), _read_oplog_position(last[0] if last else None), document, process)
     except Trouble as trouble:
         return Found(at, trouble.words)
 
 
-def _moment(entry: Optional[Mapping[str, Any]]) -> Tuple[int, int, int]:
+def _read_oplog_position(entry: Optional[Mapping[str, Any]]) -> Tuple[int, int, int]:
     return (int(entry.get("t", -1)), int(entry["ts"].time), int(entry["ts"].inc)) if entry else (-1, 0, 0)

@@ -112,10 +112,10 @@ def renewals(wanted: Desired, host: Host) -> Tuple[Renewal, ...]:
     return tuple(renewed("mongod", (wanted.hosts[wanted.local], config.port), files, mutual, host))
 
 
-def _renew(config: Config, step: Step, host: Host) -> None:
+def _renew_certificates(config: Config, step: Step, host: Host) -> None:
     copy_secrets(config, host)
     with session(member_peer(config, step.context.member_at(step.context.local), host), SECONDS) as talk:
         talk.ask("rotateCertificates")
 
 
-DO = {"tune": _apply, "untune": _apply, "renew": _renew}
+DO = {"tune": _apply, "untune": _apply, "renew": _renew_certificates}

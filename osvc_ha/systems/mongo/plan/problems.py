@@ -122,7 +122,7 @@ def missing(actual: Actual, desired: Desired) -> str:
         # It was added to the configuration, and has not received it: the others cannot reach it, or do not accept its keyfile.
         words = blocked(node, actual, desired)
         return f"{node} is not in the replica set yet" + (f": {words}" if words else "")
-    if not led(actual, desired) and not electing(actual, desired):
+    if not led(actual, desired) and not can_elect_primary(actual, desired):
         return leaderless(actual, desired) or f"{desired.config.replica_set} has no primary that this node can see"
     if member_of(node, actual, desired) is None:
         return f"{node} is not in the configuration of {desired.config.replica_set}"
@@ -199,7 +199,7 @@ def _how(member: Member, actual: Actual, desired: Desired) -> str:
     return f"{place} {view.state or 'in no replica set'}"
 
 
-def electing(actual: Actual, desired: Desired) -> bool:
+def can_elect_primary(actual: Actual, desired: Desired) -> bool:
     """Recognise a set with no primary, but enough voters to elect one: the set does so within election_timeout."""
     config = configuration(actual, desired)
     return config is not None and not led(actual, desired) and keeps_majority(config, actual, desired)

@@ -14,7 +14,7 @@ from osvc_ha.systems.mongo.state import Actual, Desired, Health, Member, SetConf
 from osvc_ha.systems.mongo.state.setconfig import MARK
 
 from .names import old_names
-from .problems import blocked, electing, late, leaderless, stale, stranger, two_sets, unread
+from .problems import blocked, can_elect_primary, late, leaderless, stale, stranger, two_sets, unread
 from .takeover import hindrance
 from .topology import configuration, lag, member_of, newest, primary, seen_by_primary, unheard, where
 
@@ -68,7 +68,7 @@ def _about_set(actual: Actual, desired: Desired) -> Iterator[str]:
     if config is None:
         return
     yield from filter(None, (two_sets(actual, desired), leaderless(actual, desired), unread(actual, desired)))
-    if electing(actual, desired):
+    if can_elect_primary(actual, desired):
         yield f"{desired.config.replica_set} has no primary now; an election takes up to {desired.config.election_timeout / 1000:g} s"
     if primary(actual, desired):
         yield from filter(None, (old_names(actual, desired),))
@@ -196,7 +196,7 @@ def group(actual: Actual, desired: Desired) -> Group:
     """Return who leads, and who follows."""
     head = primary(actual, desired)
     healthy = sum(view.serves for view in actual.views.values())
-    quorum = bool(head or electing(actual, desired))
+    quorum = bool(head or can_elect_primary(actual, desired))
     config = newest(actual, desired)
     lags = {node: behind for node in desired.scope if (behind := lag(node, actual, desired)) is not None}
     return Group(head, quorum, len(desired.scope), healthy, lags, "seconds", uri(config, desired) if config else "")

@@ -74,14 +74,14 @@ def next_unvoted(config: SetConfig, actual: Actual, desired: Desired) -> Optiona
         return None
     head = primary(actual, desired)
     free = [member for member in config.voters if member.ours and where(member, actual, desired) != head]
-    free.sort(key=lambda member: (well(member, actual, desired), -_place(member, actual, desired)))
+    free.sort(key=lambda member: (well(member, actual, desired), -_rank_member(member, actual, desired)))
     for member in free:
         if keeps_majority(with_votes(config, member.host, 0, 0), actual, desired):
             return member
     return None
 
 
-def _place(member: Member, actual: Actual, desired: Desired) -> int:
+def _rank_member(member: Member, actual: Actual, desired: Desired) -> int:
     node = where(member, actual, desired)
     return desired.scope.index(node) if node in desired.scope else len(desired.scope)
 

@@ -51,7 +51,7 @@ def observe(config: Config, cluster: Cluster, host: Host) -> Actual:
         # That is also all that Patroni says when its login is refused.
         actual = replace(actual, server=Server(members.ask_server(wanted, wanted.local, host).trouble or actual.server.trouble))
     if actual.server.writable and actual.stored.leader == wanted.local:
-        actual = replace(actual, etcd_heir=store.heir(wanted, given), strays=members.strays(wanted, answers, host))
+        actual = replace(actual, etcd_heir=store.heir(wanted, given), strays=members.find_stray_servers(wanted, answers, host))
         actual = replace(actual, others=members.others(wanted, answers, host))
     if not config.launch:
         return replace(actual, age=age_of(pid_at(wanted.addresses[wanted.local], config.rest_port, host), host))

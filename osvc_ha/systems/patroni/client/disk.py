@@ -113,7 +113,8 @@ def read_disk(actual: Actual, desired: Desired, host: Host) -> Disk:
         # pg_basebackup writes the label first, and the control file last.
         unfinished="backup_label" in names and not position.system and YML in actual.files,
         own_rules=imported and RULES[0] in names and RULES[0] + KEPT not in names,
-        obstacle=(_unfit(config, position, imported, host) if names else "") or ("" if actual.postmaster else _taken(desired, host)),
+        obstacle=(_unfit(config, position, imported, host) if names else "")
+        or ("" if actual.postmaster else _describe_port_holder(desired, host)),
         free=free,
     )
 
@@ -146,8 +147,8 @@ def _unfit(config: Config, position: Position, imported: bool, host: Host) -> st
     return f"{data}/postgresql.conf sets {found[1]}, which leads elsewhere; {GUIDE}" if found else ""
 
 
-def _taken(desired: Desired, host: Host) -> str:
-    """Debian's own cluster listens on loopback only, but it has the socket."""
+def _describe_port_holder(desired: Desired, host: Host) -> str:
+    """Say who else has the port. Debian's own cluster listens on loopback only, but it has the socket."""
     config = desired.config
     owner = processes.pid_in(Path(config.socket_dir, f".s.PGSQL.{config.port}.lock"), host)
     if not processes.confirm(owner, lambda process: "postgres" in process.argv[0], host) and host.bindable(

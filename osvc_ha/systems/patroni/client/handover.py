@@ -57,7 +57,7 @@ def _pause(desired: Desired, step: Step, host: Host) -> None:
         keys.put(PAUSED, desired.local)
     except HaError as error:
         raise ApplyError(f"etcd takes no writes, so nobody could take over ({error}); fix etcd first") from error
-    of_each(lambda node: _tell(desired, node, "PAUSE", host), set(desired.asked) - set(desired.dead))
+    of_each(lambda node: _tell(desired, node, "PAUSE", host), set(desired.nodes_to_ask) - set(desired.dead))
 
 
 def _resume(desired: Desired, step: Step, host: Host) -> None:
@@ -68,7 +68,7 @@ def _resume(desired: Desired, step: Step, host: Host) -> None:
             host.wait(lambda: server is None or _leads(desired, *server, host), POOLER_SECONDS, POLL)
         _tell(desired, node, "RESUME", host)
 
-    of_each(resume, set(desired.asked) - set(desired.dead))
+    of_each(resume, set(desired.nodes_to_ask) - set(desired.dead))
     # A follower clears what is left.
     with suppress(HaError):
         open_keys(desired, host).clear(PAUSED)

@@ -67,7 +67,7 @@ def ask(desired: Desired, given: Given, node: str) -> Union[Answer, ObserveError
 
 def ask_all(desired: Desired, given: Given) -> Tuple[Dict[str, Answer], Tuple[str, ...]]:
     """Return the answers, and the nodes where nothing listens."""
-    reported = of_each(lambda node: ask(desired, given, node), desired.asked).items()
+    reported = of_each(lambda node: ask(desired, given, node), desired.nodes_to_ask).items()
     return {node: answer for node, answer in reported if isinstance(answer, Answer)}, tuple(
         node for node, answer in reported if isinstance(answer, Closed)
     )
@@ -115,7 +115,7 @@ def others(desired: Desired, answers: Mapping[str, Answer], host: Host) -> Dict[
     return of_each(lambda node: ask_server(desired, node, host).in_force, running)
 
 
-def strays(desired: Desired, answers: Mapping[str, Answer], host: Host) -> Tuple[str, ...]:
+def find_stray_servers(desired: Desired, answers: Mapping[str, Answer], host: Host) -> Tuple[str, ...]:
     """Find PostgreSQL servers without their Patroni. A Patroni that is dead or hangs cannot demote its PostgreSQL, nor report it."""
 
     def is_primary(node: str) -> bool:
@@ -124,7 +124,7 @@ def strays(desired: Desired, answers: Mapping[str, Answer], host: Host) -> Tuple
             return asked.ask(desired.addresses[node], desired.config.port, "SELECT pg_is_in_recovery()", host, STRAY_SECONDS) == "f"
         return False
 
-    found = of_each(is_primary, [node for node in desired.asked if node not in answers and node not in desired.dead])
+    found = of_each(is_primary, [node for node in desired.nodes_to_ask if node not in answers and node not in desired.dead])
     return tuple(node for node in found if found[node])
 
 
@@ -198,7 +198,7 @@ def unheard(config: Config, cluster: Cluster, node: str, host: Host) -> Tuple[in
             return login(config, host).ask(wanted.addresses[other], config.port, NOT_STREAMING, host) == "t"
         return False
 
-    return sum(of_each(hears_nothing, set(wanted.asked) - {node}).values()), len(wanted.scope)
+    return sum(of_each(hears_nothing, set(wanted.nodes_to_ask) - {node}).values()), len(wanted.scope)
 
 
 def elections(config: Config, cluster: Cluster, host: Host, heard: str) -> str:

@@ -177,6 +177,6 @@ class Desired:
     scheduled: bool = False
 
     @property
-    def asked(self) -> Tuple[str, ...]:
+    def nodes_to_ask(self) -> Tuple[str, ...]:
         """The nodes that may answer. One without a heartbeat may: its agent alone may be down."""
         return tuple(node for node in dict.fromkeys((*self.scope, self.local)) if node in self.addresses and node not in self.silent)

@@ -30,7 +30,7 @@ class Process:
         """Is it a postmaster's child?"""
         return bool(self.command) and self.command[0].startswith(CHILD)
 
-    def names(self, directory: str) -> bool:
+    def is_started_on(self, directory: str) -> bool:
         """Was it started with -D and that directory? True also before it has changed to the directory, and after the volume is gone."""
         pairs = zip(self.command, self.command[1:])
         return any(flag in ("-D", "--pgdata") and value.rstrip("/") == directory for flag, value in pairs)
@@ -56,7 +56,7 @@ def sort_out(processes: Iterable[Process], directory: str, noted: int = 0) -> Fo
     """
     everybody = tuple(sorted(processes, key=lambda process: process.pid))
     pids = {process.pid for process in everybody}
-    heads = [process for process in everybody if not process.is_child and (process.here or process.names(directory))]
+    heads = [process for process in everybody if not process.is_child and (process.here or process.is_started_on(directory))]
     heads.sort(key=lambda process: (process.pid != noted, process.parent in pids, process.pid))
     postmaster = heads[0].pid if heads else 0
     rest = [process for process in everybody if process.here and process.pid != postmaster]

@@ -48,9 +48,9 @@ def obstacle(config: Config, host: Host) -> str:
             if config.in_container and os.path.islink(file)
         ),
         *(_password(keyword, file, host) for keyword, file in _passwords(config)),
-        *(_file(keyword, file, host) for keyword, file in _tls(config)),
+        *(_find_file_trouble(keyword, file, host) for keyword, file in _tls(config)),
         # A node that has its redis.conf needs this file no more.
-        _file("settings", config.settings, host) if config.settings and not files[0].exists() else "",
+        _find_file_trouble("settings", config.settings, host) if config.settings and not files[0].exists() else "",
         _full(config),
         *(_renamed(file, host) for file in files),
     )
@@ -135,7 +135,7 @@ def _password(keyword: str, file: str, host: Host) -> str:
     return f"{keyword}={file}: the password contains a space or a quote, and Sentinel could not read its own file again; choose one without"
 
 
-def _file(keyword: str, file: str, host: Host) -> str:
+def _find_file_trouble(keyword: str, file: str, host: Host) -> str:
     try:
         return utf16_trouble(keyword, file) if host.read(Path(file), lossy=True) else f"{keyword}={file}: no such file, or an empty one"
     except HaError as error:

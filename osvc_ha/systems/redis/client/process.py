@@ -228,7 +228,7 @@ def former_addresses(wanted: Desired, host: Host) -> Iterator[Tuple[str, str]]:
     config = wanted.config
     now = wanted.addresses[wanted.local]
     for what in ("server", "sentinel"):
-        was = announced(host.read(_file(config, what), lossy=True) or "")
+        was = announced(host.read(_locate_config(config, what), lossy=True) or "")
         if was not in ("", now) and names_of(config, {wanted.local: now}).server(was, str(config.port)) != wanted.local:
             yield what, was
 
@@ -240,7 +240,7 @@ def readdress(config: Config, step: Step, host: Host) -> None:
     """
     what = step.arg("what")
     former = step.arg("former")
-    file = _file(config, what)
+    file = _locate_config(config, what)
     port = config.port if what == "server" else config.sentinel_port
     pid = _read_pid(config, file.with_suffix(".pid"), former, port, host)
     # Redis shows its address and port on its command line.
@@ -257,7 +257,7 @@ def readdress(config: Config, step: Step, host: Host) -> None:
         os.chown(file, owner.st_uid, owner.st_gid, follow_symlinks=False)
 
 
-def _file(config: Config, what: str) -> Path:
+def _locate_config(config: Config, what: str) -> Path:
     return server_directory(config) / "redis.conf" if what == "server" else sentinel_directory(config) / "sentinel.conf"
 
 

@@ -12,7 +12,7 @@ from osvc_ha.planner.values import is_address, joined
 from osvc_ha.plugins.sentinel.authority import Claim, View, Vote
 from osvc_ha.plugins.sentinel.connections import Answer, Command, Peer, Silence, links
 from osvc_ha.plugins.sentinel.endpoints import resolve
-from osvc_ha.plugins.sentinel.protocol import Refusal, spelled
+from osvc_ha.plugins.sentinel.protocol import Refusal, normalize_host
 from osvc_ha.systems.redis.config import Config
 from osvc_ha.systems.redis.state import Actual, Health, Sentinel, Server
 from osvc_ha.systems.redis.state.replies import Names, parse_info, parse_pairs, parse_sentinel, parse_server
@@ -75,7 +75,7 @@ def _reached(answer: Answer) -> bool:
 def observe_authority(
     config: Config, addresses: Mapping[str, str], host: Host, seconds: float = 0.2, only: Optional[Collection[str]] = None
 ) -> View:
-    """Return who says what about who is master: a View for plan.authority.
+    """Return who says what about who is master: a View for plan.find_grant.
 
     ``addresses``: node -> host, of the whole scope. only: ask these nodes.
     Over persistent connections below a millisecond on one machine; a peer that hangs costs ``seconds``.
@@ -97,11 +97,11 @@ def observe_authority(
 
 def names_of(config: Config, addresses: Mapping[str, str]) -> Names:
     """Return every spelling of the nodes' addresses: as configured, and as their names resolve."""
-    known = {spelled(at): node for node, at in addresses.items()}
+    known = {normalize_host(at): node for node, at in addresses.items()}
     for node, at in addresses.items():
         if not is_address(at):
             try:
-                known.setdefault(spelled(str(resolve(at, 0)[1][0])), node)
+                known.setdefault(normalize_host(str(resolve(at, 0)[1][0])), node)
             except OSError:
                 continue
     return Names(known, config.port, config.sentinel_port)

@@ -50,7 +50,7 @@ def renewals(wanted: Desired, host: Host) -> Iterator[Renewal]:
             )
 
 
-def _renew(config: Config, step: Step, host: Host) -> None:
+def _renew_certificate(config: Config, step: Step, host: Host) -> None:
     wanted: Desired = step.context
     if step.on == SENTINEL:
         if not host.wait(lambda: _restarted_alone(wanted, host), TURN_SECONDS):
@@ -87,4 +87,4 @@ def _restarted_alone(wanted: Desired, host: Host) -> bool:
     return True
 
 
-DO = {"renew": _renew}
+DO = {"renew": _renew_certificate}

@@ -11,7 +11,7 @@ from osvc_ha.machine import distance
 from osvc_ha.planner.errors import ApplyError, HaError
 from osvc_ha.planner.types import Step
 from osvc_ha.planner.values import same_host
-from osvc_ha.plugins.sentinel.authority import View, named
+from osvc_ha.plugins.sentinel.authority import View, find_named_master
 from osvc_ha.plugins.sentinel.connections import Peer, Silence, links
 from osvc_ha.plugins.sentinel.haproxy_push import SOCKET_SECONDS, grant
 from osvc_ha.plugins.sentinel.listeners import make_group_id
@@ -219,7 +219,7 @@ def settle(config: Config, step: Step, host: Host) -> None:
 
 def _unsettled(config: Config, wanted: Desired, host: Host) -> str:
     actual = observe_group(config, wanted.local, wanted.addresses, host)
-    name = named(actual.view())
+    name = find_named_master(actual.view())
     if not name or name == wanted.local:
         return f"the Sentinels name {name or 'no master'}"
     busy = [node for node, sentinel in actual.sentinels.items() if sentinel.failing_over]

@@ -36,7 +36,7 @@ from osvc_ha.cluster.types import Cluster, filled, settings_of, short_name
 from osvc_ha.planner.guard import refuse_unresolved
 from osvc_ha.planner.types import Plan, Verb
 from osvc_ha.planner.values import address, is_address
-from osvc_ha.plugins.sentinel.authority import Claim, Grant, View, Vote, authority
+from osvc_ha.plugins.sentinel.authority import Claim, Grant, View, Vote, find_grant
 from osvc_ha.systems.redis.config import AT_START, Config
 from osvc_ha.systems.redis.state import Actual, Desired
 
@@ -46,7 +46,7 @@ from .status import facts
 from .status import notes as usual_notes
 from .stop import handover_plan
 
-__all__ = ["Claim", "Grant", "View", "Vote", "authority", "desired", "facts", "guard", "handover_plan", "notes", "plan"]
+__all__ = ["Claim", "Grant", "View", "Vote", "find_grant", "desired", "facts", "guard", "handover_plan", "notes", "plan"]
 
 PLANS: Mapping[Verb, Callable[[Actual, Desired], Plan]] = {
     Verb.START: start.plan,

@@ -33,7 +33,7 @@ from dataclasses import dataclass
 from typing import Tuple
 
 from osvc_ha.planner.types import Plan, Step
-from osvc_ha.plugins.sentinel.authority import View, authority, named
+from osvc_ha.plugins.sentinel.authority import View, find_grant, find_named_master
 from osvc_ha.systems.redis.state import Actual, Desired, Health, Proxy, Server
 
 from .steps import at_server
@@ -78,7 +78,7 @@ def _may_go_on(node: str, view: View, led: Collection[str]) -> bool:
 
 
 def _is_deposed(node: str, view: View) -> bool:
-    return named(view) not in ("", node)
+    return find_named_master(view) not in ("", node)
 
 
 def _successor(node: str, view: View) -> str:
@@ -90,8 +90,8 @@ def _successor(node: str, view: View) -> str:
     others = [claim.node for claim in view.claims if claim.role == "master" and claim.node != node]
     if len(others) != 1:
         return ""
-    grant = authority(view)
-    settled = named(view) == others[0] and all(vote.answered and not vote.deposing for vote in view.votes)
+    grant = find_grant(view)
+    settled = find_named_master(view) == others[0] and all(vote.answered and not vote.deposing for vote in view.votes)
     made = bool(leaders(node, view)) or settled or (grant is not None and grant.node == others[0])
     return others[0] if made else ""
 

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from enum import Enum
 from typing import Tuple
 
-from osvc_ha.plugins.sentinel.authority import named
+from osvc_ha.plugins.sentinel.authority import find_named_master
 from osvc_ha.systems.redis.state import Actual, Desired, Health, Sentinel, Server
 
 CHOOSE = 'see "Data that exists" in docs/systems/redis.md'
@@ -40,7 +40,7 @@ def named_master(actual: Actual, desired: Desired) -> str:
     With fewer members than a majority of the scope (a first instance started alone) there can be none: then all members' Sentinels must
     agree, and OpenSVC must see a majority of the cluster.
     """
-    master = named(actual.view())
+    master = find_named_master(actual.view())
     if master or not desired.majority or 2 * len(desired.members) > len(desired.scope):
         return master
     heard = {s.master for s in actual.sentinels.values() if s.speaks}

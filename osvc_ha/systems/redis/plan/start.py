@@ -23,7 +23,7 @@ def plan(actual: Actual, desired: Desired) -> Plan:
     absent = (what for what, server in (("server", actual.here), ("sentinel", actual.watcher)) if server.health is Health.ABSENT)
     launches = tuple(absent) if desired.config.launch else ()
     desired = replace(desired, related=related(actual, desired), history=actual.disk.history, launches=launches)
-    alien = _taken(actual, desired) or provision.hindrance(actual)
+    alien = _describe_taken_port(actual, desired) or provision.hindrance(actual)
     if alien:
         return (resolve(desired, alien),)
     role = part(actual, desired)
@@ -54,7 +54,7 @@ def plan(actual: Actual, desired: Desired) -> Plan:
     return tuple(replace(step, context=desired) for step in (*steps, wait))
 
 
-def _taken(actual: Actual, desired: Desired) -> str:
+def _describe_taken_port(actual: Actual, desired: Desired) -> str:
     config = desired.config
     strange = actual.strangers(desired.config)
     for what, program, port, process in (

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import Optional
 
 from osvc_ha.planner.values import joined
-from osvc_ha.plugins.sentinel.protocol import Reply, spelled
+from osvc_ha.plugins.sentinel.protocol import Reply, normalize_host
 from osvc_ha.systems.redis.state import NEVER, Health, Seen, Sentinel, Server
 
 WRITTEN = {"aof_last_write_status": "its append-only file", "rdb_last_bgsave_status": "its dump"}
@@ -32,7 +32,7 @@ class Names:
     def _node(self, host: str, port: str, ours: int) -> str:
         if not host or port in ("", "0"):
             return ""
-        known = self.nodes.get(spelled(host)) if port == str(ours) else None
+        known = self.nodes.get(normalize_host(host)) if port == str(ours) else None
         return known or joined(host, int(port))
 
 

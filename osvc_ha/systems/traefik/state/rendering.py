@@ -121,7 +121,7 @@ def targets(running: Sequence[str], unheard: Sequence[str], addresses: Mapping[s
     return [node for node in (*running, *unheard) if node in addresses] if set(addresses) - set(running) else []
 
 
-def relays(settings: Settings, addresses: Mapping[str, str]) -> Iterator[Tuple[str, Entries]]:
+def render_relays(settings: Settings, addresses: Mapping[str, str]) -> Iterator[Tuple[str, Entries]]:
     """Yield this node's part for the others: (title, entries) of the file's part for TCP.
 
     Only nodes may use it, because the owner takes the connection for one of this node's own.
@@ -152,7 +152,7 @@ def tcp_lines(routes: Sequence[Route], settings: Settings, addresses: Mapping[st
             _add_listener(parts, route)
         elif route.passed:
             _add_pass(parts, route, settings, addresses, version)
-    for title, entries in relays(settings, addresses):
+    for title, entries in render_relays(settings, addresses):
         parts[title].update(entries)
     return section("tcp", parts, {name_of(route): remark(route) for route in routes if route.tcp})
 
@@ -402,7 +402,7 @@ class _File:
         for node, name in zip(nodes, names):
             if name not in self.services:
                 # Under a service's own server name the check would be refused.
-                self.services[name] = self._balancer([node], grpc, sni, port, tls, "" if sni else self._settings.hop)
+                self.services[name] = self._make_balancer([node], grpc, sni, port, tls, "" if sni else self._settings.hop)
         if len(nodes) < 2:
             return names[0] if names else NOBODY
         way = f"osvc-at-{'+'.join(nodes)}{kind}{'-sticky' if sticky else ''}"
@@ -423,7 +423,7 @@ class _File:
             if f"{THROUGH}{node}{kind}" not in self.services:
                 through = helpers(node, self._addresses)
                 own = name_for(node, self._settings)
-                self.services[f"{THROUGH}{node}{kind}"] = self._balancer(through, route.grpc, own, self._settings.port, True, own)
+                self.services[f"{THROUGH}{node}{kind}"] = self._make_balancer(through, route.grpc, own, self._settings.port, True, own)
         way = f"{THROUGH}{'+'.join(nodes)}{kind}"
         self.services.setdefault(way, {"weighted": {"services": [{"name": f"{THROUGH}{node}{kind}"} for node in nodes], "healthCheck": {}}})
         if direct == NOBODY:
@@ -432,9 +432,14 @@ class _File:
         self.services[both] = {"failover": {"service": direct, "fallback": way, "healthCheck": {}}}
         return both
 
-    def _balancer(self, nodes: Sequence[str], grpc: bool, sni: str, port: int, tls: bool, checked: str) -> Entry:
-        """checked: the name that the check asks for, "" for no check. A detour has its server name there, and is twice as long."""
-        scheme = "https" if tls else "h2c" if grpc else "http"
+    def _make_balancer(self, nodes: Sequence[str], grpc: bool, sni: str, port: int, tls: bool, checked: str) -> Entry:
+        """Return a load balancer for these nodes, and add its transport.
+
+        checked: the name that the check asks for, "" for no check. A detour has its server name there, and is twice as long.
+        """
+        scheme = "h2c" if grpc else "http"
+        if tls:
+            scheme = "https"
         transport = f"osvc{'-grpc' if grpc else ''}{f'-{short(sni)}' if sni else ''}"
         dial, answer = time_outs(self._settings.round_trip * (2 if sni and checked else 1))
         if transport not in self.transports:

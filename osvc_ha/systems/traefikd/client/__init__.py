@@ -36,9 +36,9 @@ from osvc_ha.systems.traefikd.state import (
     RESOLVER,
     SETTINGS,
     WRITTEN,
+    AcmeStorage,
     Actual,
     Given,
-    Store,
     certificate_text,
     render_api_router,
 )
@@ -93,7 +93,7 @@ def variables_in(text: str) -> Dict[str, str]:
     return found
 
 
-def unissued(stores: Sequence[Store], config: Config, host: Host) -> Optional[float]:
+def unissued(stores: Sequence[AcmeStorage], config: Config, host: Host) -> Optional[float]:
     """Return the seconds since the last order; None when ACME's store has the domain's certificate, or the running Traefik orders none."""
     if not config.acme_provider or all(f"*.{config.domain}" in store.names for store in stores if store.resolver.name == RESOLVER):
         return None

@@ -21,7 +21,7 @@ from osvc_ha.planner.expiry import Certificate
 from osvc_ha.planner.types import Step
 from osvc_ha.planner.values import at
 from osvc_ha.systems.traefikd.config import Config
-from osvc_ha.systems.traefikd.state import LETS_ENCRYPT, RESOLVER, SETTINGS, Resolver, Store, parse_document, parse_resolvers
+from osvc_ha.systems.traefikd.state import LETS_ENCRYPT, RESOLVER, SETTINGS, AcmeStorage, Resolver, parse_document, parse_resolvers
 
 from .paths import locate_file
 
@@ -38,12 +38,12 @@ def find_resolvers(settings: str, config: Config, cluster: Cluster) -> Iterator[
             yield resolver._replace(storage=file)
 
 
-def read_store(resolver: Resolver, config: Config, host: Host) -> Store:
+def read_store(resolver: Resolver, config: Config, host: Host) -> AcmeStorage:
     """Describe what a resolver has stored."""
     section = _read_document(resolver.storage, host).get(resolver.name)
     recorded = _read_document(config.file(SERVERS), host).get(resolver.name)
     entries = _list_entries(section)
-    return Store(
+    return AcmeStorage(
         resolver,
         origin=str(recorded or _infer_origin(resolver, section, config, host)),
         settled=recorded == resolver.server and not _name_earlier(resolver, resolver.server, config).exists(),
@@ -60,7 +60,7 @@ def read_issued(resolver: Resolver, remedy: str, host: Host) -> Iterator[Certifi
 
 def switch_ca(config: Config, step: Step, host: Host) -> None:
     """Set the old CA's account and certificates aside, and bring back those of the new CA. A repetition completes an interrupted run."""
-    store: Store = step.context
+    store: AcmeStorage = step.context
     resolver = store.resolver
     file = Path(store.resolver.storage)
     document = _read_document(file, host)

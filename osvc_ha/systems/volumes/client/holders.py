@@ -36,7 +36,7 @@ def text(path: str) -> str:
         return ""
 
 
-def names(path: str) -> List[str]:
+def list_entries(path: str) -> List[str]:
     """Return the entries of a directory; none when it cannot be read."""
     with contextlib.suppress(OSError):
         return os.listdir(path)
@@ -60,7 +60,7 @@ def of_process(pid: int, place: str, bound: Dict[str, str]) -> Iterator[Held]:
     for what in ("cwd", "root", "exe"):
         if inside(link(f"/proc/{pid}/{what}"), place):
             yield pid, what, link(f"/proc/{pid}/{what}")
-    for handle in names(f"/proc/{pid}/fd"):
+    for handle in list_entries(f"/proc/{pid}/fd"):
         target = link(f"/proc/{pid}/fd/{handle}")
         if target.startswith("socket:["):
             target = bound.get(target[8:-1], "")
@@ -76,7 +76,7 @@ def of_process(pid: int, place: str, bound: Dict[str, str]) -> Iterator[Held]:
 
 def of_kernel(place: str) -> Iterator[Held]:
     """Yield loop devices and swap on files there."""
-    for name in names("/sys/block"):
+    for name in list_entries("/sys/block"):
         backing = text(f"/sys/block/{name}/loop/backing_file").strip()
         if backing and inside(backing, place):
             yield 0, f"loop device /dev/{name}", backing
@@ -105,7 +105,7 @@ def of_namespaces(device: str, pids: List[int]) -> Iterator[Held]:
 def main(argument: str) -> None:
     """Print [pid, command, how, what] of each; pid 0 is the kernel."""
     asked = json.loads(argument)
-    pids = sorted(int(name) for name in names("/proc") if name.isdecimal() and int(name) != os.getpid())
+    pids = sorted(int(name) for name in list_entries("/proc") if name.isdecimal() and int(name) != os.getpid())
     found: List[Held] = list(of_kernel(asked["place"])) if asked["place"] else []
     if asked["place"]:
         bound = sockets(asked["place"])

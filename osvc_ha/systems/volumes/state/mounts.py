@@ -156,12 +156,12 @@ def parse_touched(text: str) -> Touched:
     try:
         reported = json.loads(text)
         client = Client(int(reported["client"]["pid"]), tuple(str(word) for word in reported["client"]["argv"]))
-        return Touched(_place(reported["place"]), _device(reported["device"]), _answer(reported["answer"]), client)
+        return Touched(_parse_place(reported["place"]), _device(reported["device"]), _answer(reported["answer"]), client)
     except (ValueError, KeyError, TypeError, AttributeError, RecursionError) as error:
         raise ObserveError(f"looking at the mount point: unreadable answer {text[:200]!r} ({type(error).__name__}: {error})") from error
 
 
-def _place(reported: Mapping[str, Any]) -> Place:
+def _parse_place(reported: Mapping[str, Any]) -> Place:
     return Place(str(reported["path"]), str(reported["link"]), str(reported["kind"]), tuple(str(entry) for entry in reported["entries"]))
 
 

@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 
 from osvc_ha.host import Host
-from osvc_ha.plugins.sentinel.authority import Claim, Vote, authority
+from osvc_ha.plugins.sentinel.authority import Claim, Vote, find_grant
 from osvc_ha.plugins.sentinel.connections import Peer, Silence
-from osvc_ha.plugins.sentinel.groups import Group, login, view_of
+from osvc_ha.plugins.sentinel.groups import Group, read_login, view_of
 from osvc_ha.plugins.sentinel.protocol import Refusal
 from osvc_ha.plugins.sentinel.subscriber import is_about
 
@@ -57,7 +57,7 @@ def test_an_answer_that_says_nothing_is_no_vote(answer: object) -> None:
     """Silence, refusals, an unknown name and garbage all count as not answered, and grant nobody anything."""
     view = view_of(GROUP, {**{peer: answer for _, peer in SENTINELS}, SERVERS[0][1]: [["master", 1, []]]})  # type: ignore[dict-item]
     assert not any(one.answered for one in view.votes)
-    assert authority(view) is None
+    assert find_grant(view) is None
 
 
 @pytest.mark.parametrize("answer", [[Refusal("LOADING")], [None], [[]], [["slave"]], ["PONG"], Silence("x", refused=True)], ids=str)
@@ -81,6 +81,6 @@ def test_a_label_cannot_send_another_file_to_a_server(tmp_path: Path) -> None:
     folder.mkdir()
     (folder / "cache").write_text("watch:secret word\n")
     (tmp_path / "shadow").write_text("root:hash\n")
-    assert login(str(folder / "cache"), folder, Host()) == ("watch", "secret word")
+    assert read_login(str(folder / "cache"), folder, Host()) == ("watch", "secret word")
     for other in (str(tmp_path / "shadow"), "../shadow", ""):
-        assert login(other, folder, Host()) == ("", "")
+        assert read_login(other, folder, Host()) == ("", "")

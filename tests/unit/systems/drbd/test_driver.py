@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from osvc_ha.agents.v2_program import serve
+from osvc_ha.agents.v2_program import answer_request
 from osvc_ha.host import Completed
 from osvc_ha.machine.output import note
 from osvc_ha.planner.errors import ObserveError
@@ -24,7 +24,7 @@ def disk(monkeypatch: pytest.MonkeyPatch, told, seen_by) -> Iterator[Any]:
     def make(node: Any, local: str = "n2", alive: tuple[str, ...] = ("n1", "n2", "n3"), **keywords: Any) -> Any:
         def in_this_process(system, word, request):
             events = []
-            serve(system, word, request, lambda: seen_by(local, alive), node.host, events.append)
+            answer_request(system, word, request, lambda: seen_by(local, alive), node.host, events.append)
             yield from events
 
         monkeypatch.setattr(v2, "run_program", in_this_process)

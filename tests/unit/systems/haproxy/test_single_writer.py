@@ -10,7 +10,7 @@ from osvc_ha.cluster.snapshot import public_config
 from osvc_ha.cluster.types import Cluster, Instance, Node, Object
 from osvc_ha.planner.types import Verb
 from osvc_ha.systems.haproxy import SYSTEM
-from osvc_ha.systems.haproxy.plan.listeners import electing
+from osvc_ha.systems.haproxy.plan.listeners import list_electing_backends
 from osvc_ha.systems.haproxy.state import servers_in
 
 
@@ -28,14 +28,14 @@ def rendered(check: str) -> str:
 def test_h7_a_writer_that_is_marked_down_loses_its_sessions(check: str) -> None:
     """An established session does not outlive the authority it was opened under."""
     assert "on-marked-down shutdown-sessions" in rendered(check)
-    assert electing(rendered(check)) == {server.backend for server in servers_in(rendered(check))}
+    assert list_electing_backends(rendered(check)) == {server.backend for server in servers_in(rendered(check))}
 
 
 @pytest.mark.parametrize("check", [check.choice for check in CHECKS.values() if not check.elected_by])
 def test_a_failing_probe_cuts_no_session_where_nobody_else_may_write(check: str) -> None:
     """For these, OpenSVC's placement decides; one slow answer must not end a working session."""
     assert "shutdown-sessions" not in rendered(check)
-    assert not electing(rendered(check))
+    assert not list_electing_backends(rendered(check))
 
 
 def test_a_node_without_an_address_costs_its_own_server_only() -> None:

@@ -5,7 +5,7 @@ import dataclasses
 import pytest
 
 from osvc_ha.planner.types import Verb
-from osvc_ha.plugins.sentinel.authority import named
+from osvc_ha.plugins.sentinel.authority import find_named_master
 from osvc_ha.systems.redis.plan import notes, plan, takeover
 from osvc_ha.systems.redis.plan.roles import Move, part
 from osvc_ha.systems.redis.state import NEVER, servers
@@ -149,7 +149,7 @@ def test_a_server_started_again_leads_only_when_nobody_replaces_it(world):
     made = world().change({"n1": {"role": "slave", "master": "10.0.0.1:1", "link_up": False}})
     assert part(made.actual, made.desired).move is Move.LEAD
     made.change(sentinels={"n2": {"deposing": True, "flags": ["master", "failover_in_progress"]}})
-    assert named(made.actual.view()) == "n1"
+    assert find_named_master(made.actual.view()) == "n1"
     assert part(made.actual, made.desired).move is Move.WAIT
 
 
@@ -171,7 +171,7 @@ PROMOTED = {"role": "master", "master": ""}
 def test_a_start_sends_nobody_back_to_a_master_that_is_being_replaced(world, local, servers, sentinels):
     """n3 is promoted, and may have taken writes. The Sentinels still name n1."""
     made = world(local).change({"n3": PROMOTED, **servers}, sentinels)
-    assert named(made.actual.view()) == "n1"
+    assert find_named_master(made.actual.view()) == "n1"
     assert part(made.actual, made.desired).move is Move.WAIT
 
 
