@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-import contextlib
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from functools import partial
 from pathlib import Path
 from typing import Optional
@@ -12,9 +11,8 @@ import click
 
 from osvc_ha.admin.operations.image_keeper import ImageKeeper
 from osvc_ha.agents import drained
-from osvc_ha.agents.feed import SettledFeed
 from osvc_ha.agents.jobs.files import Job
-from osvc_ha.agents.jobs.hosting import PART, Hosting, Wake
+from osvc_ha.agents.jobs.hosting import PART, Hosting
 from osvc_ha.cli import watch
 from osvc_ha.cli.node_calls import plan_task
 from osvc_ha.cluster.types import Cluster
@@ -22,9 +20,8 @@ from osvc_ha.host import Host
 from osvc_ha.node.alerts.findings import Clients
 from osvc_ha.node.alerts.tasks import Alerts
 from osvc_ha.node.feed import NodeFeed
-from osvc_ha.node.follower.assembly import Follower, Sight
+from osvc_ha.node.follower.assembly import Follower
 from osvc_ha.node.follower.log_lines import Fields, make_handlers
-from osvc_ha.node.follower.loop import Watch
 from osvc_ha.node.logs import begin_log, logging_to, open_log
 from osvc_ha.node.process import NodeProcess
 from osvc_ha.node.workers import Work
@@ -44,7 +41,7 @@ def command(snapshot: Optional[Path]) -> None:
     at once. SIGHUP causes a check of all followers. docs/node.md describes it.
     """
     begin_log()
-    NodeProcess(snapshot, partial(_run_job, snapshot), plan_task, _list_work).run()
+    NodeProcess(snapshot, _run_job, plan_task, _list_work).run()
 
 
 def _list_work(feed: NodeFeed) -> Mapping[str, Work]:
@@ -64,31 +61,19 @@ def _find_unserved(feed: NodeFeed, cluster: Cluster, host: Host) -> Clients:
     return find_unserved(feed.evaluated, cluster, host)
 
 
-def _run_job(snapshot: Optional[Path], job: Job, hosting: Hosting) -> None:
+def _run_job(job: Job, hosting: Hosting) -> None:
     if job.system == "follow":
-        _run_follower(job, hosting, snapshot)
+        _run_follower(job, hosting)
     elif job.system == drained.JOB:
         drained.run_job(job, hosting)
     else:
         load_part(job.system, PART).run_job(job, hosting)
 
 
-def _run_follower(job: Job, hosting: Hosting, snapshot: Optional[Path]) -> None:
-    """The job has the command line of `osvc-ha watch`, so a follower does the same here as in a process of its own."""
+def _run_follower(job: Job, hosting: Hosting) -> None:
+    """Run a follower. Its job has the command line of `osvc-ha watch`."""
     given = watch.command.make_context("watch", list(job.order["argv"][2:])).params
     order = watch.read_order(given, hosting.host)
-    feed = hosting.feed
-
-    @contextlib.contextmanager
-    def waking(loop: Watch) -> Iterator[Wake]:
-        with feed.waking(loop.wake, loop.select_inputs):
-            yield feed.look_closely
-
-    # A takeover must not wait behind a reading that waits for the container engine.
-    read_apart = feed.read if snapshot else SettledFeed(hosting.host).read
-    sight = Sight(feed.read_settled, read_apart, feed.evaluated, waking, alone=False)
     fields = Fields(order.service)
     with open_log(Path(job.log)) as sink, logging_to(make_handlers(given["log_format"] or "text", fields, sink), sharing=True):
-        follower = Follower(order, sight, fields, hosting.host)
-        hosting.ended.then(follower.watch.stop)
-        follower.run()
+        Follower(order, fields, hosting).run()

@@ -1,23 +1,19 @@
-"""osvc-ha watch: the follower as a process."""
+"""osvc-ha watch: a node process in the foreground, whose one job is a follower."""
 
 from __future__ import annotations
 
-import contextlib
-import signal
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, Optional
 
 import click
 
-from osvc_ha.agents.feed import SettledFeed
-from osvc_ha.agents.follow import follow_agent
 from osvc_ha.cluster.conventions import LOG_FORMATS
 from osvc_ha.host import Host
-from osvc_ha.machine.wakeups import Wake, follow_file
-from osvc_ha.node.follower.assembly import Follower, Order, Sight
+from osvc_ha.node.feed import NodeFeed
+from osvc_ha.node.follower.assembly import Follower, Order
 from osvc_ha.node.follower.log_lines import begin_log
-from osvc_ha.node.follower.loop import StoppableHost, Watch
+from osvc_ha.node.foreground import run_one_job
 from osvc_ha.planner.errors import ConfigError
 from osvc_ha.planner.types import Followed
 from osvc_ha.plugins.terminal import options, shape
@@ -48,12 +44,10 @@ def command(snapshot: Optional[Path], node: str, poll: float, form: str, log_for
     Each step and each new problem is one line on standard error. The follower gives no server a role. It
     starts an HAProxy or a Patroni that has died, and restarts a Sentinel for a renewed certificate.
     """
-    host = StoppableHost()
+    host = Host()
     order = read_order(given, host)
     fields = begin_log(log_format or form, verbose, order.service)
-    follower = Follower(order, _make_own_sight(snapshot, node, poll, host), fields, host)
-    _obey_signals(follower.watch, host)
-    follower.run()
+    run_one_job(lambda hosting: Follower(order, fields, hosting).run(), NodeFeed(snapshot, host, node, poll))
 
 
 def read_order(given: Mapping[str, Any], host: Host) -> Order:
@@ -63,25 +57,3 @@ def read_order(given: Mapping[str, Any], host: Host) -> Order:
     systems = options.load_systems(given["system_names"], given["settings"], given["pairs"], host)
     plain = {name: given[name] for name in Order._fields if name != "followed"}
     return Order([Followed(system, config) for system, config in systems], **plain)
-
-
-def _make_own_sight(snapshot: Optional[Path], node: str, poll: float, host: Host) -> Sight:
-    source = options.Source(snapshot, node, host, SettledFeed(host))
-
-    @contextlib.contextmanager
-    def waking(watch: Watch) -> Iterator[Wake]:
-        agent = follow_agent(host, watch.wake, source.shared_status) if snapshot is None else contextlib.nullcontext(watch.wake)
-        with agent as look_closely, follow_file(snapshot, watch.wake, poll):
-            yield look_closely
-
-    return Sight(source.read, source.read if snapshot else SettledFeed(host).read, source.evaluated, waking, alone=True)
-
-
-def _obey_signals(watch: Watch, host: StoppableHost) -> None:
-    def stop(*_: object) -> None:
-        host.stopping = True
-        watch.stop()
-
-    signal.signal(signal.SIGTERM, stop)
-    signal.signal(signal.SIGINT, stop)
-    signal.signal(signal.SIGHUP, lambda *_: watch.wake())

@@ -5,13 +5,13 @@ from __future__ import annotations
 import math
 import threading
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, List, NamedTuple, Optional, Tuple
 
-from osvc_ha.agents.feed import JUST_STARTED
+from osvc_ha.agents.feed import JUST_STARTED, SettledFeed
 from osvc_ha.agents.follow import follow_agent
 from osvc_ha.agents.jobs.hosting import Inputs, Wake
 from osvc_ha.agents.sources.cluster import Source
@@ -53,14 +53,18 @@ class Subscriber:
 
 
 class NodeFeed:
-    """Reads the cluster for all threads, so that questions which come together cost one reading. See ``hosting.Feed``."""
+    """Reads the cluster for all threads, so that questions which come together cost one reading. See ``hosting.Feed``.
 
-    def __init__(self, snapshot: Optional[Path], host: Host) -> None:
+    node: whose view of the snapshot is taken. poll: seconds between two checks of the snapshot's file.
+    """
+
+    def __init__(self, snapshot: Optional[Path], host: Host, node: str = "", poll: float = SNAPSHOT_POLL) -> None:
         self.engine = EngineEvents(host, lambda: self._engine_changed.set())
         self.last_settled: Optional[Cluster] = None
         self._snapshot = snapshot
+        self._poll = poll
         self._host = host
-        self._source = Source(snapshot, "", host, engines=Engines(host, recall=self.engine.recall))
+        self._source = Source(snapshot, node, host, engines=Engines(host, recall=self.engine.recall))
         self._reading = Reading(-math.inf, -math.inf)
         self._lock = threading.Lock()
         self._changed_at = 0.0
@@ -76,7 +80,7 @@ class NodeFeed:
             if self._snapshot is None:
                 agent = follow_agent(self._host, self._note_change, self._source.shared_status, self._outdate_reading)
                 self._ring = stack.enter_context(agent)
-            stack.enter_context(follow_file(self._snapshot, self._note_change, SNAPSHOT_POLL))
+            stack.enter_context(follow_file(self._snapshot, self._note_change, self._poll))
             stack.enter_context(self.engine.following())
             threading.Thread(target=self._follow_containers, name="containers", daemon=True).start()
             threading.Thread(target=self._wake_subscribers, name="changes", daemon=True).start()
@@ -89,6 +93,10 @@ class NodeFeed:
     def read_recent(self) -> Cluster:
         """Return a reading that has begun after the last known change."""
         return _unpack(self._read_recent())
+
+    def make_own_reader(self, host: Host) -> Callable[[], Cluster]:
+        """Return a reader that does not wait behind other threads, whose reading may wait for the container engine."""
+        return self.read if self._snapshot else SettledFeed(host).read
 
     def read_loaded(self, path: str, seconds: float, host: Host) -> Cluster:
         """Return a new reading, and wait for one that has a service's changed file. A busy daemon loads that seconds later."""

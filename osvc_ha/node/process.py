@@ -11,7 +11,6 @@ import select
 import signal
 import socket
 import sys
-import threading
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from pathlib import Path
@@ -23,20 +22,14 @@ from osvc_ha.agents.jobs.process import DIRECTORY, PID_FILE
 from osvc_ha.host import Host
 from osvc_ha.machine.accounts import own_folder
 from osvc_ha.node.feed import NodeFeed
-from osvc_ha.node.follower.firewall import CHECK_SECONDS, Firewall, select_inputs
-from osvc_ha.node.follower.probes import Surveyor
-from osvc_ha.node.follower.unfollowed import Unfollowed
 from osvc_ha.node.server import Call, Server, Task, listen
+from osvc_ha.node.shared_work import list_shared_work
+from osvc_ha.node.signals import Signals
 from osvc_ha.node.workers import END_SECONDS, Locks, Work, Workers
-from osvc_ha.planner.errors import ApplyError, HaError
 from osvc_ha.planner.registry import find_systems, load_part
 
 LOG = logging.getLogger("osvc_ha.node")
 WATCHDOG_EVERY = 5.0
-LAST_SECONDS = 5.0
-FIREWALL_RETRY = 3.0
-NEIGHBOURS_PAUSE = 0.5
-NEIGHBOURS_RESYNC = 60.0
 # A thread that acts on a death waits this long for each other thread that computes. Python's default is five times as long.
 SWITCH_SECONDS = 0.001
 # Each reading of the cluster makes thousands of objects, and frees them without the collector.
@@ -81,53 +74,29 @@ class NodeProcess:
                 LOG.info("process %d has begun", os.getpid())
                 self._serve_calls(listener)
                 listener.close()
-                self._workers.end_all(LAST_SECONDS)
+                self._workers.end_all()
             # The lock goes with the process, because a thread that has not ended may work until then.
             logging.shutdown()
             os._exit(0)
 
     def _begin_work(self) -> None:
         self._workers.sync_jobs()
-        self._workers.add_work("neighbours", self._watch_neighbours)
-        self._workers.add_work("firewall", _keep_firewall)
+        for task, work in list_shared_work(self._feed.wake_all).items():
+            self._workers.add_work(task, work)
         for name in find_systems(PART):
             for task, work in getattr(load_part(name, PART), "TASKS", {}).items():
                 self._workers.add_work(f"{name} {task}", work)
         for task, work in self._list_work(self._feed).items():
             self._workers.add_work(task, work)
 
-    def _watch_neighbours(self, hosting: Hosting) -> None:
-        """Probe the other nodes, and watch the servers that no follower follows."""
-        changed = threading.Event()
-        companions = Surveyor(self._feed.wake_all), Unfollowed(hosting.host)
-        hosting.ended.then(changed.set)
-        try:
-            with hosting.feed.waking(changed.set):
-                while not hosting.ended.is_set():
-                    changed.clear()
-                    with suppress(HaError):
-                        cluster = hosting.feed.read_recent()
-                        for companion in companions:
-                            companion.follow(cluster, ())
-                    hosting.ended.wait(NEIGHBOURS_PAUSE)
-                    changed.wait(NEIGHBOURS_RESYNC)
-        finally:
-            for companion in companions:
-                companion.stop()
-
     def _serve_calls(self, listener: socket.socket) -> None:
         server = Server(self._plan_task)
-        signals, sink = socket.socketpair()
-        sink.setblocking(False)
-        # Python runs a handler in this thread, which does not wake when another thread has got the signal.
-        signal.set_wakeup_fd(sink.fileno())
-        for number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
-            signal.signal(number, lambda *_: None)
+        signals = Signals()
         while True:
             self._tell_systemd()
             ready, _, _ = select.select([listener, signals], [], [], WATCHDOG_EVERY)
             if signals in ready:
-                if signals.recv(1)[0] != signal.SIGHUP:
+                if signals.await_signal() != signal.SIGHUP:
                     return
                 self._feed.wake_all()
             if listener in ready:
@@ -142,26 +111,6 @@ class NodeProcess:
         if self._systemd:
             with suppress(OSError), socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM | socket.SOCK_NONBLOCK) as sender:
                 sender.sendto(b"WATCHDOG=1", self._systemd.replace("@", "\0", 1))
-
-
-def _keep_firewall(hosting: Hosting) -> None:
-    """Keep the closed ports right. Each new failure is logged once."""
-    changed = threading.Event()
-    firewall = Firewall(hosting.host)
-    failure = None
-    hosting.ended.then(changed.set)
-    with hosting.feed.waking(changed.set, select_inputs):
-        while not hosting.ended.is_set():
-            changed.clear()
-            try:
-                firewall.follow(hosting.feed.read_settled())
-                failure = None
-            except HaError as error:
-                # Other tasks report an agent that does not answer.
-                if isinstance(error, ApplyError) and str(error) != failure:
-                    LOG.warning("the firewall rules stay as they are: %s", error)
-                failure = str(error)
-            changed.wait(FIREWALL_RETRY if failure else CHECK_SECONDS)
 
 
 def _tune_allocator() -> None:

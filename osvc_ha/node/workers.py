@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import Dict, Optional
@@ -20,6 +20,7 @@ from osvc_ha.planner.errors import HaError
 
 LOG = logging.getLogger("osvc_ha.node.workers")
 END_SECONDS = 15.0
+LAST_SECONDS = 5.0
 FIRST_BACK_OFF = 1.0
 LONGEST_BACK_OFF = 30.0
 Work = Callable[[Hosting], None]
@@ -37,10 +38,11 @@ class Locks:
 
 
 class Worker:
-    """One thread. Its work begins again after an error, and ends with ``end``."""
+    """One thread. Its work begins again after an error, and ends with ``end``. log: None for the log of the process."""
 
-    def __init__(self, name: str, work: Work, feed: Feed, turns: Locks, job: Optional[Job] = None) -> None:
+    def __init__(self, name: str, work: Work, feed: Feed, turns: Locks, log: Optional[Path], job: Optional[Job] = None) -> None:
         self.job = job
+        self._log = log
         self._name = name
         self._work = work
         self._host = JobHost(job.environ if job else None)
@@ -60,9 +62,10 @@ class Worker:
 
     def _run(self) -> None:
         with ExitStack() as stack:
-            # A job without its log is better than none.
-            with suppress(OSError):
-                stack.enter_context(logging_to_file(Path(self.job.log) if self.job else LOG_FILE))
+            if self._log:
+                # A job without its log is better than none.
+                with suppress(OSError):
+                    stack.enter_context(logging_to_file(self._log))
             self._work_until_ended()
 
     def _work_until_ended(self) -> None:
@@ -91,7 +94,7 @@ class Workers:
 
     def add_work(self, name: str, work: Work) -> None:
         """Run work that belongs to no resource, until the process ends."""
-        self._workers[name] = Worker(name, work, self._feed, self.turns)
+        self._workers[name] = Worker(name, work, self._feed, self.turns, LOG_FILE)
 
     def sync_jobs(self) -> None:
         """Begin every job that has a file."""
@@ -112,14 +115,18 @@ class Workers:
                     return False
                 del self._workers[name]
             if job:
-                self._workers[name] = Worker(name, lambda hosting: self._run_job(job, hosting), self._feed, self.turns, job)
+                self._workers[name] = Worker(name, lambda hosting: self._run_job(job, hosting), self._feed, self.turns, Path(job.log), job)
             return True
 
-    def end_all(self, seconds: float) -> None:
-        """End all workers side by side. The files of the jobs stay."""
-        workers = tuple(self._workers.values())
-        until = time.monotonic() + seconds
-        for worker in workers:
-            worker.end()
-        for worker in workers:
-            worker.await_end(until)
+    def end_all(self) -> None:
+        """End all workers. The files of the jobs stay."""
+        end_workers(tuple(self._workers.values()))
+
+
+def end_workers(workers: Collection[Worker]) -> None:
+    """End workers side by side, before their process ends. One that hangs is left behind."""
+    until = time.monotonic() + LAST_SECONDS
+    for worker in workers:
+        worker.end()
+    for worker in workers:
+        worker.await_end(until)

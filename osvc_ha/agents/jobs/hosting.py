@@ -41,6 +41,9 @@ class Feed(Protocol):
     def read_settled(self) -> Cluster:
         """Return a recent reading, unless the daemon is still learning the cluster."""
 
+    def make_own_reader(self, host: Host) -> Callable[[], Cluster]:
+        """Return a reader that does not wait behind other threads."""
+
     def evaluated(self, path: str, section: str) -> Mapping[str, str]:
         """Return the keywords of a service's section for this node."""
 

@@ -2,27 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from typing import Optional, Set, Tuple
 
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
-from osvc_ha.node.follower.firewall import Firewall
-from osvc_ha.node.follower.probes import Surveyor
-from osvc_ha.node.follower.unfollowed import Unfollowed
 from osvc_ha.planner.errors import HaError
 from osvc_ha.planner.types import Companion, Followed
 
 
 class Companions:
-    """All companions of one follower, as one. wake: makes the follower check.
+    """All companions of one follower's systems, as one."""
 
-    alone: the follower is a process of its own. Otherwise the node process has the companions that belong to no system, once for all.
-    """
-
-    def __init__(self, host: Host, wake: Callable[[], None] = lambda: None, alone: bool = True) -> None:
+    def __init__(self, host: Host) -> None:
         self._host = host
-        self._all: Tuple[Companion, ...] = (Surveyor(wake), Unfollowed(host), Firewall(host)) if alone else ()
+        self._all: Tuple[Companion, ...] = ()
         # The systems whose own companions are among them.
         self._systems: Set[str] = set()
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Collection, Sequence
+from collections.abc import Collection
 from typing import Dict, List, Set
 
 from osvc_ha.agents.closing import read_restrictions
@@ -11,7 +11,6 @@ from osvc_ha.cluster.node_ports import NODES_ONLY, OPEN, Restriction, read_words
 from osvc_ha.cluster.types import Cluster, Object
 from osvc_ha.host import Host
 from osvc_ha.machine import firewall
-from osvc_ha.planner.types import Followed
 
 LOG = logging.getLogger("osvc_ha.follower.firewall")
 # While nothing changes, the kernel is asked at most this often.
@@ -34,7 +33,7 @@ def _is_opened_by_label(record: firewall.Record, service: Object) -> bool:
 
 
 class Firewall:
-    """A companion without a thread. Standby nodes get their rules too, so a failover finds them made."""
+    """Holds the rules in force. Standby nodes get their rules too, so a failover finds them made."""
 
     def __init__(self, host: Host) -> None:
         self._host = host
@@ -45,7 +44,7 @@ class Firewall:
         self._seen: Set[str] = set()
         self._unknown_since: Dict[str, float] = {}
 
-    def follow(self, cluster: Cluster, followed: Sequence[Followed] = ()) -> None:
+    def follow(self, cluster: Cluster) -> None:
         """Close and open ports. A service with a wrong label keeps its rules. ApplyError when iptables fails."""
         inputs = select_inputs(cluster)
         if inputs != self._inputs or self._host.monotonic() >= self._check_at:
@@ -85,9 +84,3 @@ class Firewall:
             return False
         since = self._unknown_since.setdefault(record.path, self._host.monotonic())
         return record.path in self._seen or self._host.monotonic() - since >= UNKNOWN_SECONDS
-
-    def look(self) -> None:
-        """Do nothing: the next check comes soon enough."""
-
-    def stop(self) -> None:
-        """Do nothing: the ports stay closed without any process."""

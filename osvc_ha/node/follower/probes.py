@@ -8,8 +8,8 @@ import select
 import socket
 import threading
 import time
-from collections.abc import Callable, Mapping, Sequence
-from typing import TYPE_CHECKING, Dict, List, Optional, Tuple
+from collections.abc import Callable, Mapping
+from typing import Dict, List, Optional, Tuple
 
 from osvc_ha.cluster.addresses import address_of, is_loopback
 from osvc_ha.cluster.links import Link
@@ -20,9 +20,6 @@ from osvc_ha.machine.threads import Thread
 from osvc_ha.planner.errors import ConfigError
 from osvc_ha.planner.round_trips import FARTHEST
 from osvc_ha.plugins.sentinel.endpoints import resolve
-
-if TYPE_CHECKING:
-    from osvc_ha.planner.types import Followed
 
 # Measures the round trips to the other nodes, by connection requests to their agents' port. The agents never hear of them.
 
@@ -87,7 +84,7 @@ def links_of(cluster: Cluster) -> Tuple[Link, ...]:
 
 
 class Surveyor:
-    """A companion of the follower. wake: makes the follower check, when the proxies have to allow for a longer round trip."""
+    """Probes in a thread. wake: makes the followers check, when the proxies have to allow for a longer round trip."""
 
     def __init__(self, wake: Callable[[], None]) -> None:
         self._wake = wake
@@ -95,15 +92,12 @@ class Surveyor:
         self._ended = threading.Event()
         self._thread: Optional[Thread] = None
 
-    def follow(self, cluster: Cluster, followed: Sequence[Followed]) -> None:
+    def follow(self, cluster: Cluster) -> None:
         """The thread begins when there is a node on another machine."""
         self._places = places_of(cluster)
         if self._places and self._thread is None:
             self._thread = Thread(target=self._run, name="survey", daemon=True)
             self._thread.start()
-
-    def look(self) -> None:
-        """Do nothing: it probes all the time."""
 
     def stop(self) -> None:
         """End the thread."""

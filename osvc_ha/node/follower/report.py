@@ -14,7 +14,6 @@ from osvc_ha.agents.siblings import list_resources
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.machine.output import clean
-from osvc_ha.node.follower.last_words import heard
 from osvc_ha.planner.errors import ApplyError
 from osvc_ha.planner.last_check import Seen, render_seen, troubles
 from osvc_ha.planner.reconcile import Health
@@ -28,11 +27,9 @@ class Teller:
 
     directory: contains ``watch.json``. service: the service whose resource the follower is, or "".
     Enter the context only when no other follower uses the directory.
-    alone: the follower is a process of its own, whose death the agent has to hear of. The node process is started again by its keeper.
     """
 
-    def __init__(self, directory: Path, service: str, host: Host, alone: bool = True) -> None:
-        self._alone = alone
+    def __init__(self, directory: Path, service: str, host: Host) -> None:
         self._file = directory / "watch.json"
         self._service = service
         self._host = host
@@ -41,8 +38,6 @@ class Teller:
 
     def __enter__(self) -> Teller:
         self._write(Seen(pid=os.getpid()))
-        if self._service and self._alone:
-            self._open.enter_context(heard(self._service))
         if self._service:
             self._push = self._open.enter_context(pushing(self._host))
         return self

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import logging
 import time
-from collections.abc import Sequence
 from typing import Dict, Optional, Set
 
 from osvc_ha.agents import servers
@@ -20,13 +19,13 @@ from osvc_ha.machine.processes import identity
 from osvc_ha.machine.threads import Thread
 from osvc_ha.planner.errors import HaError
 from osvc_ha.planner.reconcile import Health
-from osvc_ha.planner.types import Followed, Status
+from osvc_ha.planner.types import Status
 
 LOG = logging.getLogger("osvc_ha.follower.unfollowed")
 
 
 class Unfollowed:
-    """A companion of the follower's loop."""
+    """Watches those servers."""
 
     def __init__(self, host: Host) -> None:
         self._host = host
@@ -35,7 +34,7 @@ class Unfollowed:
         self._watched: Dict[int, Server] = {}
         self._reported: Set[Server] = set()
 
-    def follow(self, cluster: Cluster, followed: Sequence[Followed]) -> None:
+    def follow(self, cluster: Cluster) -> None:
         """Watch the servers that the drivers name now. ObserveError when their files cannot be read."""
         self._cluster = cluster
         now = set(servers.named(self._host))
@@ -47,9 +46,6 @@ class Unfollowed:
                 self._watched[server.pid] = server
                 self._deaths = self._deaths or Deaths(lambda _, pid: self._died(self._watched[pid]), self._host).__enter__()
                 self._deaths.watch(server.rid, [server.pid], time.monotonic())
-
-    def look(self) -> None:
-        """There is nothing to look at between two deaths."""
 
     def stop(self) -> None:
         """End the watch."""

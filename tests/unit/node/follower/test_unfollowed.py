@@ -85,13 +85,13 @@ def test_the_agent_is_told_when_a_server_dies(program, told, watching):
     """At once and once, with the process in words, and again when the next one dies."""
     for _ in range(2):
         program.resource().do(Verb.START)
-        watching.follow(CLUSTER, ())
+        watching.follow(CLUSTER)
         program.child.kill()
         program.child.wait()
         path, resources = told.get(timeout=5)
         assert (path, resources["app#1pg"].status) == (SERVICE, Status.WARN)
         assert resources["app#1pg"].lines == (f"process {program.child.pid} has died",)
-        watching.follow(CLUSTER, ())
+        watching.follow(CLUSTER)
         assert told.empty()
 
 
@@ -100,14 +100,14 @@ def test_a_server_that_died_before_the_follower_looked_is_told_too(program, told
     program.resource().do(Verb.START)
     program.child.kill()
     program.child.wait()
-    watching.follow(CLUSTER, ())
+    watching.follow(CLUSTER)
     assert told.get(timeout=5)[0] == SERVICE
 
 
 def test_a_stopped_server_is_nobodys_concern(program, told, watching):
     """The stop removes the file before it ends the process."""
     program.resource().do(Verb.START)
-    watching.follow(CLUSTER, ())
+    watching.follow(CLUSTER)
     program.resource().do(Verb.STOP)
     with pytest.raises(queue.Empty):
         told.get(timeout=0.3)
@@ -146,7 +146,7 @@ def test_an_unreachable_agent_is_one_line(program, told, watching, monkeypatch, 
 
     monkeypatch.setattr(unfollowed, "push", push)
     program.resource().do(Verb.START)
-    watching.follow(CLUSTER, ())
+    watching.follow(CLUSTER)
     program.child.kill()
     told.get(timeout=5)
     Host().wait(lambda: "cannot be told: no agent answers" in caplog.text, 5)
