@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Dict, Tuple
 
 import click
-from derived import ALOUD, DERIVED, LOGIN, by_snapshots, source
+from derived import by_snapshots
 from templates import HEAD, TREES, rows, template
 
 from osvc_ha.cli.tree import group
@@ -128,10 +128,7 @@ def _commands(parent: click.Group, prefix: str) -> Iterator[str]:
 def _source(name: str) -> str:
     if name == "folder-snapshots":
         return by_snapshots(_source("folder-copies"))
-    original = DERIVED[name].source if name in DERIVED else name
-    text = (ROOT / f"service_templates/sources/{original}.conf").read_text(encoding="utf-8")
-    text = text.replace("@login\n\n", LOGIN if ALOUD in text else LOGIN.replace(f" --open {{env.{ALOUD}}}", ""))
-    return source(name, text) if name in DERIVED else text
+    return (ROOT / f"service_templates/sources/{name}.conf").read_text(encoding="utf-8")
 
 
 def _template(name: str, tree: str, text: str) -> str:
@@ -142,7 +139,7 @@ def _values(name: str, text: str) -> str:
     return with_table(text or f"# {name}.conf\n\n{HEAD}", HEAD, markdown(rows(_source(name))))
 
 
-TEMPLATES = (*(file.stem for file in sorted((ROOT / "service_templates/sources").glob("*.conf"))), *DERIVED, "folder-snapshots")
+TEMPLATES = (*(file.stem for file in sorted((ROOT / "service_templates/sources").glob("*.conf"))), "folder-snapshots")
 MADE: Tuple[Tuple[str, Callable[[str], str]], ...] = (
     *((f"service_templates/{tree}/{name}.conf", partial(_template, name, tree)) for name in TEMPLATES for tree in TREES),
     *((f"docs/templates/{name}.md", partial(_values, name)) for name in TEMPLATES),

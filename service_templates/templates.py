@@ -13,7 +13,7 @@ keywords, is written with these words:
     #: The image.                     what the page says of the next value, in place of the comment; a keyword's own text stands before it
     @3                                first line of a paragraph that is for this agent alone
     @vacate                           a shell's command that stops the service's containers, the newest first
-    @login                            the resource that makes the service's password (derived.py)
+    @login, @write_login              the resource that makes the service's password; its command, for containers, which start before it
     @backup, @backup files            the tasks that take and verify backups, in a repository or as files; in [env]: their values
     @drivers, @agent                  for 2.1: the resource that says when a driver is missing, and the value that it needs
     #   om … deploy … --wait          how it is used with agent 3; for 2.1 the two commands that do the same
@@ -77,6 +77,17 @@ backup_dir = /var/backups/osvc_ha
 backup_keep = 7
 # A program that copies a backup off the node. It gets the file as its last argument.
 backup_command ="""
+# Before the member at each start, and after it when the service is unprovisioned. No resource that an agent provisions: agent 3 would then
+# start every instance, stop it and start it again. It has no status of its own.
+LOGIN = f"""\
+# The login of the service: made before the first start, kept by the agent, in files of mode 0600 on each node.
+[app#0login]
+type = forking
+start = @write_login
+stop = false
+check = /bin/sh -c 'exit 3'
+retcodes = 3:n/a
+post_unprovision = {PROGRAM} password {SERVICE} --forget"""
 # Agent 3 takes no limit for a task alone. A backup ends itself after 24 hours.
 LONG_ACTIONS = """
 # The agent ends any action after this time, also a backup. Its own is one hour.
@@ -85,6 +96,10 @@ timeout = 25h"""
 
 def template(source: str, tree: str) -> str:
     """The text of the template in one of the trees."""
+    write_login = f"{PROGRAM} password {SERVICE} --write"
+    if "\nallow_no_password =" in source:
+        write_login += " --open {env.allow_no_password}"
+    source = source.replace("@login", LOGIN).replace("@write_login", write_login)
     known = _Systems(source)
     found = []
     for paragraph in source.rstrip("\n").split("\n\n"):

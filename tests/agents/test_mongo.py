@@ -17,7 +17,7 @@ from osvc_ha.lab.process import Process
 from tests.support.calls import pasted
 from tests.support.clients import mongo_outsider
 from tests.support.clients.writers import OutsideRun
-from tests.support.clusters.ha_lab import TEMPLATES, HaLab
+from tests.support.clusters.ha_lab import OPEN_MONGO, TEMPLATES, HaLab
 from tests.support.nodes.namespaces import Machines
 from tests.support.stores.mongods import Writer
 
@@ -117,8 +117,8 @@ def replica_set(installed: HaLab, bench: Any) -> Iterator[Set]:
     lab = installed
     for name in lab.names:
         assert lab.machines.run(name, ["sh", "-c", f"printf %s '{lines(lab.machines.addresses)}' >>/etc/hosts"]).code == 0
-    values = f"--env domain={DOMAIN} --env mongod={find_mongod()} {SMALL}"
-    lab.order("n1", "create", path=MONGO, file=f"{TEMPLATES}/{lab.agent.version}/mongodb-replicaset.conf", values=values)
+    values = f"{OPEN_MONGO} --env domain={DOMAIN} --env mongod={find_mongod()} {SMALL}"
+    lab.order("n1", "create", path=MONGO, file=f"{TEMPLATES}/{lab.agent.version}/mongodb.conf", values=values)
     lab.wait("the service on all nodes", lambda: all(known(lab, name) == len(lab.names) for name in lab.names))
     lab.order("n1", "provision", seconds=150.0, path=MONGO)
     run = NamedRun(lab.machines)

@@ -106,7 +106,7 @@ def contained(installed: HaLab, bench: Any) -> Iterator[Contained]:
         containers.prepare(lab.machines, name, IMAGE)
     if INGRESS not in lab.cluster("n1").objects:
         create(lab, INGRESS, "l4-ingress", "")
-    create(lab, MONGO, "mongodb-replicaset", f"{FORM} {SMALL}")
+    create(lab, MONGO, "mongodb", f"{FORM} {SMALL}")
     yield Contained(lab)
     bench.clear()
 

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from tests.support.clusters.agent_lab import OSVC_HA, Blueprint
-from tests.support.clusters.ha_lab import TEMPLATES
+from tests.support.clusters.ha_lab import OPEN_MONGO, OPEN_REDIS, TEMPLATES
 from tests.support.nodes.namespaces import Machines
 
 pytestmark = pytest.mark.timeout(300)
@@ -31,23 +31,19 @@ FORMS = {
     "http-traefik": (("--env domain=ha.lab --env tls_cert=/etc/ha.pem --env tls_key=/etc/ha.key", 3),),
     "ingress-vip": (("--env address=10.77.0.100", 3),),
     "l4-ingress": (("", 3), ("--env bind=10.77.0.1,127.0.0.1 --env log=global --env nodes='n1 n2'", 2)),
-    "mongodb-replicaset": (
+    "mongodb": (
+        (OPEN_MONGO, 3),
         ("--env domain=db.lab --env bind=*", 3),
         ("--env processes=false --env nodes='n1 n2'", 2),
         ("--env processes=false --kw container#1server.type=docker", 3),
     ),
-    "mongodb": (("--env domain=db.lab", 3), ("--env processes=false --env nodes='n1 n2'", 2)),
     "etcd": (("", 3),),
     "postgres-patroni": (("", 3),),
     "postgres-pooler": (("", 3),),
     "postgres-drbd": ((DISK, 2),),
     "redis": (
         ("", 3),
-        (DOCKER, 3),
-        ("--env allow_no_password=true --env password_file= --env sentinel_password_file= --env osvc.l4.auth=", 3),
-    ),
-    "redis-sentinel": (
-        ("", 3),
+        (OPEN_REDIS, 3),
         ("--env processes=false --env nodes='n1 n2'", 2),
         (DOCKER, 3),
         ("--env osvc.l4.auth=/etc/osvc_ha/credentials/redis --env quorum=2 --env follower_disabled=true", 3),

@@ -24,6 +24,7 @@ from osvc_ha.lab.report import Case
 from osvc_ha.planner.errors import ApplyError
 from tests.support.clients.mongo_outsider import __file__ as outsider
 from tests.support.clients.writers import OutsideRun
+from tests.support.clusters.ha_lab import OPEN_MONGO
 from tests.support.stores.mongods import Writer
 
 # With two agents and two settings, that is twenty power cuts for each system.
@@ -61,7 +62,7 @@ def _of(agent: Agent, how: str, runs: int, say: Say) -> list[Case]:
             say(f"agent {agent.version}, {how}, run {number}/{runs}: cut {cuts[-1]:.2f} s, kill {kills[-1]:.2f} s, lost {lost[-1]:g}")
         lab.order("n1", "purge", seconds=90.0, path="prod/svc/redis")
         values = f"--env allow_addresses=true --env mongod={find_mongod()} --env cache_mb=256 --env oplog_mb=990"
-        lab.deploy(SET, "mongodb-replicaset", values)
+        lab.deploy(SET, "mongodb", f"{OPEN_MONGO} {values}")
         primary = [_cut_primary(lab) for _ in range(runs)]
         say(f"agent {agent.version}, {how}: cuts of the MongoDB primary {' '.join(f'{one:.2f}' for one in primary)} s")
     measured = ((CUT, cuts), (KILLED, kills), (LOST, lost), (MONGO, primary))

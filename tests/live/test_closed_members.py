@@ -27,7 +27,7 @@ SNAPSHOT = "--snapshot /root/cluster.json"
 NODE = namespaces.address_of("n1")
 PEER = namespaces.address_of("n2")
 OUTSIDER = namespaces.OUTSIDER
-PORTS = [6379, 26379]
+PORTS = [16379, 26379]
 # As in Debian's /etc/nftables.conf, after an admin has saved the firewall.
 RELOAD = "(echo flush ruleset; nft list ruleset) >/root/saved && nft -f /root/saved && nft flush ruleset && nft -f /root/saved"
 UPGRADE = """
@@ -45,7 +45,7 @@ class Lab:
     def __init__(self, machines):
         self.machines = machines
         self.nodes = {"n1": NODE, "n2": PEER}
-        template = (TEMPLATES / "redis-sentinel.conf").read_text()
+        template = (TEMPLATES / "redis.conf").read_text()
         self.config = {name: dict(keys) for name, keys in sections_in(template, "redis").items()}
         self.env = self.config["env"]
         assert Host().run(machines.outside(f"ip address add {PEER}/24 dev bridge0".split())).code == 0
@@ -62,7 +62,8 @@ class Lab:
         self.sh(f"cd /root; printf %s {shlex.quote(json.dumps({**head, 'nodes': nodes, 'objects': objects}))} >new; mv new cluster.json")
 
     def spell(self, verb):
-        return f"{OSVC_HA} resource redis {verb} --service {CACHE} {SNAPSHOT} --set launch=true --set directory=/var/lib/cache"
+        keywords = "--set launch=true --set port=16379 --set directory=/var/lib/cache"
+        return f"{OSVC_HA} resource redis {verb} --service {CACHE} {SNAPSHOT} {keywords}"
 
     def list_open(self, source, seconds=0.5):
         """Return the members' ports that take a connection from that address."""
@@ -113,8 +114,8 @@ def test_members_are_closed_from_their_start_on_through_a_flush_and_a_boot(lab):
     lab.machines.kill("n1")
     lab.machines.boot("n1", namespaces.Contents())
     Host().run(lab.machines.outside(["ip", "neighbour", "flush", "all"]))
-    lab.sh(f"{OSVC_HA} close-ports; redis-server --daemonize yes --protected-mode no --dir /tmp")
-    wait_until("an answer for a node", lambda: lab.list_open(PEER) == [6379], 30, 0.1)
+    lab.sh(f"{OSVC_HA} close-ports; redis-server --port 16379 --daemonize yes --protected-mode no --dir /tmp")
+    wait_until("an answer for a node", lambda: lab.list_open(PEER) == [16379], 30, 0.1)
     assert lab.list_open(OUTSIDER) == []
 
 

@@ -12,7 +12,7 @@ from osvc_ha.admin.drill.faults import slow
 from osvc_ha.host import Host
 from osvc_ha.lab.mongo_program import find_mongod
 from tests.support.clusters.agreement import agree
-from tests.support.clusters.ha_lab import INGRESS, REDIS
+from tests.support.clusters.ha_lab import INGRESS, OPEN_MONGO, OPEN_REDIS, REDIS
 
 SERVERS = "redis-server|mongod|postgres"
 # Not the shell that keeps it alive, whose arguments end with the same words.
@@ -36,8 +36,8 @@ class Soaked:
         lab.deploy("prod/svc/etcd", "etcd", "")
         lab.deploy(Patroni.path, "postgres-patroni", "--env clients=samenet")
         values = f"--env allow_addresses=true --env mongod={find_mongod()} --env cache_mb=256 --env oplog_mb=990"
-        lab.deploy(Mongo.path, "mongodb-replicaset", values)
-        lab.deploy(REDIS, "redis-sentinel", "")
+        lab.deploy(Mongo.path, "mongodb", f"{OPEN_MONGO} {values}")
+        lab.deploy(REDIS, "redis", OPEN_REDIS)
         lab.deploy(INGRESS, "l4-ingress", "")
         self.groups = {one.name: one for one in (Redis(lab), Mongo(lab), Patroni(lab, self._folder))}
         for group in self.groups.values():

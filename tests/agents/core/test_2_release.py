@@ -14,7 +14,7 @@ from osvc_ha.lab.mongo_program import find_mongod, why_no_mongod
 from tests.support.clients import mongo_outsider
 from tests.support.clusters.agent_lab import ADMIT_OUTSIDER
 from tests.support.clusters.agreement import agree
-from tests.support.clusters.ha_lab import INGRESS, REDIS, SERVICES
+from tests.support.clusters.ha_lab import INGRESS, QUICK, REDIS
 from tests.support.inputs.released import unpack
 
 pytestmark = [pytest.mark.timeout(900), pytest.mark.skipif(bool(why_no_mongod()), reason=why_no_mongod())]
@@ -26,7 +26,8 @@ def test_its_services_are_started_followed_and_stopped(installed, tmp_path):
     unpack("service_templates", tmp_path)
     lab = installed
     small = f"--env allow_addresses=true --env mongod={find_mongod()} --env cache_mb=256 --env oplog_mb=990"
-    for path, (template, values) in {**SERVICES, MONGO: ("mongodb-replicaset", small)}.items():
+    services = {INGRESS: ("l4-ingress", ""), REDIS: ("redis-sentinel", QUICK), MONGO: ("mongodb-replicaset", small)}
+    for path, (template, values) in services.items():
         lab.file("n1", "/root/old.conf").write_text((tmp_path / "service_templates" / lab.agent.version / f"{template}.conf").read_text())
         lab.make(path, "/root/old.conf", f"{values} {ADMIT_OUTSIDER}")
         lab.wait(f"{path} up", lambda path=path: len(lab.placed(path)) == 3)

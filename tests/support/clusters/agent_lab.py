@@ -58,7 +58,7 @@ interval = 1s
 CRASH_FILE = "/etc/crash-node"
 CRASH = "sleep 2\necho c > /run/sysrq-trigger\n"
 # The tests ask the members of these templates from outside of the nodes.
-OBSERVED = ("redis", "redis-sentinel", "mongodb", "mongodb-replicaset", "postgres-patroni")
+OBSERVED = ("redis", "mongodb", "postgres-patroni")
 ADMIT_OUTSIDER = f"--env osvc.nodes_only.allow={OUTSIDER}"
 # On a busy machine agent 3 looks for a simple app before it runs, and calls the start failed. The trigger waits for it.
 FLEX_CONF = f"""[DEFAULT]

@@ -12,7 +12,12 @@ from tests.support.clusters.agent_lab import Agent, Blueprint, Lab
 
 INGRESS, REDIS, GROUP = "prod/svc/ingress", "prod/svc/redis", "redis"
 GRACE = 5
-SERVICES = {INGRESS: ("l4-ingress", ""), REDIS: ("redis-sentinel", f"--env grace={GRACE} --env resync=5")}
+# As in docs/templates.md: the tests' clients need no login. Redis' servers are at 6379, and its listener is at 16379.
+OPEN = "--env allow_no_password=true --env password_file= --env account="
+OPEN_REDIS = f"{OPEN} --env sentinel_password_file= --env osvc.l4.auth= --env port=6379 --env osvc.l4.port=16379"
+OPEN_MONGO = f"{OPEN} --env keyfile= --env server_username= --env container_mounts="
+QUICK = f"--env grace={GRACE} --env resync=5"
+SERVICES = {INGRESS: ("l4-ingress", ""), REDIS: ("redis", f"{OPEN_REDIS} {QUICK}")}
 TEMPLATES = "/usr/share/osvc-ha/service_templates"
 BLUEPRINT = Blueprint(spare=("n4",), labelled=True)
 PID_FILE = "/var/lib/opensvc/osvcd.pid"

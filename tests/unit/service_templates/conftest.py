@@ -17,7 +17,6 @@ from osvc_ha.planner.registry import SYSTEMS, load_system
 from tests.support.inputs.released import RELEASES, unpack
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3] / "service_templates"))
-from derived import DERIVED  # noqa: E402
 
 ROOT = Path(__file__).resolve().parents[3]
 TREES, DOCS = ROOT / "service_templates", ROOT / "docs/templates"
@@ -41,11 +40,6 @@ class Template:
     def env(self) -> Mapping[str, str]:
         """Values and their defaults."""
         return self.sections["env"]
-
-    @property
-    def source(self) -> str:
-        """The template that this one is made from, by derive.py; itself if by none."""
-        return DERIVED[self.name].source if self.name in DERIVED else self.name
 
     def system_of(self, rid: str) -> str:
         """The system that a resource is; "" when it is none of ours."""

@@ -5,7 +5,6 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
-from derived import DERIVED
 from generate import MADE, ROOT, stale, with_table
 
 from osvc_ha.agents.service_login import files_of, wanted
@@ -35,5 +34,4 @@ def test_the_template_names_the_files_that_are_made_for_it(name: str, left: str)
     text = (ROOT / f"service_templates/3/{name}.conf").read_text(encoding="utf-8").partition("\n[env]\n")[2]
     env: Any = dict(line.partition(" = ")[::2] for line in text.splitlines() if " = " in line)
     made = {file for file in files_of("prod/svc/db") if "/secrets/" in file and not file.endswith(left)}
-    assert name in DERIVED
     assert {file for file in wanted("prod/svc/db", env) if "/secrets/" in file} == made

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 import shlex
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -11,6 +12,7 @@ import pytest
 from osvc_ha import PROGRAM
 from osvc_ha.admin.doctor.unused import READ
 from osvc_ha.agents import v3
+from osvc_ha.agents.om import sections_in
 from osvc_ha.cluster.label_reader import listeners_of
 from osvc_ha.cluster.label_sources import sources_of
 from osvc_ha.cluster.types import Object
@@ -42,15 +44,13 @@ LABEL = "osvc."
 FIRST = {
     "app": "engine directory subnets haproxy",
     "http-traefik": " ".join({one.name for one in load_system("traefikd").keywords} - {"path", "traefik", "ready_timeout"}),
-    "redis-sentinel": "group sentinel_port username password_file sentinel_username sentinel_password_file tls tls_ca tls_cert tls_key",
-    "mongodb-replicaset": "replica_set domain allow_addresses bind keyfile username password_file tls tls_ca tls_cert_key oplog_mb",
+    "redis": "group sentinel_port username password_file sentinel_username sentinel_password_file tls tls_ca tls_cert tls_key",
+    "mongodb": "replica_set domain allow_addresses bind keyfile username password_file tls tls_ca tls_cert_key oplog_mb",
 }
 # The door that a service has as it is created: its port, the server's, the check, the group, and where Sentinel is.
 DOORS = {
     "app": (6380, 16380, "tcp", "cache", 26379),
-    "redis-sentinel": (16379, 6380, "redis", "cache", 26380),
     "redis": (6379, 6380, "redis", "cache", 26380),
-    "mongodb-replicaset": (17017, 6380, "mongo-primary", "cache", 26379),
     "mongodb": (17017, 6380, "mongo-primary", "cache", 26379),
     "postgres-patroni": (15432, 6380, "patroni", "cache", 26379),
     "postgres-drbd": (15432, 6380, "postgres", "cache", 26379),
@@ -122,14 +122,26 @@ def test_the_templates_of_a_release_are_still_understood(released: list[Any]) ->
         test_triggers_name_keywords_that_exist(template)
 
 
+def test_redis_and_mongodb_take_every_value_of_the_former_templates(released: list[Any]) -> None:
+    """So a service of redis-sentinel.conf or mongodb-replicaset.conf can be made anew, as the upgrade to agent 3 requires."""
+    successors = {"redis-sentinel": "redis", "mongodb-replicaset": "mongodb"}
+    former = [template for template in released if template.name in successors]
+    assert len(former) == 4
+    for template in former:
+        file = Path(__file__).parents[3] / "service_templates" / template.version / f"{successors[template.name]}.conf"
+        today = sections_in(file.read_text(encoding="utf-8"), file.name)
+        assert template.env.keys() <= today["env"].keys()
+        assert template.sections.keys() <= today.keys()
+
+
 def test_a_first_configuration_is_written_as_the_member_would(template: Any) -> None:
     """What only the first configuration can carry is in the trigger: names, passwords, TLS, what the server starts with."""
     first = {rid: section for rid, section in template.sections.items() if rid[:9] == "container" and "blocking_pre_provision" in section}
-    assert len(first) == (1 if template.source in FIRST else 0)
+    assert len(first) == (1 if template.name in FIRST else 0)
     for section in first.values():
         named = {word.partition("=")[0] for word in shlex.split(section["blocking_pre_provision"]) if "=" in word}
         assert section["blocking_pre_start"] == "{blocking_pre_provision}", "a start writes it too"
-        assert set(FIRST[template.source].split()) <= named
+        assert set(FIRST[template.name].split()) <= named
 
 
 def test_every_value_is_used_and_documented(template: Any, documented: str) -> None:
@@ -166,20 +178,20 @@ def test_a_door_is_checked_as_its_servers_speak(template: Any, tls: bool) -> Non
     owner = Object("prod/svc/db", (), {}, config={"env": {**template.env, "tls": str(tls).lower()}})
     found = [one for source in sources_of(owner)[0] for one in listeners_of(source, (), [])]
     cert = "/etc/osvc_ha/credentials/prod.db.pem" if tls and template.name == "redis" else ""
-    asks = tls and template.source in ("mongodb-replicaset", "redis-sentinel", "postgres-patroni")
+    asks = tls and template.name in ("mongodb", "redis", "postgres-patroni")
     assert [(one.check_tls, one.check_cert) for one in found] == ([(asks, cert)] if template.name in DOORS else [])
 
 
 CONTAINERS = {
     "http-traefik": {"container#1server": ""},
-    "redis-sentinel": {"container#1sentinel": "/sentinel", "container#2server": "/server"},
-    "mongodb-replicaset": {"container#1server": ""},
+    "redis": {"container#1sentinel": "/sentinel", "container#2server": "/server"},
+    "mongodb": {"container#1server": ""},
 }
 
 
 def test_containers_start_parked_and_one_form_excludes_the_other(template: Any) -> None:
     """Processes and containers never run both, and a container has its folder under the same path."""
-    folders = CONTAINERS.get(template.source, {})
+    folders = CONTAINERS.get(template.name, {})
     assert {rid for rid in template.sections if rid.startswith("container#") and template.name != "app"} == set(folders)
     for rid, folder in folders.items():
         section = template.sections[rid]
@@ -190,7 +202,7 @@ def test_containers_start_parked_and_one_form_excludes_the_other(template: Any) 
 def test_redis_in_a_container_starts_as_a_replica_of_nobody(template: Any) -> None:
     """Its configuration may say that it is the master, as it was in an earlier life; mongod asks its set."""
     told = {rid: "--replicaof 127.0.0.1 1" in section.get("command", "") for rid, section in template.sections.items()}
-    assert [rid for rid, true in told.items() if true] == (["container#2server"] if template.source == "redis-sentinel" else [])
+    assert [rid for rid, true in told.items() if true] == (["container#2server"] if template.name == "redis" else [])
 
 
 def test_a_missing_or_broken_driver_is_said_on_agent_21(template: Any) -> None:

@@ -108,6 +108,15 @@ def test_an_upgrade_moves_the_links(run: Run, places: Places) -> None:
     assert not gone.is_symlink()
 
 
+def test_a_template_that_is_no_more_is_removed(run: Run, places: Places) -> None:
+    """pip has removed the file, so its link leads nowhere."""
+    run()
+    old = places.stable / "service_templates/3/redis-sentinel.conf"
+    old.symlink_to(places.share / "service_templates/3/redis-sentinel.conf")
+    assert [step.do for step in run().steps] == ["unlink"]
+    assert not old.is_symlink()
+
+
 def test_a_driver_that_is_no_more_is_removed(run: Run, places: Places) -> None:
     """Left behind, its import would fail in the agent, and the resource would vanish without a word."""
     run()
