@@ -44,11 +44,12 @@ from osvc_ha.project.apply import adopting, edits, output, reading, recording, t
 from osvc_ha.project.apply.cutover import Cutover
 from osvc_ha.project.apply.deploying import Deployment
 from osvc_ha.project.apply.versions import MIGRATIONS, Version
-from osvc_ha.project.translate import network, own_image, proxy
+from osvc_ha.project.translate import network, proxy
 from osvc_ha.project.translate.containers import Mount
-from osvc_ha.project.translate.project import LOCAL, SPAN, Choices, allowed
-from osvc_ha.project.translate.services import REPORT, Import, choose_networks, choose_own_images, deployed, imported, refuse_deploy
-from osvc_ha.project.translate.stores import Store
+from osvc_ha.project.translate.earlier_imports import refuse_earlier_import
+from osvc_ha.project.translate.own_image import AdoptedStore
+from osvc_ha.project.translate.project import SPAN, Choices, allowed
+from osvc_ha.project.translate.services import REPORT, Import, deployed, imported, refuse_deploy
 from osvc_ha.project.translate.summary import count_fates, summarise
 
 AGENTS = ("2.1", "3")
@@ -57,7 +58,6 @@ SECOND_NODE = "second-node"
 PATIENCE = shape.within(600, "The time limit for each step, except for copies.", click.IntRange(20, 86400))
 FOLDER = click.option("--to", "folder", type=click.Path(path_type=Path), default="opensvc", show_default=True, help="The import's folder.")
 KEEP_TIMERS = click.option("--keep-timers", is_flag=True, help="Do not shorten the time for which the agents wait for a lost node.")
-OWN_IMAGES = click.Choice((*own_image.DEFAULT, own_image.NONE))
 # The checks of the doctor. The wait for a node at a boot follows from the heartbeat's time-out.
 TIMERS = ("takeover", "blackout")
 
@@ -72,14 +72,13 @@ def command() -> None:
 @FOLDER
 @click.option("--replicate", multiple=True, metavar="[NAME=]WAY", help="Let folders move: auto, copies, snapshots, drbd:SIZE, or no.")
 @click.option("--keep", multiple=True, metavar="NAME", help="Keep this store or Traefik as a container.")
-@click.option("--own-image", multiple=True, type=OWN_IMAGES, help="The stores that keep their image. Default for a first import: all.")
 @click.option("--proxy", metavar="NAME", help="Run this Traefik on every node. Default for a first import: the project's own.")
 @click.option("--without", multiple=True, metavar="NAME", help="Leave this Compose service out.")
 @click.option("--together", multiple=True, metavar="NAME,NAME", help="Run these containers as one service.")
 @click.option("--apart", multiple=True, metavar="NAME", help="Keep this container on its node, and let those that share its folders move.")
 @click.option("--everywhere", multiple=True, metavar="NAME", help="Run this container on every node. auto: exporters and the like.")
 @click.option("--movable", multiple=True, metavar="NAME", help="Let it move, and use what its node has. auto: those with only the socket.")
-@click.option("--networks", type=click.Choice((SPAN, LOCAL)), help="Whether they span the nodes. Default for a first import: span.")
+@click.option("--networks", type=click.Choice((SPAN,)), help="Give an earlier import networks that span the nodes: docs/upgrade.md.")
 @click.option("--subnet", help="The project's addresses, such as 172.16.32.0/20. Default: free ones.")
 @click.option("--profile", multiple=True, help="Enable this profile of Compose.")
 @click.option("--namespace", help="The namespace. Default: the project's name.")
@@ -145,7 +144,7 @@ def data(folder: Path, keep_timers: bool, seconds: int, yes: bool, form: str) ->
     osvc-ha import data
     osvc-ha import data --yes
 
-    Without --yes the containers go on: each store is copied as a trial, and every obstacle is named.
+    Without --yes the containers go on: each store is examined, and every obstacle is named.
     After an error or an interruption, the containers of Compose run again.
     """
     host = Host()
@@ -316,8 +315,7 @@ def convert_project(choices: Choices, folder: Path, cluster: Optional[Cluster], 
     project = project._replace(routes=list_routes(host)) if cluster else project
     choices = choices._replace(agent=agent, home=home, namespace=choices.namespace or allowed(project.name))
     cluster = cluster or _make_up_cluster(home)
-    choices = choices._replace(own_image=choose_own_images(project, choices, cluster))
-    choices = choices._replace(networks=choose_networks(project, choices, cluster))
+    refuse_earlier_import(choices.namespace, choices, deployed(project, choices, cluster).values())
     # Compose has checked what it prints, and nobody has checked a file.
     with suppress(*([LookupError, TypeError, AttributeError, ValueError] if files[0].suffix == ".json" else [])):
         return imported(project, choices, cluster, _templates(agent, host))
@@ -341,10 +339,7 @@ def _prepared(result: Import, folder: Path, seconds: int, host: Host) -> Tuple[D
     if not result.stores and not ingress_of(cluster) and any("osvc.l4.enable" in service.config["env"] for service in result.services):
         _create("ingress", f"{result.choices.namespace}/svc/ingress", {}, seconds)
     for path, store in result.stores.items():
-        if store.adopted:
-            _prepare_adopted(path, store, deployment, seconds)
-        else:
-            _create(store.kind, path, store.values, seconds)
+        _prepare_adopted(path, store, deployment, seconds)
     for store in deployment.unborn:
         adopting.initialise_server(store, list_files(result.choices, folder), deployment)
     versions = deployment.read_versions()
@@ -359,7 +354,7 @@ def _create(kind: str, path: str, values: Mapping[str, str], seconds: int, stopp
         context.invoke(create.command, kind=kind, service=path, pairs=pairs, stopped=stopped, seconds=seconds, yes=True)
 
 
-def _prepare_adopted(path: str, store: Store, deployment: Deployment, seconds: int) -> None:
+def _prepare_adopted(path: str, store: AdoptedStore, deployment: Deployment, seconds: int) -> None:
     """Create a store without starting it, or bring one that serves to the project's image and limits."""
     orders = deployment.orders
     values = adopting.choose_values(path, store, deployment)

@@ -29,6 +29,7 @@ from osvc_ha.project.apply.deploying import DOCKER, Deployment
 from osvc_ha.project.apply.updating import describe_update, replace_version, return_to, sort_by_dependencies
 from osvc_ha.project.apply.versions import MIGRATIONS, Version, find_earlier, find_engine, keep_versions, read_version, restore_inputs
 from osvc_ha.project.records import BEFORE, DEPLOYED, OF_DEPLOYS, read_record, read_value, store_values
+from osvc_ha.project.translate.earlier_imports import refuse_earlier_import, refuse_earlier_version
 
 BACKUP = click.option("--backup", is_flag=True, help="Back the project up first.")
 
@@ -67,6 +68,8 @@ def command(service: str, pull: bool, image: str, backup: bool, here: bool, seco
     os.chdir(record.directory)
     folder = Path(record.folder)
     choices = output.read_choices(folder, orders.host)
+    # A pull would give the running services new images at their next start.
+    refuse_earlier_import(project, choices, [cluster.object(path) for path in list_imported(project, cluster)])
     if pull and yes:
         orders.say("pulling the images")
         reading.run_compose(importing.list_files(choices, folder), choices.profile, ("pull", "--ignore-buildable"), LONGEST, orders.host)
@@ -88,7 +91,7 @@ def _describe_changes(deployment: Deployment, paths: Sequence[str], name: str) -
     lines.update(dict.fromkeys(earlier.keys() - result.configs.keys(), "it is no longer in the project, and is stopped"))
     for path, store in result.stores.items():
         known = deployment.orders.read().objects.get(path)
-        if store.adopted and known and not images.is_same_image(DOCKER, known.env["image"], store.container.image, deployment.orders):
+        if known and not images.is_same_image(DOCKER, known.env["image"], store.container.image, deployment.orders):
             lines[path] = "its members restart with the new image, one at a time; a rollback leaves that image"
     if "/" in name and (others := sorted(lines.keys() - set(paths))):
         raise UnsafePlan(f"{', '.join(others)} would change too; run `osvc-ha update {result.choices.namespace}`")
@@ -163,6 +166,8 @@ def rollback(service: str, backup: bool, seconds: int, yes: bool, form: str) -> 
     versions = _find_last_update(paths, orders)
     if not versions:
         raise ConfigError(f"{service}: has had no update, so there is no version before")
+    for version in versions:
+        refuse_earlier_version(cluster.object(version.path), version.config)
     lines = [
         f"{one.path} returns to the version that ran until {page.written(one.replaced)}: "
         + describe_update(cluster.object(one.path), one.config)

@@ -88,8 +88,7 @@ def move_in(lab):
         if "--yes" in line:
             fail_a_copy(lab, line)
         assert_serves(lab, "n1", f"before{number}")
-        # The journey has the other way. This import remembers the option.
-        print(printed := typed(lab, line + (" --own-image none" if number == 0 else "")))
+        print(printed := typed(lab, line))
     assert "none of 6 services would stop" in printed
 
 

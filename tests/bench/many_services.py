@@ -247,7 +247,7 @@ class Stack:
 
     def _import_project(self, count: int) -> float:
         self._lab.file("n1", "/root/stack/compose.yaml").write_text(describe_project(count))
-        return self._run("n1", "cd /root/stack; osvc-ha import compose --deploy --networks local 2>/root/log || ! tail /root/log >&2")
+        return self._run("n1", "cd /root/stack; osvc-ha import compose --deploy 2>/root/log || ! tail /root/log >&2")
 
     def _measure_import(self) -> None:
         self._run("n1", "mkdir /root/stack")

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Any, Dict, List, NamedTuple
+from typing import Any, Dict, List
 
 from osvc_ha import PROGRAM
 from osvc_ha.agents.orders import Orders
@@ -20,13 +20,6 @@ from .folders import SENT, way_of
 # For the file system's own needs, and for the first changes.
 ROOM = 1.2
 FOLDERS = "/var/lib/osvc_ha/folders"
-
-
-class Findings(NamedTuple):
-    """Holds what would fail some fillings. lacks_room: a node's disk is among the obstacles."""
-
-    obstacles: List[str]
-    lacks_room: bool
 
 
 def find_unreached(orders: Orders) -> List[str]:
@@ -60,12 +53,7 @@ def read_free_bytes(folder: str, node: str, orders: Orders) -> int:
 
 
 def find_obstacles(fillings: Sequence[Filling], orders: Orders) -> List[str]:
-    """Return what would fail these fillings."""
-    return examine_fillings(fillings, orders).obstacles
-
-
-def examine_fillings(fillings: Sequence[Filling], orders: Orders) -> Findings:
-    """Try on each node what these fillings need."""
+    """Return what would fail these fillings, after trying on each node what they need."""
     cluster = orders.read()
     found = []
     needed = dict.fromkeys(cluster.alive(), 0.0)
@@ -84,11 +72,11 @@ def examine_fillings(fillings: Sequence[Filling], orders: Orders) -> Findings:
             needed[node] += room
             users[node].append(filling)
     of_nodes = of_each(lambda node: _examine_node(node, users[node], needed[node], orders), filter(users.get, users)).values()
-    found += (obstacle for findings in of_nodes for obstacle in findings.obstacles)
-    return Findings(found, any(findings.lacks_room for findings in of_nodes))
+    found += (obstacle for several in of_nodes for obstacle in several)
+    return found
 
 
-def _examine_node(node: str, fillings: Sequence[Filling], needed: float, orders: Orders) -> Findings:
+def _examine_node(node: str, fillings: Sequence[Filling], needed: float, orders: Orders) -> List[str]:
     found: List[str] = []
     ways = {way_of(filling.folder).partition(":")[0] for filling in fillings}
     if ways - {*SENT}:
@@ -104,4 +92,4 @@ def _examine_node(node: str, fillings: Sequence[Filling], needed: float, orders:
         # Earlier versions know only copies, and not the option.
         errors = ask_node(node, ("import", "try-senders", *peers, *(["--snapshots"] if way == SNAPSHOTS else [])), orders)["errors"]
         found += (f"{node} could not send files to {peer}: {why}" for peer, why in errors.items() if why)
-    return Findings(found, needed > free)
+    return found

@@ -34,11 +34,9 @@ from osvc_ha.planner.registry import load_system
 from osvc_ha.planner.types import Verb
 from osvc_ha.plugins.adoption import COPY, OldServer, load_adoption
 from osvc_ha.plugins.logins import find_silence
-from osvc_ha.project.translate.own_image import merge_run_args
-from osvc_ha.project.translate.stores import Store
+from osvc_ha.project.translate.own_image import AdoptedStore, merge_run_args
 
 from . import reading
-from .copying import Copied
 from .deploying import DOCKER, Deployment
 
 LIST_FILES = 'for folder; do test ! -e "$folder" || ls -A "$folder"; done'
@@ -47,7 +45,7 @@ LIST_FILES = 'for folder; do test ! -e "$folder" || ls -A "$folder"; done'
 class StoreAdoption:
     """Moves the data of one store. server: what the engine knows of its old container, which runs."""
 
-    def __init__(self, path: str, store: Store, server: Any, orders: Orders) -> None:
+    def __init__(self, path: str, store: AdoptedStore, server: Any, orders: Orders) -> None:
         self.path = path
         self.server = server
         self._orders = orders
@@ -72,8 +70,8 @@ class StoreAdoption:
             # A container may answer anything.
             raise ConfigError(f"{self._name} cannot be adopted: its answer cannot be read ({type(error).__name__}). {other}") from error
 
-    def rehearse(self) -> Copied:
-        """Check what the move needs. Nothing is copied."""
+    def rehearse(self) -> List[str]:
+        """Check what the move needs, and return what it would do. Nothing is copied."""
         orders = self._orders
         size = self._survey.size
         folder = self._config.directory
@@ -82,7 +80,7 @@ class StoreAdoption:
             if free < size:
                 raise UnsafePlan(f"{node} has {free >> 20} MB free for {folder}, and the data needs {size >> 20} MB; make room")
         source = self._source or f"{escape_controls(self._survey.data)} in {self._name}"
-        return Copied(f"a copy of {source}, {size >> 20} MB", list(self._survey.notes))
+        return [f"would get a copy of {source}, {size >> 20} MB", *self._survey.notes]
 
     def _list_nodes(self) -> Sequence[str]:
         return self._orders.read().object(self.path).scope
@@ -162,6 +160,18 @@ class StoreAdoption:
             raise UnsafePlan(f"{self._name} was started again during the import; keep it from that, and repeat this command")
 
 
+def plan_adoption(deployment: Deployment, path: str) -> StoreAdoption:
+    """Find and ask the old server of a store."""
+    store = deployment.stores[path]
+    name = store.container.name
+    server = deployment.server_of(store.container)
+    if owner := server.get("Config", {}).get("Labels", {}).get("com.opensvc.path"):
+        raise UnsafePlan(f"{owner} still writes to the old server; stop that service, and run `docker compose up -d {name}`")
+    if not server or not server["State"]["Running"]:
+        raise ApplyError(f"the old server does not run; start it with `docker compose up -d {name}`")
+    return StoreAdoption(path, store, server, deployment.orders)
+
+
 def escape_controls(text: str) -> str:
     """Return a container's text without the characters that a terminal would obey."""
     return "".join(letter if letter.isprintable() else ascii(letter)[1:-1] for letter in text)
@@ -173,7 +183,7 @@ def _list_networks(server: Any) -> Iterator[str]:
             yield str(ip_interface(f"{network['IPAddress']}/{network['IPPrefixLen']}").network)
 
 
-def _locate_server(server: Any, store: Store) -> Tuple[str, int]:
+def _locate_server(server: Any, store: AdoptedStore) -> Tuple[str, int]:
     return next(iter(server["NetworkSettings"]["Networks"].values()))["IPAddress"], KINDS[store.kind].clients.port
 
 
@@ -192,7 +202,7 @@ def _locate_data(server: Any, inside: str) -> str:
     return str(source)
 
 
-def read_store_config(path: str, store: Store, orders: Orders) -> Any:
+def read_store_config(path: str, store: AdoptedStore, orders: Orders) -> Any:
     """Return the keywords of a store that exists."""
     return read_config(load_system(KINDS[store.kind].system), orders.read().object(path))
 
@@ -209,13 +219,13 @@ def spread_file(file: str, path: str, orders: Orders, *options: str) -> None:
     of_each(copy, set(orders.read().object(path).scope) - {orders.local})
 
 
-def _close_ports(store: Store) -> Dict[str, str]:
+def _close_ports(store: AdoptedStore) -> Dict[str, str]:
     """Only the project's network has reached the old server, so it may have weak passwords, or none."""
     ports = (port for port in KINDS[store.kind].group.ports if not port.startswith("osvc."))
     return {"osvc.l4.bind": "127.0.0.1", **label_private(ports)}
 
 
-def _choose_image(path: str, store: Store, deployment: Deployment) -> str:
+def _choose_image(path: str, store: AdoptedStore, deployment: Deployment) -> str:
     """A store keeps its id for as long as the image is the same, so a build without a change restarts no member."""
     orders = deployment.orders
     server = deployment.server_of(store.container) if path in deployment.stores else {}
@@ -231,7 +241,7 @@ def _choose_image(path: str, store: Store, deployment: Deployment) -> str:
     return image
 
 
-def choose_values(path: str, store: Store, deployment: Deployment) -> Dict[str, str]:
+def choose_values(path: str, store: AdoptedStore, deployment: Deployment) -> Dict[str, str]:
     """Return the values of a store's template. Data is adopted with the image that has served it, whatever its tag means by now."""
     orders = deployment.orders
     image = _choose_image(path, store, deployment)
@@ -239,7 +249,7 @@ def choose_values(path: str, store: Store, deployment: Deployment) -> Dict[str, 
     return {**load_adoption(KINDS[store.kind].system).choose_values(path), **_close_ports(store), **store.values, "image": image}
 
 
-def initialise_server(store: Store, files: Sequence[Path], deployment: Deployment) -> None:
+def initialise_server(store: AdoptedStore, files: Sequence[Path], deployment: Deployment) -> None:
     """Let the image's own entrypoint make the data of a new project. Its init scripts run on a server that no other container reaches."""
     orders = deployment.orders
     name = store.container.name
@@ -259,7 +269,7 @@ def initialise_server(store: Store, files: Sequence[Path], deployment: Deploymen
         raise NotConverged(f"{name} takes no connection after {orders.seconds:g} s; when it does, go on with `osvc-ha import data`")
 
 
-def update_store(path: str, store: Store, image: str, orders: Orders) -> bool:
+def update_store(path: str, store: AdoptedStore, image: str, orders: Orders) -> bool:
     """Give an existing store the project's image and limits, and return whether it had others. UnsafePlan for an unfit image."""
     config = read_store_config(path, store, orders)
     adoption = load_adoption(KINDS[store.kind].system)
@@ -287,13 +297,13 @@ def change_values(path: str, values: Mapping[str, str], orders: Orders) -> bool:
     return True
 
 
-def _list_first_nodes(path: str, store: Store, orders: Orders) -> List[str]:
+def _list_first_nodes(path: str, store: AdoptedStore, orders: Orders) -> List[str]:
     """Return the nodes without which an adopted store takes no write, the one with the data first."""
     others = [node for node in orders.read().object(path).scope if node != orders.local]
     return [orders.local, *others[: 0 if load_adoption(KINDS[store.kind].system).begins_alone else (len(others) + 1) // 2]]
 
 
-def start_members(path: str, store: Store, orders: Orders, beside: Executor) -> Future[object]:
+def start_members(path: str, store: AdoptedStore, orders: Orders, beside: Executor) -> Future[object]:
     """Start as few members as serve. The agents leave the frozen service alone, so the import can still be taken back.
 
     Returns when the store takes writes. The start of the further members ends seconds later, when a failover would work.
@@ -308,7 +318,7 @@ def start_members(path: str, store: Store, orders: Orders, beside: Executor) -> 
     return rest
 
 
-def _takes_writes(path: str, store: Store, orders: Orders) -> bool:
+def _takes_writes(path: str, store: AdoptedStore, orders: Orders) -> bool:
     system = load_system(KINDS[store.kind].system)
     config = read_store_config(path, store, orders)
     cluster = orders.read()
@@ -319,7 +329,7 @@ def _takes_writes(path: str, store: Store, orders: Orders) -> bool:
     return False
 
 
-def stop_members(path: str, store: Store, orders: Orders) -> None:
+def stop_members(path: str, store: AdoptedStore, orders: Orders) -> None:
     """Stop those members, the leader last."""
     for node in reversed(_list_first_nodes(path, store, orders)):
         orders.act(path, "stop_instance", node)
@@ -328,7 +338,7 @@ def stop_members(path: str, store: Store, orders: Orders) -> None:
 def list_unfinished(deployment: Deployment) -> List[str]:
     """Return the adopted stores that do not run on all of their nodes."""
     cluster = deployment.orders.read()
-    adopted = (cluster.object(path) for path, store in deployment.result.stores.items() if store.adopted)
+    adopted = map(cluster.object, deployment.result.stores)
     return [service.path for service in adopted if set(service.scope) - set(service.placed())]
 
 

@@ -11,6 +11,7 @@ import json
 from collections.abc import Iterator, Sequence
 from concurrent.futures import Executor, Future, ThreadPoolExecutor
 from contextlib import ExitStack
+from dataclasses import replace
 from functools import partial
 from typing import Any, Dict, List, Set
 
@@ -23,12 +24,16 @@ from osvc_ha.cluster.addresses import address_of
 from osvc_ha.cluster.bindings import PREFIX
 from osvc_ha.cluster.host_names import add_host_names
 from osvc_ha.cluster.imported import DIGEST, FOLDERS, PROJECT
+from osvc_ha.cluster.our_resources import read_config
 from osvc_ha.cluster.reasons import has_containers
 from osvc_ha.cluster.spreading import ALL_NODES
 from osvc_ha.cluster.stores import KINDS
-from osvc_ha.cluster.types import Cluster, Sections
+from osvc_ha.cluster.types import Cluster, Object, Sections
 from osvc_ha.machine.parallel import of_each, run_together
 from osvc_ha.planner.errors import NotConverged
+from osvc_ha.planner.reconcile import reconcile
+from osvc_ha.planner.registry import load_system
+from osvc_ha.planner.types import Verb
 from osvc_ha.plugins.adoption import load_adoption
 from osvc_ha.project.apply.updating import can_swap, put_back, replace_version, sort_by_dependencies
 from osvc_ha.project.apply.versions import Version, keep_versions, restore_inputs
@@ -36,7 +41,7 @@ from osvc_ha.project.translate.host_names import choose_host_names
 from osvc_ha.project.translate.proxy import CONTAINER
 from osvc_ha.project.translate.resource import mounts_any
 
-from . import adopting, carrying, handover, moving, networking
+from . import adopting, carrying, handover, networking
 from .deploying import DOCKER, MOVED, Deployment, name_of
 
 LISTENS = "osvc.l4.enable"
@@ -67,7 +72,6 @@ class Cutover:
         # The new services that wait for no data and no port. They get their whole config at once, and the agents start them.
         self._whole: Set[str] = set()
         self._launched: Dict[str, str] = {}
-        self._moves: List[moving.StoreMove] = []
         self._adoptions: List[adopting.StoreAdoption] = []
         self._adopted: Set[str] = set()
         self._starts: List[Future[object]] = []
@@ -119,21 +123,27 @@ class Cutover:
         new = [path for path in self._changed if path in self._services and not self._has_containers(path)]
         if not (deployment.waits or self._proxy):
             self._whole = {path for path in new if path not in deployment.earlier and not self._services[path].folder}
-        if self._network:
-            networking.start_network(self._network, orders)
+        networking.start_network(self._network, orders)
         carrying.carry_mounts(deployment.result, orders)
         run_together(partial(orders.for_each, self._create, new, "creating", WAITING_AT_ONCE), self._prepare_proxy)
-        self._moves = moving.plan_moves(deployment)
-        self._adoptions = [moving.plan_adoption(deployment, path) for path, store in deployment.stores.items() if store.adopted]
-        for move in self._moves:
-            move.clear()
-        moving.make_logins(deployment, new)
+        self._adoptions = [adopting.plan_adoption(deployment, path) for path in deployment.stores]
+        orders.for_each(self._provision_ahead, new, "making their files")
         # Last, so that little changes between this copy and the stop.
         for filling in deployment.fillings:
             filling.copy_ahead()
         for adoption in self._adoptions:
             adoption.clear()
             adoption.copy_ahead()
+
+    def _provision_ahead(self, orders: Orders, path: str) -> None:
+        """Write a new service's files on this node, which its first start would do while its clients wait."""
+        cluster = orders.read()
+        found = cluster.objects.get(path, Object(path, (), {}))
+        config = self._services[path].config
+        service = replace(found, config={**config, "DEFAULT": {**found.config.get("DEFAULT", {}), **config["DEFAULT"]}})
+        planned = replace(cluster, objects={**cluster.objects, path: service})
+        application = load_system("application")
+        reconcile(application, read_config(application, service), planned, Verb.PROVISION, orders.host)
 
     def _replace_containers(self) -> None:
         """Stop the old containers, move the data, and start the new ones. Traefik needs no data, so it is replaced meanwhile."""
@@ -223,7 +233,7 @@ class Cutover:
         waiting = [filling.path for filling in deployment.fillings if filling.path not in self._held]
         orders.for_each(self._hold, waiting, "creating")
         adopt = partial(self._adopt_stores, members)
-        run_together(adopt, *(move.copy for move in self._moves), *(filling.copy_rest for filling in deployment.fillings))
+        run_together(adopt, *(filling.copy_rest for filling in deployment.fillings))
         for mark in self._list_marks():
             mark.write(MOVED)
 
@@ -287,11 +297,11 @@ class Cutover:
                 self._undoing.note(partial(self._take_containers_out, path))
             self._undoing.note(partial(Orders.halt, path=path))
         configure = partial(orders.for_each, self._install, [path for path in self._changed if path not in self._whole], "configuring")
-        run_together(configure, *([partial(networking.update_network, self._network, orders, self._undoing)] if self._network else ()))
+        run_together(configure, partial(networking.update_network, self._network, orders, self._undoing))
         # Those that were stopped for an update come first, because their clients wait.
         # A start that waits for another service keeps its turn, so that service has to come before it.
-        ranks = {path: service.group.rank for path, service in self._services.items() if self._network}
-        others = deployment.result.configs.keys() - {self._new_proxy, self._network.path if self._network else "", *self._swapped}
+        ranks = {path: service.group.rank for path, service in self._services.items()}
+        others = deployment.result.configs.keys() - {self._new_proxy, self._network.path, *self._swapped}
         paths = sorted(others, key=lambda path: (ranks.get(path, -1), path not in self._ran, path))
         orders.for_each(self._start, paths, "starting", AT_ONCE if self._held else WAITING_AT_ONCE)
 

@@ -46,7 +46,7 @@ class Deployment:
         bound = {binding.store for service in self.earlier.values() for binding in bindings_of(service)[0]}
         unbound = {path: store for path, store in result.stores.items() if path not in bound and not self._has_moved(path, "store")}
         self.stores = {path: store for path, store in unbound.items() if self.server_of(store.container) or self._has_data(store.container)}
-        self.unborn = [store for path, store in unbound.items() if store.adopted and path not in self.stores]
+        self.unborn = [store for path, store in unbound.items() if path not in self.stores]
         if (self.folders or unbound or not self.earlier) and orders.local != result.choices.home:
             raise UnsafePlan(f"{result.choices.home} may have data that has not moved yet; run this there, or add --home {orders.local}")
 
@@ -124,7 +124,7 @@ class Deployment:
             for container in group.containers:
                 self._supply(container, [] if group.pinned or container.image in supplied else others)
                 supplied.update(() if group.pinned else [container.image])
-        for store in (store for store in self.result.stores.values() if store.adopted):
+        for store in self.result.stores.values():
             self._supply(store.container, others, is_for_store=True)
         if self.result.proxy:
             self._supply(self.result.proxy.container, others)

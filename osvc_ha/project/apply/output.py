@@ -39,6 +39,8 @@ def read_choices(folder: Path, host: Host) -> Choices:
         found = None
     if not isinstance(found, dict):
         raise ConfigError(f"{file}: is no YAML with one option a line; correct it")
+    # Earlier releases have stored an option that is gone. Where it has mattered, `networks` tells that too.
+    found.pop("own_image", None)
     for key, value in found.items():
         several = isinstance(defaults.get(key), tuple)
         values = value if several and isinstance(value, list) else [value]

@@ -19,9 +19,9 @@ from osvc_ha.planner.errors import ConfigError
 from osvc_ha.project.records import BEFORE, DEPLOYED, OF_DEPLOYS, Image, Place, Record, find_record, store_values, write_record
 from osvc_ha.project.translate.containers import TIME, Container, is_within
 from osvc_ha.project.translate.groups import Group
+from osvc_ha.project.translate.own_image import AdoptedStore
 from osvc_ha.project.translate.project import File
 from osvc_ha.project.translate.proxy import FILES
-from osvc_ha.project.translate.stores import Store
 
 from . import literals
 from .deploying import DOCKER, Deployment
@@ -30,7 +30,7 @@ from .output import SETTINGS
 
 
 def record_deploy(deployment: Deployment, folder: Path, is_update: bool) -> None:
-    """Store the record. After an update the last one stays too, for a rollback."""
+    """AdoptedStore the record. After an update the last one stays too, for a rollback."""
     project = deployment.result.choices.namespace
     orders = deployment.orders
     last = find_record(project, orders.host) if is_update else None
@@ -48,7 +48,6 @@ def _describe_deploy(deployment: Deployment, folder: Path) -> Record:
     services += ((store.container, path) for path, store in result.stores.items())
     places = sorted({place.source or place.title: place for place in reversed(list(_list_places(deployment)))}.values())
     files = {**_read_named_files([*compose_files, str(folder / SETTINGS)], project.directory), **project.files}
-    packaged = [path for path, store in result.stores.items() if not store.adopted]
     return Record(
         project.name,
         choices.home,
@@ -60,7 +59,6 @@ def _describe_deploy(deployment: Deployment, folder: Path) -> Record:
         [container.name for container, _ in services],
         places,
         _list_images(services, deployment),
-        f"{packaged[0]} runs the nodes' packages, and its container of Compose could not read that data" if packaged else "",
     )
 
 
@@ -69,8 +67,7 @@ def _list_images(services: List[Tuple[Container, str]], deployment: Deployment) 
     objects = deployment.orders.read().objects
     used: Dict[Tuple[str, str], str] = {}
     for container, path in services:
-        store = deployment.result.stores.get(path)
-        reference = objects[path].env["image"] if store and store.adopted else container.image
+        reference = objects[path].env["image"] if path in deployment.result.stores else container.image
         used[container.image, reference] = path
     return [_describe_image(name, reference, path, deployment) for (name, reference), path in used.items()]
 
@@ -107,7 +104,7 @@ def _read_named_files(first: List[str], directory: str) -> Mapping[str, File]:
 def _list_places(deployment: Deployment) -> Iterator[Place]:
     """Of several with one source, the first counts."""
     result = deployment.result
-    yield from (_describe_store(path, store, deployment) for path, store in result.stores.items() if store.adopted)
+    yield from (_describe_store(path, store, deployment) for path, store in result.stores.items())
     for group in sorted(result.groups, key=lambda group: not group.way):
         yield from (place for place in _list_folders(group, deployment) if not (place.service == "" and _is_copied(place, deployment)))
     if proxy := result.proxy:
@@ -142,7 +139,7 @@ def _list_folders(group: Group, deployment: Deployment) -> Iterator[Place]:
             yield Place(source, *where, "", os.path.realpath(original), mount.writable)
 
 
-def _describe_store(path: str, store: Store, deployment: Deployment) -> Place:
+def _describe_store(path: str, store: AdoptedStore, deployment: Deployment) -> Place:
     env = deployment.orders.read().object(path).env
     container = store.container
     signs = KINDS[store.kind].signs

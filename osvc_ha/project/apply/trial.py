@@ -8,15 +8,15 @@ from pathlib import Path
 from typing import Dict, List, Set, Tuple
 
 from osvc_ha.admin.operations.filling import links_leaving
-from osvc_ha.admin.operations.obstacles import ask_node, examine_fillings
+from osvc_ha.admin.operations.obstacles import ask_node, find_obstacles
 from osvc_ha.cluster.types import Sections
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.planner.errors import HaError
 from osvc_ha.project.translate.proxy import API_PORT
 
 from . import carrying, networking
+from .adopting import plan_adoption
 from .deploying import Deployment, name_of
-from .moving import plan_adoption, plan_cluster, plan_move
 from .proxy_trial import find_refusing_engines
 
 LISTENER_PORT = re.compile(r"osvc\.l4\.port\d+\.(?:target_)?port\Z")
@@ -30,18 +30,12 @@ def rehearse(deployment: Deployment) -> Tuple[List[str], List[str]]:
     obstacles += carrying.find_lacking_room(deployment.result, deployment.orders)
     if deployment.result.proxy:
         obstacles += find_refusing_engines(deployment.result.proxy.container.image, deployment.orders)
-    if network := deployment.result.network:
-        obstacles += networking.find_obstacles(network, deployment)
-        lines += networking.list_outsiders(deployment)
-    findings = examine_fillings(deployment.fillings, deployment.orders)
-    cluster = plan_cluster(deployment)
-    obstacles += findings.obstacles
-    # A copy into a store on a full disk would harm that store.
-    for path in () if findings.lacks_room else deployment.stores:
+    obstacles += networking.find_obstacles(deployment.result.network, deployment)
+    lines += networking.list_outsiders(deployment)
+    obstacles += find_obstacles(deployment.fillings, deployment.orders)
+    for path in deployment.stores:
         try:
-            adopted = deployment.stores[path].adopted
-            copied = (plan_adoption(deployment, path) if adopted else plan_move(deployment, cluster, path, trial=True)).rehearse()
-            lines += (f"{path}: {line}" for line in (f"would get {copied.amount}", *copied.notes))
+            lines += (f"{path}: {line}" for line in plan_adoption(deployment, path).rehearse())
         except HaError as error:
             obstacles.append(f"{path}: {error}")
     for filling in deployment.fillings:

@@ -6,7 +6,7 @@ import re
 from typing import Dict
 
 from .containers import Container
-from .stores import Kept
+from .project import Kept
 
 USUAL = "Host(`{{ normalize .Name }}`)"
 ACTION = re.compile(r'\{\{-?\s*(normalize\s+)?\(?(?:\.(Name|ContainerName)|index \.Labels "([^"]*)")\)?\s*(\|\s*normalize\s*)?-?\}\}')

@@ -13,11 +13,12 @@ from osvc_ha.admin.audit.profiles import STORE_IMAGE
 from osvc_ha.admin.operations.folders import AUTO, WAY, data_of
 from osvc_ha.cluster.stores import KINDS
 from osvc_ha.planner.errors import ConfigError
+from osvc_ha.planner.store_kind import StoreKind
 
-from . import own_image, stores
+from . import own_image
 from .containers import COMPLETES, Container, containers_of
-from .project import CHANGED, KEPT, REFUSED, Choices, Entry, Project, allowed, digest
-from .stores import Store
+from .own_image import AdoptedStore
+from .project import KEPT, REFUSED, Choices, Entry, Kept, Project, allowed, digest
 
 # The name of the service that has the project's networks.
 NETWORK = "network"
@@ -36,7 +37,7 @@ class Group:
     name: str
     path: str
     containers: List[Container]
-    stores: List[Store]
+    stores: List[AdoptedStore]
     folders: Dict[str, str] = field(default_factory=dict)
     way: str = ""
     chosen: str = ""
@@ -75,7 +76,7 @@ class Group:
 
 def groups_of(
     containers: Mapping[str, Container], project: Project, choices: Choices, report: List[Entry], holders: Sequence[Sequence[str]] = ()
-) -> Tuple[List[Group], List[Store]]:
+) -> Tuple[List[Group], List[AdoptedStore]]:
     """Return the groups, those of earlier imports first, and the stores. ConfigError for a wrong option.
 
     holders: the name and the containers of each earlier service with a replicated folder.
@@ -84,33 +85,32 @@ def groups_of(
     for first, *others in (names.split(",") for names in choices.together):
         if first in containers:
             containers[first].calls.update(name for name in others if name in containers)
-    names, taken = {}, {NETWORK} if choices.spans else set[str]()
+    names = {}
+    taken = {NETWORK}
     for name in sorted(containers, key=lambda name: allowed(name) != name):
         names[name] = allowed(name, taken)
         taken.add(names[name])
-    replaced = _replaced(containers, names, project, choices, report)
+    replaced = _adopt_stores(containers, names, project, choices, report)
     left = {name: container for name, container in containers.items() if name not in replaced}
     users = _users_of_folders(left)
     ages = {name: age for age, name in enumerate(choices.services)}
-    ties = [[name, *(container.joins if choices.spans else container.calls)] for name, container in left.items()]
-    if choices.spans:
-        # A replicated folder cannot be split, and it is found by the name of its service.
-        writers = {name for several in users.values() for name in several}
-        ties += together + [[name for name in kept if name in writers or names.get(name) == service] for service, *kept in holders]
+    ties = [[name, *container.joins] for name, container in left.items()] + together
+    # A replicated folder cannot be split, and it is found by the name of its service.
+    writers = {name for several in users.values() for name in several}
+    ties += ([name for name in kept if name in writers or names.get(name) == service] for service, *kept in holders)
 
     def rate_name(name: str) -> Tuple[object, ...]:
-        """A service keeps its name. A new one is called after the container that its users know."""
+        """Rate a container's name for its service, the best lowest. A service keeps its name, or gets the one that its users know."""
         is_held = any(names[name] == service for service, *_ in holders)
         is_first = any(tie[:1] == [name] for tie in together)
-        asked = (not is_held, not is_first) if choices.spans else ()
-        return asked, ages.get(names[name], len(ages)), "ports" not in left[name].fields, choices.spans and left[name].may_end, name
+        return not is_held, not is_first, ages.get(names[name], len(ages)), "ports" not in left[name].fields, left[name].may_end, name
 
     ranks = _rank_containers(left)
     groups = list[Group]()
     for members in find_connected(filter(None, ([name for name in tie if name in left] for tie in (*ties, *users.values())))):
-        order = sorted(members, key=ranks.__getitem__) if choices.spans else _rank_containers({name: left[name] for name in members})
+        order = sorted(members, key=ranks.__getitem__)
         name = names[min(members, key=rate_name)]
-        called = {other for member in members for other in (left[member].needs if choices.spans else left[member].calls)}
+        called = {other for member in members for other in left[member].needs}
         bound = [replaced[other] for other in sorted(called) if other in replaced]
         rank = max(map(ranks.__getitem__, members))
         groups.append(Group(name, f"{choices.namespace}/svc/{name}", [left[member] for member in order], bound, rank=rank))
@@ -120,7 +120,7 @@ def groups_of(
         short = source.removeprefix(f"{project.directory}/")
         plain = re.fullmatch(r"\w[\w.-]*", short, re.ASCII) and (short == source or short not in users)
         group_of[user].folders[source] = short if plain else f"{allowed(PurePath(source).name)}-{digest(short)}"
-    for group in groups if choices.spans else ():
+    for group in groups:
         needed = {name for one in group.containers for name in one.needs if one.conditions.get(name) != COMPLETES}
         group.needs = [other for other in groups if other is not group and any(one.name in needed for one in other.containers)]
     return sorted(groups, key=lambda group: (ages.get(group.name, len(ages)), group.name)), list(replaced.values())
@@ -147,8 +147,6 @@ def choose_containers(project: Project, choices: Choices, report: List[Entry]) -
     services = dict(project.document["services"])
     ways = [way.rpartition("=") for way in choices.replicate]
     placed = {*choices.everywhere, *choices.movable, *choices.apart}
-    if placed and not choices.spans:
-        raise ConfigError("--everywhere, --movable and --apart need networks that span the nodes; add --networks span")
     named = (*choices.keep, *choices.without, *",".join(choices.together).split(","), *(name for name, _, _ in ways), *placed - {AUTO})
     for name in (choices.proxy, *named):
         if name and name not in services:
@@ -164,48 +162,32 @@ def choose_containers(project: Project, choices: Choices, report: List[Entry]) -
     return containers_of(project, services)
 
 
-def _replaced(
+def _adopt_stores(
     containers: Mapping[str, Container], names: Mapping[str, str], project: Project, choices: Choices, report: List[Entry]
-) -> Dict[str, Store]:
-    kinds, adoptable = _find_stores(containers, project, choices)
+) -> Dict[str, AdoptedStore]:
+    kinds = _find_stores(containers, project, choices)
     callers: Dict[str, List[Container]] = {name: [] for name in containers}
     for container in containers.values():
         for name in container.calls - {container.name}:
             callers[name].append(container)
-    for name in (name for name in adoptable if not callers[name]):
+    for name in (name for name in kinds if not callers[name]):
         # Some image has this name built in.
         callers[name] = [other for other in containers.values() if other.reaches(containers[name]) and other.name not in kinds]
         for caller in callers[name]:
             caller.calls.add(name)
             caller.needs.add(name)
     shared = {source for source, users in _users_of_folders(containers).items() if len(set(users)) > 1}
-    servers = {name for name in kinds if callers[name]}
-    found = dict[str, Store]()
+    found = dict[str, AdoptedStore]()
     for name, container in containers.items():
-        try:
-            if (
-                name in kinds
-                and (name in adoptable or "build" not in container.fields)
-                and name not in (*choices.keep, *choices.everywhere)
-            ):
+        if name in kinds and name not in (*choices.keep, *choices.everywhere):
+            try:
                 if any(mount.source in shared and re.match("/data|/var/|/run/|/tmp", mount.target) for mount in container.mounts):
-                    raise stores.Kept("another container mounts its data or its socket")
-                # Only the binding of an application makes a store, so one that only other stores name would vanish.
-                if not choices.spans and all(other.name in servers for other in callers[name]):
-                    raise stores.Kept(f"no container names it; name one with {choices.advise('together', f'SERVICE,{name}')}")
+                    raise Kept("another container mounts its data or its socket")
                 clients = [other for other in callers[name] if other.name not in found]
-                if name in adoptable:
-                    found[name] = own_image.adopt(container, KINDS[kinds[name]], names[name], clients)
-                    report += own_image.account_for_keys(found[name], choices)
-                elif choices.spans:
-                    remedy = f"add --networks local, or {choices.advise('keep', name)}"
-                    raise ConfigError(f"{name} would run from the nodes' packages, which networks that span the nodes lack; {remedy}")
-                else:
-                    rivals = {other for other in servers - {name} if kinds[other] == kinds[name]}
-                    found[name] = stores.replace(container, names[name], clients, rivals)
-                    _account(found[name], choices, report)
-        except stores.Kept as why:
-            report.append(Entry(f"services.{name}", KEPT, f"it stays a container, because {why}"))
+                found[name] = own_image.adopt(container, kinds[name], names[name], clients)
+                report += own_image.account_for_keys(found[name], choices)
+            except Kept as why:
+                report.append(Entry(f"services.{name}", KEPT, f"it stays a container, because {why}"))
         if STORE_IMAGE.match(container.image) and not (callers[name] or container.is_client):
             # Some image has this name built in.
             for other in (other for other in containers.values() if other.reaches(container)):
@@ -214,41 +196,15 @@ def _replaced(
     return found
 
 
-def _find_stores(containers: Mapping[str, Container], project: Project, choices: Choices) -> Tuple[Dict[str, str], List[str]]:
-    """Return the kind of each store, and the stores that keep their image."""
+def _find_stores(containers: Mapping[str, Container], project: Project, choices: Choices) -> Dict[str, StoreKind]:
+    """Return the kind of each store, and mark the clients that only have a server's image."""
     kinds = {}
-    adoptable = []
     for name, container in containers.items():
-        if container.is_client:
-            continue
-        kind = own_image.recognise_server(container, project, choices)
-        named = stores.KINDS.get(container.product)
-        if kind and not own_image.is_translated(container, choices):
-            kinds[name] = kind.name
-            adoptable.append(name)
-        elif named and (kind or named not in choices.own_image):
-            kinds[name] = named
-        elif named:
-            container.is_client = own_image.is_client(container, KINDS[named].signs)
-    return kinds, adoptable
-
-
-def _account(store: Store, choices: Choices, report: List[Entry]) -> None:
-    path = f"{choices.namespace}/svc/{store.name}"
-    taken = ", ".join(store.values) or "none"
-    keep = choices.advise("keep", store.container.name)
-    for caller, name in store.doubtful:
-        how = f"it has the old password of {store.container.name}, but no host; if it is a login there, add {keep}"
-        report.append(Entry(f"services.{caller}.environment.{name}", KEPT, how))
-    special = {
-        "image": (CHANGED, f"the nodes' own server replaces it, as {path}; {keep} keeps the container"),
-        "volumes": (CHANGED, "`osvc-ha import data` copies the data; scripts and settings in them are not used"),
-        "environment": (CHANGED, "each caller gets a login of its own; other variables are not used"),
-        "command": (REFUSED, f"set the server's options in {path}; taken over: {taken}"),
-        "ports": (REFUSED, f"`osvc-ha url {path}` shows the new port"),
-    }
-    for key in (key for key, value in store.container.fields.items() if value is not None):
-        report.append(Entry(f"services.{store.container.name}.{key}", *special.get(key, (CHANGED, f"{path} has its own"))))
+        if kind := own_image.recognise_server(container, project, choices):
+            kinds[name] = kind
+        elif any(container.product in one.signs.products and own_image.is_client(container, one.signs) for one in KINDS.values()):
+            container.is_client = True
+    return kinds
 
 
 def enclosing(source: str) -> Tuple[str, ...]:

@@ -31,9 +31,9 @@ from osvc_ha.planner.errors import ConfigError
 
 from .containers import Container
 from .groups import NETWORK, Group
+from .own_image import AdoptedStore
 from .project import Choices, Project, allowed, digest
 from .secrets import hide_secrets, list_secrets
-from .stores import Store
 from .ties import is_forwarded
 
 TEMPLATE = "network"
@@ -102,7 +102,7 @@ def _list_used(project: Project, cluster: Cluster, bridge: str) -> Iterator[Tupl
 
 def plan_network(
     groups: Sequence[Group],
-    stores: Sequence[Store],
+    stores: Sequence[AdoptedStore],
     proxy: Optional[Tuple[Container, str]],
     project: Project,
     choices: Choices,

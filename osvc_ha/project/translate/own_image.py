@@ -6,32 +6,47 @@ import re
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from fnmatch import fnmatchcase
 from pathlib import PurePath
-from typing import Optional, Tuple
+from typing import Dict, NamedTuple, Optional, Tuple
 
 from osvc_ha.cluster.stores import KINDS
 from osvc_ha.planner.store_kind import Signs, StoreKind
 
 from .containers import Container, Mount, is_within
-from .project import CHANGED, KEPT, REFUSED, Choices, Entry, Project
-from .stores import Kept, Store, read_variable, refuse_joined
+from .project import CHANGED, KEPT, REFUSED, Choices, Entry, Kept, Project
 
-NONE = "none"
-# The kinds that a first import takes this way.
-DEFAULT = tuple(sorted(KINDS))
 # A value that needs no quotes in run_args.
 PLAIN = re.compile(r"[\w./:+@-]+\Z", re.ASCII)
 
 
+class AdoptedStore(NamedTuple):
+    """Describes a container that becomes a replicated store.
+
+    name: of the new service. user, password: of the old server, "" where it needs none. run_args: for the members.
+    """
+
+    container: Container
+    kind: str
+    name: str
+    user: str
+    password: str
+    run_args: Tuple[str, ...]
+
+    @property
+    def values(self) -> Dict[str, str]:
+        """What `osvc-ha create` gets as --env."""
+        return {"run_args": " ".join(self.run_args)} if self.run_args else {}
+
+
 def is_client(container: Container, signs: Signs) -> bool:
-    """A backup container has the server's image, and often its variables."""
+    """Is it only a client of such a server? A backup container has the server's image, and often its variables."""
     # A server that shares a file of variables with its clients has its own name there.
     hosts = {container.variables.get(name, "") for name in signs.hosts} - {"", "localhost", "127.0.0.1", *container.aliases}
     return container.is_client or any(not host.startswith("/") for host in hosts) or signs.runs_only_client(" ".join(container.words))
 
 
 def recognise_server(container: Container, project: Project, choices: Choices) -> Optional[StoreKind]:
-    """Return which of the chosen kinds of store a container runs."""
-    for kind in (KINDS[name] for name in choices.own_image if name in KINDS):
+    """Return which kind of store a container runs."""
+    for _, kind in sorted(KINDS.items()):
         signs = kind.signs
         if container.name in choices.adopt:
             signs = signs._replace(products=(*signs.products, *signs.vendor_products), folders=(*signs.folders, *signs.vendor_folders))
@@ -56,11 +71,6 @@ def _has_vendors_sign(container: Container) -> bool:
     return container.product in products or any(is_within(mount.target, folder) for mount in container.mounts for folder in folders)
 
 
-def is_translated(container: Container, choices: Choices) -> bool:
-    """An import with only `postgres` may be from a release that gave a server without passwords the nodes' packages. It keeps that way."""
-    return choices.own_image == ("postgres",) and container.variables.get("POSTGRES_HOST_AUTH_METHOD") == "trust"
-
-
 def _is_server(container: Container, signs: Signs, project: Project) -> bool:
     """The command is the server's program, or two of three signs agree: the command, the image's name, and a mount for the data."""
     command = " ".join(container.words)
@@ -83,7 +93,7 @@ def _holds_data(mount: Mount, container: Container, signs: Signs, folders: Seque
     return found is not None and found.product == signs.files
 
 
-def adopt(container: Container, kind: StoreKind, name: str, callers: Sequence[Container]) -> Store:
+def adopt(container: Container, kind: StoreKind, name: str, callers: Sequence[Container]) -> AdoptedStore:
     """Describe the store. Raises Kept."""
     signs = kind.signs
     variables = map("=".join, container.variables.items())
@@ -91,11 +101,20 @@ def adopt(container: Container, kind: StoreKind, name: str, callers: Sequence[Co
     if "network_mode" in container.fields or any(map(signs.unfit.search, texts)):
         raise Kept("it has its own port, network or replication")
     for caller in callers:
-        refuse_joined(caller, container)
-    user, password = (next(filter(None, (read_variable(container, one) for one in names)), "") for names in (signs.users, signs.passwords))
-    return Store(
-        container, kind.name, name, user or signs.user, password, "", run_args=tuple(_list_run_args(container, signs)), adopted=True
-    )
+        if container.name in caller.joins:
+            raise Kept(f"{caller.name} shares its namespaces or volumes")
+    user = _find_value(container, signs.users) or signs.user
+    password = _find_value(container, signs.passwords) or ""
+    return AdoptedStore(container, kind.name, name, user, password, tuple(_list_run_args(container, signs)))
+
+
+def _find_value(container: Container, variables: Iterable[str]) -> Optional[str]:
+    """Return the first value as the official images read it: from the variable, or from the file that VARIABLE_FILE names."""
+    for variable in variables:
+        file = container.files.get(container.variables.get(f"{variable}_FILE", ""))
+        if value := file.text.rstrip("\n") if file else container.variables.get(variable):
+            return value
+    return None
 
 
 def merge_run_args(had: Sequence[str], wanted: Sequence[str]) -> list[str]:
@@ -121,7 +140,7 @@ def _list_run_args(container: Container, signs: Signs) -> Iterator[str]:
             yield f"--env={name}={value}"
 
 
-def account_for_keys(store: Store, choices: Choices) -> Iterator[Entry]:
+def account_for_keys(store: AdoptedStore, choices: Choices) -> Iterator[Entry]:
     """Yield what becomes of each key of the container."""
     path = f"{choices.namespace}/svc/{store.name}"
     container = store.container

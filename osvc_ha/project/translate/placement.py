@@ -31,7 +31,6 @@ PLAIN_IMAGE = re.compile(
     r"(?:.*/)?(nginx|httpd|caddy|wordpress|ghost|nextcloud|paperless-ngx|immich-server|mastodon|netbox|n8n|synapse|freshrss|navidrome"
     r"|vaultwarden(?:/server)?)(?:[:@]|\Z)"
 )
-NO_VOLUME = "is a store without a volume, and is empty after each start"
 LOG_IS_LOST = "its log is then in the container, which is made anew at each start; move the file into a folder, and mount that"
 
 
@@ -79,15 +78,14 @@ def place(group: Group, project: Project, choices: Choices, deployed_way: str, p
     routed = (one for one in group.containers if proxy and one.is_routed and not one.everywhere and one.name != proxy)
     group.ties = {**{one.name: f"is served by {proxy}, which sees only one node; run that on every node" for one in routed}, **group.ties}
     reasons = [f"{name} {why}" for name, why in group.ties.items()]
-    reasons += (f"{server.name} {NO_VOLUME}" for server in servers[:1] if not (choices.spans or _has_volume(server)))
     reasons += (found.loss for found in databases if found.database.product == SQLITE_WAL and not deployed_way)
-    if stores and way in ("no", COPIES) and (group.folders or not choices.spans):
+    if stores and way in ("no", COPIES) and group.folders:
         reasons.append(f"{stores[0]} is a store in one container; {_advise_way(group, choices, f'{stores[0]}=snapshots')}")
     if group.folders and way == "no":
         reasons.append(f"it writes to {', '.join(group.folders)}; {_advise_way(group, choices, f'{group.containers[0].name}=auto')}")
     group.pinned = next(iter(reasons), "")
     group.way = way if group.folders and not group.pinned else ""
-    group.carried = dict(_list_carried(group, project)) if choices.spans and group.moves else {}
+    group.carried = dict(_list_carried(group, project)) if group.moves else {}
     report += _list_risks(group, databases, suspects)
 
 
@@ -138,12 +136,12 @@ def _explain_ties(group: Group, project: Project, choices: Choices) -> Dict[str,
     found = {}
     for container in group.containers:
         ties = list_ties(container, project, choices)
-        if choices.spans and not container.everywhere:
+        if not container.everywhere:
             ties += _list_loose_mounts(container, group, project, choices)
         if ties:
-            why, remedy = max(ties, key=lambda tie: bool(tie.remedy)) if choices.spans else ties[0]
+            why, remedy = max(ties, key=lambda tie: bool(tie.remedy))
             remedy = remedy or f"{choices.advise('movable', container.name)} lets it move, if every node has that"
-            found[container.name] = f"{why}; {remedy}" if choices.spans else why
+            found[container.name] = f"{why}; {remedy}"
     return found
 
 
@@ -155,7 +153,8 @@ def _list_loose_mounts(container: Container, group: Group, project: Project, cho
         elif is_unshared(mount, container) and not is_within(mount.source, project.directory) and container.name not in choices.movable:
             yield Tie(f"reads {mount.source}, which only this node is known to have")
     if is_server(container) and not _has_volume(container) and container.name not in choices.movable:
-        yield Tie(NO_VOLUME, f"give it a volume, or add {choices.advise('movable', container.name)}")
+        remedy = f"give it a volume, or add {choices.advise('movable', container.name)}"
+        yield Tie("is a store without a volume, and is empty after each start", remedy)
 
 
 def _list_carried(group: Group, project: Project) -> Iterator[Tuple[str, str]]:

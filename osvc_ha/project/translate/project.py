@@ -18,9 +18,12 @@ REFUSED = "refused"
 RESERVED = re.compile("all|array|c?cfg|cluster|daemon|localhost|mon|net|node|nscfg|pool|root|sec|svc|system|usr|vol|etcd|ingress")
 LONGEST_NAME = 26
 MOST_NAMED = 3
-# The values of --networks. With LOCAL each service has a network of its own, so containers that name each other form one service.
+# The value of `networks` in import.yaml. A folder without it is from an import that today's cannot repeat: see earlier_imports.py.
 SPAN = "span"
-LOCAL = "local"
+
+
+class Kept(Exception):
+    """A store or a Traefik stays a container, for this reason."""
 
 
 class File(NamedTuple):
@@ -64,8 +67,7 @@ class Project(NamedTuple):
 class Choices(NamedTuple):
     """Holds the options of an import, which the next one repeats. services: the names given so far, the oldest first.
 
-    proxy: the Traefik that runs on every node. own_image: the kinds of store that keep their image.
-    networks: "" in the folder of a release that knew only LOCAL. everywhere, movable, apart: names of containers.
+    proxy: the Traefik that runs on every node. everywhere, movable, apart: names of containers.
     adopt: the containers that become a store if they have another vendor's image of its server.
     """
 
@@ -80,18 +82,12 @@ class Choices(NamedTuple):
     together: Tuple[str, ...] = ()
     services: Tuple[str, ...] = ()
     proxy: str = ""
-    own_image: Tuple[str, ...] = ()
     networks: str = ""
     subnet: str = ""
     everywhere: Tuple[str, ...] = ()
     movable: Tuple[str, ...] = ()
     apart: Tuple[str, ...] = ()
     adopt: Tuple[str, ...] = ()
-
-    @property
-    def spans(self) -> bool:
-        """The project's networks span the nodes."""
-        return self.networks == SPAN
 
     def advise(self, option: str, value: str) -> str:
         """Return the options that add a value. An option replaces its remembered values, so these are repeated."""

@@ -1,7 +1,6 @@
 """Turns a project's Traefik into a service of the template http-traefik, which runs its image on every node. Pure.
 
-Its mounts keep their paths, so its files work unchanged. It runs in the node's network, where the containers have names only if the
-project's networks span the nodes. Otherwise a Traefik that calls a container by name stays a container of one node.
+Its mounts keep their paths, so its files work unchanged. It runs in the node's network, and asks the project's resolver for the containers.
 """
 
 from __future__ import annotations
@@ -19,10 +18,9 @@ from osvc_ha.planner.secrecy import HIDDEN
 
 from .containers import Container, Mount, is_within
 from .default_rule import list_default_rules
-from .project import CHANGED, REFUSED, Entry, File, Keys, Project, digest
-from .proxy_settings import VARIABLE, find_mount, find_texts, read_static
+from .project import CHANGED, REFUSED, Entry, File, Kept, Keys, Project, digest
+from .proxy_settings import VARIABLE, find_mount, read_static
 from .secrets import Secrets, hide_secrets, list_secrets, secrets_among
-from .stores import Kept
 from .ties import EVERYWHERE, LOOPBACK
 
 TEMPLATE = "http-traefik"
@@ -84,7 +82,7 @@ def directory_of(path: str) -> str:
 
 
 def take_over(
-    container: Container, others: List[Container], path: str, project: Project, template: Sections, report: List[Entry], resolver: str = ""
+    container: Container, others: List[Container], path: str, project: Project, template: Sections, report: List[Entry], resolver: str
 ) -> Proxy:
     """Convert the container, and account for its keys. Raises Kept, and changes nothing then. resolver: of the project's networks."""
     entries: List[Entry] = []
@@ -92,10 +90,10 @@ def take_over(
     draft.refuse_unfit(others)
     proxy = draft.convert(path, template)
     template_of_rule = draft.get("providers.docker.defaultrule")
-    routed = (one for one in others if resolver and one.is_routed)
+    routed = (one for one in others if one.is_routed)
     for other, rules in [(other, list_default_rules(other, template_of_rule, project.name)) for other in routed]:
         other.labels.update(rules)
-    for other in others if resolver else ():
+    for other in others:
         entries += _mount_copies(other, proxy)
     report += entries
     if draft.get("providers.docker.exposedbydefault").lower() != "false":
@@ -151,22 +149,8 @@ class _Draft:
             raise Kept(f"the nodes need Traefik {OLDEST_TRAEFIK[0]}.{OLDEST_TRAEFIK[1]} or later")
         if not self._has("providers.docker") or self._has("providers.swarm"):
             raise Kept("it does not read the labels of Docker's containers")
-        labels = [label for one in (container, *others) for label in one.labels.items() if label[0].startswith("traefik.")]
-        texts = (*self._static.values(), *(find_texts(container, self._dynamic, self._project).values() if self._dynamic else ()))
-        text = "\n".join((*texts, *(value for _, value in labels if "://" in value))).lower()
         for other in others:
-            self._refuse_sharing(other) if self._resolver else self._refuse_calls(other, text)
-
-    def _refuse_calls(self, other: Container, text: str) -> None:
-        container = self._container
-        if any(re.search(rf"(?:://{name}(?![\w.-])|(?<![\w./-]){name}:\d)", text) for name in map(re.escape, other.aliases)):
-            raise Kept(f"it calls {other.name} by name")
-        if container.name in other.joins or container.name in other.calls - set(other.fields.get("depends_on", ())):
-            raise Kept(f"{other.name} calls it by name")
-        if {mount.source for mount in container.mounts if mount.is_data and mount.writable} & {mount.source for mount in other.mounts}:
-            raise Kept(f"{other.name} mounts a folder that it writes to")
-        if other.is_routed and not any(label.lower().endswith(".rule") for label in other.labels):
-            raise Kept(f"{other.name} has no rule in its labels, and only its own node would know the default one")
+            self._refuse_sharing(other)
 
     def _refuse_sharing(self, other: Container) -> None:
         """What one container writes for Traefik would reach only the Traefik of its own node."""
@@ -208,7 +192,7 @@ class _Draft:
         def write_config(hides: bool) -> Sections:
             settings = (self._spell(name, value, hides) for name, value in options.items())
             words = (f"{option}={self._spell(name, value, hides)}" for option, name, value in arguments)
-            names = [f"--dns={self._resolver}", "--dns-option=ndots:0"] if self._resolver else []
+            names = [f"--dns={self._resolver}", "--dns-option=ndots:0"]
             if working_dir:
                 names.append(f"--workdir={working_dir}")
             server = {**template[CONTAINER], "run_args": f"{template[CONTAINER]['run_args']} {joined((*words, *names))}".strip()}

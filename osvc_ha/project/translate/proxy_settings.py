@@ -8,8 +8,7 @@ from pathlib import PurePosixPath
 from typing import Any, Dict, Optional, Tuple
 
 from .containers import Container, Mount
-from .project import Project
-from .stores import Kept
+from .project import Kept, Project
 
 # The settings with a path at which the import looks for a file. Any other relative path works because `working_dir` stays.
 PATH_SETTING = re.compile(r"(?i)configfile|providers\.file\.(directory|filename)|certificatesresolvers\.[^.]+\.acme\.storage")

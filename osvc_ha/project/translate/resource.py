@@ -8,7 +8,7 @@ import shlex
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import takewhile
-from typing import Any, Dict, List, Optional, Tuple
+from typing import Any, Dict, List, Tuple
 
 from osvc_ha import PROGRAM
 from osvc_ha.cluster import given_files
@@ -51,16 +51,13 @@ IN_CONFIG = "it may have a secret, so only the deployed config has all of it"
 
 @dataclass
 class Draft:
-    """Collects what the containers of a group add to their service. objects: cfg or sec -> key -> value.
-
-    network: the project's, if that spans the nodes.
-    """
+    """Collects what the containers of a group add to their service. objects: cfg or sec -> key -> value."""
 
     project: Project
     choices: Choices
     group: Group
     node_port: Callable[[int], int]
-    network: Optional[Network] = None
+    network: Network
     env: Dict[str, str] = field(default_factory=dict)
     objects: Dict[str, Dict[str, str]] = field(default_factory=dict)
 
@@ -72,7 +69,7 @@ class Draft:
             container.name: f"container#{number:0{width}}{re.sub('[^a-z0-9]', '', container.name.lower())}"
             for number, container in enumerate(containers, 1)
         }
-        services = self.project.document["services"].values() if self.network else (container.fields for container in containers)
+        services = self.project.document["services"].values()
         self.jobs = {name for fields in services for name, need in fields.get("depends_on", {}).items() if need["condition"] == COMPLETES}
 
     def engine_name(self, name: str) -> str:
@@ -160,20 +157,14 @@ class Resource:
         keys.take("links")
         for network in keys.each("networks"):
             network.take("aliases")
-            if draft.network:
-                network.take("ipv4_address", "its peers reach it at this address too; its own interface has another one")
-            else:
-                network.note("", CHANGED, f"one network has the containers and stores of {draft.group.path}; --together adds others")
+            network.take("ipv4_address", "its peers reach it at this address too; its own interface has another one")
         mode = keys.take("network_mode") or "bridge"
         if mode.startswith("service:") and draft.engine_name(mode[8:]):
             self._section["netns"] = draft.rids[mode[8:]]
         elif mode in ("bridge", "default"):
             # The agents look for this very word.
-            self._arguments += [(word, word) for word in ("--net", name_network((draft.network or draft.group).path))]
-            if draft.network:
-                self._join(draft.network)
-            for alias in () if draft.network else self._container.aliases:
-                self._add("network-alias", alias)
+            self._arguments += [(word, word) for word in ("--net", name_network(draft.network.path))]
+            self._join(draft.network)
             if draft.choices.agent == "3":
                 # With the agent's own ndots:2, each lookup of a neighbour would first ask the provider's resolver for three other names.
                 self._add("dns-option", "ndots:0")
@@ -181,7 +172,7 @@ class Resource:
             self._section["netns"] = mode
 
     def _join(self, network: Network) -> None:
-        """The project's resolver comes before the container's own ones."""
+        """Give the container its addresses. The project's resolver comes before the container's own ones."""
         table = network.table
         member = network.members[self._container.name]
         if self._draft.group.everywhere:
@@ -197,39 +188,29 @@ class Resource:
             )
 
     def _hosts(self) -> None:
-        """A store's address differs between the nodes, so it needs a file."""
         extra = [re.split("[=:]", entry, maxsplit=1) for entry in self._keys.take("extra_hosts") or ()]
-        stores = self._draft.group.stores
         private = any(self._secrets.is_filled_in(address) or self._secrets.within(name) for name, address in extra)
-        if not stores or self._draft.network or self._section.get("netns") in ("host", "none"):
-            for name, address in extra:
-                self._add("add-host", f"{name}:{address}", ("extra_hosts" if private else ""), private)
-            return
-        lines = [f"{given_files.placeholder(store.name, 'address')} {' '.join(store.container.aliases)}" for store in stores]
-        lines += [f"{address.replace('host-gateway', given_files.GATEWAY)} {name}" for name, address in extra]
-        # The container's own names are left to the engine's DNS, which knows its address.
-        text = "\n".join(("127.0.0.1 localhost", "::1 localhost ip6-localhost ip6-loopback", *lines, ""))
-        self._mount_file("sec" if private else "cfg", HOSTS, File(text))
+        for name, address in extra:
+            self._add("add-host", f"{name}:{address}", "extra_hosts" if private else "", private)
 
     def _ports(self) -> None:
         moves = self._draft.group.moves
-        spans = bool(self._draft.network)
         for keys in self._keys.each("ports"):
             port = {key: keys.take(key) or "" for key in ("host_ip", "published", "target", "protocol", "mode", "name", "app_protocol")}
             address = port["host_ip"]
             outer = port["published"]
-            if moves and spans and is_forwarded(port):
+            if moves and is_forwarded(port):
                 keys.note("published", CHANGED, "every node forwards it over IPv4; the container sees no client's address")
                 continue
             if moves and is_balanced(port):
                 outer = self._listen(outer, "", keys)
-            elif moves and spans and address in LOOPBACK and port["protocol"] == "tcp" and is_single(port):
+            elif moves and address in LOOPBACK and port["protocol"] == "tcp" and is_single(port):
                 address, outer = "", self._listen(outer, address, keys)
                 keys.note("host_ip", KEPT, "every node serves it on its loopback, so a proxy in front of it has to run on every node")
             elif moves and address in LOOPBACK:
                 keys.note("host_ip", CHANGED, "it gets no listener, so it answers only on the node where the service runs")
             value = f"{f'[{address}]' if ':' in address else address}:{outer}:{port['target']}/{port['protocol']}".lstrip(":")
-            if not (spans and any(word == f"--publish={value}" for word, _ in self._arguments)):
+            if not any(word == f"--publish={value}" for word, _ in self._arguments):
                 self._add("publish", value)
 
     def _listen(self, port: str, loopback: str, keys: Keys) -> int:
@@ -249,22 +230,15 @@ class Resource:
     def _variables(self) -> None:
         container = self._container
         draft = self._draft
-        logins = ""
         secret = []
-        before = self._keys.take("environment")
+        self._keys.take("environment")
         for name, value in container.variables.items():
             key = f"environment.{name}"
-            if value != before[name]:
-                self._keys.note(key, CHANGED, "it has the binding's login; Redis needs none")
             public = not value or (value in draft.project.written and not NAME.search(name) and not self._secrets.within(value))
-            if value != before[name] and given_files.PLACEHOLDER.search(value):
-                logins += f"{name}={value}\n"
-            elif OF_CLIENT.match(name) or (public and value.isprintable() and len(value) <= LONGEST_SHOWN):
+            if OF_CLIENT.match(name) or (public and value.isprintable() and len(value) <= LONGEST_SHOWN):
                 self._add("env", f"{name}={value}", "" if public else key, not public)
             else:
                 secret.append(f"{name}={draft.object_name}/{draft.keep('sec', f'{container.name}.{name}', value)}")
-        if logins:
-            self._add("env-file", draft.file("sec", f"{container.name}.logins", File(logins, 0o400)))
         self._section.update({"secrets_environment": " ".join(secret)} if secret else {})
 
     def _mounts(self) -> None:
@@ -424,10 +398,10 @@ class Resource:
         for keys, name in zip(self._keys.each("depends_on"), self._container.fields.get("depends_on", ())):
             keys.take("required")
             condition = keys.take("condition")
-            path = draft.network.paths.get(name) if draft.network else ""
+            path = draft.network.paths.get(name)
             if condition == "service_healthy" and name in draft.rids:
                 waits.append(f"--healthy={draft.engine_name(name)}")
-            elif path not in (None, "", draft.group.path) and name in self._container.calls - stores:
+            elif path not in (None, draft.group.path) and name in self._container.calls - stores:
                 waits.append(f"--after={path}:{draft.choices.namespace}.{name}:{condition.split('_')[1]}")
                 keys.note("condition", CHANGED, "it is waited for on any node; one that stays away for ready_timeout holds up nothing")
             elif name not in self._container.calls:

@@ -16,24 +16,22 @@ from osvc_ha.cluster.containers import RESOURCE_PREFIX, arguments, mounts_in, op
 from osvc_ha.cluster.databases import SQLITE_WAL
 from osvc_ha.cluster.fencing import STOP_WITHOUT_AGENT
 from osvc_ha.cluster.imported import DIGEST, FOLDERS, ORIGINALS, PROJECT
-from osvc_ha.cluster.labels import list_listeners
-from osvc_ha.cluster.networks import JOINS, MOST_NODES, NEEDS, PORT, Table, find_network, has_table
+from osvc_ha.cluster.networks import JOINS, MOST_NODES, NEEDS, PORT, Table, find_network
 from osvc_ha.cluster.spreading import ALL_NODES, Spreader
-from osvc_ha.cluster.stores import BY_CHECK, store_listeners
 from osvc_ha.cluster.types import Cluster, Object, Sections
 from osvc_ha.planner.errors import ConfigError, UnsafePlan
 
 from .containers import SYSTEM, Container, is_within
+from .earlier_imports import STEPS
 from .groups import NETWORK, Group, choose_containers, find_connected, groups_of
 from .network import NODE_PREFIX, Network, choose_subnet, list_tables, plan_network
 from .network import TEMPLATE as NETWORK_TEMPLATE
-from .own_image import DEFAULT, NONE, choose_adopted
+from .own_image import AdoptedStore, choose_adopted
 from .placement import find_databases, note_unseen_folders, place
-from .project import CHANGED, KEPT, LOCAL, REFUSED, SPAN, Choices, Entry, Keys, Project, allowed, digest
+from .project import KEPT, REFUSED, SPAN, Choices, Entry, Kept, Keys, Project, allowed, digest
 from .proxy import TEMPLATE, Proxy, take_over
 from .resource import Draft, Resource
 from .secrets import Secrets, hide_secrets, list_secrets, secrets_among
-from .stores import Kept, Store
 from .ties import sort_out
 
 SCHEDULE = "status_schedule"
@@ -60,10 +58,10 @@ class Import(NamedTuple):
     project: Project
     choices: Choices
     services: Sequence[Service]
-    stores: Mapping[str, Store]
+    stores: Mapping[str, AdoptedStore]
     report: Sequence[Entry]
-    proxy: Optional[Proxy] = None
-    network: Optional[Network] = None
+    proxy: Optional[Proxy]
+    network: Network
 
     @property
     def groups(self) -> List[Group]:
@@ -79,7 +77,7 @@ class Import(NamedTuple):
     def places(self) -> Iterator[str]:
         """Yield one sentence for each service."""
         for path, store in self.stores.items():
-            yield f"{path} ({store.container.name}): replicated {store.kind}" + (", with its own image and logins" if store.adopted else "")
+            yield f"{path} ({store.container.name}): replicated {store.kind}, with its own image and logins"
         if self.proxy:
             yield f"{self.proxy.path} ({self.proxy.container.name}): runs on every node"
         for group in self.groups:
@@ -113,21 +111,18 @@ def imported(project: Project, choices: Choices, cluster: Cluster, templates: Ma
     existing = deployed(project, choices, cluster)
     running = [name for service in existing.values() for name in _list_containers(service)]
     choices = choices._replace(adopt=choose_adopted(containers.values(), choices, running))
-    if choices.spans:
-        sort_out(containers, project, choices)
+    sort_out(containers, project, choices)
     proxy = _take_proxy(containers, project, choices, cluster, templates, report)
     ways = {path: way_of(service.config) for path, service in existing.items() if FOLDERS in service.env}
     holders = [[existing[path].name, *_list_containers(existing[path])] for path in ways]
     groups, replaced = groups_of(containers, project, choices, report, holders)
-    kept_proxy = next((name for name, one in containers.items() if one.product == "traefik" and choices.spans and not proxy), "")
+    kept_proxy = next((name for name, one in containers.items() if one.product == "traefik" and not proxy), "")
     for group in groups:
         place(group, project, choices, ways.get(group.path, ""), kept_proxy, report)
     note_unseen_folders(groups, [one.container for one in (*replaced, proxy) if one], report)
-    network = None
-    if choices.spans:
-        outside = (proxy.container, proxy.path) if proxy else None
-        network = plan_network(groups, replaced, outside, project, choices, cluster, templates[NETWORK_TEMPLATE])
-    _account_for_top(project, choices, report)
+    outside = (proxy.container, proxy.path) if proxy else None
+    network = plan_network(groups, replaced, outside, project, choices, cluster, templates[NETWORK_TEMPLATE])
+    _account_for_top(project, report)
     _share_middlewares(groups, [proxy.container] if proxy else [])
     published = (str(port.get("published")) for fields in project.document["services"].values() for port in fields.get("ports", ()))
     used = {*claimed_ports(cluster), *map(int, filter(str.isdecimal, published))}
@@ -139,22 +134,18 @@ def imported(project: Project, choices: Choices, cluster: Cluster, templates: Ma
         used.add(number := int(earlier.get(f"osvc.l4.port{port}.target_port") or next(free)))
         return number
 
-    users: Dict[str, List[str]] = {}
-    for group in groups:
-        for store in group.stores:
-            users.setdefault(store.name, []).append(group.name)
     services = []
     folders = Folders(cluster, templates)
     known = list_secrets(project)
     spreader = Spreader(cluster, choices.home, choices.agent, existing)
     families = _find_families(groups)
-    if network and proxy:
+    if proxy:
         _add_needs_of_proxy(groups, proxy.container)
     for group in groups:
-        draft = Draft(project, choices, group, node_port, network, _join_network(group, network) if network else _bindings(group, users))
+        draft = Draft(project, choices, group, node_port, network, _join_network(group, network))
         folder = folders.config(group.path, group.way, choices.home) if group.way else {}
         nodes = choices.home if group.pinned else folder["env"]["nodes"] if folder else ALL_NODES
-        if network and group.everywhere:
+        if group.everywhere:
             nodes = " ".join(node for node in network.table.nodes if node in cluster.nodes)
         elif nodes == ALL_NODES:
             family = families[group.path]
@@ -162,10 +153,9 @@ def imported(project: Project, choices: Choices, cluster: Cluster, templates: Ma
         folder = {**folder, "env": {**folder["env"], "nodes": nodes}} if folder else {}
         app = _adapt_template(templates["app"], nodes, existing.get(group.path))
         services.append(_service(draft, folder, _run_everywhere(app) if group.everywhere else app, known, report))
-    used_stores = replaced if network else [store for group in groups for store in group.stores]
-    stores = {f"{choices.namespace}/svc/{store.name}": store for store in used_stores}
+    stores = {f"{choices.namespace}/svc/{store.name}": store for store in replaced}
     names = tuple(dict.fromkeys((*choices.services, *(group.name for group in groups))))
-    choices = choices._replace(services=names, proxy=proxy.container.name if proxy else "")
+    choices = choices._replace(services=names, networks=SPAN, proxy=proxy.container.name if proxy else "")
     entries = sorted({entry.key: entry for entry in report}.values())
     return Import(project, choices, services, stores, entries, proxy, network)
 
@@ -234,9 +224,9 @@ def _take_proxy(
     try:
         others = [container for container in containers.values() if container.name != name]
         path = f"{choices.namespace}/svc/{allowed(name, {allowed(container.name) for container in others})}"
-        resolver = Table(choose_subnet(project, choices, cluster)).resolver if choices.spans else ""
+        resolver = Table(choose_subnet(project, choices, cluster)).resolver
         is_kept = any(name in _list_containers(service) for service in deployed(project, choices, cluster).values())
-        if not choices.proxy and (is_kept if choices.spans else choices.services):
+        if not choices.proxy and is_kept:
             # The option is advised only where it would work.
             take_over(containers[name], deepcopy(others), path, project, templates[TEMPLATE], [], resolver)
             raise Kept(f"an earlier import has kept it; `--proxy {name}` runs it on every node")
@@ -245,9 +235,8 @@ def _take_proxy(
         if choices.proxy:
             raise ConfigError(f"{name} cannot run on every node, because {why}; change that, or add --keep {name}") from why
         report.append(Entry(f"services.{name}", KEPT, f"it stays a container, because {why}"))
-        if choices.spans:
-            # Its helpers stay with it.
-            sort_out(containers, project, choices._replace(keep=(*choices.keep, name)))
+        # Its helpers stay with it.
+        sort_out(containers, project, choices._replace(keep=(*choices.keep, name)))
         return None
     del containers[name]
     for container in others:
@@ -255,7 +244,7 @@ def _take_proxy(
     return proxy
 
 
-def _account_for_top(project: Project, choices: Choices, report: List[Entry]) -> None:
+def _account_for_top(project: Project, report: List[Entry]) -> None:
     keys = Keys({key: value for key, value in project.document.items() if key != "services"}, "", report)
     keys.take("name")
     sources = "name file content environment"
@@ -263,11 +252,8 @@ def _account_for_top(project: Project, choices: Choices, report: List[Entry]) ->
         for member in keys.each(kind):
             for key in kept.split():
                 member.take(key)
-            if kind == "networks" and choices.spans:
+            if kind == "networks":
                 _account_for_network(member)
-            elif kind == "networks":
-                member.note("name", CHANGED, "each service has a network of its own")
-                member.refuse_rest("a service's network is a plain bridge with a route to the outside")
     keys.refuse_rest()
 
 
@@ -298,17 +284,6 @@ def _share_middlewares(groups: Sequence[Group], proxies: Sequence[Container]) ->
                 ]
                 container.labels.update(missing)
                 unread += missing
-
-
-def _bindings(group: Group, users: Mapping[str, List[str]]) -> Dict[str, str]:
-    """The oldest user of a store owns its database."""
-    found = {}
-    for store in group.stores:
-        owner, *others = users[store.name]
-        options = {**store.options, "share": " ".join(others) * (owner == group.name and not store.adopted)}
-        label = bindings.PREFIX + store.name
-        found.update({label: store.name, **{f"{label}.{option}": value for option, value in options.items() if value}})
-    return found
 
 
 def _service(draft: Draft, folder: Sections, app: Sections, known: set[str], report: List[Entry]) -> Service:
@@ -357,29 +332,6 @@ def deployed(project: Project, choices: Choices, cluster: Cluster) -> Dict[str, 
     }
 
 
-def choose_own_images(project: Project, choices: Choices, cluster: Cluster) -> Tuple[str, ...]:
-    """Return the kinds of store that keep their image. A project keeps the way of its first import, also if that folder is lost."""
-    if choices.own_image or choices.services:
-        return choices.own_image
-    if not (earlier := deployed(project, choices, cluster)):
-        return DEFAULT
-    paths = {binding.store for service in earlier.values() for binding in bindings.bindings_of(service)[0] if not binding.login}
-    kinds = {BY_CHECK[listener.check.name].name for path, listener in store_listeners(list_listeners(cluster)).items() if path in paths}
-    return tuple(sorted(kinds)) or (NONE,)
-
-
-def choose_networks(project: Project, choices: Choices, cluster: Cluster) -> str:
-    """Return the value of --networks. A project keeps the shape of its first import, also if that folder is lost."""
-    if choices.networks not in ("", SPAN, LOCAL):
-        raise ConfigError(f"networks: {choices.networks} is neither {SPAN} nor {LOCAL}; correct that line of import.yaml")
-    if choices.networks or choices.services:
-        return choices.networks or LOCAL
-    if earlier := deployed(project, choices, cluster):
-        return SPAN if any(map(has_table, earlier.values())) else LOCAL
-    # The stores from the nodes' packages need a network for each service.
-    return SPAN if {*choices.own_image} >= {*DEFAULT} else LOCAL
-
-
 def _refuse_network(network: Network, cluster: Cluster) -> None:
     ports = {outer for member in network.table.members.values() for outer, _ in member.udp}
     for port in (port for port in sorted(ports) if PORT <= port <= PORT + MOST_NODES):
@@ -413,18 +365,15 @@ def refuse_deploy(result: Import, cluster: Cluster) -> None:
     groups = result.groups
     for path in (path for path in result.configs if path in cluster.objects and path not in earlier):
         raise UnsafePlan(f"{path} exists, and no import of {result.project.name} has made it; choose another --namespace")
-    if result.network:
-        _refuse_network(result.network, cluster)
+    _refuse_network(result.network, cluster)
     for group in (group for group in groups if group.path not in earlier or DIGEST not in earlier[group.path].env):
         for found in (found for found in find_databases(group, result.project) if found.database.product == SQLITE_WAL):
             raise UnsafePlan(found.loss)
     for path, store in result.stores.items():
-        if path in cluster.objects and store.adopted != bool(cluster.objects[path].env.get("image")):
-            kinds = ({*result.choices.own_image} ^ {store.kind}) - {NONE}
-            has = "the nodes' packages" if store.adopted else "an image of its own"
-            options = sorted(kinds) or [NONE]
-            remedy = f"add {' '.join(f'--own-image {kind}' for kind in options)}, or purge that store if it has no data"
-            raise UnsafePlan(f"{path} exists, and runs {has}; {remedy}")
+        if path in earlier:
+            raise UnsafePlan(f"{path} runs as a container, and has its current data; add --keep {store.container.name}")
+        if path in cluster.objects and not cluster.objects[path].env.get("image"):
+            raise UnsafePlan(f"{path} exists, and runs the nodes' packages; remove it if it has no data, or else {STEPS}")
     holders = {name: group for group in groups for name in group.folders.values()}
     containers = {allowed(container.name) for group in groups for container in group.containers}
     remedy = "undo that change, or copy the data by hand and purge that service"
@@ -439,9 +388,10 @@ def refuse_deploy(result: Import, cluster: Cluster) -> None:
                 )
         for container, target in _find_returns_to_originals(service, groups):
             raise UnsafePlan(f"{container} has its current {target} in {path}, and would get the older original; {remedy}")
-        names = {*_list_containers(service)} if way_of(service.config) else set()
+        # An import with local networks has kept more stores as containers, and nobody has asked for their move.
+        names = {*_list_containers(service)} if way_of(service.config) or not find_network(service) else set()
         for name in sorted(names & {store.container.name for store in result.stores.values()}):
-            raise UnsafePlan(f"the current data of {name} is in the folder of {path}, and would be left behind; add --keep {name}")
+            raise UnsafePlan(f"the current data of {name} is in {path}, and would be left behind; add --keep {name}")
         for binding in (binding for binding in bindings.bindings_of(service)[0] if binding.name in containers):
             raise UnsafePlan(f"{path} has its current data in {binding.store}, which would be a container again; {remedy}")
     for group in (group for group in groups if group.folders and not group.way and group.path in earlier):

@@ -45,18 +45,17 @@ def summarise(result: Import, convert: Callable[[Choices], Import], where: str) 
     proposal = _propose_options(result, convert)
     places = list(result.places())
     verdicts = Counter(entry.verdict for entry in result.report)
-    is_large = result.choices.spans and len(places) > MOST_SERVICES
+    is_large = len(places) > MOST_SERVICES
     remarks = [entry for entry in result.report if entry.how and entry.verdict != CHANGED]
     yield from _condense_remarks(remarks) if is_large else (f"{entry.verdict} {entry.key}: {entry.how}" for entry in remarks)
     yield from () if is_large else places
     yield f"keys: {', '.join(f'{verdicts[verdict]} {verdict}' for verdict in (KEPT, CHANGED, REFUSED))}; {where}"
-    if result.choices.spans:
-        counts = count_fates(result)
-        home = result.choices.home
-        fates = f"{counts[MOVE]} moving, {counts[STORES]} replicated, {counts[EVERYWHERE]} on every node"
-        yield f"containers: {fates}, {counts[STAY]} staying on {home}"
-        yield from _explain_staying(result, proposal) if is_large else ()
-        yield from _warn_of_parted_data(proposal.result)
+    counts = count_fates(result)
+    fates = f"{counts[MOVE]} moving, {counts[STORES]} replicated, {counts[EVERYWHERE]} on every node"
+    yield f"containers: {fates}, {counts[STAY]} staying on {result.choices.home}"
+    if is_large:
+        yield from _explain_staying(result, proposal)
+    yield from _warn_of_parted_data(proposal.result)
     if proposal.options:
         yield _advise_options(result, proposal)
 
@@ -105,7 +104,7 @@ def _propose_options(result: Import, convert: Callable[[Choices], Import]) -> Pr
     """Try `auto` for each option that takes it, and keep those that change something."""
     choices = result.choices
     staying = {container.name for group in result.groups if group.pinned for container in group.containers}
-    takers = ("replicate", *(("everywhere", "movable") if choices.spans else ()))
+    takers = ("replicate", "everywhere", "movable")
     # An option replaces its remembered values.
     kept = {option: [value for value in getattr(choices, option) if option != "replicate" or "=" in value] for option in takers}
     options: Dict[str, Any] = {option: (AUTO, *kept[option]) for option in takers if AUTO not in getattr(choices, option)}
@@ -119,7 +118,7 @@ def _propose_options(result: Import, convert: Callable[[Choices], Import]) -> Pr
     helps = {
         "replicate": any(group.way for group, _ in freed),
         "everywhere": any(group.everywhere for group, _ in freed),
-        "movable": any(has_only_socket(container, result.project, choices) for _, container in freed),
+        "movable": any(has_only_socket(container, result.project) for _, container in freed),
     }
     left = {container.name for group in best.groups if group.pinned for container in group.containers}
     return Proposal(best, {option: values for option, values in options.items() if helps[option]}, sorted(staying - left))

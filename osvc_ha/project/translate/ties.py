@@ -45,23 +45,23 @@ def is_forwarded(port: Mapping[str, object]) -> bool:
 
 def list_ties(container: Container, project: Project, choices: Choices) -> List[Tie]:
     """Return what keeps a container on its node, but for its own folders."""
-    ties = [] if container.everywhere else list(_find_ties(container, project, choices))
-    if container.name in choices.movable or (AUTO in choices.movable and has_only_socket(container, project, choices)):
+    ties = [] if container.everywhere else list(_find_ties(container, project))
+    if container.name in choices.movable or (AUTO in choices.movable and has_only_socket(container, project)):
         return [tie for tie in ties if tie.remedy]
     return ties
 
 
-def has_only_socket(container: Container, project: Project, choices: Choices) -> bool:
+def has_only_socket(container: Container, project: Project) -> bool:
     """Is the engine's socket all that ties a container?"""
-    ties = list(_find_ties(container, project, choices))
+    ties = list(_find_ties(container, project))
     return bool(ties) and not container.everywhere and all(SOCKET.match(tie.why) for tie in ties)
 
 
-def _find_ties(container: Container, project: Project, choices: Choices) -> Iterator[Tie]:
+def _find_ties(container: Container, project: Project) -> Iterator[Tie]:
     fields = container.fields
     labels = (label for other in project.document["services"].values() for label in other.get("labels", ()))
     # Without labels it finds the containers by name, as any other proxy does.
-    if container.product == "traefik" and (not choices.spans or any(label.startswith("traefik.") for label in labels)):
+    if container.product == "traefik" and any(label.startswith("traefik.") for label in labels):
         yield Tie("sees only one node", "the report says why it does not run on every node")
     for mount in (mount for mount in container.mounts if mount.is_of_machine):
         yield Tie(f"mounts {mount.source}", (OTHER_MOUNT if SYSTEM.match(mount.source) and not MACHINE.match(mount.source) else ""))
@@ -75,9 +75,7 @@ def _find_ties(container: Container, project: Project, choices: Choices) -> Iter
         yield Tie("needs a container outside of the project")
     for port in (port for port in fields.get("ports", ()) if port.get("host_ip") not in LOOPBACK and port.get("published")):
         published = f"publishes {port['published']}/{port['protocol']}"
-        if not choices.spans and not is_balanced(port):
-            yield Tie(f"{published}, and a listener takes only one TCP port on all addresses")
-        elif not (is_balanced(port) or is_forwarded(port)):
+        if not (is_balanced(port) or is_forwarded(port)):
             yield Tie(f"{published} as a range or on one address", "publish a single port on all addresses")
     for mount in (mount for mount in container.mounts if mount.writable and mount.source in container.apart):
         yield Tie(f"mounts {mount.source}, where other containers write", "mount only its own folders")

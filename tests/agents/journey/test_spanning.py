@@ -143,16 +143,3 @@ def test_a_new_container_restarts_no_other_one_and_a_purge_leaves_no_network(lab
     lab.wait(
         "the end of the network", lambda: not [node for node in NODES if re.search(r"osvcn|town\.net|^\d+$", lab.shell(node, left), re.M)]
     )
-
-
-def test_a_project_with_a_network_for_each_service_takes_the_new_shape_when_asked(lab):
-    """Until then its containers are one service."""
-    usual = {"image": "peer:lab", "restart": "always", "command": ["sh", "/serve.sh"], "volumes": ["./serve.sh:/serve.sh:ro"]}
-    services = {name: {**usual, "environment": {"WHO": name}} for name in ("front", "auth")}
-    services["front"].update(ports=["8082:80"], depends_on=["auth"])
-    lab.shell("n1", f"mkdir /root/old; cp {HOME}/serve.sh /root/old; echo '{json.dumps({'services': services})}' >/root/old/compose.yaml")
-    for option, line in (("local", "(auth, front): fails over"), ("span", "(auth): fails over")):
-        done = attempt(lab, f"cd /root/old; {DEPLOY} --networks {option}")
-        assert done.code == 0 and line in done.out
-        lab.wait("the peers", lambda: read_peers(lab, "n2", 8082) == {"front", "auth"})
-    lab.await_serving()

@@ -42,6 +42,9 @@ def written():
 
 def cluster_with(result=None):
     objects = {}
+    if result:
+        instances = {node: Instance(node, "up") for node in NODES}
+        objects[result.network.path] = Object(result.network.path, NODES, instances, "flex", "ha", result.network.config)
     for service in result.services if result else ():
         scope = tuple(service.config["env"]["nodes"].replace("{clusternodes}", " ".join(NODES)).split())
         instances = {node: Instance(node, "up" if node == "n1" else "down") for node in scope}

@@ -135,7 +135,7 @@ class SpannedNodes:
         file.write_text(json.dumps({"name": name, **document}))
         templates = {one: template_of(one, Host(), "3") for one in ("app", "network", *TEMPLATES)}
         cluster = Cluster("lab", "lab", "n1", {node: Node(node, True) for node in self.nodes}, {}, "3")
-        chosen = Choices(namespace=name, agent="3", home="n1", networks="span", **choices)
+        chosen = Choices(namespace=name, agent="3", home="n1", **choices)
         self.results[name] = imported(read_project([file], (), Host()), chosen, cluster, templates)
         self._write_snapshots()
 

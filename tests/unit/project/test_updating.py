@@ -13,7 +13,6 @@ from osvc_ha.project.apply import updating
 from osvc_ha.project.apply.swapping import Swap
 from osvc_ha.project.apply.versions import Version
 from osvc_ha.project.containers import list_containers
-from osvc_ha.project.translate.own_image import DEFAULT
 from tests.support.sites.compose_project import bind, cluster_with, convert_resolved, project  # noqa: F401
 
 NETWORK = "shop/svc/network"
@@ -26,7 +25,7 @@ OTHERS = {
 
 def deploy(services):
     always = {name: {"restart": "always", **fields} for name, fields in services.items()}
-    result = convert_resolved(always, None, networks="span", own_image=DEFAULT, everywhere=("auto",))
+    result = convert_resolved(always, None, everywhere=("auto",))
     cluster = cluster_with(result)
     instances = {node: Instance(node, "up") for node in cluster.nodes}
     network = Object(NETWORK, tuple(cluster.nodes), instances, "flex", "ha", result.network.config)

@@ -56,7 +56,7 @@ def test_the_first_run_prints_the_command_that_lets_everything_move(run):
         "blog": {"depends_on": ["db"], "volumes": ["./uploads:/uploads"]},
         "camera": {"devices": ["/dev/null"], "volumes": ["./films:/films"]},
     }
-    (advice,) = re.findall("to let shop/svc/blog move, run `osvc-ha import compose (.*)`", run(services, "--networks=local").out)
+    (advice,) = re.findall("to let shop/svc/blog move, run `osvc-ha import compose (.*)`", run(services, "--together=blog,db").out)
     assert "to let" not in run(services, *advice.split()).out
     folders = re.findall("source=(/var/lib/osvc_ha[^,]+)", written()["opensvc/svc/blog.conf"])
     assert folders == [f"/var/lib/osvc_ha/folders/shop.blog/data/{name}" for name in ("db", "uploads")]

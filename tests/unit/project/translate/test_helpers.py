@@ -4,7 +4,6 @@ import pytest
 
 from osvc_ha.admin.audit.profiles import profile_of
 from osvc_ha.cluster.tool_commands import runs_only_tools
-from osvc_ha.project.translate.own_image import DEFAULT
 from osvc_ha.project.translate.summary import summarise
 from tests.support.sites.compose_project import bind, cluster_with, convert_resolved, project  # noqa: F401
 
@@ -22,7 +21,7 @@ LOOP = (
 
 
 def convert(services):
-    return convert_resolved(services, None, networks="span", own_image=DEFAULT, replicate=("auto",))
+    return convert_resolved(services, None, replicate=("auto",))
 
 
 @pytest.mark.parametrize(

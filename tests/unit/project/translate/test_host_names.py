@@ -23,7 +23,7 @@ QUEUE = "shop/svc/queue"
 
 
 def convert(services, cluster=None):
-    return convert_resolved(services, cluster, networks="span", replicate=("auto",), everywhere=("auto",))
+    return convert_resolved(services, cluster, replicate=("auto",), everywhere=("auto",))
 
 
 def deploy(services, host_name=None, cluster=None):

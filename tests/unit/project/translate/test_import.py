@@ -15,6 +15,7 @@ from osvc_ha.admin.doctor.unused import unused_values
 from osvc_ha.admin.operations.folders import with_copy
 from osvc_ha.cli.doctor import template_of
 from osvc_ha.cluster.config_text import joined, text_of
+from osvc_ha.cluster.networks import NEEDS
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import ConfigError, UnsafePlan
 from osvc_ha.project.translate.resource import mounts_any
@@ -68,15 +69,15 @@ def test_a_mistake_is_named_and_nothing_is_written(run, text, option, words):
 @pytest.mark.parametrize(
     ("fields", "words"),
     [
-        ({"volumes": ["/:/host:ro"]}, "stays on n1, because web mounts /\n"),
+        ({"volumes": ["/:/host:ro"]}, "stays on n1, because web mounts /;"),
         ({"volumes": ["/etc:/host"]}, "stays on n1, because web mounts /etc"),
         ({"volumes": ["/var/run/docker.sock:/s"]}, "because web mounts /var/run/docker.sock"),
         ({"volumes": ["/etc/localtime:/etc/localtime"]}, "(web): fails over\n"),
         ({"devices": ["/dev/null"]}, "because web uses a device"),
         ({"image": "mariadb:11", "volumes": ["./db:/var/lib/mysql"]}, "`--replicate web=snapshots` lets it move"),
-        ({"image": "mongodb/mongodb-community-server"}, "is a store without a volume"),
-        ({"ports": ["53:53/udp"]}, "because web publishes 53/udp"),
-        ({"ports": ["127.0.0.1:80:80"]}, "web.ports.0.host_ip: it gets no listener"),
+        ({"image": "mariadb:11"}, "is a store without a volume"),
+        ({"ports": ["192.0.2.1:53:53/udp"]}, "because web publishes 53/udp as a range or on one address"),
+        ({"ports": ["127.0.0.1:53:53/udp"]}, "web.ports.0.host_ip: it gets no listener"),
         ({"build": "."}, "changed services.web.build: `docker compose build` makes"),
         ({"deploy": {"update_config": {"order": "start-first"}}}, "changed services.web.deploy.update_config.order: with a writable"),
         ({"deploy": {"update_config": {"delay": "5s"}}}, "refused services.web.deploy.update_config.delay"),
@@ -84,12 +85,12 @@ def test_a_mistake_is_named_and_nothing_is_written(run, text, option, words):
 )
 def test_the_report_says_what_cannot_move_or_has_changed(run, fields, words):
     """Also when the user asks for copies of everything."""
-    assert run({"web": fields}, "--replicate=copies", "--networks=local").code == 0
+    assert run({"web": fields}, "--replicate=copies").code == 0
     assert words in written()["opensvc/report.txt"] and "osvc.l4" not in written()["opensvc/svc/web.conf"]
 
 
-def test_containers_that_need_each_other_stay_together_under_allowed_names():
-    """A path or a domain with the same word ties nothing."""
+def test_containers_that_share_a_folder_stay_together_under_allowed_names():
+    """A path or a domain with the same word is no need."""
     services = {
         "My_App": {"environment": {"API": "http://api:80/cfg", "SITE": "cfg.example.com"}},
         "api": {"volumes": ["./files:/files"], "depends_on": {"setup": {"condition": "service_completed_successfully"}}},
@@ -97,9 +98,11 @@ def test_containers_that_need_each_other_stay_together_under_allowed_names():
         **{name: {} for name in ("setup", "cfg", "9", "my-app")},
     }
     groups = {service.group.name: service for service in convert(services, together=("9,cfg",)).services}
-    (mangled,) = groups.keys() - {"app-9", "my-app"}
-    assert [container.name for container in groups[mangled].group.containers] == ["My_App", "setup", "thumbs", "api"]
-    assert groups[mangled].config["container#2setup"]["detach"] == "false" and len(groups["app-9"].group.containers) == 2
+    (mangled,) = groups.keys() - {"app-9", "my-app", "api", "setup"}
+    assert groups[mangled].config["env"][NEEDS] == "api"
+    assert [container.name for container in groups["api"].group.containers] == ["thumbs", "api"]
+    assert groups["setup"].config["container#1setup"]["detach"] == "false"
+    assert len(groups["app-9"].group.containers) == 2
 
 
 def test_no_secret_reaches_the_folder_or_the_output(run):
@@ -138,39 +141,6 @@ def test_the_json_of_compose_is_accepted_and_each_of_its_keys_is_accounted_for(r
     assert "is not what `docker compose config" in run("").err
 
 
-@pytest.mark.parametrize(
-    ("store", "before", "after"),
-    [
-        (
-            {},
-            {"URL": "postgresql+psycopg://postgres:pw@db:5432?sslmode=disable"},
-            "URL=postgresql+psycopg://<user>:<password>@db:5432/<database>?sslmode=disable",
-        ),
-        (
-            {},
-            {"DB_USER": "postgres", "DB_PASS": "pw", "DB_NAME": "postgres", "DB_TYPE": "postgres"},
-            "DB_NAME=<database>\nDB_PASS=<password>\nDB_USER=<user>\n",
-        ),
-        (
-            {"image": "mongo:7"},
-            {"URL": "mongodb://db/wiki?replicaSet=a"},
-            "URL=mongodb://<user>:<password>@db/<database>?directConnection=true",
-        ),
-        ({"image": "valkey/valkey", "command": "--requirepass pw"}, {"URL": "redis://:pw@db/2"}, "redis://db/2"),
-        ({}, {"DB_HOST": "db"}, "the login of web was not found"),
-        ({}, {"A": "postgres://db/a", "B": "postgres://db/b"}, "a binding has one database"),
-        ({"image": "redis", "command": "--port 7000"}, {}, "its own port"),
-    ],
-)
-def test_a_store_is_replaced_only_if_its_callers_get_the_new_login(store, before, after):
-    """Otherwise it stays with them."""
-    server = {"image": "postgres:16", "environment": {"POSTGRES_PASSWORD": "pw"}, **store}
-    result = convert({"db": server, "web": {"environment": before, "depends_on": ["db"]}})
-    [service] = result.services
-    texts = service.objects["shop/sec/web-compose"].values() if result.stores else (entry.how for entry in result.report)
-    assert after in "".join(texts).replace("osvc.bind.db.", "")
-
-
 def test_each_container_waits_for_its_own_dependencies_also_in_a_provision():
     """Agent 2.1 would fill in a reference with the first container's trigger."""
     [config] = (service.config for service in convert(STACK).services if service.group.name == "web")
@@ -178,13 +148,12 @@ def test_each_container_waits_for_its_own_dependencies_also_in_a_provision():
         assert ["--healthy=shop.web" in config[rid][trigger] for rid in ("container#1web", "container#2worker")] == [False, True]
 
 
-def test_two_services_share_a_store_and_a_middleware():
-    """The older one owns the database."""
+def test_two_services_share_a_middleware():
+    """Each has a copy, because Traefik knows it only on the node of its container."""
     chain = {"traefik.http.middlewares.all.chain.middlewares": "zip", "traefik.http.middlewares.zip.compress": "true"}
     labels = {"admin": {"traefik.http.routers.admin.middlewares": "all@docker"}, "web": chain}
-    services = {"redis": {"image": "redis"}, **{name: {"labels": own, "depends_on": ["redis"]} for name, own in labels.items()}}
-    web, admin = convert(services, services=("web",)).services
-    assert web.config["env"]["osvc.bind.redis.share"] == "admin" and "zip.compress=true" in admin.config["container#1admin"]["run_args"]
+    admin, _ = convert({name: {"labels": own} for name, own in labels.items()}).services
+    assert "zip.compress=true" in admin.config["container#1admin"]["run_args"]
 
 
 @pytest.mark.parametrize("change", [{"replicate": ("no",)}, {"replicate": ("drbd:1G",)}, {"keep": ("db",)}, {"together": ("notes,web",)}])
@@ -227,7 +196,7 @@ def test_any_word_outlives_the_parser_of_agent_2():
 def test_a_store_on_drbd_is_not_replaced_from_its_old_volume():
     """Each folder has its own device."""
     first = convert(STACK, replicate=("drbd:1G",), keep=("db",))
-    assert [service.config["env"]["minor"] for service in first.services] == ["100", "101"]
+    assert [service.config["env"]["minor"] for service in first.services] == ["100", "101", "102"]
     with pytest.raises(UnsafePlan, match="add --keep db"):
         refuse_deploy(convert(STACK, cluster_with(first), replicate=("drbd:1G",)), cluster_with(first))
 

@@ -113,7 +113,7 @@ def test_a_mount_inside_of_a_replicated_folder_is_checked_before_each_start():
     """Another container may have replaced it by a link."""
     sources = {"a": "data", "b": "data", "c": "data/part"}
     services = {name: {"restart": "always", "volumes": [bind(source)]} for name, source in sources.items()}
-    [config] = convert_resolved(services, replicate=("copies",)).configs.values()
+    config = convert_resolved(services, replicate=("copies",)).configs["shop/svc/a"]
     assert ["blocking_pre_start" in config[f"container#{name}"] for name in ("2b", "3c")] == [False, True]
 
 

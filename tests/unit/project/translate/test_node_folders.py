@@ -14,7 +14,7 @@ NODES = ("n1", "n2", "n3")
 
 
 def list_saved(services):
-    result = convert_resolved(services, None, networks="span", replicate=("auto",), everywhere=("shipper",))
+    result = convert_resolved(services, None, replicate=("auto",), everywhere=("shipper",))
     objects = {
         path: Object(path, NODES, {}, config=config, topology=config["DEFAULT"].get("topology", "failover"))
         for path, config in result.configs.items()

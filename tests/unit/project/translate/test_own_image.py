@@ -1,39 +1,27 @@
 """Stores that keep their image: which containers become one, and that their callers stay as they are."""
 
-from dataclasses import replace
-from pathlib import Path
-
 import pytest
-import yaml
 
-from osvc_ha.cluster.types import Object
-from osvc_ha.planner.errors import UnsafePlan
+from osvc_ha.cluster.networks import NEEDS
 from osvc_ha.project.apply.returning import mark_initialised
-from osvc_ha.project.translate.own_image import DEFAULT, merge_run_args
-from osvc_ha.project.translate.services import choose_own_images, refuse_deploy
+from osvc_ha.project.translate.own_image import merge_run_args
 from tests.support.calls.command_line import bare_node, osvc_ha  # noqa: F401
 from tests.support.sites.compose_project import bind, cluster_with, convert_resolved, importer, make_files, project, written  # noqa: F401
 
 LOGIN = {"POSTGRES_USER": "shop", "POSTGRES_PASSWORD": "old-Secret"}
 DB = {"image": "postgres:17", "environment": LOGIN}
-LISTENER = {"osvc.l4.enable": "true", "osvc.l4.check": "patroni", "osvc.l4.port": "15432"}
 CALLER = {"environment": {"DSN": "host=db user=reader password=other dbname=second", "URL": "postgres://shop:old-Secret@db/shop"}}
-
-
-def convert(services, cluster=None):
-    return convert_resolved(services, cluster, own_image=DEFAULT)
 
 
 def test_the_callers_keep_every_byte():
     """Two logins and two databases, one of them in a command. Each service gets only the store's name."""
     command = ["serve", "--db=postgres://shop:old-Secret@db/third"]
-    result = convert({"db": DB, "web": {**CALLER, "command": command}, "worker": CALLER})
+    result = convert_resolved({"db": DB, "web": {**CALLER, "command": command}, "worker": CALLER})
     assert "shop/svc/db (db): replicated postgres, with its own image and logins" in result.places()
     for service in result.services:
         (container,) = service.group.containers
         assert container.variables == CALLER["environment"] and container.words in ([], command)
-        labels = {key: value for key, value in service.config["env"].items() if key.startswith("osvc.bind.")}
-        assert labels == {"osvc.bind.db": "db", "osvc.bind.db.login": "false"}
+        assert service.config["env"][NEEDS] == "db"
     assert "old-Secret" not in "".join(result.files().values())
 
 
@@ -62,14 +50,14 @@ def test_a_server_is_known_by_more_than_its_name(fields, is_store):
     """A client with the server's image stays a container."""
     make_files({"files/PG_VERSION": "17", "files/global/pg_control": ""})
     volumes = [bind(source, target) for source, target in fields.get("volumes", ())]
-    result = convert({"db": {**DB, **fields, "volumes": volumes}, "web": CALLER})
-    assert [store.adopted for store in result.stores.values()] == [True] * is_store
+    result = convert_resolved({"db": {**DB, **fields, "volumes": volumes}, "web": CALLER})
+    assert bool(result.stores) == is_store
 
 
 def test_a_vendors_image_keeps_the_way_of_its_first_import():
     """An update or a restore moves no database that has run as a container, also if the folder of the import is lost."""
     services = {"db": {"image": "bitnami/postgresql:17", "volumes": [bind("data", "/bitnami/postgresql")]}, "web": CALLER}
-    options = {"own_image": DEFAULT, "networks": "span", "replicate": ("auto",)}
+    options = {"replicate": ("auto",)}
     first = convert_resolved(services, **options)
     assert convert_resolved(services, **options, services=first.choices.services, adopt=first.choices.adopt).stores
     earlier = convert_resolved(services, **options, services=("db", "web"))
@@ -92,7 +80,7 @@ def test_bitnamis_init_scripts_do_not_run_again_on_restored_data(tmp_path):
 def test_a_backup_container_fails_over_by_itself():
     """It has the server's image, and ties no other container to a node."""
     dump = {**DB, "command": ["sh", "-c", "pg_dump -h db shop >/backups/dump"], "volumes": [bind("backups", "/backups")]}
-    result = convert_resolved({"db": DB, "web": CALLER, "dump": dump}, own_image=("postgres",), replicate=("copies",))
+    result = convert_resolved({"db": DB, "web": CALLER, "dump": dump}, replicate=("copies",))
     assert [place for place in result.places() if "fails over" in place] == [
         "shop/svc/dump (dump): fails over, with its files by copies",
         "shop/svc/web (web): fails over",
@@ -101,14 +89,14 @@ def test_a_backup_container_fails_over_by_itself():
 
 def test_a_name_that_is_built_into_an_image_leads_to_the_store():
     """Nothing in the project names the database."""
-    (service,) = convert({"db": DB, "web": {}}).services
-    assert service.config["env"]["osvc.bind.db"] == "db"
+    (service,) = convert_resolved({"db": DB, "web": {}}).services
+    assert service.config["env"][NEEDS] == "db"
 
 
 def test_the_members_get_the_limits_and_no_secret():
     """The limit of memory grows by what Patroni takes."""
     fields = {"shm_size": "134217728", "mem_limit": "1073741824", "environment": {**LOGIN, "TZ": "Asia/Tokyo"}}
-    (store,) = convert({"db": {**DB, **fields}, "web": CALLER}).stores.values()
+    (store,) = convert_resolved({"db": {**DB, **fields}, "web": CALLER}).stores.values()
     assert store.values == {"run_args": "--memory=1140850688 --shm-size=134217728 --env=TZ=Asia/Tokyo"}
 
 
@@ -139,41 +127,8 @@ def test_a_later_limit_replaces_the_earlier_one():
 def test_every_kind_of_store_keeps_its_image(fields, kind):
     """Its caller keeps its URL. A client, a replica and an application with a folder of the same name are no stores."""
     volumes = [bind(source, target) for source, target in fields.get("volumes", ())]
-    result = convert({"db": {**fields, "volumes": volumes}, "web": CALLER})
-    assert [(store.kind, store.adopted) for store in result.stores.values()] == ([(kind, True)] if kind else [])
+    result = convert_resolved({"db": {**fields, "volumes": volumes}, "web": CALLER})
+    assert [store.kind for store in result.stores.values()] == ([kind] if kind else [])
     assert [one.variables for service in result.services for one in service.group.containers if one.name == "web"] == [
         CALLER["environment"]
     ]
-
-
-def test_an_earlier_import_keeps_the_packages_for_its_redis_and_its_server_without_passwords():
-    """Its folder names only PostgreSQL."""
-    trusting = {"image": "postgres:17", "environment": {"POSTGRES_HOST_AUTH_METHOD": "trust"}}
-    web = {"environment": {"ONE": "postgres://postgres@open/postgres", "TWO": "redis://cache", "THREE": "db"}}
-    result = convert_resolved({"db": DB, "open": trusting, "cache": {"image": "redis"}, "web": web}, own_image=("postgres",))
-    assert {store.name: store.adopted for store in result.stores.values()} == {"db": True, "open": False, "cache": False}
-
-
-def test_only_a_first_import_takes_this_way(run):
-    """The folder of an earlier release has services, and no such option."""
-    services = {"db": DB, "web": {"environment": {"URL": "postgres://shop:old-Secret@db/shop"}}}
-    assert "with its own image" in run(services).out
-    options = yaml.safe_load(written()["opensvc/import.yaml"])
-    assert options.pop("own_image") == ["mongodb", "postgres", "redis"] and options.pop("networks") == "span"
-    Path("opensvc/import.yaml").write_text(yaml.safe_dump(options))
-    assert "replicated postgres\n" in run(services).out
-    assert "with its own image" in run(services, "--own-image=postgres").out
-    assert "replicated postgres\n" in run(services, "--own-image=none").out
-
-
-@pytest.mark.parametrize(("way", "other"), [("postgres", "none"), ("none", "postgres")])
-def test_a_deployed_store_keeps_its_way(way, other):
-    """Also when the import's folder is lost. The other way is refused with the option that fits."""
-    services = {"db": DB, "web": {"environment": {"URL": "postgres://shop:old-Secret@db/shop"}}}
-    first = convert_resolved(services, own_image=(way,))
-    cluster = cluster_with(first)
-    store = Object("shop/svc/db", ("n1",), {}, config={"env": {**LISTENER, "image": ("sha256:0" if way == "postgres" else "")}})
-    cluster = replace(cluster, objects={**cluster.objects, store.path: store})
-    assert choose_own_images(first.project, first.choices._replace(own_image=(), services=()), cluster) == (way,)
-    with pytest.raises(UnsafePlan, match=f"add --own-image {way}"):
-        refuse_deploy(convert_resolved(services, cluster, own_image=(other,)), cluster)

@@ -7,10 +7,10 @@ from pathlib import Path
 import pytest
 import yaml
 
-from osvc_ha.project.apply.output import SETTINGS as CHOICES
 from osvc_ha.systems.traefikd import SYSTEM
 from osvc_ha.systems.traefikd.state import settings_text
 from tests.support.calls.command_line import bare_node, osvc_ha  # noqa: F401
+from tests.support.sites.compose_project import cluster_with, convert_file
 from tests.support.sites.compose_stack import COMPOSE
 
 pytestmark = pytest.mark.skipif(not Path(COMPOSE).exists(), reason="no docker-compose")
@@ -112,33 +112,26 @@ def test_a_middleware_of_traefik_s_own_labels_goes_with_the_service_that_uses_it
     [
         ({"image": "traefik:v1.7"}, "the nodes need Traefik 2.11 or later"),
         ({"command": ["--entrypoints.web.address=:80"]}, "it does not read the labels"),
-        ({"command": [*OPTIONS, "--tracing.otlp.http.endpoint=http://web:4318"]}, "it calls web by name"),
         ({"command": [*OPTIONS, *ACME]}, "ACME's /acme/acme.json is in no volume"),
         ({"command": [*OPTIONS, "--providers.file.directory=/rules"]}, "its /rules is a part of its image"),
         ({"ports": ["192.0.2.1:443:8443"]}, "its entry point https is published on 192.0.2.1"),
         ({"entrypoint": ["/start.sh"]}, "it has an entrypoint or a command of its own"),
-        ({"web": {"labels": {"traefik.enable": "true"}}}, "web has no rule in its labels"),
     ],
 )
 def test_a_traefik_that_would_no_longer_work_stays_a_container(run, fields, why):
     """It is an error only for a user who has asked for it."""
-    refusal = run("--proxy=proxy", "--networks=local", **fields)
+    refusal = run("--proxy=proxy", **fields)
     assert refusal.code == 2 and why in refusal.err and not Path("opensvc").exists()
-    run("--networks=local", **fields)
+    run(**fields)
     assert f"it stays a container, because {why}" in read_report()
 
 
 def test_a_traefik_that_an_earlier_import_has_kept_stays_until_it_is_asked_for(run):
-    """Earlier releases did not write the field."""
-    run("--keep=proxy")
-    file = Path("opensvc", CHOICES)
-    file.write_text(
-        yaml.safe_dump({key: value for key, value in yaml.safe_load(file.read_text()).items() if key not in ("keep", "proxy", "networks")})
-    )
+    """A deployed service has it."""
     run()
-    assert "`--proxy proxy` runs it on every node" in read_report()
-    run("--proxy=proxy")
-    assert "runs on every node" in read_report().splitlines()[0]
+    cluster = cluster_with(convert_file("compose.yml", None, keep=("proxy",)))
+    assert "`--proxy proxy` runs it on every node" in convert_file("compose.yml", cluster).files()["report.txt"]
+    assert convert_file("compose.yml", cluster, proxy="proxy").proxy
 
 
 @pytest.mark.parametrize(("folder", "fields"), [("", {}), ("/srv", {"working_dir": "/srv"})])

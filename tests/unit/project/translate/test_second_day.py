@@ -18,7 +18,7 @@ PORT = {"ports": [{"published": "8080", "target": 80, "protocol": "tcp"}]}
 
 
 def import_web(**fields):
-    return cluster_with(convert_resolved({"web": {"restart": "always", **fields}}, None, networks="span", replicate=("auto",)))
+    return cluster_with(convert_resolved({"web": {"restart": "always", **fields}}, None, replicate=("auto",)))
 
 
 def find_web(**fields):

@@ -1,9 +1,7 @@
 """An import whose networks span the nodes: what forms a service, what stays, and what the summary says."""
 
 import json
-from dataclasses import replace
 from ipaddress import IPv4Network
-from pathlib import Path
 
 import pytest
 
@@ -12,10 +10,8 @@ from osvc_ha.admin.audit.forecast import Forecast
 from osvc_ha.admin.audit.knowledge import Knowledge
 from osvc_ha.admin.audit.profiles import profile_of
 from osvc_ha.cluster.networks import read_table
-from osvc_ha.cluster.types import Instance, Object
 from osvc_ha.planner.errors import ConfigError, UnsafePlan
 from osvc_ha.project.translate.network import choose_subnet
-from osvc_ha.project.translate.own_image import DEFAULT
 from osvc_ha.project.translate.services import refuse_deploy
 from tests.support.calls.command_line import bare_node, osvc_ha  # noqa: F401
 from tests.support.sites.compose_project import bind, cluster_with, convert_resolved, importer, make_files, project, written  # noqa: F401
@@ -26,7 +22,7 @@ TRAEFIK = {"image": "traefik:v3.3", "command": ["--providers.docker"], "volumes"
 
 def span(services, cluster=None, /, **choices):
     always = {name: {"restart": "always", **fields} for name, fields in services.items()}
-    return convert_resolved(always, cluster, **{"networks": "span", "own_image": DEFAULT, "replicate": ("auto",), **choices})
+    return convert_resolved(always, cluster, **{"replicate": ("auto",), **choices})
 
 
 def after(**conditions):
@@ -47,20 +43,6 @@ def section(result, name):
 
 def said(result, key):
     return next(entry.how for entry in result.report if entry.key == key)
-
-
-def deploy(result):
-    """The cluster with all of its services."""
-    cluster = cluster_with(result)
-    network = Object(
-        result.network.path,
-        tuple(cluster.nodes),
-        {node: Instance(node, "up") for node in cluster.nodes},
-        "flex",
-        "ha",
-        result.network.config,
-    )
-    return replace(cluster, objects={**cluster.objects, network.path: network})
 
 
 def test_only_a_folder_or_a_namespace_joins_containers():
@@ -102,7 +84,7 @@ def test_what_needs_a_container_that_stays_is_not_said_to_fail_over():
     """The audit follows the same ties, also through a third service."""
     result = span({"web": after(api="started"), "api": {"environment": {"GPU": "gpu:9000"}}, "gpu": {"gpus": [{}]}, "blog": {}})
     assert fates(result)["web"] == fates(result)["api"] == "moves, but does not work without gpu on n1"
-    cluster = deploy(result)
+    cluster = cluster_with(result)
     known = Knowledge({path: profile_of(service) for path, service in cluster.objects.items()})
     assert report_of(Forecast(cluster, known), "n1").harmed == ["shop/svc/api", "shop/svc/gpu", "shop/svc/web"]
 
@@ -129,7 +111,7 @@ def test_programs_that_share_a_tree_stay_together_until_one_is_set_apart():
 def test_a_container_with_a_replicated_folder_is_not_led_back_to_the_original():
     """Not by an option, and not by new containers that make it look like their editor."""
     app = {"app": {"volumes": [bind("data")]}}
-    cluster, more = deploy(span(app)), {name: {"volumes": [bind(f"data/{name}")]} for name in "ab"}
+    cluster, more = cluster_with(span(app)), {name: {"volumes": [bind(f"data/{name}")]} for name in "ab"}
     for result in (span(app, cluster, everywhere=("app",)), span({**app, **more}, cluster)):
         with pytest.raises(UnsafePlan, match="app has its current /data in shop/svc/app"):
             refuse_deploy(result, cluster)
@@ -151,7 +133,7 @@ def test_published_ports_are_served_by_every_node():
     assert (env["osvc.l4.port9000.bind"], env["osvc.nodes_only.containers"]) == ("127.0.0.1", "bound")
     assert result.network.members["game"].udp == ((27015, 80),) and "--publish" not in section(result, "game")["run_args"]
     assert "publish a single port" in fates(result)["range"]
-    cluster = deploy(result)
+    cluster = cluster_with(result)
     other = result._replace(network=result.network._replace(path="other/svc/network"))
     with pytest.raises(UnsafePlan, match="forwards the UDP port 27015"):
         refuse_deploy(other, cluster)
@@ -183,9 +165,9 @@ def test_a_proxy_that_finds_the_containers_by_name_fails_over():
 def test_a_new_container_changes_no_other_service_and_no_address():
     """It comes first by its name."""
     first = span({"web": {}, "worker": {}})
-    second = span({"admin": {}, "web": {}, "worker": {}}, deploy(first), services=first.choices.services)
+    second = span({"admin": {}, "web": {}, "worker": {}}, cluster_with(first), services=first.choices.services)
     assert all(second.configs[path] == first.configs[path] for path in ("shop/svc/web", "shop/svc/worker"))
-    assert read_table(deploy(second).objects["shop/svc/network"]) == second.network.table
+    assert read_table(cluster_with(second).objects["shop/svc/network"]) == second.network.table
 
 
 def test_the_subnet_avoids_what_is_in_use():
@@ -193,28 +175,13 @@ def test_the_subnet_avoids_what_is_in_use():
     first = span({"web": {}})
     taken = first.network.table.subnet
     vpn = first.project._replace(routes={IPv4Network(f"{taken[256]}/24"): "wg0"})
-    assert choose_subnet(vpn, first.choices, cluster_with()) != taken == choose_subnet(vpn, first.choices, deploy(first))
+    assert choose_subnet(vpn, first.choices, cluster_with()) != taken == choose_subnet(vpn, first.choices, cluster_with(first))
     with pytest.raises(ConfigError, match="of the interface wg0"):
         choose_subnet(vpn, first.choices._replace(subnet=str(taken)), cluster_with())
     with pytest.raises(ConfigError, match="of shop/svc/network"):
-        choose_subnet(first.project, first.choices._replace(namespace="other", subnet=str(taken)), deploy(first))
+        choose_subnet(first.project, first.choices._replace(namespace="other", subnet=str(taken)), cluster_with(first))
     with pytest.raises(UnsafePlan, match="stop shop/svc/web first"):
-        refuse_deploy(span({"web": {}}, deploy(first), subnet="10.9.0.0/20"), deploy(first))
-
-
-def test_an_earlier_import_keeps_its_services_until_its_user_asks(run):
-    """Then the containers of one replicated folder stay together, under their service's name."""
-    services = {"web": {**port(8080), **after(db="started", cache="started")}, "db": {"volumes": [bind("db")]}, "cache": {}}
-    earlier = span(services, networks="local")
-    assert list(fates(earlier)) == ["cache, db, web"]
-    result = span(services, cluster_with(earlier), services=earlier.choices.services)
-    refuse_deploy(result, cluster_with(earlier))
-    assert [(group.name, len(group.containers)) for group in result.groups] == [("web", 2), ("cache", 1)]
-    text = {"web": {"depends_on": ["cache"]}, "cache": {}}
-    run(text, "--networks=local")
-    Path("opensvc/import.yaml").write_text(Path("opensvc/import.yaml").read_text().replace("networks: local\n", ""))
-    assert "(cache, web): fails over" in run(text).out and "add --networks span" in run(text, "--everywhere=web").err
-    assert "(web): fails over" in run(text, "--networks=span").out and "opensvc/svc/network.conf" in written()
+        refuse_deploy(span({"web": {}}, cluster_with(first), subnet="10.9.0.0/20"), cluster_with(first))
 
 
 def test_the_summary_of_sixty_containers_fits_on_a_screen(run):

@@ -27,7 +27,11 @@ def test_each_node_gets_a_third_and_each_survivor_half_of_that(agent):
 def test_a_service_with_a_mount_of_this_node_begins_here():
     """The other nodes may lack what it mounts. They still share its failovers."""
     mounted = {name: {**fields, "volumes": [bind("/srv/fonts", read_only=True)]} for name, fields in TWELVE.items()}
-    assert Counter(order[:2] for order in orders_of(convert_resolved(mounted)).values()) == {("n1", "n2"): 6, ("n1", "n3"): 6}
+    result = convert_resolved(mounted, movable=tuple(mounted))
+    assert Counter(order[:2] for order in orders_of(result).values()) == {
+        ("n1", "n2"): 6,
+        ("n1", "n3"): 6,
+    }
 
 
 def test_a_second_import_moves_no_service():
@@ -43,7 +47,8 @@ def test_the_services_of_an_import_that_was_taken_back_count():
     """They have no container, and keep their order."""
     cluster = cluster_with(convert_resolved({name: TWELVE[name] for name in ("web0", "web1")}))
     waiting = {}
-    for (path, service), scope in zip(cluster.objects.items(), (NODES, ("n2", "n1", "n3"))):
+    for path, scope in {"shop/svc/web0": NODES, "shop/svc/web1": ("n2", "n1", "n3")}.items():
+        service = cluster.objects[path]
         waiting[path] = replace(service, scope=scope, instances={}, config={"env": service.env})
     orders = orders_of(convert_resolved(TWELVE, replace(cluster, objects=waiting)))
     assert Counter(order[0] for order in orders.values()) == dict.fromkeys(NODES, 4)
