@@ -14,17 +14,17 @@ from __future__ import annotations
 import importlib
 import inspect
 import json
-import sys
-from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager
+import os
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Dict, List, Optional, Set, Type, TypeVar, cast, get_type_hints
 
 from osvc_ha import PROGRAM
-from osvc_ha.host import Completed, Host
+from osvc_ha.host import Host
 from osvc_ha.machine import output, ssh
-from osvc_ha.planner.errors import ApplyError, HaError, ObserveError, TimedOut
+from osvc_ha.planner.errors import ApplyError, ConfigError, HaError, ObserveError, TimedOut
 
 if TYPE_CHECKING:
     from typing_extensions import Concatenate, ParamSpec
@@ -41,6 +41,9 @@ MARK = "osvc-ha answers: "
 UPGRADE = "upgrade osvc_ha on all nodes (docs/upgrade.md)"
 # A shell's exit code for a missing program.
 NOT_FOUND = 127
+STANDARD_INPUT = 0
+STANDARD_OUTPUT = 1
+CHUNK = 1 << 20
 _answerable: Set[Callable[..., Any]] = set()
 
 
@@ -48,8 +51,11 @@ class Unreached(ObserveError):
     """A node has not answered. Unless a subclass says otherwise, it may have done what it was asked."""
 
 
-class TooLate(Unreached):
+class Overdue(Unreached):
     """A node has not answered in time."""
+
+    def __init__(self, seconds: float) -> None:
+        super().__init__(f"no answer within {seconds:g} s; see `osvc-ha status`")
 
 
 class OtherRelease(Unreached):
@@ -64,13 +70,17 @@ def answerable(function: FunctionT) -> FunctionT:
 
 @dataclass(frozen=True)
 class Peer:
-    """A node of the cluster, which may be this one. seconds: how long another node may take. via: the option --via."""
+    """A node of the cluster, which may be this one. seconds: how long another process may take to answer. via: the option --via.
+
+    variables: the whole environment of the function. It then gets a process of its own on this node too.
+    """
 
     node: str
     is_local: bool
     host: Host
     seconds: float = SECONDS
     via: str = ""
+    variables: Optional[Mapping[str, str]] = None
 
     def ask(
         self, function: Callable[Concatenate[Host, Arguments], ResultT], /, *arguments: Arguments.args, **named: Arguments.kwargs
@@ -80,15 +90,12 @@ class Peer:
         Raises the function's HaError with the node's name in front, ApplyError for its OSError, and Unreached without an answer.
         """
         assert function in _answerable, f"{function.__name__} lacks @answerable"
-        try:
-            if self.is_local:
+        with naming_node(self.node):
+            if self.is_local and self.variables is None:
                 with _naming_os_errors():
                     return function(self.host, *arguments, **named)
-            names = list(inspect.signature(function).parameters)[1:]
-            return cast(ResultT, self._send_request(function, {**dict(zip(names, arguments)), **named}))
-        except HaError as error:
-            error.args = (f"{self.node}: {error}",)
-            raise
+            answer = self._send_request(write_request(function, arguments, named))
+            return cast(ResultT, convert_value(answer.value, get_type_hints(function)["return"]))
 
     def spell_command(self, argv: Sequence[str], *ssh_options: str) -> List[str]:
         """Return the command line that runs a program on the node. Only for streams, such as tar's or a terminal's."""
@@ -96,35 +103,52 @@ class Peer:
 
     def spell_own_command(self, words: Sequence[str]) -> List[str]:
         """Return the command line that runs osvc-ha on the node. Only for streams."""
-        return [PROGRAM, *words] if self.is_local else ssh.spell_own_command(self.node, words, self.via)
+        if self.via:
+            return ssh.spell_via(self.via, self.node, words)
+        if self.variables is None:
+            return self.spell_command([PROGRAM, *words])
+        return self.spell_command(["env", "-i", *map("=".join, self.variables.items()), PROGRAM, *words])
 
-    def _send_request(self, function: Callable[..., Any], arguments: Dict[str, Any]) -> Any:
-        request = _encode(_Request(function.__module__, function.__name__, arguments))
+    def explain_silence(self, code: int, errors: str) -> Unreached:
+        """Return the error for an `osvc-ha answer` that has ended without an answer. errors: its standard error."""
+        if f"No such command '{COMMAND}'" in errors:
+            return OtherRelease(f"has an earlier release of osvc_ha; {UPGRADE}")
+        # Never the standard output, where half an answer may have a secret.
+        said = errors.strip().rpartition("\n")[2].strip(" .") or f"exit code {code}"
+        if self.via and not self.is_local:
+            return Unreached(f"{said}; see --via")
+        if code == NOT_FOUND:
+            return Unreached(f"{said}; run `osvc-ha install` there")
+        if code == ssh.SSH_FAILED:
+            return Unreached(f"{said}; `osvc-ha doctor --fix --yes` sets up ssh")
+        return Unreached(f"osvc-ha has ended without an answer: {said}; see `osvc-ha doctor` there")
+
+    def _send_request(self, request: str) -> Answer:
         try:
             done = self.host.run(self.spell_own_command([COMMAND]), self.seconds, request)
         except TimedOut as error:
-            raise TooLate(f"no answer within {self.seconds:g} s; see `osvc-ha status`") from error
+            raise Overdue(self.seconds) from error
         except ApplyError as error:
             raise Unreached(str(error)) from error
         line, is_whole, _ = done.out.partition(f"\n{MARK}")[2].partition("\n")
         if not is_whole:
-            raise self._explain_silence(done)
-        answer: _Answer = _convert(json.loads(line), _Answer)
-        output.note(*answer.secrets)
-        if answer.failure:
-            raise _find_class(answer.failure.classes)(answer.failure.message)
-        return _convert(answer.result, get_type_hints(function)["return"])
+            raise self.explain_silence(done.code, done.err)
+        return read_answer(line)
 
-    def _explain_silence(self, done: Completed) -> Unreached:
-        if f"No such command '{COMMAND}'" in done.err:
-            return OtherRelease(f"has an earlier release of osvc_ha; {UPGRADE}")
-        # Never the standard output, where half an answer may have a secret.
-        said = done.err.strip().rpartition("\n")[2].strip() or f"exit code {done.code}"
-        if self.via:
-            return Unreached(f"{said}; see --via")
-        if done.code == NOT_FOUND:
-            return Unreached(f"{said}; run `osvc-ha install` there")
-        return Unreached(f"{said}; `osvc-ha doctor` checks ssh")
+
+@answerable
+def greet(host: Host) -> None:
+    """Do nothing. The answer shows that a node is reached, and that it understands requests."""
+
+
+@contextmanager
+def naming_node(node: str) -> Iterator[None]:
+    """Put a node's name before the message of each HaError."""
+    try:
+        yield
+    except HaError as error:
+        error.args = (f"{node}: {error}",)
+        raise
 
 
 @dataclass(frozen=True)
@@ -143,38 +167,77 @@ class _Failure:
 
 
 @dataclass(frozen=True)
-class _Answer:
-    """secrets: those that the function has read. The caller hides them in its output, as it would after a call of its own."""
+class Answer:
+    """Holds one line that a node sends back. is_note: the function goes on, and the value is not its result (dialogues.py).
+
+    secrets: those that the function has read. The caller hides them in its output, as it would after a call of its own.
+    """
 
     secrets: List[str]
-    result: Any = None
+    value: Any = None
     failure: Optional[_Failure] = None
+    is_note: bool = False
+
+
+def write_request(function: Callable[..., Any], arguments: Sequence[object], named: Mapping[str, object]) -> str:
+    """Return the line that asks for a call."""
+    names = list(inspect.signature(function).parameters)[1:]
+    return _encode(_Request(function.__module__, function.__name__, {**dict(zip(names, arguments)), **named})) + "\n"
+
+
+def read_answer(text: str) -> Answer:
+    """Return the answer that follows MARK in a line. Raises the error in it."""
+    try:
+        answer: Answer = convert_value(json.loads(text), Answer)
+    except ValueError as error:
+        raise Unreached(f"its answer is garbled ({error}); check that root's login there starts no program that prints") from error
+    output.note(*answer.secrets)
+    if answer.failure:
+        raise _find_class(answer.failure.classes)(answer.failure.message)
+    return answer
 
 
 def answer_request() -> None:
-    """Be `osvc-ha answer`: read a request, call its function, and print the answer."""
+    """Be `osvc-ha answer`: read a request, call its function, and send the answer."""
     try:
-        result = _call_function(sys.stdin.read())
-        answer = _Answer(output.list_secrets(), result)
+        result = _call_function(read_line())
     except HaError as error:
         classes = [_name_class(kind) for kind in type(error).__mro__]
-        answer = _Answer(output.list_secrets(), failure=_Failure(classes, str(error)))
-    output.unfiltered_stdout().write(f"\n{MARK}{_encode(answer)}\n")
+        send_answer(Answer(output.list_secrets(), failure=_Failure(classes, str(error))))
+    else:
+        send_answer(Answer(output.list_secrets(), result))
 
 
-def _call_function(text: str) -> Any:
+def read_line() -> Optional[str]:
+    """Return the caller's next line; None when it is gone. It sends each line only after an answer to the one before."""
+    chunks = []
+    while chunk := os.read(STANDARD_INPUT, CHUNK):
+        chunks.append(chunk)
+        if chunk.endswith(b"\n"):
+            return b"".join(chunks).decode(errors="replace").removesuffix("\n")
+    return None
+
+
+def send_answer(answer: Answer) -> None:
+    """Send a line to the caller, which may be gone. It bypasses the filter of secrets, because a result has to arrive as it is."""
+    with suppress(OSError), open(STANDARD_OUTPUT, "w", encoding="ascii", closefd=False) as sink:
+        sink.write(f"\n{MARK}{_encode(answer)}\n")
+
+
+def _call_function(line: Optional[str]) -> Any:
     try:
-        request: _Request = _convert(json.loads(text), _Request)
+        request: _Request = convert_value(json.loads(line or ""), _Request)
     except ValueError as error:
-        raise Unreached(f"the request has not arrived whole: {error}") from error
-    function = _find_function(request)
-    types = get_type_hints(function)
+        raise Unreached("the request has not arrived whole; check that nothing on the way reads the standard input") from error
+    with _naming_missing_modules():
+        function = _find_function(request)
     try:
         inspect.signature(function).bind(None, **request.arguments)
     except TypeError as error:
         raise OtherRelease(f"has another release of osvc_ha ({request.function}: {error}); {UPGRADE}") from error
-    arguments = {name: _convert(value, types[name]) for name, value in request.arguments.items()}
-    with _naming_os_errors():
+    types = get_type_hints(function)
+    arguments = {name: convert_value(value, types[name]) for name, value in request.arguments.items()}
+    with _naming_os_errors(), _naming_missing_modules():
         return function(Host(), **arguments)
 
 
@@ -184,7 +247,7 @@ def _find_function(request: _Request) -> Callable[..., Any]:
         try:
             module = importlib.import_module(request.module)
         except ModuleNotFoundError as error:
-            if not request.module.startswith(error.name or ""):
+            if not f"{request.module}.".startswith(f"{error.name}."):
                 raise
     function: Optional[Callable[..., Any]] = getattr(module, request.function, None)
     if callable(function) and function in _answerable:
@@ -198,6 +261,16 @@ def _naming_os_errors() -> Iterator[None]:
         yield
     except OSError as error:
         raise ApplyError(f"{error.filename}: {error.strerror}" if error.filename else str(error)) from error
+
+
+@contextmanager
+def _naming_missing_modules() -> Iterator[None]:
+    try:
+        yield
+    except ModuleNotFoundError as error:
+        from osvc_ha.machine.extras import missing
+
+        raise ConfigError(missing(error)) from error
 
 
 def _name_class(kind: type) -> str:
@@ -227,7 +300,8 @@ def _encode_path(value: object) -> str:
     return str(value)
 
 
-def _convert(value: object, kind: Any) -> Any:
+def convert_value(value: object, kind: Any) -> Any:
+    """Return what JSON has carried as a value of this type. OtherRelease if it does not fit."""
     import msgspec
 
     try:

@@ -8,7 +8,6 @@ import shlex
 from collections.abc import Sequence
 from typing import List, Tuple
 
-from osvc_ha import PROGRAM
 from osvc_ha.planner.errors import ConfigError
 
 OPTIONS = ("-o", "BatchMode=yes", "-o", "ConnectTimeout=5", "-o", "ServerAliveInterval=5")
@@ -36,18 +35,16 @@ def spell_command(node: str, argv: Sequence[str], *options: str) -> List[str]:
     return [*ssh_to(node, *options), shlex.join(argv)]
 
 
-def spell_own_command(node: str, words: Sequence[str], via: str = "") -> List[str]:
-    """Return the command line that runs osvc-ha on another node. via: the option --via."""
+def spell_via(via: str, node: str, words: Sequence[str]) -> List[str]:
+    """Return the command line that runs osvc-ha on a node by the command of the option --via."""
     route = split_via(via)
-    if not route:
-        return spell_command(node, [PROGRAM, *words])
     if "ssh" in map(os.path.basename, route):
         words = [shlex.quote(word) for word in words]
     return [*(word.replace("{node}", node) for word in route), *words]
 
 
 def split_via(via: str) -> List[str]:
-    """Return the words of the option --via."""
+    """Return the words of the option --via. ConfigError if a shell would not take them."""
     try:
         return shlex.split(via)
     except ValueError as error:

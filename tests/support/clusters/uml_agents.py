@@ -60,6 +60,8 @@ common {
 """
 SSH = """#!/bin/sh
 while [ "$1" = -o ]; do shift 2; done
+# The stand-in carries no standard input, where a request is.
+case $2 in *' answer') set -- "$1" "echo $(base64 -w0) | base64 -d | $2" ;; esac
 exec /usr/local/bin/remote "$@"
 """
 # At the first boot the node's own files; at each boot the agent where it expects itself to be, on the overlay, so that the
