@@ -7,7 +7,7 @@ from typing import Any
 project = html_title = "osvc_ha"
 extensions = ["myst_parser"]
 root_doc = "README"
-include_patterns = ["README.md", "docs/**"]
+include_patterns = ["README.md", "CHANGELOG.md", "docs/**"]
 myst_heading_anchors = 4
 highlight_language = "none"
 html_theme = "furo"
@@ -19,7 +19,7 @@ def add_navigation(app: Any, page: str, source: list[str]) -> None:
     if page != root_doc:
         return
     rows = re.findall(r"^\| ([a-z ]+) \| (\[.*)$", source[0].partition("## The manual")[2], re.MULTILINE)
-    groups = {title: re.findall(r"\((docs/[\w-]+)\.md\)", links) for title, links in rows}
+    groups = {title: re.findall(r"\(([\w/-]+)\.md\)", links) for title, links in rows}
     for title, pages in {**groups, "systems": ["docs/systems/*"], "templates": ["docs/templates/*"]}.items():
         source[0] += "\n".join(("\n```{toctree}", ":hidden:", ":glob:", f":caption: {title}", "", *pages, "```\n"))
 

@@ -17,7 +17,13 @@ from osvc_ha.cli.tree import group
 from osvc_ha.planner.types import Verb
 
 TREE = Path(__file__).parents[3]
-PAGES = [TREE / "README.md", TREE / "service_templates/README.md", TREE / "tests/pitfalls.md", *sorted((TREE / "docs").rglob("*.md"))]
+PAGES = [
+    TREE / "README.md",
+    TREE / "CHANGELOG.md",
+    TREE / "service_templates/README.md",
+    TREE / "tests/pitfalls.md",
+    *sorted((TREE / "docs").rglob("*.md")),
+]
 SOURCES = [
     path
     for folder in ("osvc_ha", "hooks", "service_templates")
