@@ -14,10 +14,11 @@ from typing import Any, Dict, List, Optional, Tuple
 
 from osvc_ha.agents import raw, rest
 from osvc_ha.agents.config_files import CLUSTER, superseding
+from osvc_ha.agents.om_calls import attempt_om
 from osvc_ha.cluster.agent_words import DAEMON_PIDS, WORDS
 from osvc_ha.cluster.reading import parse_json, strings
 from osvc_ha.cluster.types import Sections
-from osvc_ha.host import Completed, Host
+from osvc_ha.host import Host
 from osvc_ha.machine import processes
 from osvc_ha.planner.errors import ApplyError, ConfigError, ObserveError
 
@@ -31,25 +32,6 @@ VERSION_3 = re.compile(r"om version \S")
 NO_VERSION = "unknown flag: --version"
 HELP_3 = "the opensvc cluster management command"
 SECRET = re.compile(r"secret|password", re.IGNORECASE)
-# Agent 3 prints why it rejects an order in a table on standard output. Its standard error has only a count.
-REJECTED = re.compile(r"^\S+ +[0-]{36} +error: (.*\S)", re.MULTILINE)
-GOALS = {"provision": "provisioned", "start": "started", "stop": "stopped"}
-
-
-def reason_of(done: Completed) -> str:
-    """Return why a command has failed, which may be an order for a service."""
-    rejected = REJECTED.search(done.out)
-    return done._replace(err=rejected[1]).words if rejected else done.words
-
-
-def is_queued(reason: str) -> bool:
-    """Has agent 3 kept an order that it reports as rejected? It waits 0.3 s for a busy monitor, which takes the order later."""
-    return "timeout publishing" in reason
-
-
-def is_taken(order: str, done: Completed) -> bool:
-    """Does the agent work on an order that may be repeated? Agent 3 rejects the repetition of a queued order."""
-    return not done.code or (order in GOALS and f"(>{GOALS[order]}) already in progress" in reason_of(done))
 
 
 def holds_agent_2(root: Path) -> bool:
@@ -72,8 +54,10 @@ def find_om(host: Host, root: Path) -> Optional[Om]:
         # Agent 2.1 needs half a second of CPU to refuse the question below.
         return Om("2.1", program, host)
     try:
-        done = host.run([program, "--version"], READ_SECONDS)
-        is_3 = bool(VERSION_3.match(done.out)) or (NO_VERSION in done.err and HELP_3 in host.run([program, "--help"], READ_SECONDS).out)
+        done = attempt_om(["--version"], host, READ_SECONDS, program=program)
+        is_3 = bool(VERSION_3.match(done.out))
+        if not is_3 and NO_VERSION in done.err:
+            is_3 = HELP_3 in attempt_om(["--help"], host, READ_SECONDS, program=program).out
     except ApplyError as error:
         raise ObserveError(str(error)) from error
     if is_3:
@@ -176,21 +160,21 @@ class Om:
         self._do(what, [word for key, value in values.items() for word in (option, f"{key}={value}")])
 
     def _ask(self, what: str, *more: str) -> str:
-        argv = [self._program, *self._words[what], *more]
+        words = [*self._words[what], *more]
         try:
-            done = self._host.run(argv, READ_SECONDS)
+            done = attempt_om(words, self._host, READ_SECONDS, program=self._program)
         except ApplyError as error:
             raise ObserveError(str(error)) from error
         if done.code:
-            raise ObserveError(f"{' '.join(argv)}: {done.words}")
+            raise ObserveError(f"{self._program} {' '.join(words)}: {done.words}")
         return done.out
 
     def _do(self, what: str, more: Sequence[str], path: str = "") -> None:
-        argv = [self._program, *filter(None, (path,)), *self._words[what], *more]
+        words = [*filter(None, (path,)), *self._words[what], *more]
         with superseding(CLUSTER) if what.startswith("cluster_") else nullcontext():
-            done = self._host.run(argv, WRITE_SECONDS)
+            done = attempt_om(words, self._host, WRITE_SECONDS, program=self._program)
         if done.code:
-            raise ApplyError(f"{' '.join(argv)}: {done.words}")
+            raise ApplyError(f"{self._program} {' '.join(words)}: {done.words}")
 
 
 def _from_json(text: str, what: str) -> Dict[str, Dict[str, str]]:
@@ -238,24 +222,24 @@ def reading(host: Host) -> Tuple[str, Mapping[str, Any], Configs]:
     """Return (agent, status document, function that reads configs by path). ObserveError when ``om`` is missing or fails."""
     try:
         # Try 3 first: it answers in 0.04 s, while 2.1 needs 0.5 s to reject the command.
-        status = _said(host, ("om", *WORDS["3"]["status"]))
+        status = _read_json(host, WORDS["3"]["status"])
         if "cluster" in status:
             return "3", status, partial(_configs, host, "3")
     except _Refused:
         # Agent 2.1 does not know the command.
         pass
-    return "2.1", _said(host, ("om", *WORDS["2.1"]["status"])), partial(_configs, host, "2.1")
+    return "2.1", _read_json(host, WORDS["2.1"]["status"]), partial(_configs, host, "2.1")
 
 
 def evaluated(host: Host, path: str, section: str, local: str) -> Mapping[str, Any]:
     """Return a section of an object's config, with references resolved for this node. ObserveError when it cannot be read."""
     try:
         found: Mapping[str, Mapping[str, Any]] = rest.sections(
-            rest.keywords_in(_said(host, ("om", path, "config", "eval", "-o", "json", "--impersonate", local)), "om config"), "evaluated"
+            rest.keywords_in(_read_json(host, (path, "config", "eval", "-o", "json", "--impersonate", local)), "om config"), "evaluated"
         )
     except _Refused:
         # Agent 2.1 does not know the command.
-        found = dict(raw.sections(_said(host, ("om", path, "print", "config", "--format", "json", "--eval", "--impersonate", local))))
+        found = dict(raw.sections(_read_json(host, (path, "print", "config", "--format", "json", "--eval", "--impersonate", local))))
     return found.get(section, {})
 
 
@@ -264,10 +248,10 @@ def _configs(host: Host, agent: str, paths: Sequence[str]) -> Mapping[str, Secti
     selector = ",".join(paths)
     if agent == "3":
         items: Dict[str, List[Mapping[str, Any]]] = {path: [] for path in paths}
-        for item in rest.keywords_in(_said(host, ("om", selector, "config", "get", "-o", "json")), "om config"):
+        for item in rest.keywords_in(_read_json(host, (selector, "config", "get", "-o", "json")), "om config"):
             items.setdefault(str(item.get("object")), []).append(item)
         return {path: rest.sections(found) for path, found in items.items() if found}
-    found = _said(host, ("om", selector, "print", "config", "--format", "json"))
+    found = _read_json(host, (selector, "print", "config", "--format", "json"))
     # For one object the output is its sections, for several it is an object of them by path.
     by_path = {paths[0]: found} if len(paths) == 1 else found
     return {path: raw.sections(reported) for path, reported in by_path.items() if isinstance(reported, Mapping)}
@@ -277,11 +261,11 @@ class _Refused(ObserveError):
     """The command failed."""
 
 
-def _said(host: Host, argv: Sequence[str]) -> Mapping[str, Any]:
+def _read_json(host: Host, words: Sequence[str]) -> Mapping[str, Any]:
     """Return a command's output as JSON. ObserveError names the command if it is missing, hangs, fails, or prints something else."""
-    what = " ".join(argv)
+    what = f"om {' '.join(words)}"
     try:
-        done = host.run(argv, seconds=SECONDS)
+        done = attempt_om(words, host, SECONDS)
     except ApplyError as error:
         raise ObserveError(f"{what}: {error}") from error
     if done.code != 0 or not done.out.strip():

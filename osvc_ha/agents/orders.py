@@ -7,6 +7,7 @@ import tempfile
 import threading
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from copy import copy
 from functools import partial
 from itertools import count
@@ -14,18 +15,20 @@ from typing import Dict, Optional
 
 from osvc_ha.agents.config_files import config_file, superseding
 from osvc_ha.agents.monitors import reports_in
-from osvc_ha.agents.om import is_taken, reason_of
+from osvc_ha.agents.om_calls import attempt_om, is_taken, reason_of, run_om
+from osvc_ha.agents.om_commands import BUSY_SECONDS, set_keywords
+from osvc_ha.agents.om_on_nodes import attempt_om_on, run_om_on
 from osvc_ha.agents.service_login import SETTLE_SECONDS, Sec
 from osvc_ha.agents.sources.cluster import Source
 from osvc_ha.agents.sources.shared import SharedSource
-from osvc_ha.cluster.agent_words import WORDS, spelled
+from osvc_ha.cluster.agent_words import WORDS, list_creation_words, list_provision_words, spell_words, spelled
 from osvc_ha.cluster.config_text import text_of
 from osvc_ha.cluster.reasons import of_instances
 from osvc_ha.cluster.stores import identity_of
 from osvc_ha.cluster.types import Cluster, Object, Sections
 from osvc_ha.host import Completed, Host
 from osvc_ha.machine.parallel import of_each
-from osvc_ha.machine.peers import Peer
+from osvc_ha.machine.peers import Peer, Unreached
 from osvc_ha.machine.ssh import ssh_to
 from osvc_ha.planner.errors import ApplyError, NotConverged, UnsafePlan
 
@@ -33,8 +36,6 @@ EVERY = 0.5
 AT_ONCE = 4
 # For orders that mostly wait until the nodes have heard of each other.
 WAITING_AT_ONCE = 12
-# An agent refuses an order while it works on the one before.
-BUSY_SECONDS = 60.0
 # After its effect, an order lasts until each node has heard of that.
 ENDING_SECONDS = 15.0
 NUDGE_SECONDS = 4.0
@@ -43,8 +44,11 @@ RESTING = {"down", "stdby up", "stdby down", "n/a"}
 
 def refuse_unready(cluster: Cluster) -> None:
     """Raise UnsafePlan unless every node takes orders."""
-    for node in (node for node in map(cluster.node, sorted(cluster.nodes)) if not node.alive or node.frozen):
-        raise UnsafePlan(f"{node.name} is {'frozen' if node.alive else 'down'}, so nothing was changed; `osvc-ha status` has the remedy")
+    for name in sorted(cluster.nodes):
+        node = cluster.node(name)
+        if not node.alive or node.frozen:
+            state = "frozen" if node.alive else "down"
+            raise UnsafePlan(f"{node.name} is {state}, so nothing was changed; `osvc-ha status` has the remedy")
 
 
 def would_provision_twice(service: Object) -> bool:
@@ -84,8 +88,9 @@ class Orders:
         is_many = len(todo) > AT_ONCE
 
         def give(path: str) -> None:
-            own = copy(self)
-            own.given, own.say = [], (lambda line: None) if is_many else self.say
+            own = self.quietly()
+            if not is_many:
+                own.say = self.say
             order(own, path)
             if is_many:
                 with counting:
@@ -130,61 +135,90 @@ class Orders:
         self.host.sleep(0)
         self.patiently().run(argv, node)
 
+    def _attempt_om(self, words: Sequence[str]) -> Completed:
+        return attempt_om(words, self.host, self.seconds)
+
+    def _shield_from_signals(self) -> Orders:
+        """Return orders for a command that no interruption may cut short. One that has come already is raised here."""
+        self.host.sleep(0)
+        return self.patiently()
+
+    def _refresh_status(self, path: str, node: str) -> None:
+        """Have a node's agent check its instance. A failure only makes the caller's wait longer."""
+        with suppress(Unreached):
+            attempt_om_on(self.reach(node), (path, *WORDS[self.agent]["instance_status"]))
+
     def act(self, path: str, what: str, node: str = "", *options: str) -> None:
         """Have one node's agent act on its instance, without waiting for the cluster to agree. what: a key of WORDS."""
-        argv = ["om", path, *WORDS[self.agent][what], *options]
+        words = (path, *WORDS[self.agent][what], *options)
         self.await_copied(path, {self.local, node or self.local})
-        self.say(f"{node or self.local}: {shlex.join(argv)}")
-        self.finish(argv, node)
+        self.say(f"{node or self.local}: {spell_words(words)}")
+        run_om_on(self._shield_from_signals().reach(node or self.local), words)
         self.given.append(f"{spelled(self.agent, what, *options, path=path)}  # on {node or self.local}")
 
-    def give(self, argv: Sequence[str]) -> None:
+    def give(self, words: Sequence[str]) -> None:
         """Run one command of `om PATH`. Agent 3 refuses the next one until each node has reported the service."""
+        path, order = words[:2]
 
         def is_known() -> bool:
             cluster = self.read()
-            service = cluster.objects.get(argv[1])
+            service = cluster.objects.get(path)
             return service is not None and bool(service.scope) and service.instances.keys() >= {*service.scope} & {*cluster.alive()}
 
-        self.say(shlex.join(argv))
-        if argv[2] == "create":
-            self.finish(argv)
-        elif not self.host.wait(lambda: is_taken(argv[2], self.attempt(argv)), BUSY_SECONDS, 4 * EVERY):
-            self.run(argv)
-        self.given.append(shlex.join(argv))
+        self.say(spell_words(words))
+        if order == "create":
+            run_om(words, self._shield_from_signals().host, self.seconds)
+        elif not self.host.wait(lambda: is_taken(order, self._attempt_om(words)), BUSY_SECONDS, 4 * EVERY):
+            run_om(words, self.host, self.seconds)
+        self.given.append(spell_words(words))
         self.host.wait(is_known, self.seconds, EVERY)
 
-    def _states(self, path: str) -> Dict[str, str]:
+    def _show_states(self, path: str) -> Dict[str, str]:
+        """Return the state of each node's instance, and show them when they have changed."""
         instances = sorted(self.read().object(path).instances.items())
         states = {node: instance.avail if instance.state == "idle" else instance.state for node, instance in instances}
-        if self._shown != (line := f"{path}: {', '.join(map(' '.join, states.items()))}"):
+        line = f"{path}: " + ", ".join(f"{node} {state}" for node, state in states.items())
+        if self._shown != line:
             self.say(line)
         self._shown = line
         return states
 
     def _await(self, path: str, goal: str, reached: Callable[[set[str]], bool]) -> None:
-        nudged = [self.host.monotonic()]
+        nudged_at = self.host.monotonic()
 
         def is_reached() -> bool:
-            states = set(self._states(path).values())
-            if self.host.monotonic() > nudged[0] + NUDGE_SECONDS:
-                nudged[0] = self.host.monotonic()
+            nonlocal nudged_at
+            states = set(self._show_states(path).values())
+            if self.host.monotonic() > nudged_at + NUDGE_SECONDS:
+                nudged_at = self.host.monotonic()
                 self._nudge_lone_instance(path)
             if any(state.endswith("failed") for state in states):
-                cluster = self.read()
-                reasons = of_instances(cluster.object(path), cluster, reports_in(cluster.agent, self._reader.source.status, cluster.local))
-                said = (f"{reason.node}: {reason.why}{reason.command and f' (`{reason.command}`)'}" for reason in reasons)
-                raise ApplyError(f"{path}: {'; '.join(said)}")
+                raise ApplyError(f"{path}: {self._explain_failure(path)}")
             return reached(states)
 
         if not self.host.wait(is_reached, self.seconds, EVERY):
             raise NotConverged(f"{self._shown}: not {goal} after {self.seconds:g} s; see `osvc-ha status {path}`, and repeat this command")
 
+    def _explain_failure(self, path: str) -> str:
+        cluster = self.read()
+        reports = reports_in(cluster.agent, self._reader.source.status, cluster.local)
+        said = []
+        for reason in of_instances(cluster.object(path), cluster, reports):
+            remedy = f" (`{reason.command}`)" if reason.command else ""
+            said.append(f"{reason.node}: {reason.why}{remedy}")
+        return "; ".join(said)
+
     def _nudge_lone_instance(self, path: str) -> None:
-        """Agent 3 leaves an order that comes during an evaluation until its next event, and without peers there may be none."""
+        """Refresh the status of a service's only instance, if that holds an order and does nothing.
+
+        Agent 3 leaves an order that comes during an evaluation until its next event, and without peers there may be none.
+        """
         instances = self.read().object(path).instances.values()
-        for instance in (one for one in instances if len(instances) == 1 and one.ordered and one.state == "idle"):
-            self.attempt(["om", path, *WORDS[self.agent]["instance_status"]], instance.node)
+        if len(instances) != 1:
+            return
+        [instance] = instances
+        if instance.ordered and instance.state == "idle":
+            self._refresh_status(path, instance.node)
 
     def await_up(self, path: str) -> None:
         """Wait until a service runs, and the agents have nothing more to do."""
@@ -193,23 +227,31 @@ class Orders:
         self._await_end_of_order(path)
 
     def _await_end_of_order(self, path: str) -> None:
-        """Agent 3 would reject the user's next command. The order has had its effect, so a node that still holds it is no error."""
+        """Wait some seconds until no node holds an order, because agent 3 would reject the user's next command.
+
+        The order has had its effect, so a node that still holds it is no error.
+        """
         self.host.wait(lambda: not self.read().object(path).is_ordered, ENDING_SECONDS, EVERY)
 
     def _abort(self, path: str) -> None:
-        """The agents refuse this when they hold no order."""
-        if not self.attempt(argv := ["om", path, "abort"]).code:
-            self.given.append(shlex.join(argv))
+        """End a service's order. The agents refuse this when they hold none."""
+        words = (path, "abort")
+        if not self._attempt_om(words).code:
+            self.given.append(spell_words(words))
+
+    def attempt_purge(self, path: str) -> bool:
+        """Order the purge of a service. False: the agent refuses, as it does while it works on another order."""
+        return not self._attempt_om((path, "purge")).code
 
     def clear(self, path: str) -> None:
         """Have the agents forget that an action on a service has failed."""
 
         def has_failed() -> bool:
-            return any(state.endswith("failed") for state in self._states(path).values())
+            return any(state.endswith("failed") for state in self._show_states(path).values())
 
         if has_failed():
             self._abort(path)
-            self.give(["om", path, "clear"])
+            self.give((path, "clear"))
             self.host.wait(lambda: not has_failed(), SETTLE_SECONDS, EVERY)
 
     def start(self, path: str) -> None:
@@ -222,16 +264,16 @@ class Orders:
             for what in ("provision_standby", "thaw_instance"):
                 of_each(partial(self.act, path, what), standbys)
         elif not all(instance.provisioned for instance in service.instances.values()):
-            self.give(["om", path, "provision"])
+            self.give(list_provision_words(path))
         elif not service.placed():
-            self.give(["om", path, "start"])
+            self.give((path, "start"))
         self.await_up(path)
 
     def stop(self, path: str) -> None:
         """Stop a service on all nodes."""
         self.clear(path)
-        if set(self._states(path).values()) - RESTING:
-            self.give(["om", path, "stop"])
+        if set(self._show_states(path).values()) - RESTING:
+            self.give((path, "stop"))
             self._await(path, "stopped", RESTING.issuperset)
 
     def freeze(self, path: str) -> None:
@@ -248,13 +290,14 @@ class Orders:
             return all(instance.frozen == frozen for instance in self.read().object(path).instances.values())
 
         if not is_set():
-            self.give(["om", path, word])
+            self.give((path, word))
             self._await(path, "frozen" if frozen else "thawed", lambda _: is_set())
 
     def refuse_failure(self, path: str, node: str) -> None:
         """Raise ApplyError if the agents have given up running a service on a node."""
         self._await(path, "read", lambda states: True)
-        if moved := sorted(set(self.read().object(path).placed()) - {node}):
+        moved = sorted(set(self.read().object(path).placed()) - {node})
+        if moved:
             raise ApplyError(f"{path} keeps failing on {node}, and has moved to {moved[0]}; `om {path} logs` says why")
 
     def halt(self, path: str) -> None:
@@ -271,49 +314,48 @@ class Orders:
 
     def set_values(self, path: str, values: Mapping[str, str]) -> None:
         """Change values of a service's [env]. Nothing restarts."""
-        with superseding(path):
-            self.finish(
-                shlex.split(spelled(self.agent, "service_set", *(f"env.{key}={value}" for key, value in values.items()), path=path))
-            )
+        keywords = [f"env.{key}={value}" for key, value in values.items()]
+        set_keywords(path, keywords, self.agent, self._shield_from_signals().host, self.seconds)
 
     def stop_and_configure(self, path: str, config: Sections) -> None:
         """Create a service, or stop it and replace its config."""
         cluster = self.read()
         if path not in cluster.objects:
-            return self._create(path, config)
+            self._create(path, config)
+            return
         self.stop(path)
         self.extend(path, config)
         nodes = config.get("env", {}).get("nodes", "").split()
         scope = nodes if nodes and cluster.nodes.keys() >= set(nodes) else cluster.alive()
         self.await_copied(path, scope)
-        of_each(lambda node: self.attempt(["om", path, *WORDS[cluster.agent]["instance_status"]], node), scope)
+        of_each(partial(self._refresh_status, path), scope)
         self.host.wait(lambda: self.read().object(path).instances.keys() == set(scope), SETTLE_SECONDS, EVERY)
-        return None
 
     def extend(self, path: str, config: Sections) -> None:
         """Replace the config of a service that may run. The new one has to keep the resources that are up."""
         config = {**config, "DEFAULT": {**config["DEFAULT"], "id": identity_of(self.read().object(path))}}
-        self._create(path, config, "--restore", *(["--force"] if self.agent == "3" else []))
+        options = ("--restore", "--force") if self.agent == "3" else ("--restore",)
+        self._create(path, config, *options)
 
     def _create(self, path: str, config: Sections, *more: str) -> None:
-        """The config may have secrets, so it travels in a file."""
+        """Run `om PATH create`. The config may have secrets, so it travels in a file."""
         with tempfile.NamedTemporaryFile("w", encoding="utf-8", suffix=".conf") as file, superseding(path):
             file.write(text_of(config, self.agent))
             file.flush()
-            self.give(["om", path, "create", "--config", file.name, *more])
+            self.give((*list_creation_words(path, file.name, {}, {}), *more))
 
     def store(self, path: str, values: Mapping[str, str]) -> None:
         """Put keys into a cfg or sec object, and read them back."""
         kept = Sec(path, self.host)
 
-        def wrong() -> list[str]:
+        def list_wrong_keys() -> list[str]:
             return [key for key, value in values.items() if kept.read_plain(key) != value]
 
-        for key in wrong():
+        for key in list_wrong_keys():
             self.say(f"{path}: writing {key}")
             kept.put(key, values[key])
-        if not self.host.wait(lambda: not wrong(), SETTLE_SECONDS, EVERY):
-            raise ApplyError(f"{path}: the agent returns other values for {', '.join(wrong())}; repeat this command")
+        if not self.host.wait(lambda: not list_wrong_keys(), SETTLE_SECONDS, EVERY):
+            raise ApplyError(f"{path}: the agent returns other values for {', '.join(list_wrong_keys())}; repeat this command")
         self.await_copied(path, self.read().alive())
 
     def await_copied(self, path: str, nodes: Collection[str]) -> None:

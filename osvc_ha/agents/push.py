@@ -17,6 +17,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, Callable, Dict, FrozenSet, Optional, Tuple
 
 from osvc_ha.agents import raw, rest
+from osvc_ha.agents.om_calls import attempt_om
 from osvc_ha.agents.sockets import AgentSocket, find_agent, is_time_out, local_name
 from osvc_ha.cluster.reading import some
 from osvc_ha.cluster.types import full_path
@@ -216,7 +217,7 @@ def _ask_to_evaluate(host: Host, agent_socket: AgentSocket, path: str, resources
         if is_time_out(error):
             # The request is in the daemon's queue, and om would run all checks a second time.
             raise
-        done = host.run(("om", full_path(path), "instance", "status", "-r"), seconds=OM_SECONDS)
+        done = attempt_om((full_path(path), "instance", "status", "-r"), host, OM_SECONDS)
         if done.code != 0:
             raise ObserveError(f"{error}; om failed too: {done.words}") from error
     return True
@@ -277,7 +278,7 @@ class _Pusher:
         self._due.pop(path)
         self._evaluated[path] = time.monotonic()
         try:
-            done = self._host.run(("om", path, "print", "status", "--refresh"), seconds=OM_SECONDS)
+            done = attempt_om((path, "print", "status", "--refresh"), self._host, OM_SECONDS)
         except ApplyError as error:
             LOG.debug("%s", error)
             return

@@ -19,6 +19,7 @@ from urllib.parse import quote, urlencode
 
 from osvc_ha.agents import raw, rest
 from osvc_ha.agents.config_files import config_file, superseding
+from osvc_ha.agents.om_calls import attempt_om
 from osvc_ha.agents.sockets import find_agent
 from osvc_ha.cluster.alphabets import shown
 from osvc_ha.cluster.reading import parse_json
@@ -122,7 +123,7 @@ class Sec:
         return parse_json(reply.rstrip(raw.END), f"agent 2.1: {self.path}")
 
     def _om(self, *words: str, text: str = "") -> None:
-        done = self._host.run(["om", raw.short(self.path), *words], OM_SECONDS, text)
+        done = attempt_om((raw.short(self.path), *words), self._host, OM_SECONDS, text=text)
         if done.code:
             raise ApplyError(f"om {self.path} {' '.join(words)}: {done.words}")
 

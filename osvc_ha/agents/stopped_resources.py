@@ -8,16 +8,12 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from osvc_ha.agents.om import reason_of
-from osvc_ha.agents.raw import short
+from osvc_ha.agents.om_commands import act_on_instance
 from osvc_ha.agents.sockets import find_var_directory
-from osvc_ha.cluster.agent_words import WORDS
 from osvc_ha.host import Host
 from osvc_ha.machine.processes import read_boot_id
-from osvc_ha.planner.errors import ApplyError
 
 FREEZING_AGENT = "2.1"
-OM_SECONDS = 60.0
 
 
 def _locate_mark(path: str, rid: str) -> Path:
@@ -39,17 +35,11 @@ def mark_stopped(path: str, rid: str, agent: str, host: Host) -> None:
     """Have the agent leave a resource down."""
     host.replace(_locate_mark(path, rid), read_boot_id(host), 0o644)
     if agent == FREEZING_AGENT:
-        _order_instance(path, "freeze_instance", host)
+        act_on_instance(path, "freeze_instance", FREEZING_AGENT, host)
 
 
 def remove_mark(path: str, rid: str, thaw: bool, host: Host) -> None:
     """Have the agent restart a resource again. thaw: for the last mark of an instance on agent 2.1."""
     if thaw:
-        _order_instance(path, "thaw_instance", host)
+        act_on_instance(path, "thaw_instance", FREEZING_AGENT, host)
     host.remove(_locate_mark(path, rid))
-
-
-def _order_instance(path: str, order: str, host: Host) -> None:
-    done = host.run(["om", short(path), *WORDS[FREEZING_AGENT][order]], OM_SECONDS)
-    if done.code:
-        raise ApplyError(reason_of(done))

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, Dict, List, Set, Tuple
@@ -19,6 +18,7 @@ from osvc_ha.agents.orders import Orders, refuse_unready
 from osvc_ha.agents.siblings import list_resources
 from osvc_ha.cli.doctor import template_of
 from osvc_ha.cli.url import urls_of
+from osvc_ha.cluster.agent_words import Words, list_provision_words, spell_words
 from osvc_ha.cluster.images import ID
 from osvc_ha.cluster.labels import discover
 from osvc_ha.cluster.stores import BY_SYSTEM, store_listeners, store_of
@@ -81,13 +81,13 @@ def command(
     wanted = list(with_ports(wanted, cluster, templates, _examine_all(planned, words, via, seconds, say, host)))
     commands = {creation.path: _commands(creation, cluster, folder) for creation in wanted}
     if stopped:
-        commands[path] = [argv for argv in commands[path] if argv[2] == "create"]
-    lines = [shlex.join(argv) for several in commands.values() for argv in several]
+        commands[path] = [command for command in commands[path] if command != list_provision_words(path)]
+    lines = [spell_words(command) for several in commands.values() for command in several]
     for creation in wanted if yes else ():
         orders = Orders(seconds, say, host)
         _supply_image(creation, cluster, orders)
-        for argv in commands[creation.path]:
-            orders.give(argv)
+        for command in commands[creation.path]:
+            orders.give(command)
         if stopped and creation.path == path:
             return None
         orders.await_up(creation.path)
@@ -173,10 +173,10 @@ def _examine_all(planned: Cluster, words: Sequence[str], via: str, seconds: int,
     return {port for answer in found.values() for port in answer["ports"]}
 
 
-def _commands(creation: Creation, cluster: Cluster, folder: str) -> List[List[str]]:
-    provision = ["om", creation.path, "provision"]
+def _commands(creation: Creation, cluster: Cluster, folder: str) -> List[Words]:
+    provision = list_provision_words(creation.path)
     if not creation.exists:
-        return [creation.command(folder), provision]
+        return [creation.list_words(folder), provision]
     instances = cluster.object(creation.path).instances.values()
     return [] if any(instance.up or instance.state != "idle" for instance in instances) else [provision]
 

@@ -2,21 +2,22 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from typing import Dict, List
 
 import click
 
+from osvc_ha.agents.om_on_nodes import attempt_om_on
 from osvc_ha.agents.siblings import list_resources
-from osvc_ha.cluster.agent_words import spelled
+from osvc_ha.cluster.agent_words import list_words
 from osvc_ha.cluster.types import Cluster
-from osvc_ha.machine.ssh import ssh_to
+from osvc_ha.host import Completed
+from osvc_ha.machine.peers import Peer
 from osvc_ha.planner.errors import ApplyError, ConfigError, HaError, NotConverged, ObserveError, UnsafePlan
 from osvc_ha.planner.registry import find_systems
 from osvc_ha.planner.types import Verb
-from osvc_ha.plugins.backups.recovery import PART, Holding, Order, Recovery, by_om, recovery_of
+from osvc_ha.plugins.backups.recovery import PART, Holding, Order, Recovery, by_om, order_om, recovery_of
 from osvc_ha.plugins.target import STEP_SECONDS, Target
 from osvc_ha.plugins.terminal import options, shape
 from osvc_ha.plugins.terminal.targets import PATIENCE, of_service
@@ -68,7 +69,7 @@ def _leave(cluster: Cluster) -> Iterator[Order]:
     for path, service in sorted(cluster.objects.items()):
         if set(list_resources(service.config).values()) & set(find_systems(PART)):
             yield from by_om("freeze_instance", path, cluster, [node for node in cluster.alive() if node in service.scope])
-    yield Order(cluster.local, spelled(cluster.agent, "cluster_set", f"cluster.nodes={' '.join(cluster.alive())}"))
+    yield order_om(cluster.local, list_words(cluster.agent, "cluster_set", f"cluster.nodes={' '.join(cluster.alive())}"))
 
 
 def _refuse(target: Target, recovery: Recovery, cluster: Cluster, lost: Sequence[str]) -> None:
@@ -126,10 +127,15 @@ def _recover(target: Target, leave: List[Order], orders: List[Order], lost: Sequ
 
 def _run(target: Target, order: Order) -> None:
     click.echo(f"{order.node}: {order.command}", err=True)
-    is_here = order.node == target.read().local
-    argv = ["sh", "-c", order.command] if is_here else [*ssh_to(order.node), f"sh -c {shlex.quote(order.command)}"]
+    peer = Peer(order.node, order.node == target.read().local, target.host, ORDER_SECONDS)
+
+    def attempt() -> Completed:
+        if order.om is not None:
+            return attempt_om_on(peer, order.om)
+        return target.host.run(peer.spell_command(["sh", "-c", order.command]), ORDER_SECONDS)
+
     give_up = target.host.monotonic() + order.patience
-    while (done := target.host.run(argv, ORDER_SECONDS)).code and target.host.monotonic() < give_up:
+    while (done := attempt()).code and target.host.monotonic() < give_up:
         target.host.sleep(2.0)
     if done.code and not order.may_fail:
         raise ApplyError(f"{order.node}: {order.command}: {done.words}; fix that, and repeat this command")

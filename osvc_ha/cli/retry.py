@@ -7,18 +7,16 @@ from collections.abc import Sequence
 import click
 
 from osvc_ha.agents.monitors import reports_in
-from osvc_ha.agents.om import is_taken, reason_of
+from osvc_ha.agents.om_commands import repeat_failed_order
 from osvc_ha.agents.orders import Orders, would_provision_twice
 from osvc_ha.cluster.agent_words import spelled
 from osvc_ha.cluster.reasons import find_half_started
 from osvc_ha.cluster.types import Object
 from osvc_ha.host import Host
 from osvc_ha.machine.parallel import of_each
-from osvc_ha.planner.errors import ApplyError, ConfigError, UnsafePlan
+from osvc_ha.planner.errors import ConfigError, UnsafePlan
 from osvc_ha.plugins.terminal import options, shape
 
-OM_SECONDS = 60.0
-ACCEPT_SECONDS = 60.0
 START_SECONDS = 900.0
 
 
@@ -59,14 +57,7 @@ def _provision_standbys(path: str, form: str, host: Host) -> None:
 
 
 def _repeat_order(path: str, order: str, form: str, host: Host) -> None:
-    orders = [["om", path.removeprefix("root/"), word] for word in ("abort", "clear", order)]
-    for argv in orders:
-        give_up = host.monotonic() + ACCEPT_SECONDS
-        while not is_taken(argv[2], done := host.run(argv, OM_SECONDS)) and "already" not in done.words.replace("already in progress", ""):
-            if host.monotonic() > give_up:
-                raise ApplyError(f"{' '.join(argv)}: still refused after {ACCEPT_SECONDS:g} s: {reason_of(done)}; see `om mon`")
-            host.sleep(1.0)
-    lines = [" ".join(argv) for argv in orders]
+    lines = repeat_failed_order(path, order, host)
     shape.show(form, {"commands": lines}, [*lines, f"the agents start it now; see `osvc-ha status {path}`"])
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 import shlex
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Tuple
 
 # A file's path is not secret, and neither is an empty value.
@@ -15,7 +15,11 @@ DAEMON_PIDS = ("/var/lib/opensvc/osvcd.pid", "/usr/share/opensvc/var/osvcd.pid")
 # The name of a fact in a resource's status, by which the reason reaches the other nodes.
 FAILED_START = "last start failed"
 UNITS = {"2.1": "opensvc-agent", "3": "opensvc-server"}
-WORDS: Mapping[str, Mapping[str, Tuple[str, ...]]] = {
+# The object in which agent 3 stores the cluster's certificate.
+CERTIFICATE = "system/sec/cert"
+# What follows `om` in a command.
+Words = Tuple[str, ...]
+WORDS: Mapping[str, Mapping[str, Words]] = {
     "2.1": {
         "status": ("daemon", "status", "--format", "json"),
         "cluster_config": ("cluster", "print", "config", "--format", "json"),
@@ -73,14 +77,45 @@ WORDS: Mapping[str, Mapping[str, Tuple[str, ...]]] = {
 }
 
 
-def spelled(version: str, what: str, *values: str, path: str = "") -> str:
-    """Return a command for the operator to type: ``spelled("3", "cluster_set", "cluster.quorum=true")``.
+def list_words(version: str, what: str, *values: str, path: str = "") -> Words:
+    """Return the words of a command: ``list_words("3", "cluster_set", "cluster.quorum=true")``. path: the service that it is for."""
+    words = [path.removeprefix("root/")] if path else []
+    words += WORDS.get(version, WORDS["3"])[what]
+    for value in values:
+        if what.endswith("_set"):
+            words.append("--kw" if version == "2.1" else "--set")
+        words.append(value)
+    return tuple(words)
 
-    path: the service that it is for.
-    """
-    option = ("--kw" if version == "2.1" else "--set") if what.endswith("_set") else ""
-    words = [word for value in values for word in ((option, value) if option else (value,))]
-    return shlex.join(["om", *filter(None, (path.removeprefix("root/"),)), *WORDS.get(version, WORDS["3"])[what], *words])
+
+def list_creation_words(path: str, file: str, env: Mapping[str, str], keywords: Mapping[str, str]) -> Words:
+    """Return the words that create a service from a config file, with other values for its [env] and its keywords."""
+    words = [path, "create", "--config", file]
+    for key, value in env.items():
+        words += ["--env", f"{key}={value}"]
+    for key, value in keywords.items():
+        words += ["--kw", f"{key}={value}"]
+    return tuple(words)
+
+
+def list_provision_words(path: str) -> Words:
+    """Return the words that provision and start a service on all its nodes."""
+    return (path, "provision")
+
+
+def list_certificate_renewal(names: Sequence[str]) -> Tuple[Words, Words]:
+    """Return the commands that make agent 3's certificate anew, for these names."""
+    return (CERTIFICATE, "config", "update", "--set", f"alt_names={' '.join(names)}"), (CERTIFICATE, "certificate", "create")
+
+
+def spell_words(words: Sequence[str]) -> str:
+    """Return a command as a person would type it."""
+    return shlex.join(["om", *words])
+
+
+def spelled(version: str, what: str, *values: str, path: str = "") -> str:
+    """Return a command to advise a person. It takes what ``list_words`` takes."""
+    return spell_words(list_words(version, what, *values, path=path))
 
 
 def without_secrets(text: str) -> str:

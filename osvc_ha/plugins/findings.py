@@ -7,6 +7,8 @@ from dataclasses import dataclass
 from enum import Enum
 from typing import Tuple
 
+from osvc_ha.cluster.agent_words import Words, spell_words
+
 
 class Verdict(Enum):
     """The result of a check. UNKNOWN: it cannot be determined here, which is no problem."""
@@ -19,9 +21,10 @@ class Verdict(Enum):
 
 @dataclass(frozen=True)
 class Change:
-    """What `doctor --fix` does: write ``text`` to ``file``, if there is one, and run a shell command.
+    """What `doctor --fix` does: write ``text`` to ``file``, if there is one, and run a command.
 
     shared: the change reaches all nodes. tries: how often a command that fails is run.
+    om: the agent's commands of which it consists, ``pause`` seconds apart; without them a shell runs it.
     """
 
     command: str
@@ -29,6 +32,8 @@ class Change:
     text: str = ""
     shared: bool = False
     tries: int = 1
+    om: Tuple[Words, ...] = ()
+    pause: int = 0
 
     def __str__(self) -> str:
         """As a person would type it."""
@@ -68,6 +73,12 @@ def advise(found: str, *changes: Change) -> Finding:
 def fail(found: str, fix: str, *changes: Change) -> Finding:
     """It does not work, or will lose data."""
     return Finding(Verdict.FAIL, found, fix, changes)
+
+
+def change_by_om(*commands: Words, shared: bool = False, tries: int = 1, pause: int = 0) -> Change:
+    """Return a change that these commands of the agent make, one after the other."""
+    text = f" && sleep {pause} && ".join(map(spell_words, commands))
+    return Change(text, shared=shared, tries=tries, om=commands, pause=pause)
 
 
 def drop_in(unit: str, name: str, text: str) -> Change:

@@ -5,10 +5,10 @@ from __future__ import annotations
 from contextlib import ExitStack
 from typing import List
 
-from osvc_ha.cluster.agent_words import WORDS
+from osvc_ha.agents.om_commands import act_on_instance
 from osvc_ha.planner.errors import ApplyError, ConfigError
 from osvc_ha.plugins.holder import start_holder
-from osvc_ha.plugins.target import Target
+from osvc_ha.plugins.target import OM_SECONDS, Target
 
 
 def order_nodes(target: Target) -> List[str]:
@@ -30,8 +30,12 @@ def restart_instances(target: Target, node: str, seconds: int) -> None:
 
 def stop_instance(target: Target, undo: ExitStack) -> None:
     """Stop this node's instance until ``undo`` ends."""
-    words = WORDS[target.read().agent]
+    agent = target.read().agent
+
+    def act(what: str) -> None:
+        act_on_instance(target.path, what, agent, target.host, OM_SECONDS)
+
     # A stop on one node freezes the instance.
-    undo.callback(target.om, *words["thaw_instance"])
-    undo.callback(target.om, *words["start_instance"])
-    target.om(*words["stop_instance"])
+    undo.callback(act, "thaw_instance")
+    undo.callback(act, "start_instance")
+    act("stop_instance")

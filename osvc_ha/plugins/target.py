@@ -6,8 +6,6 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any, List, Optional, Tuple
 
-from osvc_ha.agents.om import reason_of
-from osvc_ha.agents.raw import short
 from osvc_ha.agents.siblings import list_resources
 from osvc_ha.cluster.labels import discover
 from osvc_ha.cluster.stores import reached_at
@@ -47,16 +45,6 @@ class Target:
         if done.code:
             raise ApplyError(done.words.removeprefix("osvc-ha: "))
         return done.out.strip().rpartition("\n")[2]
-
-    def run(self, *argv: str, seconds: float = OM_SECONDS) -> None:
-        """Run a program on this node. ApplyError with its message."""
-        done = self.host.run(argv, seconds)
-        if done.code:
-            raise ApplyError(f"{' '.join(argv)}: {reason_of(done)}")
-
-    def om(self, *words: str, seconds: float = OM_SECONDS) -> None:
-        """Run a command of the agent for this service."""
-        self.run("om", short(self.path), *words, seconds=seconds)
 
     def living(self) -> List[str]:
         """List the service's nodes that are alive, this node first."""

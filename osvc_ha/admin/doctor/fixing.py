@@ -11,8 +11,9 @@ from typing import List, NamedTuple, Set, Tuple
 from osvc_ha.agents.config_files import CLUSTER, superseding
 from osvc_ha.agents.feed import Feed
 from osvc_ha.agents.om import daemon_pid
+from osvc_ha.agents.om_calls import attempt_om
 from osvc_ha.cluster.agent_words import spelled
-from osvc_ha.host import Host
+from osvc_ha.host import Completed, Host
 from osvc_ha.planner.errors import ApplyError, HaError
 from osvc_ha.plugins.findings import Change, Finding
 
@@ -65,7 +66,20 @@ def _make(change: Change, host: Host) -> None:
         host.replace(Path(change.file), change.text, 0o644)
     for _ in range(change.tries):
         with superseding(CLUSTER):
-            done = host.run(["sh", "-c", change.command], SECONDS)
+            done = _attempt_command(change, host)
         if not done.code:
             return
     raise ApplyError(f"{change.command}: {done.words}")
+
+
+def _attempt_command(change: Change, host: Host) -> Completed:
+    """Run a change's command, up to the first part that fails."""
+    if not change.om:
+        return host.run(["sh", "-c", change.command], SECONDS)
+    done = attempt_om(change.om[0], host, SECONDS)
+    for words in change.om[1:]:
+        if done.code:
+            break
+        host.sleep(change.pause)
+        done = attempt_om(words, host, SECONDS)
+    return done

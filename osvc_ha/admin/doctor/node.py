@@ -10,6 +10,7 @@ from typing import Dict, FrozenSet, Tuple
 
 from osvc_ha.admin.doctor.facts import AgentFacts, Boot, Taken
 from osvc_ha.admin.doctor.used import Keywords, Used
+from osvc_ha.agents.om_commands import read_cluster_certificate
 from osvc_ha.agents.sockets import find_agent, local_name
 from osvc_ha.cluster.agent_words import UNITS
 from osvc_ha.host import Host
@@ -136,14 +137,14 @@ def read_boot(agent: AgentFacts, host: Host) -> Boot:
     shown = _said(("systemctl", "show", "--property=LoadState,After,ExecStartPre", UNITS[agent.kind]), host)
     unit: Dict[str, str] = dict(line.partition("=")[::2] for line in shown.splitlines())
     active = _said(("systemctl", "list-units", "--plain", "--no-legend", "--state=active", *(f"{vpn}.service" for vpn in VPNS)), host)
-    stored = _said(("om", "system/sec/cert", "key", "decode", "--name", "certificate"), host) if agent.kind == "3" else ""
+    stored = read_cluster_certificate(host) if agent.kind == "3" else None
     return Boot(
         after=tuple(unit.get("After", "").split()) if unit.get("LoadState") == "loaded" else None,
         first=" ".join(line for line in shown.splitlines() if line.startswith("ExecStartPre=")),
         vpns=tuple(line.split()[0] for line in active.splitlines() if line.strip()),
         ssh={name: why for name, why in refusals.items() if why},
         has_ssh=shutil.which("ssh") is not None,
-        stored_names=dns_names(stored),
+        stored_names=dns_names(stored or ""),
         served_names=dns_names(_served(host)) if stored else None,
     )
 

@@ -10,9 +10,8 @@ from typing import Any, Optional, Tuple
 
 from osvc_ha.admin.doctor.facts import Run
 from osvc_ha.agents.moments import moment
-from osvc_ha.agents.om import READ_SECONDS
+from osvc_ha.agents.om_commands import read_schedules
 from osvc_ha.agents.siblings import list_resources
-from osvc_ha.cluster.agent_words import WORDS
 from osvc_ha.cluster.types import Cluster, full_path
 from osvc_ha.host import Host
 from osvc_ha.planner.errors import HaError
@@ -26,7 +25,7 @@ def read_runs(cluster: Cluster, host: Host) -> Optional[Tuple[Run, ...]]:
     if not paths:
         return ()
     with suppress(HaError, ValueError, LookupError, TypeError, AttributeError):
-        listed = json.loads(host.run(["om", "svc", *WORDS[cluster.agent]["schedules"], "-s", ",".join(paths)], READ_SECONDS).out)
+        listed = json.loads(read_schedules(paths, cluster.agent, host))
         runs = (run for run in _parse_runs(listed, paths[0], cluster.local) if OURS.fullmatch(run.keyword) and run.path in paths)
         return tuple(_name_value(run, cluster) for run in runs)
     return None

@@ -18,6 +18,7 @@ from typing import Deque, NamedTuple, Tuple
 from osvc_ha.admin.drill.delay_line import open_device
 from osvc_ha.admin.operations.switchover import switch
 from osvc_ha.agents.om import daemon_pid
+from osvc_ha.agents.om_calls import start_daemon
 from osvc_ha.cluster.addresses import address_of
 from osvc_ha.cluster.agent_words import DAEMON_PIDS
 from osvc_ha.cluster.types import Cluster
@@ -204,9 +205,7 @@ def _daemon(target: Target, order: Order, undo: ExitStack) -> None:
     pid = daemon_pid(host)
     if not pid:
         raise ApplyError(f"{DAEMON_PIDS[0]} names no daemon; choose --fault manual")
-    # With LOGNAME, agent 2.1 asks systemd, even one that does not run.
-    start = "test -d /run/systemd/system || unset LOGNAME; om daemon start >/dev/null 2>&1"
-    undo.callback(target.run, "setsid", "--wait", "sh", "-c", start)
+    undo.callback(start_daemon, host)
     host.kill(pid, signal.SIGKILL)
 
 

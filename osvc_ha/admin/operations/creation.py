@@ -7,6 +7,7 @@ from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
 from typing import Dict, List, NamedTuple, Set, Tuple
 
+from osvc_ha.cluster.agent_words import Words, list_creation_words
 from osvc_ha.cluster.bindings import access_of, beside, bindings_of
 from osvc_ha.cluster.labels import discover
 from osvc_ha.cluster.needed_ports import covers
@@ -75,11 +76,10 @@ class Creation(NamedTuple):
         """What runs an application's container; "" for another kind."""
         return self.values.get("engine", ENGINES[0]) if self.kind is KINDS["app"] else ""
 
-    def command(self, folder: str) -> List[str]:
-        """Return the agent's command that creates the service. folder: that of the agent's templates."""
-        values = (word for key, value in self.values.items() for word in ("--env", f"{key}={value}"))
-        engine = ("--kw", f"{CONTAINER}.type={self.engine}") if self.engine in ENGINES[1:] else ()
-        return ["om", self.path, "create", "--config", f"{folder}/{self.kind.template}.conf", *values, *engine]
+    def list_words(self, folder: str) -> Words:
+        """Return the words of the agent's command that creates the service. folder: that of the agent's templates."""
+        keywords = {f"{CONTAINER}.type": self.engine} if self.engine in ENGINES[1:] else {}
+        return list_creation_words(self.path, f"{folder}/{self.kind.template}.conf", self.values, keywords)
 
 
 def creations(name: str, path: str, values: Mapping[str, str], cluster: Cluster, templates: Mapping[str, Sections]) -> List[Creation]:

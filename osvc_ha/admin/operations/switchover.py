@@ -5,7 +5,8 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Sequence
 
-from osvc_ha.agents.om import is_queued
+from osvc_ha.agents.om_calls import is_queued
+from osvc_ha.agents.om_commands import switch_service
 from osvc_ha.planner.errors import ApplyError, ConfigError, NotConverged, UnsafePlan
 from osvc_ha.planner.reconcile import one_by_one
 from osvc_ha.planner.types import Plan, Step, Verb
@@ -74,7 +75,7 @@ def switch(target: Target, to: str, seconds: int) -> None:
     give_up = target.host.monotonic() + seconds
     while True:
         try:
-            return target.om("switch", *(("--to", to) if to else ()), "--wait", "--time", f"{seconds}s", seconds=seconds + OM_SECONDS)
+            return switch_service(target.path, to, target.host, seconds, OM_SECONDS)
         except ApplyError as error:
             # A second order would move the service twice.
             if is_queued(str(error)):

@@ -7,10 +7,10 @@ import shlex
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import Any, NamedTuple, Tuple
+from typing import Any, NamedTuple, Optional, Tuple
 
 from osvc_ha import PROGRAM
-from osvc_ha.cluster.agent_words import spelled
+from osvc_ha.cluster.agent_words import Words, list_words, spell_words
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Host
 from osvc_ha.planner.registry import load_part
@@ -26,15 +26,16 @@ class Holding(NamedTuple):
 
 
 class Order(NamedTuple):
-    """A shell command on a node. may_fail: what matters is checked later, as after a start without a majority.
+    """A command on a node. may_fail: what matters is checked later, as after a start without a majority.
 
-    patience: for so many seconds a command that fails is repeated.
+    patience: for so many seconds a command that fails is repeated. om: its words if it is the agent's; otherwise a shell runs it.
     """
 
     node: str
     command: str
     may_fail: bool = False
     patience: float = 0.0
+    om: Optional[Words] = None
 
 
 class Recovery(NamedTuple):
@@ -58,7 +59,12 @@ def recovery_of(system: str) -> Recovery:
 
 def by_om(what: str, path: str, cluster: Cluster, nodes: Sequence[str], may_fail: bool = False) -> Iterator[Order]:
     """Yield a command of cluster/agent_words.py for the instance on each of these nodes."""
-    return (Order(node, spelled(cluster.agent, what, path=path), may_fail) for node in nodes)
+    return (order_om(node, list_words(cluster.agent, what, path=path), may_fail) for node in nodes)
+
+
+def order_om(node: str, words: Words, may_fail: bool = False) -> Order:
+    """Return a command of the agent."""
+    return Order(node, spell_words(words), may_fail, om=words)
 
 
 def by_us(node: str, *words: str, patience: float = 0.0) -> Order:

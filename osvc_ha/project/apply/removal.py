@@ -195,8 +195,7 @@ def _purge(orders: Orders, path: str) -> None:
         _list_nodes(cluster := orders.read())
         return path not in cluster.objects
 
-    # An agent refuses the order while it works on another one.
-    orders.host.wait(lambda: is_gone() or not orders.attempt(["om", path, "purge"]).code, orders.seconds, 2.0)
+    orders.host.wait(lambda: is_gone() or orders.attempt_purge(path), orders.seconds, 2.0)
     if not orders.host.wait(is_gone, orders.seconds, 0.5):
         raise NotConverged(f"{path}: is not purged after {orders.seconds:g} s; `om {path} logs` says why")
 

@@ -16,7 +16,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Tuple
 
-from osvc_ha.agents.om import is_queued, reason_of
+from osvc_ha.agents.om_calls import is_queued, reason_of
 from osvc_ha.cluster.snapshot import cluster_from_snapshot
 from osvc_ha.cluster.types import Cluster
 from osvc_ha.host import Completed

@@ -102,7 +102,7 @@ def test_only_the_same_order_in_progress_counts_as_taken(monkeypatch, command):
         if command == "retry":
             retry.command.callback(service=SHOP, form="text")
         else:
-            orders.Orders(60, print, host).give(["om", SHOP, "provision"])
+            orders.Orders(60, print, host).give([SHOP, "provision"])
         return host.ran.count(("om", SHOP, "provision"))
 
     assert provision(rejecting(QUEUED, in_progress("provisioned"))) == 2

@@ -8,6 +8,7 @@ from osvc_ha.agents import orders
 from osvc_ha.cluster.types import Cluster, Node, Object
 from osvc_ha.host import Completed
 from osvc_ha.lab.testing import FakeHost
+from osvc_ha.machine.peers import MARK
 from osvc_ha.planner.errors import NotConverged
 
 SHOP = "prod/svc/shop"
@@ -15,11 +16,16 @@ SHOP = "prod/svc/shop"
 
 @pytest.fixture
 def freeze_from_n3(monkeypatch, tmp_path):
-    """Freeze the instance on n1 of a service of n1 and n2. configs: node -> its file. Returns the commands that have reached n1."""
+    """Freeze the instance on n1 of a service of n1 and n2. configs: node -> its file. Returns the requests that were sent."""
 
     def freeze(configs):
+        requests = []
+
         def run_on_peer(argv, text):
-            return Completed(0, configs.get(argv[-2], "") if argv[-1].startswith("sha256sum") else "", "")
+            if argv[-1].startswith("sha256sum"):
+                return Completed(0, configs.get(argv[-2], ""), "")
+            requests.append(text)
+            return Completed(0, f'\n{MARK}{{"secrets": [], "value": [0, "", ""]}}\n', "")
 
         file = tmp_path / "shop.conf"
         if "n3" in configs:
@@ -31,7 +37,7 @@ def freeze_from_n3(monkeypatch, tmp_path):
         monkeypatch.setattr(orders, "Host", lambda: host)
         monkeypatch.setattr(orders, "config_file", lambda path: file)
         orders.Orders(5, print, host).act(SHOP, "freeze_instance", "n1")
-        return [argv[-1] for argv in host.ran if "n1" in argv]
+        return requests
 
     return freeze
 

@@ -6,10 +6,9 @@ import shlex
 
 from osvc_ha.admin.doctor.facts import Facts
 from osvc_ha.admin.install.state import REJOIN, rejoin_section
-from osvc_ha.cluster.agent_words import DAEMON_PIDS, UNITS, spelled
-from osvc_ha.plugins.findings import Change, Finding, advise, drop_in, ok, unknown, warn
+from osvc_ha.cluster.agent_words import DAEMON_PIDS, UNITS, list_certificate_renewal, list_words
+from osvc_ha.plugins.findings import Change, Finding, advise, change_by_om, drop_in, ok, unknown, warn
 
-CERTIFICATE = "om system/sec/cert"
 # A rejoin may take two heartbeat time-outs before its length is worth a warning.
 PATIENT = 2
 # How many services agent 3 starts at once by default.
@@ -31,17 +30,19 @@ def blackout(facts: Facts) -> Finding:
     said = []
     if dict(section) != dict(agent.rejoin):
         said.append(f"[{REJOIN}] is missing or differs, so the nodes stay frozen after a blackout in which one boots late")
-        changes.append(Change(spelled(agent.kind, "cluster_set", *(f"{REJOIN}.{key}={value}" for key, value in section)), shared=True))
+        changes.append(
+            change_by_om(list_words(agent.kind, "cluster_set", *(f"{REJOIN}.{key}={value}" for key, value in section)), shared=True)
+        )
     timeout = max((beat.timeout for beat in agent.heartbeats.values()), default=15.0)
     grace = agent.nodes[agent.local].grace
     # Without quorum nothing undoes the freeze, so a short wait would only freeze nodes more often.
     if agent.quorum and grace is not None and grace > PATIENT * timeout:
         said.append(f"a majority waits {grace:g} s for a missing node (node.rejoin_grace_period), and {timeout:g} s are enough")
-        changes.append(Change(spelled(agent.kind, "node_set", f"node.rejoin_grace_period={timeout:g}s")))
+        changes.append(change_by_om(list_words(agent.kind, "node_set", f"node.rejoin_grace_period={timeout:g}s")))
     parallel = max(PARALLEL, len(agent.native))
     if agent.parallel is not None and agent.parallel < parallel:
         said.append(f"node.max_parallel is {agent.parallel or 'not set'}, so a start that waits for etcd can block the start of etcd")
-        changes.append(Change(spelled(agent.kind, "node_set", f"node.max_parallel={parallel}")))
+        changes.append(change_by_om(list_words(agent.kind, "node_set", f"node.max_parallel={parallel}")))
     if changes:
         return advise("; ".join(said), *changes)
     return ok("a majority comes back by itself" if agent.quorum else f"[{REJOIN}] is there, and acts when cluster.quorum is on")
@@ -55,7 +56,7 @@ def flex_min(facts: Facts) -> Finding:
     if not agent.majorities:
         return ok("a majority, for each service that runs on all its nodes")
     changes = [
-        Change(spelled(agent.kind, "service_set", f"flex_min={least}", "flex_target={#nodes}", path=path), shared=True)
+        change_by_om(list_words(agent.kind, "service_set", f"flex_min={least}", "flex_target={#nodes}", path=path), shared=True)
         for path, least in agent.majorities.items()
     ]
     said = f"flex_min of {', '.join(agent.majorities)} is not the majority of its nodes"
@@ -101,7 +102,7 @@ def ssh(facts: Facts) -> Finding:
     if not facts.boot.has_ssh:
         return warn(said, "apt-get install openssh-client openssh-server  # on every node")
     # Agent 3 asks each node with a token that lasts 5 s. At the first try the node generates its key, which can take longer.
-    trust = Change(spelled(facts.agent.kind, "trust_ssh"), shared=True, tries=2)
+    trust = change_by_om(list_words(facts.agent.kind, "trust_ssh"), shared=True, tries=2)
     if facts.agent.kind == "3":
         return advise(said, trust)
     # Agent 2.1 exchanges no host keys, so each is accepted at first sight.
@@ -125,6 +126,8 @@ def certificate(facts: Facts) -> Finding:
     missing = sorted(members - (stored & facts.boot.served_names))
     if not missing:
         return ok(f"names {', '.join(sorted(members))}")
-    anew = [] if members <= stored else [f"config update --set 'alt_names={' '.join(sorted(members | stored))}'", "certificate create"]
-    changes = (*(Change(f"{CERTIFICATE} {words}", shared=True) for words in anew), Change(spelled("3", "restart")))
+    changes = []
+    if not members <= stored:
+        changes = [change_by_om(words, shared=True) for words in list_certificate_renewal(sorted(members | stored))]
+    changes.append(change_by_om(list_words("3", "restart")))
     return advise(f"the agent's certificate lacks {', '.join(missing)}, so no new node can join through {missing[0]}", *changes)

@@ -7,10 +7,10 @@ from math import ceil
 from typing import Tuple
 
 from osvc_ha.admin.doctor.facts import AgentFacts, Facts
-from osvc_ha.cluster.agent_words import spelled
+from osvc_ha.cluster.agent_words import list_words, spelled
 from osvc_ha.cluster.timers import Heartbeat
 from osvc_ha.planner.round_trips import NEAR
-from osvc_ha.plugins.findings import Change, Finding, advise, fail, ok, unknown, warn
+from osvc_ha.plugins.findings import Finding, advise, change_by_om, fail, ok, unknown, warn
 
 # 2.1 waits this long before it crashes its own node (daemon/shared.py, NODE.suicide(delay=2)).
 SUICIDE_2 = 2.0
@@ -122,9 +122,9 @@ def ready_period(facts: Facts) -> Finding:
     least = delay + max((beat.interval for beat in agent.heartbeats.values()), default=5.0)
     name, ready = min(reported.items(), key=lambda pair: pair[1])
     said = f"{ready:g} s on {name}; a side without quorum crashes {delay:.3g} s after it notices the split"
-    command = spelled(agent.kind, "node_set", f"node.ready_period={math.ceil(least)}s")
-    fix = f"{command}  # on {name}"
-    own = [Change(command)] if reported.get(agent.local, least) < least else []
+    change = change_by_om(list_words(agent.kind, "node_set", f"node.ready_period={math.ceil(least)}s"))
+    fix = f"{change.command}  # on {name}"
+    own = [change] if reported.get(agent.local, least) < least else []
     if ready <= delay:
         return fail(f"{said}: until then both sides run the services", fix, *own)
     if ready < least:
@@ -178,12 +178,13 @@ def heartbeat(facts: Facts) -> Finding:
             else fail("none configured", spelled(agent.kind, "cluster_set", "hb#1.type=unicast"))
         )
     for name, beat in sorted(agent.heartbeats.items()):
-        fix = spelled(agent.kind, "cluster_set", f"{name}.timeout={max(LEAST_BEATS * beat.interval, 1):g}s")
+        timeout = max(LEAST_BEATS * beat.interval, 1)
+        change = change_by_om(list_words(agent.kind, "cluster_set", f"{name}.timeout={timeout:g}s"), shared=True)
         said = f"{name}: timeout {beat.timeout:g} s, interval {beat.interval:g} s"
         if beat.timeout <= beat.interval:
-            return fail(f"{said}: a healthy peer looks dead", fix, Change(fix, shared=True))
+            return fail(f"{said}: a healthy peer looks dead", change.command, change)
         if beat.timeout < LEAST_BEATS * beat.interval:
-            return warn(f"{said}: fewer than {LEAST_BEATS} lost beats make a peer look dead", fix, Change(fix, shared=True))
+            return warn(f"{said}: fewer than {LEAST_BEATS} lost beats make a peer look dead", change.command, change)
     return ok(", ".join(f"{name} {beat.timeout:g} s / {beat.interval:g} s" for name, beat in sorted(agent.heartbeats.items())))
 
 
@@ -202,7 +203,7 @@ def takeover(facts: Facts) -> Finding:
             "so a healthy node can look dead and crash itself"
         )
         timeouts = (f"{name}.timeout={quick.timeout:g}s" for name in sorted(agent.heartbeats))
-        return advise(said, Change(spelled(agent.kind, "cluster_set", *timeouts), shared=True))
+        return advise(said, change_by_om(list_words(agent.kind, "cluster_set", *timeouts), shared=True))
     if facts.slow_encryption:
         return warn(
             f"agent 2.1 on {', '.join(facts.slow_encryption)} encrypts its heartbeats without PyCryptodome, "
@@ -217,10 +218,12 @@ def takeover(facts: Facts) -> Finding:
         return ok(said)
     slow = [name for name, beat in sorted(agent.heartbeats.items()) if beat.timeout > quick.timeout or beat.interval > quick.interval]
     # The interval comes first: with the old interval and the new time-out, a healthy peer would look dead.
-    timers = ([f"{name}.{timer}={getattr(quick, timer):g}s" for name in slow] for timer in ("interval", "timeout"))
+    set_intervals = list_words(agent.kind, "cluster_set", *(f"{name}.interval={quick.interval:g}s" for name in slow))
+    set_timeouts = list_words(agent.kind, "cluster_set", *(f"{name}.timeout={quick.timeout:g}s" for name in slow))
     pause = ceil(max(beat.interval for beat in agent.heartbeats.values())) + SPREAD_SECONDS
-    beats = Change(f" && sleep {pause} && ".join(spelled(agent.kind, "cluster_set", *values) for values in timers), shared=True)
-    return advise(said, *([beats] if slow else []), Change(spelled(agent.kind, "node_set", f"node.ready_period={least}s")))
+    changes = [change_by_om(set_intervals, set_timeouts, shared=True, pause=pause)] if slow else []
+    changes.append(change_by_om(list_words(agent.kind, "node_set", f"node.ready_period={least}s")))
+    return advise(said, *changes)
 
 
 def frozen(facts: Facts) -> Finding:
@@ -304,7 +307,7 @@ def links(facts: Facts) -> Finding:
     for name, beat in sorted(agent.heartbeats.items()) if longest > 1000 * NEAR else ():
         least = ceil(2 * beat.interval + REPEAT_SECONDS + BEAT_TRIPS * longest / 1000)
         if beat.timeout < least:
-            change = Change(spelled(agent.kind, "cluster_set", f"{name}.timeout={least}s"), shared=True)
+            change = change_by_om(list_words(agent.kind, "cluster_set", f"{name}.timeout={least}s"), shared=True)
             return advise(f"{said}: with {name}.timeout={beat.timeout:g}s a few lost packets make a peer look dead", change)
     if longest > FARTHEST_MS:
         return warn(f"{said}: more than {FARTHEST_MS} ms", "tailscale ping <node>  # or the like: does the VPN use a relay?")

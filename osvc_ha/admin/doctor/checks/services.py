@@ -6,11 +6,11 @@ import math
 
 from osvc_ha import PROGRAM
 from osvc_ha.admin.doctor.facts import Facts
-from osvc_ha.cluster.agent_words import spelled
+from osvc_ha.cluster.agent_words import list_words, spelled
 from osvc_ha.cluster.fencing import STOP_WITHOUT_AGENT
 from osvc_ha.cluster.schedules import add_all_weeks, find_longest_pause
 from osvc_ha.planner.measures import spoken
-from osvc_ha.plugins.findings import Change, Finding, advise, fail, ok, unknown, warn
+from osvc_ha.plugins.findings import Change, Finding, advise, change_by_om, fail, ok, unknown, warn
 
 # The day on which the clocks are put back has an hour more.
 LATE_SECONDS = 3900
@@ -66,7 +66,7 @@ def node_ports(facts: Facts) -> Finding:
     changes = []
     for service in found.unlabelled:
         said.append(f"{service.path} publishes port {' '.join(service.ports)} to everybody, past osvc.l4.allow and ufw")
-        changes.append(Change(spelled(kind, "service_set", *service.keywords, path=service.path), shared=True))
+        changes.append(change_by_om(list_words(kind, "service_set", *service.keywords, path=service.path), shared=True))
     for path in found.unenforced:
         said.append(f"this node's firewall rules for {path} are missing or outdated")
         changes.append(Change(f"{PROGRAM} close-ports {path}"))
@@ -79,9 +79,9 @@ def check_fencing(facts: Facts) -> Finding:
         return unknown(facts.silence)
     if not facts.unfenced:
         return ok("each application that could run twice has the label " + STOP_WITHOUT_AGENT)
-    commands = (spelled(facts.agent.kind, "service_set", f"env.{STOP_WITHOUT_AGENT}=true", path=path) for path in facts.unfenced)
+    commands = (list_words(facts.agent.kind, "service_set", f"env.{STOP_WITHOUT_AGENT}=true", path=path) for path in facts.unfenced)
     said = f"{', '.join(facts.unfenced)} would run twice if only the agent's daemon of its node died"
-    return advise(said, *(Change(command, shared=True) for command in commands))
+    return advise(said, *(change_by_om(words, shared=True) for words in commands))
 
 
 def labels(facts: Facts) -> Finding:
@@ -136,8 +136,9 @@ def schedules(facts: Facts) -> Finding:
     waits = (f"{run.path}: {run.keyword}={run.schedule} runs next in {spoken(run.at - facts.now)}" for run in late)
     if kind != "3" or any(run.schedule == add_all_weeks(run.schedule) for run in late):
         return warn("; ".join(waits), f"{spelled(kind, 'restart')}  # after a check of this node's clock")
-    commands = (spelled(kind, "service_set", f"{run.keyword}={add_all_weeks(run.schedule)}", path=run.path) for run in late)
-    return advise(f"{'; '.join(waits)}; agent 3 skips week 53 unless a schedule names it", *(Change(one, shared=True) for one in commands))
+    commands = (list_words(kind, "service_set", f"{run.keyword}={add_all_weeks(run.schedule)}", path=run.path) for run in late)
+    changes = (change_by_om(words, shared=True) for words in commands)
+    return advise(f"{'; '.join(waits)}; agent 3 skips week 53 unless a schedule names it", *changes)
 
 
 def podman(facts: Facts) -> Finding:

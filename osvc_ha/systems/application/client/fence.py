@@ -18,10 +18,9 @@ from typing import NamedTuple, Optional, Tuple
 from osvc_ha.agents.jobs import files as jobs
 from osvc_ha.agents.jobs.hosting import Hosting
 from osvc_ha.agents.jobs.process import DIRECTORY
-from osvc_ha.agents.om import read_node_files, reason_of
+from osvc_ha.agents.om import read_node_files
+from osvc_ha.agents.om_commands import act_on_instance
 from osvc_ha.agents.pulse import Pulse
-from osvc_ha.agents.raw import short
-from osvc_ha.cluster.agent_words import WORDS
 from osvc_ha.cluster.fencing import Duty, find_duty
 from osvc_ha.cluster.timers import find_earliest_takeover
 from osvc_ha.cluster.types import Cluster
@@ -29,7 +28,7 @@ from osvc_ha.host import Host
 from osvc_ha.machine.daemon import end
 from osvc_ha.machine.parallel import of_each
 from osvc_ha.machine.threads import Thread
-from osvc_ha.planner.errors import ApplyError, HaError
+from osvc_ha.planner.errors import HaError
 from osvc_ha.systems.application.config import FENCED, Config
 
 LOG = logging.getLogger("osvc_ha.application.fence")
@@ -166,9 +165,7 @@ class Fence:
         try:
             orders = ["stop_instance"] if self._host.read(config.file(FENCED)) == FROZEN else ["stop_instance", "thaw_instance"]
             for order in orders:
-                done = self._host.run(["om", short(config.path), *WORDS[agent][order]], STOP_SECONDS)
-                if done.code:
-                    raise ApplyError(reason_of(done))
+                act_on_instance(config.path, order, agent, self._host, STOP_SECONDS)
         except HaError as error:
             LOG.warning("%s: the daemon is back, and does not release the instance: %s", config.path, error)
         else:

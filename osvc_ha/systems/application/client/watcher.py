@@ -17,7 +17,7 @@ from dataclasses import dataclass
 from typing import Any, Dict, List, Optional
 
 from osvc_ha.agents.jobs.hosting import Hosting
-from osvc_ha.agents.om import is_queued, reason_of
+from osvc_ha.agents.om_commands import order_switch
 from osvc_ha.agents.push import push
 from osvc_ha.agents.raw import short
 from osvc_ha.agents.sources.containers import command_of
@@ -281,11 +281,11 @@ class Watcher:
         container.excused = now + RESTART_SECONDS
         heir = next(iter(cluster.standbys(config.path, after=cluster.local)), "")
         if len(self._failures) > config.restarts and heir and cluster.object(config.path).topology != "flex":
-            done = host.run(["om", short(config.path), "switch", "--to", heir], COMMAND_SECONDS)
-            refused = done.code and not is_queued(reason_of(done))
-            LOG.warning("%s; the service moves to %s%s", why, heir, f", which the agent refuses: {reason_of(done)}" if refused else "")
-            if not refused:
+            refusal = order_switch(config.path, heir, host)
+            if refusal is None:
+                LOG.warning("%s; the service moves to %s", why, heir)
                 return
+            LOG.warning("%s; the service moves to %s, which the agent refuses: %s", why, heir, refusal)
         LOG.warning("%s; the agent restarts it", why)
         self._stops.excuse_end(container.rid, container.name)
         host.run([*command_of(config.engine, host), "stop", container.name], COMMAND_SECONDS)

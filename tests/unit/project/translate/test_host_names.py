@@ -66,7 +66,7 @@ def test_a_service_of_an_earlier_import_keeps_the_name_that_it_has_now():
     earlier = cluster_with(convert({"queue": {}}))
     assert read_keys(deploy({"queue": {}}, FIRST, earlier))["hostname"] != FIRST
     orders = []
-    host = SimpleNamespace(run=lambda argv, _: orders.append(argv) or SimpleNamespace(code=0))
+    host = SimpleNamespace(run=lambda argv, *_: orders.append(argv) or SimpleNamespace(code=0, out=""))
     for cluster in (earlier, deploy({"queue": {}}, FIRST)):
         assert keep_host_names(QUEUE, {"shop.queue": {"Config": {"Hostname": LATER}}}, cluster, host)
     assert orders == [["om", QUEUE, "config", "update", "--set", f"container#1queue.hostname={LATER}"]]

@@ -1,0 +1,53 @@
+"""The one place that runs ``om``, and how to read its refusals. om_on_nodes.py reaches it on other nodes."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+
+from osvc_ha.cluster.agent_words import spell_words
+from osvc_ha.host import Completed, Host
+from osvc_ha.planner.errors import ApplyError
+
+DAEMON_START_SECONDS = 660.0
+# Agent 3 prints why it rejects an order in a table on standard output. Its standard error has only a count.
+REJECTED = re.compile(r"^\S+ +[0-]{36} +error: (.*\S)", re.MULTILINE)
+GOALS = {"provision": "provisioned", "start": "started", "stop": "stopped"}
+
+
+def attempt_om(words: Sequence[str], host: Host, seconds: float, text: str = "", program: str = "om") -> Completed:
+    """Run ``om`` with these words, and return how it has ended. text: its input."""
+    return host.run([program, *words], seconds, text)
+
+
+def run_om(words: Sequence[str], host: Host, seconds: float) -> str:
+    """Run ``om`` with these words, and return its output. ApplyError has the agent's reason."""
+    done = attempt_om(words, host, seconds)
+    if done.code:
+        raise ApplyError(f"{spell_words(words)}: {reason_of(done)}")
+    return done.out
+
+
+def start_daemon(host: Host) -> None:
+    """Start this node's daemon, in a session of its own and without our output, which it would keep open."""
+    # With LOGNAME, agent 2.1 asks systemd, even one that does not run.
+    script = "test -d /run/systemd/system || unset LOGNAME; om daemon start >/dev/null 2>&1"
+    done = host.run(["setsid", "--wait", "sh", "-c", script], DAEMON_START_SECONDS)
+    if done.code:
+        raise ApplyError(f"om daemon start: {done.words}")
+
+
+def reason_of(done: Completed) -> str:
+    """Return why a command has failed, which may be an order for a service."""
+    rejected = REJECTED.search(done.out)
+    return done._replace(err=rejected[1]).words if rejected else done.words
+
+
+def is_queued(reason: str) -> bool:
+    """Has agent 3 kept an order that it reports as rejected? It waits 0.3 s for a busy monitor, which takes the order later."""
+    return "timeout publishing" in reason
+
+
+def is_taken(order: str, done: Completed) -> bool:
+    """Does the agent work on an order that may be repeated? Agent 3 rejects the repetition of a queued order."""
+    return not done.code or (order in GOALS and f"(>{GOALS[order]}) already in progress" in reason_of(done))
