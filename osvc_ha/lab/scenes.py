@@ -13,7 +13,7 @@ from osvc_ha.admin.audit.forecast import Forecast
 from osvc_ha.admin.audit.knowledge import from_configs
 from osvc_ha.admin.audit.profiles import Profile
 from osvc_ha.admin.drill.ledger import Ledger, Outcome, Summary, summarise
-from osvc_ha.agents.sources.surroundings import snapshot_file
+from osvc_ha.agents.sources.surroundings import read_snapshot_file
 from osvc_ha.cli.audit import lines_of
 from osvc_ha.planner.errors import ApplyError
 
@@ -211,7 +211,7 @@ def audit(lab: Lab) -> None:
         config = {"container#1": {"volume_mounts": mounts}, "app#1": {"type": "haapplication"}, "env": {"osvc.bind.redis": lab.path}}
         lab.others[f"demo/svc/{name}"] = {"scope": list(lab.nodes), "orchestrate": "ha", "config": config, "instances": instances}
     lab.publish()
-    cluster, _ = snapshot_file(lab.snapshot, lab.host)
+    cluster, _ = read_snapshot_file(lab.snapshot, lab.host)
     known = from_configs(cluster)
     # The lab runs the driver itself, so the service's config does not name it.
     known = known._replace(profiles={**known.profiles, lab.path: Profile((lab.system,))}, leaders={lab.path: lab.await_master()})

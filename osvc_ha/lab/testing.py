@@ -211,7 +211,7 @@ def load_cases(folder: Path) -> Tuple[Case, ...]:
     """
     found: dict[str, Case] = {}
     for path in sorted(folder.glob("*.json")):
-        for case in _cases_in(path):
+        for case in _read_cases(path):
             if case.name in found:
                 raise ValueError(f"{path}: {case.name!r} comes twice")
             found[case.name] = case
@@ -220,7 +220,7 @@ def load_cases(folder: Path) -> Tuple[Case, ...]:
     return tuple(found.values())
 
 
-def _cases_in(path: Path) -> Iterator[Case]:
+def _read_cases(path: Path) -> Iterator[Case]:
     try:
         document = json.loads(path.read_text(encoding="utf-8"))
     except ValueError as error:

@@ -19,7 +19,7 @@ from osvc_ha.agents.om import node_section
 from osvc_ha.agents.service_login import CLUSTER, Sec
 from osvc_ha.agents.sources.cluster import Source
 from osvc_ha.agents.sources.containers import inspect
-from osvc_ha.agents.sources.surroundings import snapshot_file
+from osvc_ha.agents.sources.surroundings import read_snapshot_file
 from osvc_ha.cluster.containers import lasting_containers
 from osvc_ha.cluster.freezes import Reports
 from osvc_ha.cluster.images import parse_image
@@ -42,7 +42,7 @@ LEADER = re.compile(r"(?:master|primary|leader): ([\w.-]+)")
 def gather(snapshot: Optional[Path], node: str, host: Host, at_once: bool = False) -> Tuple[Cluster, Knowledge]:
     """Read a snapshot, or this node's agent. No other node is asked. at_once: also read an agent that has just started."""
     if snapshot:
-        cluster, document = snapshot_file(snapshot, host, node)
+        cluster, document = read_snapshot_file(snapshot, host, node)
         try:
             return cluster, from_snapshot(document, cluster)
         except ObserveError as error:

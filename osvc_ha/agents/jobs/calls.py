@@ -89,7 +89,10 @@ class Connection:
             yield from map(os.fsdecode, lines)
 
     def _receive(self) -> bytes:
-        """A process that takes CPU is busy, and gets more time. To replace it, or to do its work again, would add to that load."""
+        """Return the next bytes.
+
+        A process that takes CPU is busy, and gets more time. To replace it, or to do its work again, would add to that load.
+        """
         work = None
         for _ in range(BUSY_WAITS):
             try:
@@ -133,7 +136,10 @@ def call_node(words: "Sequence[str]", text: str, write: "Callable[[str, str], ob
 
 
 def _kill_node(pid: int) -> None:
-    """A process that hangs could wake up in the middle of a start, after the stop that follows it. Its keeper starts a new one."""
+    """Kill the node process.
+
+    A process that hangs could wake up in the middle of a start, after the stop that follows it. Its keeper starts a new one.
+    """
     try:
         # The kernel gives 0 for a process of another namespace, and that would name our own group.
         if pid:

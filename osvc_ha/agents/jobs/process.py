@@ -100,7 +100,7 @@ def _launch(host: Host) -> None:
 
 
 def _start_unit(argv: Sequence[str], variables: Mapping[str, str], host: Host) -> bool:
-    """systemd refuses a new unit during a shutdown, and may not answer at all."""
+    """Try to start it as a unit. systemd refuses a new unit during a shutdown, and may not answer at all."""
     settings = [f"--setenv={name}={value}" for name, value in variables.items()] + [f"--property={line}" for line in PROPERTIES]
     with suppress(ApplyError):
         if host.run(["systemd-run", "--quiet", "--collect", f"--unit={UNIT}", *settings, *argv], START_SECONDS).code == 0:

@@ -61,7 +61,7 @@ class Source:
         return cluster
 
     def read_joined(self) -> Cluster:
-        """Like ``read``, for a caller that concludes something from a service's absence. Waits for an agent that has just started."""
+        """Read the Cluster once an agent that has just started knows it. For a caller that concludes from a service's absence."""
         give_up = self._host.monotonic() + JOIN_SECONDS
         while self.is_joining(cluster := self.read()):
             if self._host.monotonic() >= give_up:
@@ -82,10 +82,10 @@ class Source:
 
     def _read(self) -> Cluster:
         if self._snapshot is not None:
-            return self._piped or self._load(self._snapshot)
+            return self._piped or self._load_snapshot(self._snapshot)
         self._asked = self._host.now()
         cluster = recalled(self._feed.read(), self._host)
-        return self.add_containers(replace(cluster, resolved=self._addresses(cluster)))
+        return self.add_containers(replace(cluster, resolved=self._resolve_addresses(cluster)))
 
     def add_containers(self, cluster: Cluster) -> Cluster:
         """Return a reading of the agent with the containers that this node has now."""
@@ -97,16 +97,16 @@ class Source:
         # If an engine does not answer, its containers may still run, so the last known ones are used.
         return replace(cluster, containers=containers_recalled(cluster, containers, not problems, self._host))
 
-    def _load(self, snapshot: Path) -> Cluster:
-        """A snapshot is used unchanged, so that the same file gives the same plan on every machine."""
+    def _load_snapshot(self, snapshot: Path) -> Cluster:
+        """Load a snapshot unchanged, so that the same file gives the same plan on every machine."""
         cluster, _, self.taken = surroundings.load_snapshot(snapshot, self._host, self._node)
         # A shell's pipe is empty from now on. A named pipe may get another writer, so it is read again like a file.
         if os.path.basename(os.path.realpath(snapshot)).startswith("pipe:["):
             self._piped = cluster
         return cluster
 
-    def _addresses(self, cluster: Cluster) -> Mapping[str, str]:
-        """Addresses of the nodes without an address label. Other names are not resolved, because that takes time and may hang."""
+    def _resolve_addresses(self, cluster: Cluster) -> Mapping[str, str]:
+        """Resolve the nodes without an address label. Other names are not resolved, because that takes time and may hang."""
         names = tuple(sorted(name for name, node in cluster.nodes.items() if not node.address))
         if names != self._resolved_for or time.monotonic() >= self._resolve_at:
             found = surroundings.resolve_addresses(names, self._host)

@@ -18,7 +18,9 @@ SECONDS = 5.0
 def has_lost_rules(host: Host) -> bool:
     """Does a Docker run that has made NAT rules, and are they gone? HaError if the rules cannot be read."""
     pid = (host.read(PID_FILE) or "").strip()
-    arguments = (host.read(Path("/proc", pid, "cmdline"), lossy=True) or "").split("\0") if pid.isdecimal() else []
+    if not pid.isdecimal():
+        return False
+    arguments = (host.read(Path("/proc", pid, "cmdline"), lossy=True) or "").split("\0")
     if not any(arguments) or "--iptables=false" in arguments:
         return False
     settings = {}

@@ -25,7 +25,8 @@ class SharedSource:
         self._host = host
         self._lock = threading.Lock()
         self._last: Optional[Cluster] = None
-        self._began = self._rested_at = -math.inf
+        self._began = -math.inf
+        self._rested_at = -math.inf
 
     def read(self) -> Cluster:
         """Return a reading that has begun after this call. HaError when the cluster cannot be read."""
@@ -37,5 +38,6 @@ class SharedSource:
                 self._began = self._host.monotonic()
                 self._last = self.source.read()
                 took = self._host.monotonic() - self._began
-                self._rested_at = self._host.monotonic() + (min(LONGEST_REST, REST * took) if took > NOTICEABLE_SECONDS else 0.0)
+                rest = min(LONGEST_REST, REST * took) if took > NOTICEABLE_SECONDS else 0.0
+                self._rested_at = self._host.monotonic() + rest
             return self._last

@@ -18,7 +18,7 @@ from osvc_ha.planner.errors import ApplyError, ObserveError
 MOST_RESOLVING_SECONDS = 5.0
 
 
-def containers_on(host: Host, sockets: Sequence[str] = SOCKETS, seconds: float = SECONDS) -> Tuple[Containers, Tuple[Problem, ...]]:
+def list_containers(host: Host, sockets: Sequence[str] = SOCKETS, seconds: float = SECONDS) -> Tuple[Containers, Tuple[Problem, ...]]:
     """Return this node's containers, read once."""
     return Engines(host, sockets, seconds).containers()
 
@@ -28,18 +28,18 @@ def resolve_addresses(names: Iterable[str], host: Host) -> Dict[str, str]:
     wanted = sorted(set(names))
     if not wanted:
         return {}
-    found = {name: address for name, address in _tailscale(host).items() if name in wanted}
+    found = {name: address for name, address in _ask_tailscale(host).items() if name in wanted}
     give_up = host.monotonic() + MOST_RESOLVING_SECONDS
     for name in wanted:
         left = give_up - host.monotonic()
         if name not in found and left > 0:
-            address = _resolved(name, host, min(left, SECONDS))
+            address = _resolve_name(name, host, min(left, SECONDS))
             if address:
                 found[name] = address
     return found
 
 
-def _tailscale(host: Host) -> Dict[str, str]:
+def _ask_tailscale(host: Host) -> Dict[str, str]:
     try:
         done = host.run(("tailscale", "status", "--json"), seconds=SECONDS)
         document = parse_json(done.out, "tailscale status") if done.code == 0 else {}
@@ -52,22 +52,22 @@ def _tailscale(host: Host) -> Dict[str, str]:
     for entry in entries:
         if isinstance(entry, Mapping):
             name = str(entry.get("DNSName") or entry.get("HostName") or "").partition(".")[0].lower()
-            address = _best(entry.get("TailscaleIPs") or ())
+            address = _choose_address(entry.get("TailscaleIPs") or ())
             if name and address:
                 found.setdefault(name, address)
     return found
 
 
-def _resolved(name: str, host: Host, seconds: float) -> str:
+def _resolve_name(name: str, host: Host, seconds: float) -> Optional[str]:
     """Resolve with getent. It uses the same resolver as getaddrinfo, but a child process can have a deadline."""
     try:
         done = host.run(("getent", "ahosts", "--", name), seconds=seconds)
     except ApplyError:
-        return ""
-    return _best(line.split()[0] for line in done.out.splitlines() if line.split())
+        return None
+    return _choose_address(line.split()[0] for line in done.out.splitlines() if line.split())
 
 
-def _best(addresses: Iterable[Any]) -> str:
+def _choose_address(addresses: Iterable[Any]) -> Optional[str]:
     """Choose one address, independently of their order: no loopback address if possible (Debian's installer maps a machine's own name to
     127.0.1.1), IPv4 before IPv6, then the lowest. Link-local addresses are excluded, because they need an interface."""
     usable = []
@@ -79,7 +79,7 @@ def _best(addresses: Iterable[Any]) -> str:
         if not parsed.is_link_local:
             usable.append(parsed)
     usable.sort(key=lambda address: (is_loopback(str(address)), address.version, int(address)))
-    return str(usable[0]) if usable else ""
+    return str(usable[0]) if usable else None
 
 
 def load_cluster(path: Path, host: Host, local: str = "") -> Tuple[Cluster, Containers]:
@@ -91,14 +91,14 @@ def load_cluster(path: Path, host: Host, local: str = "") -> Tuple[Cluster, Cont
 
 
 def load_snapshot(path: Path, host: Host, local: str = "") -> Tuple[Cluster, Containers, str]:
-    """Return the same, and the time at which the snapshot was taken; "" if the file has none. One read, because the file may be a pipe."""
+    """Return a snapshot's cluster, containers and time ("" if it has none). It is read once, because the file may be a pipe."""
     from osvc_ha.cluster.snapshot import containers_from_snapshot
 
-    cluster, document = snapshot_file(path, host, local)
+    cluster, document = read_snapshot_file(path, host, local)
     return cluster, containers_from_snapshot(document), str(document.get("taken") or "")
 
 
-def snapshot_file(path: Path, host: Host, local: str = "") -> Tuple[Cluster, Dict[str, Any]]:
+def read_snapshot_file(path: Path, host: Host, local: str = "") -> Tuple[Cluster, Dict[str, Any]]:
     """Return the Cluster of a snapshot, and the whole document."""
     from osvc_ha.cluster.snapshot import cluster_from_snapshot
 

@@ -35,7 +35,7 @@ __all__ = [
     "find_subjects",
     "name_of",
     "text_of",
-    "tried",
+    "try_case",
 ]
 
 NAMESPACE = "osvc-ha/svc"
@@ -75,9 +75,9 @@ def conform(
     with Run(f"osvc_ha-conformance-{name}-") as run, reserve(1, PORTS) as reserved:
         home = run.directory / "node"
         if inside:
-            from osvc_ha.lab.conformance.inside import Inside, own_address
+            from osvc_ha.lab.conformance.inside import Inside, find_own_address
 
-            place = Place(home, own_address(), reserved.ports, path)
+            place = Place(home, find_own_address(), reserved.ports, path)
             runner: Runner = Inside(subject, place)
         else:
             # Drivers remember keywords by the service's path, and another run may test the same system.
@@ -85,14 +85,14 @@ def conform(
             runner = Executed(subject.system, place)
         bench = Bench(subject, runner, place, given, kills)
         try:
-            return tuple(tried(bench, case, report) for case in cases)
+            return tuple(try_case(bench, case, report) for case in cases)
         finally:
             # The runner first: an agent may restart what disappears under it.
             with contextlib.closing(bench), contextlib.closing(runner):
                 pass
 
 
-def tried(bench: Bench, case: Case, report: Report) -> Verdict:
+def try_case(bench: Bench, case: Case, report: Report) -> Verdict:
     """Run one case on a clean bench, and report its verdict."""
     began = time.monotonic()
     result = PASS
@@ -100,7 +100,7 @@ def tried(bench: Bench, case: Case, report: Report) -> Verdict:
     seen = ""
     why = ""
     try:
-        _refuse(bench, name_of(case))
+        _refuse_untriable(bench, name_of(case))
         bench.clear()
         case(bench)
     except NotTried as reason:
@@ -119,7 +119,8 @@ def tried(bench: Bench, case: Case, report: Report) -> Verdict:
     return verdict
 
 
-def _refuse(bench: Bench, case: str) -> None:
-    for result, reasons in ((NEVER, bench.subject.never), (SKIP, bench.runner.cannot)):
-        if case in reasons:
-            raise NotTried(result, reasons[case])
+def _refuse_untriable(bench: Bench, case: str) -> None:
+    if case in bench.subject.never:
+        raise NotTried(NEVER, bench.subject.never[case])
+    if case in bench.runner.cannot:
+        raise NotTried(SKIP, bench.runner.cannot[case])

@@ -12,7 +12,7 @@ import uuid
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Protocol, Tuple
+from typing import Optional, Protocol, Tuple
 
 from osvc_ha.agents import servers
 from osvc_ha.agents.last_keywords import forget_service
@@ -42,7 +42,7 @@ class StatusReply:
     seconds: float
 
     def __str__(self) -> str:
-        return f"status {self.word}{f' ({self.said[-600:]})' if self.said else ''}"
+        return f"status {self.word} ({self.said[-600:]})" if self.said else f"status {self.word}"
 
 
 class Runner(Protocol):
@@ -70,8 +70,8 @@ class Runner(Protocol):
     def status(self, seconds: float) -> StatusReply:
         """Evaluate the status now. Failed when there is no answer in time."""
 
-    def complaint(self, ended: Ended) -> str:
-        """Return how this end of a run breaks the contract; "" when it does not."""
+    def find_breach(self, ended: Ended) -> Optional[str]:
+        """Return how this end of a run breaks the contract; None when it does not."""
 
     def close(self) -> None:
         """Remove everything that the runner has made."""
@@ -124,16 +124,16 @@ class Bench:
         """Run a verb. It may succeed or fail, within the contract."""
         # An agent's start that fails includes a stop.
         ended = self.runner.begin(word).end(self.subject.seconds * (2 if self.runner.slow else 1))
-        complaint = self.runner.complaint(ended)
-        if complaint:
-            raise Failed(complaint, str(ended))
+        breach = self.runner.find_breach(ended)
+        if breach is not None:
+            raise Failed(breach, str(ended))
         return ended
 
     def succeed(self, word: str, why: str = "") -> Ended:
         """Run a verb, which must succeed."""
         ended = self.run(word)
         if ended.code != 0:
-            raise Failed(f"{word} succeeds{why and f' {why}'}", str(ended))
+            raise Failed(f"{word} succeeds {why}".rstrip(), str(ended))
         return ended
 
     def converge(self, word: str, why: str) -> None:
@@ -165,7 +165,7 @@ class Bench:
             raise Failed(f"status {' or '.join(words)} {when}", str(reported))
         return reported
 
-    def up(self) -> Tuple[str, ...]:
+    def bring_up(self) -> Tuple[str, ...]:
         """Start it, check that it is up, and return what runs."""
         self.succeed("start")
         self.expect("up", when="after a start")
@@ -188,12 +188,15 @@ class Bench:
         if not getattr(self.subject.body, "survives", False):
             self.end()
         servers.forget_service(self.place.path, Host())
-        for place in (Path(self.keywords[name]) for name in volatile_keywords(self.subject.system) if name in self.keywords):
+        for place in (Path(self.keywords[name]) for name in list_volatile_keywords(self.subject.system) if name in self.keywords):
             if self.home in place.parents:
                 shutil.rmtree(place, ignore_errors=True)
         boot = read_boot_id(Host()).encode()
-        for file in (file for file in self.home.rglob("*") if file.is_file() and file.stat().st_size <= LARGEST_READ):
-            if boot in (content := file.read_bytes()):
+        for file in self.home.rglob("*"):
+            if not file.is_file() or file.stat().st_size > LARGEST_READ:
+                continue
+            content = file.read_bytes()
+            if boot in content:
                 file.write_bytes(content.replace(boot, str(uuid.uuid4()).encode()))
 
     def describe(self, parts: Iterable[str]) -> str:
@@ -214,24 +217,24 @@ class Bench:
         if len(found) != len(usual):
             raise Failed(f"{len(usual)} processes or mounts {when}", self.describe(found))
 
-    def files(self, without: Tuple[str, ...] = ()) -> dict[str, str]:
+    def mark_files(self, without: Tuple[str, ...] = ()) -> dict[str, str]:
         """Map path below home to a mark that changes with the file. without: patterns of names, or of paths below home, to leave out."""
         found = {}
         for path in sorted(self.home.rglob("*")):
             name = str(path.relative_to(self.home))
             if not any(fnmatch.fnmatch(name if "/" in pattern else path.name, pattern) for pattern in without):
                 with contextlib.suppress(FileNotFoundError):
-                    found[name] = _mark(path)
+                    found[name] = _mark_file(path)
         return found
 
     @contextlib.contextmanager
-    def hung(self) -> Iterator[None]:
+    def hang_programs(self) -> Iterator[None]:
         """While it lasts, the programs hang, and have done so for long."""
         with self.subject.body.hang(self.home, self.place.beside):
             self.subject.age(self.place)
             yield
 
-    def await_(self, condition: Callable[[], bool], expected: str) -> None:
+    def await_condition(self, condition: Callable[[], bool], expected: str) -> None:
         """Wait until the condition holds."""
         give_up = time.monotonic() + PATIENCE
         while not condition():
@@ -240,13 +243,13 @@ class Bench:
             time.sleep(EVERY)
 
 
-def volatile_keywords(system: str) -> Tuple[str, ...]:
+def list_volatile_keywords(system: str) -> Tuple[str, ...]:
     """Return the keywords of a system whose default is a place that a boot empties."""
     keywords = load_system(system).keywords if system in SYSTEMS else ()
     return tuple(keyword.name for keyword in keywords if keyword.default.startswith("/run/"))
 
 
-def changes(before: Mapping[str, str], after: Mapping[str, str]) -> str:
+def describe_changes(before: Mapping[str, str], after: Mapping[str, str]) -> str:
     """Return which files are new, gone or changed; "" when none is."""
     came = [f"new: {name}" for name in after if name not in before]
     went = [f"gone: {name}" for name in before if name not in after]
@@ -254,7 +257,7 @@ def changes(before: Mapping[str, str], after: Mapping[str, str]) -> str:
     return ", ".join((*came, *went, *changed))
 
 
-def _mark(path: Path) -> str:
+def _mark_file(path: Path) -> str:
     found = path.lstat()
     if stat.S_ISREG(found.st_mode) and found.st_size > LARGEST_READ:
         return f"{found.st_ino} {found.st_mode:o} {found.st_size} {found.st_mtime_ns}"

@@ -47,12 +47,12 @@ class Processes:
 
     def lasting(self, home: Path) -> Tuple[str, ...]:
         """Return the pids of those that stay."""
-        found = {part: _command_line(part) for part in self.parts(home)}
+        found = {part: _read_command_line(part) for part in self.parts(home)}
         return tuple(part for part, words in found.items() if not any(fnmatch.fnmatch(words, pattern) for pattern in self.passing))
 
     def describe(self, part: str) -> str:
         """Return the pid and the command line."""
-        return f"{part} {_command_line(part)}"
+        return f"{part} {_read_command_line(part)}"
 
     def end(self, home: Path) -> None:
         """Send SIGKILL until no process is left."""
@@ -125,7 +125,7 @@ class Mark:
 
 @contextlib.contextmanager
 def stopped(directory: Path) -> Iterator[None]:
-    """While it lasts, all processes with their files there are stopped. Failed when there is none."""
+    """Stop all processes with their files there, for as long as the context lasts. Failed when there is none."""
     found = []
     for pid in residents(directory):
         # A short-lived process may have ended.
@@ -142,7 +142,7 @@ def stopped(directory: Path) -> Iterator[None]:
             process.resume()
 
 
-def _command_line(pid: str) -> str:
+def _read_command_line(pid: str) -> str:
     try:
         return Path(f"/proc/{pid}/cmdline").read_bytes().replace(b"\0", b" ").decode(errors="replace").strip()
     except OSError:

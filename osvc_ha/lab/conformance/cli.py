@@ -52,11 +52,11 @@ def command(name: str, pairs: tuple[str, ...], inside: bool, names: tuple[str, .
         return
     system = find_subject(name).system
     given = options.split_pairs((system,), pairs)[system]
-    _refuse_without(system, given)
+    _require_programs(system, given)
     verdicts: list[Verdict] = []
     left: Optional[ApplyError] = None
     try:
-        conform(name, given, partial(_note, verdicts), cases, inside, kills)
+        conform(name, given, partial(_note_verdict, verdicts), cases, inside, kills)
     except ApplyError as error:
         if len(verdicts) < len(cases):
             raise
@@ -70,8 +70,8 @@ def command(name: str, pairs: tuple[str, ...], inside: bool, names: tuple[str, .
         "cases": [verdict.public() for verdict in verdicts],
     }
     if form != "json":
-        _table(verdicts)
-        click.echo(f"{name}, {'inside the agent' if inside else 'exec contract'}: {_counted(verdicts)}")
+        _print_table(verdicts)
+        click.echo(f"{name}, {'inside the agent' if inside else 'exec contract'}: {_summarize_verdicts(verdicts)}")
     elif left is None:
         click.echo(json.dumps(document, indent=2, sort_keys=True))
     if left is not None:
@@ -80,7 +80,7 @@ def command(name: str, pairs: tuple[str, ...], inside: bool, names: tuple[str, .
     sys.exit(0 if passed else 1)
 
 
-def _refuse_without(system: str, given: Mapping[str, str]) -> None:
+def _require_programs(system: str, given: Mapping[str, str]) -> None:
     """Name a missing program in one error, before every case fails because of it."""
     from osvc_ha.machine.extras import missing
 
@@ -95,20 +95,21 @@ def _refuse_without(system: str, given: Mapping[str, str]) -> None:
             raise ApplyError(f"{system}: {program} is not installed: apt-get install {entry.package}, or --set {entry.keyword}=<its path>")
 
 
-def _note(verdicts: list[Verdict], verdict: Verdict) -> None:
+def _note_verdict(verdicts: list[Verdict], verdict: Verdict) -> None:
     """Keep the verdict of a finished case, and print a line on standard error."""
     verdicts.append(verdict)
     click.echo(f"{verdict.seconds:6.1f} s  {verdict.result:4}  {verdict.case}", err=True)
 
 
-def _counted(verdicts: list[Verdict]) -> str:
+def _summarize_verdicts(verdicts: list[Verdict]) -> str:
     count = {result: sum(verdict.result == result for verdict in verdicts) for result in ("pass", "fail", "skip", "n/a")}
     words = f"{count['pass']} passed, {count['fail']} failed, {count['skip']} skipped, {count['n/a']} not applicable"
-    verdict = "CONTRACT BROKEN" if count["fail"] else "contract kept" if count["pass"] else "NOTHING TRIED"
-    return f"{verdict}: {words}"
+    if count["fail"]:
+        return f"CONTRACT BROKEN: {words}"
+    return f"contract kept: {words}" if count["pass"] else f"NOTHING TRIED: {words}"
 
 
-def _table(verdicts: list[Verdict]) -> None:
+def _print_table(verdicts: list[Verdict]) -> None:
     from rich.console import Console
     from rich.markup import escape
     from rich.table import Table
@@ -118,12 +119,11 @@ def _table(verdicts: list[Verdict]) -> None:
         table.add_column(name, justify="right" if name == "seconds" else "left", no_wrap=name == "case", overflow="fold")
     colours = {"pass": "green", "fail": "bold red", "skip": "yellow", "n/a": "dim"}
     for verdict in verdicts:
-        what = (
-            verdict.text
-            if verdict.result == "pass"
-            else f"expected: {verdict.expected}\nseen: {verdict.seen}"
-            if verdict.result == "fail"
-            else verdict.why
-        )
+        if verdict.result == "pass":
+            what = verdict.text
+        elif verdict.result == "fail":
+            what = f"expected: {verdict.expected}\nseen: {verdict.seen}"
+        else:
+            what = verdict.why
         table.add_row(verdict.case, f"[{colours[verdict.result]}]{verdict.result}[/]", f"{verdict.seconds:.1f}", escape(what))
     Console(file=sys.stdout, width=None if sys.stdout.isatty() else 140).print(table)

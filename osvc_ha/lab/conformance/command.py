@@ -9,6 +9,7 @@ import subprocess
 import time
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from typing import Optional
 
 from osvc_ha.lab.conformance.verdict import Failed
 from osvc_ha.planner.errors import ApplyError
@@ -70,7 +71,7 @@ class Command:
     def end(self, seconds: float) -> Ended:
         """Wait for its end. After ``seconds`` its process group is killed, and Failed is raised."""
         texts = {"out": b"", "err": b""}
-        gone = 0.0
+        gone: Optional[float] = None
         with selectors.DefaultSelector() as selector:
             for name, pipe in (("out", self._child.stdout), ("err", self._child.stderr)):
                 assert pipe is not None
@@ -82,15 +83,15 @@ class Command:
                     if not chunk:
                         selector.unregister(key.fileobj)
                 now = time.monotonic()
-                if not gone and not self.running:
+                if gone is None and not self.running:
                     gone = now
-                if gone and now - gone > HELD_SECONDS:
+                if gone is not None and now - gone > HELD_SECONDS:
                     break
-                if not gone and now - self._began > seconds:
+                if gone is None and now - self._began > seconds:
                     self._give_up(seconds, texts)
             held = bool(selector.get_map())
         code = self._wait(seconds, texts)
-        took = (gone or time.monotonic()) - self._began
+        took = (time.monotonic() if gone is None else gone) - self._began
         self._close()
         out, err = (texts[name].decode(errors="replace") for name in ("out", "err"))
         return Ended(self.word, code, out, err, took, held)

@@ -43,21 +43,21 @@ def render_service(dialect: Dialect, node: str, options: Mapping[str, str]) -> s
     return f"[DEFAULT]\nnodes = {node}\norchestrate = no\n\n[{dialect.rid}]\n{section}{dialect.tail}"
 
 
-def _section_2(system: str, program: str, keywords: Mapping[str, str]) -> Mapping[str, str]:
+def _make_section_2(system: str, program: str, keywords: Mapping[str, str]) -> Mapping[str, str]:
     return {"type": f"ha{system}", **keywords}
 
 
-def _section_3(system: str, program: str, keywords: Mapping[str, str]) -> Mapping[str, str]:
+def _make_section_3(system: str, program: str, keywords: Mapping[str, str]) -> Mapping[str, str]:
     words = " ".join(shlex.quote(f"{v3.PREFIX}{name.upper()}={value}") for name, value in keywords.items())
     return {**v3.section(system, program), "environment": words}
 
 
-def _read_2(text: str, rid: str) -> Tuple[str, str]:
+def _read_status_2(text: str, rid: str) -> Tuple[str, str]:
     found: Any = json.loads(text[text.index("{") :])["resources"].get(rid, {})
     return str(found.get("status", "")), " / ".join(map(str, found.get("log") or ()))
 
 
-def _read_3(text: str, rid: str) -> Tuple[str, str]:
+def _read_status_3(text: str, rid: str) -> Tuple[str, str]:
     document: Any = json.loads(text)
     instance = document["items"][0] if isinstance(document, dict) and "items" in document else document[0]
     instance = instance.get("data", instance)
@@ -66,7 +66,7 @@ def _read_3(text: str, rid: str) -> Tuple[str, str]:
     return str(found.get("status", "")), " / ".join(said)
 
 
-def _agent_2(group: str) -> Dialect:
+def _make_dialect_2(group: str) -> Dialect:
     rid = f"{group}#1"
     return Dialect(
         rid=rid,
@@ -80,18 +80,18 @@ def _agent_2(group: str) -> Dialect:
         },
         status=("print", "status", "--refresh", "--format", "json"),
         purge=("purge", "--local"),
-        section=_section_2,
+        section=_make_section_2,
         change=lambda options: ("set", *(word for name, value in options.items() for word in ("--kw", f"{rid}.{name}={value}"))),
         drop=lambda names: ("unset", *(word for name in names for word in ("--kw", f"{rid}.{name}"))),
-        read=lambda text: _read_2(text, rid),
+        read=lambda text: _read_status_2(text, rid),
         cannot={"exit_codes": NO_OTHER_WORDS},
         # Otherwise the agent looks for ssh and rsync between the nodes.
         tail="\n[sync#i0]\ndisable = true\n",
     )
 
 
-def _agent_3(group: str) -> Dialect:
-    """Every system is an app there."""
+def _make_dialect_3(group: str) -> Dialect:
+    """Return agent 3's dialect. Every system is an app there."""
     rid = "app#1"
     update = ("config", "update")
     return Dialect(
@@ -104,10 +104,10 @@ def _agent_3(group: str) -> Dialect:
         },
         status=("instance", "status", "--refresh", "--output", "json"),
         purge=("purge", "--wait", "--time", f"{PURGE_SECONDS}s"),
-        section=_section_3,
+        section=_make_section_3,
         change=lambda options: (*update, *(word for name, value in options.items() for word in ("--set", f"{rid}.{name}={value}"))),
         drop=lambda names: (*update, *(word for name in names for word in ("--unset", f"{rid}.{name}"))),
-        read=lambda text: _read_3(text, rid),
+        read=lambda text: _read_status_3(text, rid),
         cannot={
             "exit_codes": NO_OTHER_WORDS,
             **dict.fromkeys(
@@ -119,4 +119,4 @@ def _agent_3(group: str) -> Dialect:
 
 
 # Agent -> the driver group -> the dialect.
-DIALECTS: Mapping[str, Callable[[str], Dialect]] = {"2.1": _agent_2, "3": _agent_3}
+DIALECTS: Mapping[str, Callable[[str], Dialect]] = {"2.1": _make_dialect_2, "3": _make_dialect_3}

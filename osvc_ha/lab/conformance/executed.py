@@ -6,7 +6,7 @@ import json
 import os
 import sys
 from collections.abc import Mapping, Sequence
-from typing import Tuple
+from typing import Optional, Tuple
 
 from osvc_ha.agents import v3
 from osvc_ha.agents.sockets import local_name
@@ -42,7 +42,7 @@ class Executed:
         self._place = place
         self._keywords: Mapping[str, str] = {}
         assert place.snapshot is not None
-        place.snapshot.write_text(json.dumps(_cluster(place)), encoding="utf-8")
+        place.snapshot.write_text(json.dumps(_make_snapshot(place)), encoding="utf-8")
 
     def give(self, keywords: Mapping[str, str]) -> None:
         """Pass them in the environment."""
@@ -50,41 +50,41 @@ class Executed:
 
     def begin(self, word: str) -> Command:
         """Start the driver as an action of the agent does."""
-        return Command(word, self._argv(word), self._environment("OPENSVC_SVCPATH", "OPENSVC_NAME"))
+        return Command(word, self._make_argv(word), self._make_environment("OPENSVC_SVCPATH", "OPENSVC_NAME"))
 
     def kill(self, command: Command) -> None:
-        """The process is the driver itself."""
+        """Kill the process, which is the driver itself."""
         command.kill()
 
     def status(self, seconds: float) -> StatusReply:
         """Run the check as the agent does. It names the service in another variable than an action does."""
-        ended = Command("status", self._argv("status"), self._environment("OPENSVC_NAME")).end(seconds)
+        ended = Command("status", self._make_argv("status"), self._make_environment("OPENSVC_NAME")).end(seconds)
         if ended.code not in WORDS:
             raise Failed(f"status ends with one of its exit codes ({', '.join(map(str, WORDS))})", str(ended))
         if ended.held:
             raise Failed("the output of status ends when status ends", str(ended))
         return StatusReply(WORDS[ended.code], ended.said, ended.seconds)
 
-    def complaint(self, ended: Ended) -> str:
-        """The exit code must be one of docs/cli.md, and an error must be a sentence."""
+    def find_breach(self, ended: Ended) -> Optional[str]:
+        """Check that the exit code is one of docs/cli.md, and that an error is a sentence."""
         if ended.code not in CODES:
             return f"{ended.word} ends with one of {', '.join(map(str, sorted(CODES)))}"
-        return "an error is a sentence, not a stack trace" if "Traceback" in ended.said else ""
+        return "an error is a sentence, not a stack trace" if "Traceback" in ended.said else None
 
     def close(self) -> None:
         """End an interrupted driver and what it has started. Their command lines name the run's directory."""
         Processes().end(self._place.home.parent)
 
-    def _argv(self, word: str) -> Tuple[str, ...]:
+    def _make_argv(self, word: str) -> Tuple[str, ...]:
         return (*self._driver, self._system, word, "--snapshot", str(self._place.snapshot))
 
-    def _environment(self, *names: str) -> dict[str, str]:
+    def _make_environment(self, *names: str) -> dict[str, str]:
         kept = {name: os.environ[name] for name in ("PYTHONPATH",) if name in os.environ}
         given = {f"{v3.PREFIX}{name.upper()}": value for name, value in self._keywords.items()}
         return {"PATH": os.environ.get("PATH", PATH), "OPENSVC_RID": "app#1", **kept, **given, **dict.fromkeys(names, self._place.path)}
 
 
-def _cluster(place: Place) -> dict[str, object]:
+def _make_snapshot(place: Place) -> dict[str, object]:
     """Return one node and one service with one listener. No server listens behind it."""
     labels = {"osvc.l4.enable": "true", "osvc.l4.port": str(place.ports[2]), "osvc.l4.target_port": str(place.ports[3])}
     # DRBD requires the real name of this node.

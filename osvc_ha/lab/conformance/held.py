@@ -21,7 +21,7 @@ exec {program} "$@"
 """
 
 
-def held(folder: Path, program: str, *questions: str) -> str:
+def write_held_program(folder: Path, program: str, *questions: str) -> str:
     """Write a program to ``folder`` that stops itself (SIGSTOP) before it runs ``program``. questions: options that skip the stop."""
     script = folder / Path(program).name
     folder.mkdir(exist_ok=True)
@@ -32,10 +32,10 @@ def held(folder: Path, program: str, *questions: str) -> str:
 
 
 def unready(keyword: str, usual: str = "", *questions: str, **more: str) -> Callable[[Place, Keywords], ContextManager[Keywords]]:
-    """For ``Subject.unready``: the program of this keyword, by default ``usual``, hangs. more: further keywords of that start."""
+    """Return a ``Subject.unready`` in which this keyword's program, by default ``usual``, hangs. more: further keywords of that start."""
 
     @contextlib.contextmanager
     def hang(place: Place, keywords: Keywords) -> Iterator[Keywords]:
-        yield {keyword: held(place.home / "held", keywords.get(keyword, usual), *questions), **more}
+        yield {keyword: write_held_program(place.home / "held", keywords.get(keyword, usual), *questions), **more}
 
     return hang

@@ -23,8 +23,8 @@ def lacks_loop(**programs: str) -> str:
     absent = sorted({package for name, package in {"losetup": "mount", **programs}.items() if shutil.which(name) is None})
     if absent:
         return f"not installed: {', '.join(absent)}; apt-get install {' '.join(absent)}"
-    if needs_root({}):
-        return needs_root({})
+    if why := needs_root({}):
+        return why
     free = subprocess.run(["losetup", "--find"], capture_output=True, text=True, timeout=SECONDS, check=False)
     return f"no loop device is free ({free.stderr.strip()}): modprobe loop" if free.returncode else ""
 
@@ -36,17 +36,17 @@ def attach(place: Place) -> str:
         place.beside.mkdir(exist_ok=True)
         with open(place.beside / "image", "wb") as image:
             image.truncate(MEGABYTES << 20)
-        noted.write_text(must("losetup", "--find", "--show", str(place.beside / "image")), encoding="utf-8")
+        noted.write_text(run_program("losetup", "--find", "--show", str(place.beside / "image")), encoding="utf-8")
     return noted.read_text(encoding="utf-8")
 
 
 def detach(place: Place) -> None:
     """Free the loop device."""
     if (place.beside / "device").exists():
-        must("losetup", "--detach", attach(place))
+        run_program("losetup", "--detach", attach(place))
 
 
-def must(*argv: str) -> str:
+def run_program(*argv: str) -> str:
     """Run a program and return its output. ApplyError with its error message when it fails."""
     done = subprocess.run(argv, capture_output=True, text=True, timeout=SECONDS, check=False)
     if done.returncode:

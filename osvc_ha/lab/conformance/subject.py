@@ -40,14 +40,14 @@ class Place:
 
 
 def with_password(place: Place, keywords: Keywords) -> None:
-    """For ``Subject.prepare``: a password, and a home that a server's account may enter."""
+    """Write a password, and let a server's account enter the home. For ``Subject.prepare``."""
     for folder in (place.home.parent, place.home):
         folder.chmod(0o755)
     Host().replace(place.password_file, secrets.token_hex(20), 0o600)
 
 
 def nothing(place: Place) -> None:
-    """The default where a system needs no such step."""
+    """Do nothing: the default where a system needs no such step."""
 
 
 def never_lacking(given: Keywords) -> str:
@@ -56,7 +56,7 @@ def never_lacking(given: Keywords) -> str:
 
 
 def as_it_is(place: Place, keywords: Keywords) -> None:
-    """The default: the keywords name nothing that has to exist before a start."""
+    """Prepare nothing: the default where the keywords name nothing that has to exist before a start."""
 
 
 def ready_at_once(place: Place, keywords: Keywords) -> ContextManager[Keywords]:

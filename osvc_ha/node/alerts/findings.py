@@ -99,7 +99,8 @@ class Observer:
         self._moves = {key: move for key, move in self._moves.items() if now - move[0] < MOVE_KEPT_SECONDS}
         found = {f"{LOST} {name}": self._describe_loss(name, cluster) for name, node in cluster.nodes.items() if not node.alive}
         for path, service in sorted(cluster.objects.items()):
-            if finding := self._find_outage(service, cluster, reports) or _find_refusal(service, cluster, clients):
+            finding = self._find_outage(service, cluster, reports) or _find_refusal(service, cluster, clients)
+            if finding:
                 found[f"{SERVICE} {path}"] = finding
         found.update((key, finding) for key, (_, finding) in self._moves.items())
         found.update(_find_warnings(cluster, reports))
@@ -109,7 +110,7 @@ class Observer:
         return found
 
     def _note_announcements(self, cluster: Cluster, reports: Reports) -> None:
-        """The agents drop the report of a silent node, so its last word is kept."""
+        """Note which nodes have announced their end. The agents drop the report of a silent node, so its last word is kept."""
         for name, node in cluster.nodes.items():
             state = reports.get(name, Report()).state
             is_drained = node.frozen and NODE not in by_the_agent(cluster, reports, name) and not _list_placed(cluster, name)
@@ -121,7 +122,8 @@ class Observer:
     def _follow_service(self, service: Object, cluster: Cluster, now: float) -> None:
         past = self._pasts[service.path]
         alive = cluster.alive()
-        nodes = tuple(node for node in alive if (one := service.instances.get(node)) and one.avail == "up" and not one.leaving)
+        serving = {node for node, one in service.instances.items() if one.avail == "up" and not one.leaving}
+        nodes = tuple(node for node in alive if node in serving)
         left = [node for node in past.nodes if node not in nodes]
         # What has run on a lost node is named in the message about that node.
         instances = [service.instances[node] for node in left if node in alive and node in service.instances]
@@ -173,7 +175,10 @@ class Observer:
 
 
 def _find_refusal(service: Object, cluster: Cluster, clients: Clients) -> Optional[Finding]:
-    """The agents call an instance up whose store has no leader, or whose container answers only with errors."""
+    """Return a finding for a service that is up and does not serve.
+
+    The agents call an instance up whose store has no leader, or whose container answers only with errors.
+    """
     why = clients.get(service.path)
     if not why or not set(service.placed()) & set(cluster.alive()):
         return None
@@ -203,7 +208,10 @@ def find_ending(key: str, node: str, cluster: Cluster, reports: Reports, clients
 
 
 def _find_warnings(cluster: Cluster, reports: Reports) -> Iterator[Tuple[str, Finding]]:
-    """Most other warnings follow from a lost node or a failed service, and would repeat that message."""
+    """Yield the warnings about copies, backups and certificates.
+
+    Most others follow from a lost node or a failed service, and would repeat that message.
+    """
     alive = cluster.alive()
     for node in reversed(alive):
         for path, lines in sorted(reports.get(node, Report()).lines.items()):
@@ -222,4 +230,5 @@ def _list_placed(cluster: Cluster, node: str) -> list[str]:
 
 
 def _join_names(names: Sequence[str]) -> str:
-    return ", ".join(names[:MOST_NAMED]) + (f" and {len(names) - MOST_NAMED} more" if len(names) > MOST_NAMED else "")
+    named = ", ".join(names[:MOST_NAMED])
+    return f"{named} and {len(names) - MOST_NAMED} more" if len(names) > MOST_NAMED else named

@@ -51,7 +51,8 @@ def compose_message(name: str, events: Sequence[Event], now: float) -> Message:
             break
         lines.append(line)
     headline = re.split(r"[;(]|\. |(?<=is lost):", events[0].text)[0].strip()
-    headline = headline if len(headline) <= LONGEST_TITLE else f"{headline[: LONGEST_TITLE - 3]}..."
+    if len(headline) > LONGEST_TITLE:
+        headline = f"{headline[: LONGEST_TITLE - 3]}..."
     more = f" (and {len(events) - 1} more)" if len(events) > 1 else ""
     kind = "failure" if any(event.is_fault for event in events) else "success"
     return Message(f"{defuse_text(name)}: {headline}{more}", "\n".join(lines), kind)

@@ -55,14 +55,14 @@ class Teller:
         self._host = host
         self._ledger = Ledger()
         self._timers = Timers()
-        self._write_at = math.inf
+        self._write_at: Optional[float] = None
 
     def read_ledger(self, fresh: bool = False) -> Ledger:
         """Return the stored ledger, or our own while that could not be stored."""
         found = parse_ledger(self._store.read_text(fresh))
         if found.serial >= self._ledger.serial:
             self._ledger = found
-            self._write_at = math.inf
+            self._write_at = None
         return self._ledger
 
     def forget_times(self) -> None:
@@ -88,13 +88,12 @@ class Teller:
         if (due or self._timers.is_retry_due(ledger, turn, now)) and self.read_ledger(fresh=True) == ledger:
             self._timers.note_try(now)
             defused = [change._replace(text=defuse_text(clean(change.text))) for change in due]
-            after = self._send_unsent(
-                add_changes(ledger, defused, settings.mark_urls(), cluster.local, self._host.now()), cluster, settings
-            )
+            changed = add_changes(ledger, defused, settings.mark_urls(), cluster.local, self._host.now())
+            after = self._send_unsent(changed, cluster, settings)
             if after != ledger:
                 self._ledger = after._replace(serial=ledger.serial + 1, sender=cluster.local)
                 self._write_at = now
-        if now >= self._write_at:
+        if self._write_at is not None and now >= self._write_at:
             self._write_ledger()
 
     def _send_unsent(self, ledger: Ledger, cluster: Cluster, settings: Settings) -> Ledger:
@@ -137,7 +136,8 @@ class Alerts:
         self._projects: Mapping[str, Sequence[str]] = {}
         self._ask_clients = ask_clients
         self._clients: Clients = {}
-        self._read_at = self._settled_at = -math.inf
+        self._read_at = -math.inf
+        self._settled_at = -math.inf
         self._errors: Dict[str, str] = {}
 
     def watch_events(self, hosting: Hosting) -> None:
@@ -179,7 +179,7 @@ class Alerts:
     def check_events(self) -> None:
         """Read the cluster, and tell what is new, if it is this node's turn. HaError when the agent does not answer."""
         settings = self._read_settings()
-        (cluster, status) = self._read()
+        cluster, status = self._read()
         now = self._host.monotonic()
         reports = reports_in(cluster.agent, status, cluster.local)
         if not cluster.has_majority() or reports.get(cluster.local, Report()).joining:
@@ -202,7 +202,10 @@ class Alerts:
         # The other task logs these errors.
         with suppress(HaError):
             settings = self._read_settings()
-            if settings == Settings() or not (cluster := self._read()[0]).has_majority():
+            if settings == Settings():
+                return
+            cluster, _ = self._read()
+            if not cluster.has_majority():
                 return
             if settings.ping and cluster.local in cluster.alive()[:MOST_PINGING]:
                 self._log_once("the ping", send_ping(settings.ping, self._host))
@@ -227,7 +230,7 @@ class Alerts:
         return parse_settings(self._settings.read_text())
 
     def _is_set_up(self) -> bool:
-        """After an error the next check says what is wrong."""
+        """Does anybody want messages? After an error the next check says what is wrong."""
         with suppress(HaError):
             return bool(self._read_settings().urls)
         return True

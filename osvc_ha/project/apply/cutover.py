@@ -260,7 +260,8 @@ class Cutover:
     def _start_proxy(self, held: Set[str]) -> None:
         """Traefik finds this node's containers by itself. Unless one starts elsewhere, the other resources would only slow their start."""
         if path := self._new_proxy:
-            orders, cluster = self._orders, self._orders.read()
+            orders = self._orders
+            cluster = orders.read()
             elsewhere = any(_choose_node(cluster, service) != orders.local for service in held)
             self._undoing.note(lambda orders: orders.act(path, "stop_instance"))
             alone = not elsewhere and held == self._services.keys()

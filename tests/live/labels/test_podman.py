@@ -12,7 +12,7 @@ from pathlib import Path
 import psutil
 import pytest
 
-from osvc_ha.agents.sources.surroundings import containers_on
+from osvc_ha.agents.sources.surroundings import list_containers
 from osvc_ha.cluster.labels import Placement, discover
 from osvc_ha.cluster.types import Cluster, Instance, Node, Object
 from osvc_ha.host import Host
@@ -89,7 +89,7 @@ def test_labels_of_real_containers_become_listeners(podman: Podman, host: Host) 
     config = {"container#1": {"run_args": "-l osvc.l4.enable=true -l osvc.l4.port=5432"}}
     db = Object("prod/svc/db", ("n1",), {"n1": Instance("n1", "up")}, config=config)
     cluster = Cluster("c1", "test", "n1", {"n1": Node("n1", True)}, {db.path: db})
-    containers, problems = containers_on(host, [podman.socket])
+    containers, problems = list_containers(host, [podman.socket])
     found = discover(cluster, containers)
     assert (problems, found.problems) == ((), ())
     assert [(one.key, one.port, one.target_port, one.check.name, one.source) for one in found.listeners] == [
@@ -100,7 +100,7 @@ def test_labels_of_real_containers_become_listeners(podman: Podman, host: Host) 
     assert found.listeners[1].scope == ("n1",)
 
     assert podman.run("stop", "-t", "0", "web").returncode == 0
-    stopped = discover(cluster, containers_on(host, [podman.socket])[0])
+    stopped = discover(cluster, list_containers(host, [podman.socket])[0])
     assert [(one.key, one.nodes[0][1]) for one in stopped.listeners[1:]] == [
         ("root/container/cache:main", Placement.READY),
         ("root/container/web:main", Placement.MAINT),
@@ -108,5 +108,5 @@ def test_labels_of_real_containers_become_listeners(podman: Podman, host: Host) 
     assert podman.run("start", "web").returncode == 0
 
     assert podman.run("rm", "-f", "-t", "0", "cache").returncode == 0
-    left, _ = containers_on(host, [podman.socket])
+    left, _ = list_containers(host, [podman.socket])
     assert sorted(entry["Names"][0] for entry in left) == ["/plain", "/prod..db.container.1", "/web"]

@@ -14,7 +14,7 @@ from typing import Any
 
 import pytest
 
-from osvc_ha.agents.sources.surroundings import containers_on, load_cluster, resolve_addresses
+from osvc_ha.agents.sources.surroundings import list_containers, load_cluster, resolve_addresses
 from osvc_ha.cluster.snapshot import snapshot_of
 from osvc_ha.cluster.v2 import cluster_from_v2
 from osvc_ha.host import Host
@@ -81,12 +81,12 @@ def engine(tmp_path: Path) -> Iterator[Callable[[Answer], str]]:
 
 def test_a_node_without_an_engine_has_no_containers_and_no_problem(host: Host, tmp_path: Path) -> None:
     """A missing socket means no such engine."""
-    assert containers_on(host, [str(tmp_path / "none.sock")]) == ((), ())
+    assert list_containers(host, [str(tmp_path / "none.sock")]) == ((), ())
 
 
 def test_an_engine_reached_by_two_names_counts_once(host: Host, engine: Callable[[Answer], str]) -> None:
     """podman-docker answers on Docker's socket too: a container is listed once."""
-    containers, problems = containers_on(host, [engine(http("200 OK", json.dumps(LIST))), engine(http("200 OK", json.dumps(LIST)))])
+    containers, problems = list_containers(host, [engine(http("200 OK", json.dumps(LIST))), engine(http("200 OK", json.dumps(LIST)))])
     assert [entry["Names"] for entry in containers] == [["/a"]]
     assert problems == ()
 
@@ -107,7 +107,7 @@ def test_an_engine_reached_by_two_names_counts_once(host: Host, engine: Callable
 def test_garbage_is_a_problem_and_no_crash(host: Host, engine: Callable[[Answer], str], answer: Answer, says: str) -> None:
     """An engine that answers something else is reported; the other engine is still asked."""
     bad, good = engine(answer), engine(http("200 OK", json.dumps(LIST)))
-    containers, problems = containers_on(host, [bad, good])
+    containers, problems = list_containers(host, [bad, good])
     assert len(containers) == 1
     assert [problem.path for problem in problems] == [bad]
     assert says in problems[0].message and bad in problems[0].message
@@ -118,7 +118,7 @@ def test_a_refusing_socket_is_a_problem(host: Host, tmp_path: Path) -> None:
     path = str(tmp_path / "dead.sock")
     with socket.socket(socket.AF_UNIX) as listener:
         listener.bind(path)
-    containers, problems = containers_on(host, [path])
+    containers, problems = list_containers(host, [path])
     assert containers == ()
     what, remedy = problems[0].message.split("; ")
     assert what == f"container engine at {path}: Connection refused"
@@ -135,7 +135,7 @@ def test_an_engine_that_hangs_costs_its_deadline_and_no_more(host: Host, engine:
             peer.sendall(drip)
 
     path = engine(slowly)
-    containers, problems = containers_on(host, [path], seconds=0.3)
+    containers, problems = list_containers(host, [path], seconds=0.3)
     done.set()
     assert containers == () and len(problems) == 1
 

@@ -16,7 +16,7 @@ from osvc_ha.agents.om import sections_in
 from osvc_ha.cluster.label_reader import listeners_of
 from osvc_ha.cluster.label_sources import sources_of
 from osvc_ha.cluster.types import Object
-from osvc_ha.lab.conformance.bench import volatile_keywords
+from osvc_ha.lab.conformance.bench import list_volatile_keywords
 from osvc_ha.planner.registry import load_system
 
 # Where resources are that we are told of: fs#1volume of 2.1 is app#1volume of 3. The COMMANDS are no systems.
@@ -238,7 +238,7 @@ def test_what_a_boot_has_to_remove_is_in_run(template: Any) -> None:
     """The conformance case power_cut counts on that. A resource that is `warn` for an old file keeps the agent from starting the others."""
     for rid in filter(template.system_of, template.sections):
         given = template.given(rid)
-        for name in given.keys() & volatile_keywords(template.system_of(rid)):
+        for name in given.keys() & list_volatile_keywords(template.system_of(rid)):
             assert template.evaluated(given[name]).startswith("/run/"), f"{rid}.{name}"
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import random
 import time
 from collections.abc import Iterator
+from typing import Optional
 
 from osvc_ha.lab.conformance.bench import Bench
 
@@ -13,10 +14,10 @@ LOOK_EVERY = 0.002
 
 def start_killed_then_start(bench: Bench) -> None:
     """After a start that was killed, the next start succeeds, with as many processes as usual."""
-    usual, seconds = _usual_start(bench)
-    for moment in _moments(bench, seconds):
+    usual, seconds = _measure_start(bench)
+    for moment in _choose_moments(bench, seconds):
         bench.clear()
-        when = _killed(bench, "start", moment)
+        when = _kill_run(bench, "start", moment)
         bench.converge("start", when)
         bench.expect("up", when=f"after a start {when}")
         bench.expect_as_many(usual, when)
@@ -26,10 +27,10 @@ def start_killed_then_start(bench: Bench) -> None:
 
 def start_killed_then_stop(bench: Bench) -> None:
     """After a start that was killed, a stop ends everything that it began; nothing starts later."""
-    _, seconds = _usual_start(bench)
-    for moment in _moments(bench, seconds):
+    _, seconds = _measure_start(bench)
+    for moment in _choose_moments(bench, seconds):
         bench.clear()
-        when = _killed(bench, "start", moment)
+        when = _kill_run(bench, "start", moment)
         bench.converge("stop", when)
         bench.expect_none(f"after a stop {when}")
         bench.expect("down", when=f"after a stop {when}")
@@ -37,27 +38,27 @@ def start_killed_then_stop(bench: Bench) -> None:
 
 def stop_killed_then_stop(bench: Bench) -> None:
     """After a stop that was killed, the next stop ends the rest, and a start works again."""
-    for moment in _moments(bench, _usual_stop(bench)):
-        bench.up()
-        when = _killed(bench, "stop", moment)
+    for moment in _choose_moments(bench, _measure_stop(bench)):
+        bench.bring_up()
+        when = _kill_run(bench, "stop", moment)
         bench.converge("stop", when)
         bench.expect("down", when=f"after a stop {when}")
         bench.expect_none(f"after a stop {when}")
-    bench.up()
+    bench.bring_up()
 
 
 def stop_killed_then_start(bench: Bench) -> None:
     """After a stop that was killed, a start succeeds, with as many processes as usual."""
-    seconds = _usual_stop(bench)
-    usual = bench.up()
-    for moment in _moments(bench, seconds):
-        when = _killed(bench, "stop", moment)
+    seconds = _measure_stop(bench)
+    usual = bench.bring_up()
+    for moment in _choose_moments(bench, seconds):
+        when = _kill_run(bench, "stop", moment)
         bench.converge("start", when)
-        bench.await_(lambda: bench.status().word == "up", f"status up after a start {when}")
+        bench.await_condition(lambda: bench.status().word == "up", f"status up after a start {when}")
         bench.expect_as_many(usual, when)
 
 
-def _usual_start(bench: Bench) -> tuple[tuple[str, ...], float]:
+def _measure_start(bench: Bench) -> tuple[tuple[str, ...], float]:
     """Return what runs after a start, and how long the start takes."""
     seconds = bench.succeed("start").seconds
     usual = bench.running()
@@ -65,31 +66,38 @@ def _usual_start(bench: Bench) -> tuple[tuple[str, ...], float]:
     return usual, seconds
 
 
-def _usual_stop(bench: Bench) -> float:
-    bench.up()
+def _measure_stop(bench: Bench) -> float:
+    bench.bring_up()
     return bench.succeed("stop").seconds
 
 
-def _moments(bench: Bench, seconds: float) -> Iterator[float]:
+def _choose_moments(bench: Bench, seconds: float) -> Iterator[Optional[float]]:
     """Yield the seconds after which to kill, spread over the usual time.
 
-    -1: as soon as the first process or mount appears or disappears.
+    None: as soon as the first process or mount appears or disappears.
     """
-    yield -1.0
+    yield None
     for number in range(bench.kills):
         yield seconds * (number + random.random()) / bench.kills
 
 
-def _killed(bench: Bench, word: str, moment: float) -> str:
+def _kill_run(bench: Bench, word: str, moment: Optional[float]) -> str:
     """Begin a run and kill it at that moment. Returns when that was, for a report."""
     before = bench.parts()
     began = time.monotonic()
+
+    def is_due() -> bool:
+        if moment is None:
+            return bench.parts() != before
+        return time.monotonic() - began >= moment
+
     command = bench.runner.begin(word)
-    while command.running and not (time.monotonic() - began >= moment if moment >= 0 else bench.parts() != before):
+    while command.running and not is_due():
         time.sleep(LOOK_EVERY)
     passed = time.monotonic() - began
     bench.runner.kill(command)
-    return f"after a {word} that was killed after {passed:.3f} s" + (", at its first visible change" if moment < 0 else "")
+    when = f"after a {word} that was killed after {passed:.3f} s"
+    return f"{when}, at its first visible change" if moment is None else when
 
 
 CASES = (start_killed_then_start, start_killed_then_stop, stop_killed_then_stop, stop_killed_then_start)

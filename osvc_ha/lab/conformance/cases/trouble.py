@@ -6,7 +6,7 @@ import contextlib
 from collections.abc import Iterator
 from pathlib import Path
 
-from osvc_ha.lab.conformance.bench import Bench, changes
+from osvc_ha.lab.conformance.bench import Bench, describe_changes
 from osvc_ha.lab.conformance.bodies import Mark
 from osvc_ha.lab.conformance.verdict import Failed
 
@@ -32,20 +32,22 @@ def missing_program(bench: Bench) -> None:
 def wrong_keyword(bench: Bench) -> None:
     """A keyword has an invalid value: start refuses and names the keyword, nothing is begun, and the status is undef."""
     keyword, value = bench.subject.wrong
-    before = bench.files()
+    before = bench.mark_files()
     bench.give(**{keyword: value})
     bench.refuse("start", keyword, value)
     reported = bench.expect("undef", when=f"with {keyword}={value}")
     if keyword not in reported.said:
         raise Failed(f"status names {keyword}", str(reported))
-    if bench.files() != before or bench.parts():
-        raise Failed("nothing is started and no file changes", f"{changes(before, bench.files())} {bench.describe(bench.parts())}")
+    if bench.mark_files() != before or bench.parts():
+        raise Failed(
+            "nothing is started and no file changes", f"{describe_changes(before, bench.mark_files())} {bench.describe(bench.parts())}"
+        )
 
 
 def wrong_keyword_while_running(bench: Bench) -> None:
     """A keyword becomes invalid while the resource runs: it is named, and everything runs on. Once corrected, the status is up."""
     keyword, value = bench.subject.wrong
-    running = bench.up()
+    running = bench.bring_up()
     bench.give(**{keyword: value})
     reported = bench.expect("up", *UNSURE, when=f"with {keyword}={value} while it runs")
     if keyword not in reported.said:
@@ -63,12 +65,12 @@ def wrong_keyword_while_running(bench: Bench) -> None:
 
 def spoiled_files(bench: Bench) -> None:
     """A file was emptied, cut in half or overwritten while the resource was stopped: start repairs it, or names the file."""
-    bench.up()
+    bench.bring_up()
     bench.succeed("stop")
     for name in (*bench.subject.owned, *bench.subject.theirs):
         file = bench.home / name
-        for how in _ways(bench, file):
-            with _spoiled(file, how) as spoilt:
+        for how in _list_damages(bench, file):
+            with _spoil_file(file, how) as spoilt:
                 ended = bench.run("start")
                 if ended.code == 0:
                     bench.expect("up", when=f"after a start with {spoilt}")
@@ -90,8 +92,8 @@ def spoiled_files_while_running(bench: Bench) -> None:
         # Without its mark a resource is down, which `program_dies` tries.
         ways = ("removed", "garbage") if name in subject.owned and subject.body != Mark(name) else ("garbage",)
         for how in ways[:1] if bench.runner.slow else ways:
-            bench.up()
-            with _spoiled(file, how) as spoilt:
+            bench.bring_up()
+            with _spoil_file(file, how) as spoilt:
                 bench.expect("up", *UNSURE, when=f"while it runs with {spoilt}")
                 ended = bench.run("stop")
                 if ended.code == 0:
@@ -104,24 +106,24 @@ def spoiled_files_while_running(bench: Bench) -> None:
 
 def hung_status(bench: Bench) -> None:
     """A program hangs: the status comes in time and is not down, since an agent would then skip the stop. Later it is up again."""
-    usual = bench.up()
-    with bench.hung():
+    usual = bench.bring_up()
+    with bench.hang_programs():
         bench.expect(*UNSURE, when="while it hangs")
     bench.converge("start", "once it answers again")
-    bench.await_(lambda: bench.status().word == "up", "status up once it answers again")
+    bench.await_condition(lambda: bench.status().word == "up", "status up once it answers again")
     bench.expect_as_many(usual, "once it answers again")
 
 
 def hung_stop(bench: Bench) -> None:
     """A program hangs: stop ends in time, successfully or with the reason, and a start works afterwards."""
-    bench.up()
-    with bench.hung():
+    bench.bring_up()
+    with bench.hang_programs():
         ended = bench.run("stop")
         if ended.code == 0:
             bench.expect_none("after a stop that succeeded")
     bench.converge("stop", "once it answers again")
     bench.expect("down", when="after that")
-    bench.up()
+    bench.bring_up()
 
 
 def hung_start(bench: Bench) -> None:
@@ -135,12 +137,12 @@ def hung_start(bench: Bench) -> None:
         bench.succeed("stop", "after that start")
         bench.expect_none("after that stop")
     bench.give()
-    bench.up()
+    bench.bring_up()
 
 
 def program_dies(bench: Bench) -> None:
     """All processes are killed, or the mount is removed: the status is not up, and both start and stop succeed."""
-    usual = bench.up()
+    usual = bench.bring_up()
     for word in ("start", "stop"):
         bench.end()
         bench.expect_none("after that")
@@ -154,7 +156,7 @@ def program_dies(bench: Bench) -> None:
 
 def power_cut(bench: Bench) -> None:
     """After a power cut the status is down, whatever files are left, since an agent starts no instance that warns. A start works."""
-    usual = bench.up()
+    usual = bench.bring_up()
     bench.cut_power()
     bench.expect("down", when="after a power cut")
     bench.converge("start", "after a power cut")
@@ -162,7 +164,7 @@ def power_cut(bench: Bench) -> None:
     bench.expect_as_many(usual, "after that")
 
 
-def _ways(bench: Bench, file: Path) -> Iterator[str]:
+def _list_damages(bench: Bench, file: Path) -> Iterator[str]:
     """Yield the ways to damage a file. A slow runner tries one: the driver's code is the same."""
     if not bench.runner.slow:
         yield "emptied"
@@ -172,21 +174,24 @@ def _ways(bench: Bench, file: Path) -> Iterator[str]:
 
 
 @contextlib.contextmanager
-def _spoiled(file: Path, how: str) -> Iterator[str]:
-    """While it lasts, the file is damaged. A file that does not exist, as after a crash, is created with garbage."""
+def _spoil_file(file: Path, how: str) -> Iterator[str]:
+    """Damage a file for as long as the context lasts. A file that does not exist, as after a crash, is created with garbage."""
     before = file.read_bytes() if file.exists() else None
     text = before or b""
+    spoilt = SPOILED.get(how, text[: len(text) // 2])
     if how == "removed":
         file.unlink(missing_ok=True)
     else:
-        file.write_bytes(SPOILED[how] if how in SPOILED else text[: len(text) // 2])
+        file.write_bytes(spoilt)
     try:
         yield f"{file.name} {how}"
     finally:
         # Restore it only if it is still damaged: the driver may have repaired or removed it.
-        spoilt = SPOILED[how] if how in SPOILED else text[: len(text) // 2]
         if how != "removed" and file.exists() and file.read_bytes() == spoilt:
-            file.unlink() if before is None else file.write_bytes(before)
+            if before is None:
+                file.unlink()
+            else:
+                file.write_bytes(before)
 
 
 CASES = (

@@ -58,7 +58,7 @@ ns1 A 192.0.2.1
 """
 
 
-def _keywords(place: Place) -> Keywords:
+def _make_keywords(place: Place) -> Keywords:
     host = f"[{place.address}]" if ":" in place.address else place.address
     return {
         "domain": DOMAIN,
@@ -73,18 +73,18 @@ def _keywords(place: Place) -> Keywords:
     }
 
 
-def _knotd() -> str:
+def _find_knotd() -> str:
     """Return the path of knotd. Debian installs it in /usr/sbin, which may be missing in PATH."""
     return shutil.which("knotd", path=f"{os.environ.get('PATH', os.defpath)}:/usr/sbin") or ""
 
 
-def _lacking(given: Keywords) -> str:
-    return "" if _knotd() else "knotd, the DNS server for this test, is not installed: apt-get install knot"
+def _find_lack(given: Keywords) -> str:
+    return "" if _find_knotd() else "knotd, the DNS server for this test, is not installed: apt-get install knot"
 
 
-def _serve(place: Place, keywords: Keywords) -> None:
+def _start_knot(place: Place, keywords: Keywords) -> None:
     """Start Knot with a fresh zone."""
-    _end(place)
+    _end_knot(place)
     shutil.rmtree(place.beside, ignore_errors=True)
     (place.beside / "db").mkdir(parents=True)
     secret = base64.b64encode(secrets.token_bytes(32)).decode()
@@ -94,12 +94,12 @@ def _serve(place: Place, keywords: Keywords) -> None:
     host.replace(place.beside / f"{ZONE}.zone", BEGINNING.format(zone=ZONE))
     text = CONFIG.format(address=place.address, port=place.ports[0], directory=place.beside, key=KEY, secret=secret, zone=ZONE)
     host.replace(config, text, 0o600)
-    begun = host.run([_knotd(), "-c", str(config), "--daemonize"])
-    if begun.code or not host.wait(lambda: _answers(place), READY_SECONDS):
+    begun = host.run([_find_knotd(), "-c", str(config), "--daemonize"])
+    if begun.code or not host.wait(lambda: _is_answering(place), READY_SECONDS):
         raise ApplyError(f"knotd does not answer on {place.address}:{place.ports[0]}: {begun.words}; see {place.beside}/knot.log")
 
 
-def _answers(place: Place) -> bool:
+def _is_answering(place: Place) -> bool:
     """Does Knot answer for the zone with authority?"""
     labels = b"".join(bytes([len(label)]) + label.encode() for label in ZONE.split("."))
     question = struct.pack("!6H", 1, 0, 1, 0, 0, 0) + labels + b"\0" + struct.pack("!2H", SOA, INTERNET)
@@ -113,12 +113,12 @@ def _answers(place: Place) -> bool:
     return len(answer) > len(question) and bool(answer[2] & AUTHORITATIVE) and not answer[3] & REFUSED
 
 
-def _end(place: Place) -> None:
+def _end_knot(place: Place) -> None:
     kill_residents(place.beside)
 
 
 @contextlib.contextmanager
-def _unready(place: Place, keywords: Keywords) -> Iterator[Keywords]:
+def _pause_knot(place: Place, keywords: Keywords) -> Iterator[Keywords]:
     """Stop the server's process: it accepts questions and answers none."""
     with stopped(place.beside):
         yield {"timeout": "1"}
@@ -128,7 +128,7 @@ DNS = Subject(
     system="dns",
     about="writing to a zone by RFC 2136; the suite starts the DNS server, a Knot",
     wants="knotd",
-    keywords=_keywords,
+    keywords=_make_keywords,
     programs=(),
     wrong=("grace", "often"),
     owned=("run/memory.json", "run/writes"),
@@ -136,9 +136,9 @@ DNS = Subject(
     # Removing a lock file would break the lock. The number of the last write holds no secret.
     stays=("write.lock", "writes"),
     never={"missing_program": "the driver starts no program; the DNS server is not under test"},
-    lacking=_lacking,
-    prepare=_serve,
-    finish=_end,
-    unready=_unready,
+    lacking=_find_lack,
+    prepare=_start_knot,
+    finish=_end_knot,
+    unready=_pause_knot,
 )
 SUBJECTS = {"dns": DNS}

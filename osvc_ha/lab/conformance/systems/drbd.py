@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import ContextManager, Tuple
 
-from osvc_ha.lab.conformance.loop import SECONDS, attach, detach, lacks_loop, must
+from osvc_ha.lab.conformance.loop import SECONDS, attach, detach, lacks_loop, run_program
 from osvc_ha.lab.conformance.subject import Keywords, Place, Subject
 from osvc_ha.lab.conformance.verdict import Failed
 
@@ -55,23 +55,23 @@ class Role:
     def end(self, home: Path) -> None:
         """Demote it by hand."""
         if self.parts(home):
-            must(_drbdadm(home), "secondary", RES)
+            run_program(_locate_drbdadm(home), "secondary", RES)
 
     def hang(self, home: Path, beside: Path) -> ContextManager[None]:
         """Say that DRBD cannot be made to hang."""
         raise Failed("something that can hang", NO_PROGRAM)
 
 
-def _drbdadm(home: Path) -> str:
+def _locate_drbdadm(home: Path) -> str:
     """Return a drbdadm that reads this resource's file and none of the node's."""
     return str(home.with_name("beside") / "drbdadm")
 
 
-def _keywords(place: Place) -> Keywords:
+def _make_keywords(place: Place) -> Keywords:
     return {
         "res": RES,
         "config_dir": str(place.home),
-        "drbdadm": _drbdadm(place.home),
+        "drbdadm": _locate_drbdadm(place.home),
         "device": f"/dev/drbd{MINOR}",
         "fencing": "off",
         "connect_timeout": "1",
@@ -82,22 +82,24 @@ def _keywords(place: Place) -> Keywords:
     }
 
 
-def _lacking(given: Keywords) -> str:
+def _find_lack(given: Keywords) -> str:
     if not PROC.exists():
         return "there is no DRBD in this kernel (no /proc/drbd): modprobe drbd, or run this on a node that has it"
     why = lacks_loop(drbdadm="drbd-utils")
     taken = re.search(rf"^ *{MINOR}: cs:(?!Unconfigured)", PROC.read_text(encoding="utf-8"), re.MULTILINE)
-    return why or (f"/dev/drbd{MINOR} is in use: drbdadm down its resource, or run this on another node" if taken else "")
+    if taken and not why:
+        return f"/dev/drbd{MINOR} is in use: drbdadm down its resource, or run this on another node"
+    return why
 
 
-def _make(place: Place, keywords: Keywords) -> None:
-    """As PROVISION does: create the metadata, bring the resource up, and declare the local data valid."""
-    _forget(place)
+def _make_resource(place: Place, keywords: Keywords) -> None:
+    """Create the metadata, bring the resource up, and declare the local data valid, as PROVISION does."""
+    _forget_resource(place)
     for words in (("create-md", "--force"), ("up",), ("primary", "--force"), ("secondary",)):
-        must(_drbdadm(place.home), *words, RES)
+        run_program(_locate_drbdadm(place.home), *words, RES)
 
 
-def _forget(place: Place) -> None:
+def _forget_resource(place: Place) -> None:
     """Remove the resource from the kernel."""
     text = CONFIG.format(
         res=RES,
@@ -109,23 +111,23 @@ def _forget(place: Place) -> None:
     )
     file = place.home / f"{RES}.res"
     file.write_text(text, encoding="utf-8")
-    script = Path(_drbdadm(place.home))
+    script = Path(_locate_drbdadm(place.home))
     script.write_text(f'#!/bin/sh\nexec drbdadm -c {shlex.quote(str(file))} "$@"\n', encoding="utf-8")
     script.chmod(0o755)
-    must(_drbdadm(place.home), "down", RES)
+    run_program(_locate_drbdadm(place.home), "down", RES)
 
 
-def _bare(place: Place) -> None:
-    must(_drbdadm(place.home), "down", RES)
+def _wipe_metadata(place: Place) -> None:
+    run_program(_locate_drbdadm(place.home), "down", RES)
     # Internal metadata is at the end of the disk. `wipe-md` would ask for a confirmation.
     with open(attach(place), "r+b") as disk:
         disk.seek(-METADATA_BYTES, os.SEEK_END)
         disk.write(bytes(METADATA_BYTES))
 
 
-def _finish(place: Place) -> None:
+def _remove_resource(place: Place) -> None:
     if place.home.exists():
-        _forget(place)
+        _forget_resource(place)
     detach(place)
 
 
@@ -133,7 +135,7 @@ DRBD = Subject(
     system="drbd",
     about="a resource on a loop device, minor 31, whose peer does not exist; it is up while it is Primary",
     wants="root, a kernel with DRBD, drbd-utils, losetup",
-    keywords=_keywords,
+    keywords=_make_keywords,
     # Not drbdsetup: without it the role cannot be read at all.
     programs=("drbdadm",),
     wrong=("port", "ssh"),
@@ -143,9 +145,9 @@ DRBD = Subject(
     # drbdadm-dump is the driver's copy of the whole configuration, which belongs to the node.
     stays=("*.res", "drbdadm-dump"),
     never={"hung_status": NO_PROGRAM, "hung_stop": NO_PROGRAM, "hung_start": NO_PROGRAM},
-    lacking=_lacking,
-    prepare=_make,
-    bare=_bare,
-    finish=_finish,
+    lacking=_find_lack,
+    prepare=_make_resource,
+    bare=_wipe_metadata,
+    finish=_remove_resource,
 )
 SUBJECTS = {"drbd": DRBD}

@@ -8,7 +8,7 @@ from osvc_ha.lab.conformance.subject import Keywords, Place, Subject, with_passw
 from osvc_ha.systems.etcd.config import CA, MEMBER
 
 
-def _keywords(place: Place) -> Keywords:
+def _make_keywords(place: Place) -> Keywords:
     ports = dict(zip(("port", "peer_port"), map(str, place.ports)))
     return {**ports, "directory": str(place.home / "etcd"), "password_file": str(place.password_file), "election_timeout": "100"}
 
@@ -17,7 +17,7 @@ ETCD = Subject(
     system="etcd",
     about="a cluster of one member, with TLS",
     wants="etcd, etcdctl",
-    keywords=_keywords,
+    keywords=_make_keywords,
     programs=("etcd",),
     wrong=("port", "http"),
     owned=(f"etcd/{CA}", f"etcd/{MEMBER}"),

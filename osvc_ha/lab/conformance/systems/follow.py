@@ -12,7 +12,7 @@ from osvc_ha.lab.conformance.held import unready
 from osvc_ha.lab.conformance.subject import Keywords, Place, Subject
 
 
-def _keywords(place: Place) -> Keywords:
+def _make_keywords(place: Place) -> Keywords:
     haproxy = {
         "config_file": place.home / "haproxy.cfg",
         "runtime_dir": place.home / "run",
@@ -24,17 +24,20 @@ def _keywords(place: Place) -> Keywords:
         "keywords": " ".join(f"haproxy.{name}={value}" for name, value in haproxy.items()),
         "runtime_dir": str(place.home / "follower"),
         "start_timeout": "20",
-        "program": _program(place),
+        "program": _choose_program(place),
     }
 
 
-def _program(place: Place) -> str:
-    """Not the default program: the cases kill the follower, and the node process runs the followers of real services too."""
+def _choose_program(place: Place) -> str:
+    """Return the follower's program.
+
+    Not the default program: the cases kill the follower, and the node process runs the followers of real services too.
+    """
     return str(place.home / "osvc-ha" if place.snapshot else Path(sys.executable).with_name("osvc-ha"))
 
 
-def _prepare(place: Place, keywords: Keywords) -> None:
-    """An osvc-ha that reads the snapshot instead of an agent."""
+def _write_program(place: Place, keywords: Keywords) -> None:
+    """Write an osvc-ha that reads the snapshot instead of an agent."""
     if place.snapshot is None:
         return
     program = place.home / "osvc-ha"
@@ -43,7 +46,7 @@ def _prepare(place: Place, keywords: Keywords) -> None:
     program.chmod(0o755)
 
 
-def _age(place: Place) -> None:
+def _age_last_check(place: Place) -> None:
     """Date the follower's last check back by an hour. The follower is stopped, so it does not write there itself."""
     file = place.home / "follower" / "watch.json"
     seen = json.loads(file.read_text(encoding="utf-8"))
@@ -54,15 +57,15 @@ FOLLOW = Subject(
     system="follow",
     about="`osvc-ha watch`, following an HAProxy",
     wants="haproxy",
-    keywords=_keywords,
+    keywords=_make_keywords,
     programs=("program",),
     wrong=("resync", "never"),
     owned=("follower/watch.json",),
     body=Processes(),
     restless=("*.log", "watch.json", "haproxy.cfg", "rejected.json"),
     stays=("*.log", "osvc-ha", "haproxy.cfg", "rejected.json", "lock"),
-    prepare=_prepare,
-    age=_age,
+    prepare=_write_program,
+    age=_age_last_check,
     unready=unready("program", start_timeout="2"),
 )
 SUBJECTS = {"follow": FOLLOW}

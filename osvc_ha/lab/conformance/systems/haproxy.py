@@ -7,7 +7,7 @@ from osvc_ha.lab.conformance.held import unready
 from osvc_ha.lab.conformance.subject import Keywords, Place, Subject
 
 
-def _keywords(place: Place) -> Keywords:
+def _make_keywords(place: Place) -> Keywords:
     return {
         "config_file": str(place.home / "haproxy.cfg"),
         "runtime_dir": str(place.home / "run"),
@@ -22,7 +22,7 @@ HAPROXY = Subject(
     system="haproxy",
     about="an HAProxy with one listener",
     wants="haproxy",
-    keywords=_keywords,
+    keywords=_make_keywords,
     programs=("haproxy",),
     wrong=("check_interval", "often"),
     owned=(

@@ -8,7 +8,7 @@ from osvc_ha.lab.conformance.subject import Keywords, Place, Subject
 from osvc_ha.lab.mongo_program import find_mongod, why_no_mongod
 
 
-def _keywords(place: Place) -> Keywords:
+def _make_keywords(place: Place) -> Keywords:
     return {
         "replica_set": "conformance",
         "port": str(place.ports[0]),
@@ -23,23 +23,23 @@ def _keywords(place: Place) -> Keywords:
     }
 
 
-def _lacking(given: Keywords) -> str:
+def _find_lack(given: Keywords) -> str:
     why = "" if "mongod" in given else why_no_mongod()
-    return why and f"{why}: install MongoDB, or name the program by --set mongod=<path>"
+    return f"{why}: install MongoDB, or name the program by --set mongod=<path>" if why else ""
 
 
 MONGO = Subject(
     system="mongo",
     about="a replica set with one member",
     wants="mongod on the path, or `--set mongod=`",
-    keywords=_keywords,
+    keywords=_make_keywords,
     programs=("mongod",),
     wrong=("port", "http"),
     owned=("mongo/mongod.conf", "mongo/mongod.pid"),
     body=Processes(),
     stays=("mongo/purged/*",),
     restless=("*.log", "mongo/data/*"),
-    lacking=_lacking,
+    lacking=_find_lack,
     unready=unready("mongod", ready_timeout="2"),
     seconds=120.0,
 )

@@ -13,7 +13,7 @@ from osvc_ha.planner.values import joined
 from osvc_ha.systems.patroni.config import YML
 
 
-def _keywords(place: Place) -> Keywords:
+def _make_keywords(place: Place) -> Keywords:
     return {
         "port": str(place.ports[0]),
         "rest_port": str(place.ports[1]),
@@ -31,13 +31,14 @@ def _keywords(place: Place) -> Keywords:
     }
 
 
-def _prepare(place: Place, keywords: Keywords) -> None:
+def _start_etcd(place: Place, keywords: Keywords) -> None:
     host = Host()
     data = place.beside / "etcd"
     with_password(place, keywords)
     Processes().end(data)
     host.remove_tree(data)
-    clients, peers = (f"http://{joined(place.address, port)}" for port in place.ports[2:4])
+    clients = f"http://{joined(place.address, place.ports[2])}"
+    peers = f"http://{joined(place.address, place.ports[3])}"
     urls = f"--listen-client-urls={clients}", f"--advertise-client-urls={clients}", f"--listen-peer-urls={peers}"
     host.launch(["etcd", f"--data-dir={data}", *urls], place.beside / "etcd.log", server_environment(""))
 
@@ -46,14 +47,14 @@ PATRONI = Subject(
     system="patroni",
     about="a cluster of one member",
     wants="patroni, etcd, and PostgreSQL as for `postgres`",
-    keywords=_keywords,
+    keywords=_make_keywords,
     programs=("patroni", "programs"),
     wrong=("ttl", "5"),
     owned=(f"pg/{YML}",),
     body=Processes(passing=("postgres: *", "*multiprocessing*", "*/pg_*", "(gone)", "")),
     restless=("*.log", "pg/postgres/*"),
     lacking=why_no_patroni,
-    prepare=_prepare,
+    prepare=_start_etcd,
     unready=unready("patroni", ready_timeout="5", stop_timeout="1"),
     seconds=120.0,
 )

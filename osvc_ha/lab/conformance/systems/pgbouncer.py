@@ -9,7 +9,7 @@ from osvc_ha.lab.postgres_programs import find_programs, server_account, why_no_
 from osvc_ha.systems.pgbouncer.config import INI, USERS
 
 
-def _keywords(place: Place) -> Keywords:
+def _make_keywords(place: Place) -> Keywords:
     return {
         **dict(zip(("port", "server_port"), map(str, place.ports))),
         "directory": str(place.home / "pooler"),
@@ -23,7 +23,7 @@ PGBOUNCER = Subject(
     system="pgbouncer",
     about="a PgBouncer without a database",
     wants="pgbouncer, psql; as root, the account `postgres`",
-    keywords=_keywords,
+    keywords=_make_keywords,
     programs=("pgbouncer",),
     wrong=("pool_mode", "fast"),
     owned=(f"pooler/{INI}", f"pooler/{USERS}"),

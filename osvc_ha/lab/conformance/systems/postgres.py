@@ -11,7 +11,7 @@ from pathlib import Path
 from osvc_ha.cluster.types import Cluster, Node
 from osvc_ha.host import Host
 from osvc_ha.lab.conformance.bodies import Processes
-from osvc_ha.lab.conformance.held import held
+from osvc_ha.lab.conformance.held import write_held_program
 from osvc_ha.lab.conformance.subject import Keywords, Place, Subject
 from osvc_ha.lab.postgres_programs import find_programs, server_account, why_no_postgres
 from osvc_ha.planner.errors import ApplyError
@@ -22,7 +22,7 @@ from osvc_ha.systems.postgres import SYSTEM
 COPY_SECONDS = 60.0
 
 
-def _keywords(place: Place) -> Keywords:
+def _make_keywords(place: Place) -> Keywords:
     return {
         "directory": str(place.home / "data"),
         "port": str(place.ports[0]),
@@ -37,7 +37,7 @@ def _keywords(place: Place) -> Keywords:
     }
 
 
-def _prepare(place: Place, keywords: Keywords) -> None:
+def _copy_data(place: Place, keywords: Keywords) -> None:
     """Copy a data directory that PROVISION made once: making one takes ten times as long as copying it."""
     for folder in (place.home.parent, place.home):
         # The server's account has to enter the directory.
@@ -52,19 +52,19 @@ def _prepare(place: Place, keywords: Keywords) -> None:
         raise ApplyError(f"{made}: cannot be copied: {copied.stderr.strip()}")
 
 
-def _bare(place: Place) -> None:
+def _remove_data(place: Place) -> None:
     shutil.rmtree(place.home / "data")
 
 
 @contextlib.contextmanager
-def _unready(place: Place, keywords: Keywords) -> Iterator[Keywords]:
+def _hold_postgres(place: Place, keywords: Keywords) -> Iterator[Keywords]:
     folder = place.home / "held"
     programs = Path(keywords["programs"])
     folder.mkdir()
     for program in programs.iterdir():
         if program.name != "postgres":
             (folder / program.name).symlink_to(program)
-    held(folder, str(programs / "postgres"))
+    write_held_program(folder, str(programs / "postgres"))
     yield {"programs": str(folder), "ready_timeout": "2", "stop_timeout": "1"}
 
 
@@ -72,7 +72,7 @@ POSTGRES = Subject(
     system="postgres",
     about="a server on a copy of a data directory",
     wants="PostgreSQL in `/usr/lib/postgresql`, or `--set programs=`; as root, the account `postgres`",
-    keywords=_keywords,
+    keywords=_make_keywords,
     programs=("programs",),
     wrong=("port", "http"),
     owned=("data/postmaster.pid",),
@@ -82,8 +82,8 @@ POSTGRES = Subject(
     restless=("*.log", "data/*"),
     stays=("*.log",),
     lacking=why_no_postgres,
-    prepare=_prepare,
-    bare=_bare,
-    unready=_unready,
+    prepare=_copy_data,
+    bare=_remove_data,
+    unready=_hold_postgres,
 )
 SUBJECTS = {"postgres": POSTGRES}

@@ -7,7 +7,7 @@ from osvc_ha.lab.conformance.held import unready
 from osvc_ha.lab.conformance.subject import Keywords, Place, Subject
 
 
-def _keywords(place: Place) -> Keywords:
+def _make_keywords(place: Place) -> Keywords:
     return {
         "group": "conformance",
         "port": str(place.ports[0]),
@@ -20,7 +20,7 @@ REDIS = Subject(
     system="redis",
     about="one redis-server and one Sentinel",
     wants="redis-server, redis-sentinel",
-    keywords=_keywords,
+    keywords=_make_keywords,
     programs=("redis_server", "redis_sentinel"),
     wrong=("port", "http"),
     owned=("redis/server/redis.conf", "redis/server/redis.pid", "redis/sentinel/sentinel.conf", "redis/sentinel/sentinel.pid"),

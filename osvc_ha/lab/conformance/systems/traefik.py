@@ -8,7 +8,7 @@ from osvc_ha.lab.conformance.subject import Keywords, Place, Subject
 NO_PROGRAM = "the driver starts no program; it writes a file for a Traefik that something else runs"
 
 
-def _keywords(place: Place) -> Keywords:
+def _make_keywords(place: Place) -> Keywords:
     return {"domain": "ha.example.com", "dynamic_dir": str(place.home / "dynamic"), "api": "none", "version": "3.7"}
 
 
@@ -16,7 +16,7 @@ TRAEFIK = Subject(
     system="traefik",
     about="writing the file for Traefik",
     wants="nothing",
-    keywords=_keywords,
+    keywords=_make_keywords,
     programs=(),
     wrong=("port", "https"),
     owned=("dynamic/osvc_ha.yml",),

@@ -9,7 +9,7 @@ from osvc_ha.lab.http_programs import DOMAIN, find_traefik, make_certificate, wh
 from osvc_ha.systems.traefikd.state import WRITTEN
 
 
-def _keywords(place: Place) -> Keywords:
+def _make_keywords(place: Place) -> Keywords:
     return {
         "domain": DOMAIN,
         "directory": str(place.home / "traefik"),
@@ -24,7 +24,7 @@ def _keywords(place: Place) -> Keywords:
     }
 
 
-def _prepare(place: Place, keywords: Keywords) -> None:
+def _prepare_certificate(place: Place, keywords: Keywords) -> None:
     if not (place.beside / "cert.pem").exists():
         make_certificate(place.beside)
 
@@ -33,14 +33,14 @@ TRAEFIKD = Subject(
     system="traefikd",
     about="a Traefik with a certificate from files",
     wants="traefik",
-    keywords=_keywords,
+    keywords=_make_keywords,
     programs=("traefik",),
     wrong=("port", "https"),
     owned=tuple(f"traefik/{name}" for name in WRITTEN),
     body=Processes(),
     restless=("*.log",),
     lacking=lambda given: "" if "traefik" in given else why_no_traefik(),
-    prepare=_prepare,
+    prepare=_prepare_certificate,
     unready=unready("traefik", ready_timeout="2"),
 )
 SUBJECTS = {"traefikd": TRAEFIKD}

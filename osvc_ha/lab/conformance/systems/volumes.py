@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from osvc_ha.lab.conformance.bodies import Mounts
-from osvc_ha.lab.conformance.loop import attach, detach, lacks_loop, must, needs_root
+from osvc_ha.lab.conformance.loop import attach, detach, lacks_loop, needs_root, run_program
 from osvc_ha.lab.conformance.subject import Keywords, Place, Subject
 from osvc_ha.systems.volumes.client.looking import lock_of
 
@@ -21,7 +21,7 @@ NEVER = {
 }
 
 
-def _folder(place: Place) -> Keywords:
+def _make_folder_keywords(place: Place) -> Keywords:
     return {"kind": "local", "device": str(place.home / "source"), "mount": str(place.home / "mounted")}
 
 
@@ -35,12 +35,12 @@ def _forget_lock(place: Place) -> None:
     lock_of(str(place.home / "mounted")).unlink(missing_ok=True)
 
 
-def _disk(place: Place) -> Keywords:
+def _make_disk_keywords(place: Place) -> Keywords:
     return {"kind": "ext4", "device": attach(place), "mount": str(place.home / "mounted")}
 
 
 def _make_disk(place: Place, keywords: Keywords) -> None:
-    must("mkfs.ext4", "-q", "-F", attach(place))
+    run_program("mkfs.ext4", "-q", "-F", attach(place))
 
 
 def _lacks_ext4(given: Keywords) -> str:
@@ -56,7 +56,7 @@ FOLDER = Subject(
     system="volumes",
     about="a folder, mounted elsewhere",
     wants="root",
-    keywords=_folder,
+    keywords=_make_folder_keywords,
     programs=(),
     wrong=("mount_timeout", "soon"),
     owned=(),
@@ -71,7 +71,7 @@ DISK = replace(
     FOLDER,
     about="an ext4 on a loop device",
     wants="root, losetup, mkfs.ext4",
-    keywords=_disk,
+    keywords=_make_disk_keywords,
     stays=(),
     lacking=_lacks_ext4,
     prepare=_make_disk,

@@ -11,11 +11,11 @@ from pathlib import Path
 import pytest
 
 from osvc_ha.host import Host
-from osvc_ha.lab.conformance import CASES, FAIL, NEVER, PASS, SKIP, find_cases, find_subject, find_subjects, name_of, text_of, tried
+from osvc_ha.lab.conformance import CASES, FAIL, NEVER, PASS, SKIP, find_cases, find_subject, find_subjects, name_of, text_of, try_case
 from osvc_ha.lab.conformance.bench import Bench
 from osvc_ha.lab.conformance.bodies import Processes
 from osvc_ha.lab.conformance.executed import Executed
-from osvc_ha.lab.conformance.held import held
+from osvc_ha.lab.conformance.held import write_held_program
 from osvc_ha.lab.conformance.subject import Place, Subject, ready_at_once
 from osvc_ha.lab.processes import Run
 from osvc_ha.planner.errors import ConfigError
@@ -33,7 +33,7 @@ SUBJECT = Subject(
     wrong=("count", "many"),
     owned=("toy.conf",),
     body=Processes(),
-    unready=lambda place, keywords: nullcontext({"program": held(place.home / "held", sys.executable), "patience": "1"}),
+    unready=lambda place, keywords: nullcontext({"program": write_held_program(place.home / "held", sys.executable), "patience": "1"}),
 )
 # How the toy breaks the contract -> the case that finds it, and a word of what is said.
 BROKEN = {
@@ -58,7 +58,7 @@ def try_toy() -> Iterator[Try]:
 
         def attempt(names: tuple[str, ...], subject: Subject = SUBJECT, **given: str) -> list:
             bench = Bench(subject, Executed("toy", place, (sys.executable, TOY)), place, given, kills=1)
-            return [tried(bench, case, lambda verdict: None) for case in find_cases(names)]
+            return [try_case(bench, case, lambda verdict: None) for case in find_cases(names)]
 
         yield attempt
 
